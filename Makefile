@@ -17,6 +17,8 @@ TEST_PACKAGES := git python3 nutcracker haproxy python3-redis python3-pylibmc py
   gnuplot-nox valgrind
 # What other people's tests take besides.
 SUITE_PACKAGES := tcl perl python3-pytest python3-pytest-asyncio python3-pytest-timeout python3-numpy
+# Servers that are newer than Debian's, from conda-forge, for the tests of mixed versions.
+NEWER_REDIS := 7.4.7 8.8.0
 # Of the integration tests, those that also run under sanitizers.
 PROCESS_TESTS := 'integration/(life|backends|outcomes|handshake)$$'
 # Debian starts no service of a package that is installed while RUNLEVEL says 1.
@@ -68,6 +70,10 @@ deps-test:
 	@command -v npm > /dev/null || { $(SUDO) apt-get update -qq && $(INSTALL) nodejs npm; }
 	@cd tests/integration/clients && \
 	  [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --silent --no-audit --no-fund
+	@if command -v micromamba > /dev/null; then for version in $(NEWER_REDIS); do \
+	  folder=$(CURDIR)/build-servers/redis-$${version%.*}; [ -x $$folder/bin/redis-server ] || \
+	  micromamba create -q -y -p $$folder -c conda-forge redis-server=$$version || exit 1; done; \
+	else echo "micromamba is not installed: the tests with Redis $(NEWER_REDIS) will not run"; fi
 
 #: make bench      quorate side by side with nutcracker, haproxy and no proxy: bench/results/
 #:                 (15 minutes; BENCH=quick: 2; BENCH=check: only, did the instructions grow?)

@@ -118,6 +118,16 @@ def patient_connect(settings):
     return {"connect_timeout": "10s"} if settings["request_timeout"] in ("20s", "30s", "60s", "1h") else {}
 
 
+def newer_redis(release):
+    """Returns the path of the redis-server of `release`: "7.4" or "8.8". `make deps-test` installs
+    them where micromamba is found. Without them the test is skipped with one line; in CI it fails."""
+    program = os.path.join(HERE, "..", "..", "build-servers", f"redis-{release}", "bin", "redis-server")
+    if os.path.exists(program):
+        return os.path.realpath(program)
+    problem = f"Redis {release} is not installed: `make deps-test` needs micromamba for it"
+    raise AssertionError(problem) if os.environ.get("CI") else unittest.SkipTest(problem)
+
+
 def die_with_parent():
     """In the child: be killed when the parent is gone (prctl PR_SET_PDEATHSIG)."""
     ctypes.CDLL(None).prctl(1, signal.SIGKILL)
@@ -348,14 +358,14 @@ class Test(unittest.TestCase):
 
     # -- servers ---------------------------------------------------------------------------------
 
-    def redis(self, *options, address=None):
+    def redis(self, *options, address=None, program="redis-server"):
         """A redis-server, at `address` if given: "host:port" or "unix:/path"."""
         address = address or f"{HOST}:{free_port()}"
         if address.startswith("unix:"):
             where = ["--port", "0", "--unixsocket", address[5:]]
         else:
             where = ["--bind", HOST, "--port", address.rsplit(":", 1)[1]]
-        return Server(self, ["redis-server", *where, "--save", "", "--appendonly", "no", "--dir",
+        return Server(self, [program, *where, "--save", "", "--appendonly", "no", "--dir",
                              self.folder, *options], address).start()
 
     def memcached(self, *options, address=None):
