@@ -30,6 +30,7 @@ struct UpstreamRules {
   uint32_t side_connections = 32;
   uint32_t pinned_connections = 1024;
   base::Duration connect_timeout{};
+  base::Duration busy_timeout{};  ///< how long a backend may be silent; never zero
   base::Duration request_timeout{};
   base::Duration backoff{};
   base::Duration backoff_max{};

@@ -130,7 +130,7 @@ constexpr std::array<Key<C>, 17> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 44> kPoolKeys{{
+constexpr std::array<Key<P>, 45> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kRestart, .required = true}},
     {"consistency", &P::consistency, restarted()},
     {"replicas", &P::replicas, restarted({1, 5})},
@@ -163,6 +163,7 @@ constexpr std::array<Key<P>, 44> kPoolKeys{{
     {"close_on_failure", &P::close_on_failure, {.only = Protocol::kRedis}},
 
     {"connect_timeout", &P::connect_timeout, live(between(1ms, 1h))},
+    {"busy_timeout", &P::busy_timeout, live(between(1ms, 24h))},
     {"request_timeout", &P::request_timeout, live(zero_or_between(1ms, 24h))},
     {"keepalive", &P::keepalive, drained(zero_or_between(1s, 9h))},
     {"client_idle_timeout", &P::client_idle_timeout, live(zero_or_between(1ms, 8760h))},

@@ -112,6 +112,7 @@ struct PoolSettings {
   bool close_on_failure = false;    ///< of a backend; else an error says what became of the command
 
   Duration connect_timeout = 500ms;
+  Duration busy_timeout = 5s;       ///< how long a backend may be silent; never zero
   Duration request_timeout = 2s;    ///< zero: wait for ever
   Duration keepalive = 60s;         ///< zero: none; otherwise whole seconds
   Duration client_idle_timeout{0};  ///< zero: never

@@ -16,6 +16,7 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   pool->replicated = from.replicated();
   pool->sweep_rate = from.sweep_rate;
   pool->connect_timeout = from.connect_timeout;
+  pool->busy_timeout = from.busy_timeout;
   pool->request_timeout = from.request_timeout;
   pool->client_idle_timeout = from.client_idle_timeout;
   pool->reconnect_backoff = from.reconnect_backoff;

@@ -20,6 +20,7 @@ link::UpstreamRules rules_of(const PoolPlan& plan) {
           .side_connections = plan.side_connections,
           .pinned_connections = plan.pinned_connections,
           .connect_timeout = plan.connect_timeout,
+          .busy_timeout = plan.busy_timeout,
           .request_timeout = plan.request_timeout,
           .backoff = plan.reconnect_backoff,
           .backoff_max = plan.reconnect_backoff_max,

@@ -56,6 +56,7 @@ struct PoolPlan {
   std::set<cluster::BackendId> holders;
 
   base::Duration connect_timeout{};
+  base::Duration busy_timeout{};     ///< how long a backend may be silent; never zero
   base::Duration request_timeout{};  ///< zero: none
   base::Duration client_idle_timeout{};
   base::Duration reconnect_backoff{};

@@ -107,6 +107,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.pinned_connections = number();
   else if (name == "connect_timeout")
     settings_.connect_timeout = duration_of(value);
+  else if (name == "busy_timeout")
+    settings_.busy_timeout = duration_of(value);
   else if (name == "request_timeout")
     settings_.request_timeout = duration_of(value);
   else if (name == "backoff")

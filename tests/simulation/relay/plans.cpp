@@ -11,6 +11,7 @@ relay::PoolPlan default_settings(cluster::Protocol protocol) {
   plan.name = "pool";
   plan.protocol = protocol;
   plan.connect_timeout = 500ms;
+  plan.busy_timeout = 5s;
   plan.request_timeout = 2s;
   plan.reconnect_backoff = 50ms;
   plan.reconnect_backoff_max = 2s;

@@ -55,7 +55,7 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     if constexpr (std::is_same_v<T, Duration>) CHECK(range.most <= INT64_MAX);
     ++ranged;
   });
-  CHECK(ranged == 36);
+  CHECK(ranged == 37);
 }
 
 TEST_CASE("every text has a rule, and its default obeys it") {
@@ -76,7 +76,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 1);
   CHECK(keys_of<ClusterSettings>().size() == 17);
-  CHECK(keys_of<PoolSettings>().size() == 44);
+  CHECK(keys_of<PoolSettings>().size() == 45);
   CHECK(keys_of<BackendSettings>().size() == 8);
   const auto all_differ = [](auto keys) {
     for (size_t i = 0; i < keys.size(); ++i) {
