@@ -34,7 +34,7 @@ void Town::calm_backend_dies() {
   const bool hangs = below(2) == 0;
   world_.counted.add(hangs ? Count::kBackendHangs : Count::kBackendKills);
   hangs ? backends_.hang(address) : backends_.kill(address);
-  waiting_.emplace();
+  waiting_ = Waiting{};
   waiting_->since = world_.now();
   waiting_->limit = ms(1000);
   waiting_->what = "a dead backend is not gone within a second";
@@ -55,7 +55,7 @@ void Town::calm_observer_dies() {
   Observer& victim = *observers_.at("observer-1");
   const cluster::Nonce nonce = victim.nonce();
   victim.stop(below(2) == 0);
-  waiting_.emplace();
+  waiting_ = Waiting{};
   waiting_->since = world_.now();
   waiting_->limit = ms(1000);
   waiting_->what = "a dead proxy's session has not ended within a second";
@@ -92,7 +92,7 @@ void Town::crowd_turn() {
   const cluster::Backend* one = pool == nullptr ? nullptr : map.find_backend(pool->serial, "b0");
   if (one == nullptr) return;
   const bool up = one->state == cluster::BackendState::kUp;
-  waiting_.emplace();
+  waiting_ = Waiting{};
   waiting_->since = world_.now();
   waiting_->each = &measures_.spreads;
   waiting_->holds = [serial = one->serial, up](const ClusterMap& after) {
