@@ -2,7 +2,7 @@
 
     side_by_side --build build                 everything; writes bench/results/ (about 15 minutes)
     side_by_side --build build --mode quick    one short round into BUILD/bench-results (2 minutes)
-    side_by_side --build build --mode check    instructions only, against the recorded ones
+    side_by_side --build build --mode check    instructions only, against the baseline
 
 Everything runs on loopback and unix sockets of this machine and ends with this program.
 """
@@ -50,7 +50,7 @@ def _count_all(counter, cases):
 
 def _check(counter):
     by_name = {case.name: case for case in CASES}
-    path = os.path.join(RESULTS, "instructions.tsv")
+    path = os.path.join(RESULTS, "instructions_baseline.tsv")
     good = recorded.check(path, lambda name: counter.instructions("quorate", by_name[name]))
     counter.stop()
     return 0 if good else 1

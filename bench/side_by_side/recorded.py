@@ -1,9 +1,11 @@
-"""instructions.tsv: the recorded counts of instructions, and a comparison with them.
+"""instructions.tsv: the recorded counts of instructions, and a comparison with fixed ones.
 
-`make bench BENCH=check` counts quorate's again and fails if one of them has grown.
+`make bench BENCH=check` counts quorate's again and fails if one is more than 1.5 % above
+instructions_baseline.tsv. That file is instructions.tsv of commit e1945e8. No run writes it, so the
+growth of all later changes adds up against one limit.
 """
 HEAD = "case\tpeer\tinstructions\tsyscalls\ttarget"
-ALLOWED_GROWTH = 1.03  # repeated counts of one program agree within 1 %
+ALLOWED_GROWTH = 1.015  # in all since commit e1945e8, not for each change
 
 
 def write(path, counts):
@@ -33,6 +35,6 @@ def check(path, count_now):
         now = count_now(name)
         grown = now > before * ALLOWED_GROWTH
         good = good and not grown
-        print(f"{name}: {now:,.0f} instructions, recorded {before:,.0f}"
+        print(f"{name}: {now:,.0f} instructions, baseline {before:,.0f}, {now / before - 1:+.1%}"
               f"{'  GROWN' if grown else ''}", flush=True)
     return good
