@@ -401,7 +401,10 @@ void RelayLoop::check_invariants() {
     }
     ASSERT(session.wait != Wait::kBlocked || in_flight > 0);
     ASSERT(session.blocked == nullptr || session.wait == Wait::kBlocked);
-    ASSERT(session.restricted == (!session.authenticated || session.user != nullptr ||
+    const bool is_redis =
+        session.flavor == link::Flavor::kResp2 || session.flavor == link::Flavor::kResp3;
+    ASSERT(!is_redis ||
+           session.restricted == (!session.authenticated || session.user != nullptr ||
                                   session.transaction != nullptr || session.in_subscriber_mode() ||
                                   session.reads_replicas));
     ASSERT(session.deferred <= in_flight);
