@@ -86,6 +86,7 @@ endfunction()
 
 include(backends/redis/scripts/embed.cmake)
 embed_acceptor_scripts(${CMAKE_BINARY_DIR}/backends/redis/acceptor_scripts.inc)
+embed_script_guard(${CMAKE_BINARY_DIR}/backends/redis/script_guard.inc)
 
 quorate_library(quorate_consensus consensus/base consensus/cluster consensus/group consensus/raft)
 quorate_library(quorate_backends backends/wire backends/link backends/redis

@@ -57,6 +57,7 @@ struct PoolCounters {
   uint64_t own_errors = 0;  ///< error replies that this proxy made itself
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
+  uint64_t auth_failures = 0;  ///< logins with a wrong user or password
 };
 
 }  // namespace quorate::link

@@ -38,6 +38,7 @@ class RuleReader {
   void set_all(bool allowed) {
     allowed ? user_.commands.set() : user_.commands.reset();
     user_.other_commands = allowed;
+    user_.category_rules.clear();
     user_.command_rules = allowed ? "+@all" : "-@all";
   }
   void set(const CommandSpec& spec, bool allowed) {
@@ -148,6 +149,7 @@ std::string RuleReader::read_commands(std::string_view rule) {
     const auto& words = FlagWords<AclCategory>::words;
     for (size_t i = 0; i < words.size(); ++i) {
       if (words[i] != std::string_view(what).substr(1)) continue;
+      user_.category_rules.push_back({static_cast<AclCategory>(i), allowed});
       for (const CommandSpec& spec : redis_command_table()) {
         if (spec.categories.has(static_cast<AclCategory>(i))) {
           user_.commands[static_cast<size_t>(spec.id)] = allowed;
@@ -223,6 +225,16 @@ bool AclUser::accepts(std::string_view password) const {
     accepted = accepted || difference == 0;
   }
   return accepted;
+}
+
+bool AclUser::allows(const CommandSpec& spec) const {
+  if (spec.flags.has(CommandFlag::kNoAuth)) return true;
+  if (spec.id != RedisCommand::kUnknown) return commands[static_cast<size_t>(spec.id)];
+  bool allowed = other_commands;
+  for (const CategoryRule& rule : category_rules) {
+    if (spec.categories.has(rule.category)) allowed = rule.allowed;
+  }
+  return allowed;
 }
 
 bool AclUser::allows_all_keys() const {

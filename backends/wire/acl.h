@@ -31,23 +31,26 @@ struct AclUser {
     bool read = false;
     bool write = false;
   };
+  struct CategoryRule {
+    AclCategory category;
+    bool allowed;
+  };
 
   std::string name;
   bool enabled = false;
   bool needs_no_password = false;
   std::vector<std::string> passwords;  ///< sha256_hex() of each
   std::bitset<kRedisCommandCount> commands;
-  bool other_commands = false;  ///< those that the table does not know
+  /// For commands that the table does not know: the default, then the rules that change it, in
+  /// order.
+  bool other_commands = false;
+  std::vector<CategoryRule> category_rules;
   std::vector<KeyPattern> keys;
   std::vector<std::string> channels;
   std::string command_rules;  ///< as ACL LIST shows them
 
   bool accepts(std::string_view password) const;
-  bool allows(const CommandSpec& spec) const {
-    if (spec.flags.has(CommandFlag::kNoAuth)) return true;
-    return spec.id == RedisCommand::kUnknown ? other_commands
-                                             : commands[static_cast<size_t>(spec.id)];
-  }
+  bool allows(const CommandSpec& spec) const;
   bool allows_all_keys() const;
   bool reads_all_keys() const;
   /// SORT looks at keys of any name that a pattern makes of the elements. The option by which

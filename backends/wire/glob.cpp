@@ -16,7 +16,7 @@ bool in_class(std::string_view pattern, size_t& at, char c) {
   bool found = false;
   for (; at < pattern.size() && pattern[at] != ']'; ++at) {
     if (pattern[at] == '\\' && at + 1 < pattern.size()) {
-      found = found || pattern[++at] == c;
+      found = pattern[++at] == c || found;
     } else if (at + 2 < pattern.size() && pattern[at + 1] == '-') {
       const auto [low, high] = std::minmax({byte(pattern[at]), byte(pattern[at + 2])});
       found = found || (low <= byte(c) && byte(c) <= high);
@@ -40,6 +40,25 @@ bool matches_one(std::string_view pattern, size_t& at, char c) {
     default: break;
   }
   return pattern[at++] == c;
+}
+
+/// Returns the element of the pattern at `at`, which is no *, for Lua. `at` moves behind it.
+std::string lua_element(std::string_view pattern, size_t& at) {
+  constexpr std::string_view kMagic = "^$()%.[]*+-?";
+  const size_t begin = at;
+  std::string inside;
+  std::string outside;
+  for (int byte = 0; byte < 256; ++byte) {
+    const char c = static_cast<char>(byte);
+    at = begin;
+    std::string& set = matches_one(pattern, at, c) ? inside : outside;
+    if (c == '\0' || kMagic.find(c) != std::string_view::npos) set.push_back('%');
+    set.push_back(c == '\0' ? 'z' : c);
+  }
+  if (inside.size() == 1) return inside;
+  if (outside.empty()) return ".";
+  return inside.empty() || outside.size() < inside.size() ? "[^" + outside + "]"
+                                                          : "[" + inside + "]";
 }
 
 }  // namespace
@@ -67,6 +86,20 @@ bool matches_glob(std::string_view pattern, std::string_view text) {
   }
   while (at < pattern.size() && pattern[at] == '*') ++at;
   return at == pattern.size();
+}
+
+std::string glob_as_lua_pattern(std::string_view pattern) {
+  std::string lua = "^";
+  for (size_t at = 0; at < pattern.size();) {
+    if (pattern[at] != '*') {
+      lua += lua_element(pattern, at);
+      continue;
+    }
+    at = pattern.find_first_not_of('*', at);
+    if (at == std::string_view::npos) return lua;
+    lua += ".*";
+  }
+  return lua + "$";
 }
 
 }  // namespace quorate::wire

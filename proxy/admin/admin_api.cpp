@@ -36,6 +36,12 @@ HttpResponse reload(Operations& operations) {
           .body = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
 }
 
+HttpResponse unpause(Operations& operations, const std::string& pool) {
+  if (!operations.unpause(pool)) return text(404, "there is no pool \"" + pool + "\"\n");
+  return text(200,
+              pool.empty() ? "no pool is paused now\n" : "pool " + pool + " is not paused now\n");
+}
+
 bool may_change(const HttpRequest& request, const std::string& token) {
   const auto header = request.headers.find("authorization");
   constexpr std::string_view kBearer = "Bearer ";
@@ -48,7 +54,8 @@ bool may_change(const HttpRequest& request, const std::string& token) {
 Handler make_admin_api(Operations& operations, std::string token) {
   return [&operations, token = std::move(token)](const HttpRequest& request, Respond respond) {
     const bool reads = request.method == "GET" || request.method == "HEAD";
-    if (request.path == "/api/v1/reload" || request.path == "/api/v1/change") {
+    if (request.path == "/api/v1/reload" || request.path == "/api/v1/change" ||
+        request.path == "/api/v1/unpause") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));
       if (!may_change(request, token)) {
         io::log_warn("admin request refused", {{"path", request.path}, {"why", "no valid token"}});
@@ -56,6 +63,7 @@ Handler make_admin_api(Operations& operations, std::string token) {
       }
       io::log_info("admin request", {{"path", request.path}, {"body", request.body}});
       if (request.path == "/api/v1/reload") return respond(reload(operations));
+      if (request.path == "/api/v1/unpause") return respond(unpause(operations, request.body));
       return operations.change(request.body, [respond](int status, std::string body) {
         respond({.status = status, .content_type = std::string(kJson), .body = std::move(body)});
       });

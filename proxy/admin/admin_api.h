@@ -9,6 +9,7 @@
 //   POST /api/v1/change    what an operator wants changed (process/operator_command.h); needs the
 //                          token; 503: no leader, 504: nobody knows whether it was done
 //   POST /api/v1/reload    reads the configuration again; needs the token
+//   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names; needs the token
 #pragma once
 
 #include <functional>
@@ -42,6 +43,8 @@ class Operations {
   virtual void change(const std::string& body,
                       std::function<void(int status, std::string json)> answer) = 0;
   virtual ReloadOutcome reload() = 0;
+  /// Ends CLIENT PAUSE in the pool `name`; empty: in all. Returns false if there is no such pool.
+  virtual bool unpause(const std::string& name) = 0;
 };
 
 Handler make_admin_api(Operations& operations, std::string token);

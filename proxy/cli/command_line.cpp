@@ -17,6 +17,7 @@
 #include "proxy/cli/recover_command.h"
 #include "proxy/cli/reload_command.h"
 #include "proxy/cli/ring_command.h"
+#include "proxy/cli/unpause_command.h"
 #include "proxy/config/nearest.h"
 #include "proxy/config/units.h"
 #include "proxy/exit_code.h"
@@ -227,6 +228,13 @@ void add_recover_command(CLI::App& member, RecoverOptions& options, int& result)
   recover->callback([&] { result = run_recover(options, std::cout, std::cerr); });
 }
 
+void add_unpause_command(CLI::App& pool, UnpauseOptions& options, int& result) {
+  auto* unpause = pool.add_subcommand("unpause", "end a CLIENT PAUSE at one proxy");
+  unpause->add_option("-p,--pool", options.pool, "only in this pool");
+  unpause->add_option("--admin", options.admin, "the proxy's admin address")->capture_default_str();
+  unpause->callback([&] { result = run_unpause(options, std::cout, std::cerr); });
+}
+
 /// "quorate statsu", "quorate backend lst": the word that no command has, and the nearest that one
 /// has. Empty: something else is wrong.
 std::string unknown_command(const CLI::App& app) {
@@ -289,6 +297,8 @@ int run_command_line(int argc, char** argv) {
   add_cluster_commands(app, cluster_options, change_options, form, result);
   RecoverOptions recover_options;
   add_recover_command(*app.get_subcommand("member"), recover_options, result);
+  UnpauseOptions unpause_options;
+  add_unpause_command(*app.get_subcommand("pool"), unpause_options, result);
 
   ReloadOptions reload_options;
   auto* reload =

@@ -49,6 +49,7 @@ void add(link::PoolCounters& sum, const link::PoolCounters& more) {
   sum.own_errors += more.own_errors;
   sum.bytes_in += more.bytes_in;
   sum.bytes_out += more.bytes_out;
+  sum.auth_failures += more.auth_failures;
 }
 
 void add(link::BackendCounters& sum, const link::BackendCounters& more) {
@@ -256,6 +257,8 @@ std::string render_metrics(const relay::ServingPlan& plan, const std::vector<Wor
   per_pool("quorate_commands_total", "counter", "Commands of clients.", &Pool::commands);
   per_pool("quorate_own_errors_total", "counter", "Error replies made by the proxy itself.",
            &Pool::own_errors);
+  per_pool("quorate_auth_failures_total", "counter", "Logins with a wrong user or password.",
+           &Pool::auth_failures);
   per_pool("quorate_client_received_bytes_total", "counter", "Bytes from clients.",
            &Pool::bytes_in);
   per_pool("quorate_client_sent_bytes_total", "counter", "Bytes to clients.", &Pool::bytes_out);

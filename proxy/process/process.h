@@ -129,6 +129,7 @@ class Process final : private admin::Operations {
   std::string ring() override;
   void change(const std::string& body, std::function<void(int, std::string)> answer) override;
   admin::ReloadOutcome reload() override;
+  bool unpause(const std::string& name) override;
 
   const RunOptions options_;
   config::Settings settings_;

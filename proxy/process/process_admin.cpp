@@ -94,6 +94,13 @@ void Process::gather(std::function<void(std::vector<control::WorkerReport>)> ans
 }
 
 void Process::ask_all_workers(uint32_t asker, const relay::Relay::Gathering& gathering) {
+  const session::ClientQuestion& question = gathering.question;
+  if (question.kind == session::ClientQuestion::Kind::kPause) {
+    io::log_warn("pool paused", {{"pool", plan_->pools[question.filter.pool]->name},
+                                 {"client_id", question.asker},
+                                 {"milliseconds", static_cast<uint64_t>(question.pause_ms)},
+                                 {"to_end_it", "quorate pool unpause"}});
+  }
   auto answers = std::make_shared<std::vector<session::ClientAnswer>>();
   for (auto& worker : workers_) {
     worker->answer(gathering.question,
@@ -105,6 +112,20 @@ void Process::ask_all_workers(uint32_t asker, const relay::Relay::Gathering& gat
                      });
                    });
   }
+}
+
+bool Process::unpause(const std::string& name) {
+  bool is_known = false;
+  for (const auto& pool : plan_->pools) {
+    if (pool == nullptr || (!name.empty() && pool->name != name)) continue;
+    is_known = true;
+    for (auto& worker : workers_) {
+      worker->answer(
+          {.kind = session::ClientQuestion::Kind::kUnpause, .filter = {.pool = pool->id}},
+          [](const session::ClientAnswer&) {});
+    }
+  }
+  return is_known;
 }
 
 void Process::metrics(std::function<void(std::string)> answer) {

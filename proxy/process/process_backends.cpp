@@ -362,6 +362,12 @@ void Process::grant_wishes() {
 
 void Process::on_tick() {
   tell_facts();
+  for (const auto& report : facts_.login_failures.take_reports(io::monotonic_now())) {
+    io::log_warn("authentication failed", {{"pool", report.pool},
+                                           {"times", report.count},
+                                           {"last_client", report.client},
+                                           {"last_user", report.user}});
+  }
   if (phase_ != Phase::kStopping) grant_wishes();
   if (admission_ && phase_ == Phase::kServing) {
     const base::Instant now = io::monotonic_now();

@@ -42,7 +42,7 @@ class Dialect {
 
   /// The first piece of a reply whose shape is none of the relay's own: may be changed in place.
   /// False: the client is not to see the reply.
-  virtual bool shape(const link::Pending& pending, char* bytes, size_t size) = 0;
+  virtual bool shape(const link::Pending&, char* /*bytes*/, size_t /*size*/) { return true; }
   /// The reply to a request of shape kRepeat: asks again, if it must be, in place of this reply.
   virtual bool repeat(session::Session&, link::Link&, const link::Pending&, std::string_view) {
     return false;

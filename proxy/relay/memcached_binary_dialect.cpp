@@ -131,8 +131,13 @@ bool MemcachedBinaryDialect::log_in(Session& session, std::string_view data) {
   const bool is_plain =
       request_.loud == BinaryOpcode::kSaslAuth && base::equal_ignoring_case(request_.key, "PLAIN");
   const wire::AclUser* user = login && is_plain ? users->find(login->user) : nullptr;
+  const std::string_view name = login ? login->user : std::string_view();
+  if (relay_.logins().must_wait(session, name)) return false;
   session.authenticated = user != nullptr && user->accepts(login->password);
-  if (!session.authenticated) return refuse(BinaryStatusCode::kAuthError);
+  if (!session.authenticated) {
+    relay_.logins().on_failure(session, name);
+    return refuse(BinaryStatusCode::kAuthError);
+  }
   return say(session, BinaryStatusCode::kOk, "Authenticated");
 }
 

@@ -61,7 +61,9 @@ size_t MemcachedTextDialect::log_in(Session& session, const char* begin, const c
   }
   const auto& users = relay_.pool(session.pool).plan->users;
   const wire::AclUser* user = users != nullptr ? users->find(login.user) : nullptr;
+  if (relay_.logins().must_wait(session, login.user)) return 0;
   session.authenticated = user != nullptr && user->accepts(login.password);
+  if (!session.authenticated) relay_.logins().on_failure(session, login.user);
   say(session, session.authenticated ? "STORED" : "CLIENT_ERROR authentication failure");
   return login.size;
 }

@@ -10,6 +10,7 @@
 
 #include "consensus/base/limits.h"
 #include "consensus/base/time.h"
+#include "proxy/relay/login_failures.h"
 #include "proxy/relay/script_shelf.h"
 #include "proxy/relay/subscriber_counts.h"
 
@@ -61,6 +62,7 @@ struct ProcessFacts {
   mutable SubscriberCounts subscriber_counts;  ///< of all workers; guards itself
 
   ScriptShelf scripts;
+  LoginFailures login_failures;
 
   /// CONFIG RESETSTAT.
   void reset_statistics() {

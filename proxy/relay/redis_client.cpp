@@ -196,7 +196,7 @@ bool RedisDialect::client_kill(Session& session) {
     } else if (equal_ignoring_case(arguments[i], "laddr")) {
       filter.local_address = value;
     } else if (equal_ignoring_case(arguments[i], "user")) {
-      if (value != "default") {
+      if (value != "default" && user_named(session, value) == nullptr) {
         return refuse(session, std::string("ERR No such user '").append(value).append("'"));
       }
       filter.user = value;
@@ -226,9 +226,10 @@ bool RedisDialect::client_pause(Session& session) {
   }
   if (!milliseconds) return refuse(session, "ERR timeout is not an integer or out of range");
   if (*milliseconds < 0) return refuse(session, "ERR timeout is negative");
+  if (*milliseconds > kLongestPauseMs) return refuse(session, "ERR timeout is out of range");
   return gather(session, {.kind = ClientQuestion::Kind::kPause,
                           .filter = {.pool = session.pool},
-                          .pause_ms = std::min<int64_t>(*milliseconds, kLongestPauseMs),
+                          .pause_ms = *milliseconds,
                           .pause_writes_only = writes_only});
 }
 

@@ -8,6 +8,7 @@
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/relay/config_secrets.h"
 
 namespace quorate::relay {
 
@@ -111,9 +112,20 @@ bool RedisDialect::send_for(Session& session, const CommandSpec& spec, link::Ups
     case Relay::Pick::kUnavailable: return refuse_pick(session, upstream);
     case Relay::Pick::kLink: break;
   }
+  if (spec.id == RedisCommand::kConfigGet) {
+    forward_config_get(session, *link, raw);
+    return true;
+  }
   relay_.forward(session, *link, raw.data(), raw.size(),
                  {.is_write = may_write(spec), .shape = shape, .detail = session.database});
   return true;
+}
+
+// A join holds the reply until it is whole, so that every password in it can be masked.
+void RedisDialect::forward_config_get(Session& session, link::Link& link, std::string_view raw) {
+  Join& join = relay_.open_join(session, JoinKind::kSettings, 1, false);
+  relay_.append_fragment(link, raw);
+  relay_.forward_fragment(session, link, join, 0, false);
 }
 
 // --- dispatch ---
@@ -178,9 +190,19 @@ bool RedisDialect::dispatch_by_circumstances(Session& session, const wire::Comma
     }
     if (session.in_subscriber_mode() && refuse_for_subscriber(session, spec)) return true;
     if (session.user != nullptr && refuse_by_user(session, spec)) return true;
-    if (session.replicated) return dispatch_replicated(session, spec, raw);
-    if (session.reads_replicas && reads_only(session, spec)) return to_replica(session, spec, raw);
   }
+  if (session.user == nullptr && needs_named_user(session, spec)) [[unlikely]] {
+    abort_transaction(session);
+    return refuse(session, no_permission(spec));
+  }
+  if (needs_guard(session, spec)) return dispatch_guarded(session, spec, raw);
+  return dispatch_permitted(session, spec, raw);
+}
+
+bool RedisDialect::dispatch_permitted(Session& session, const CommandSpec& spec,
+                                      std::string_view raw) {
+  if (session.replicated) return dispatch_replicated(session, spec, raw);
+  if (session.reads_replicas && reads_only(session, spec)) return to_replica(session, spec, raw);
   session.last_command = static_cast<uint16_t>(spec.id);
   if (relay_.is_paused(relay_.pool(session.pool)) && is_held_up(session, spec)) [[unlikely]] {
     if (spec.id != RedisCommand::kFcall) {
@@ -555,7 +577,6 @@ bool RedisDialect::run_script(Session& session, const CommandSpec& spec, link::U
 }
 
 uint8_t RedisDialect::shape_of(RedisCommand command) {
-  if (command == RedisCommand::kConfigGet) return kMaskPasswords;
   return is_evalsha(command) ? kRepeat : kAsIs;
 }
 
@@ -750,33 +771,6 @@ bool RedisDialect::send_by_slot(Session& session, const CommandSpec& spec, wire:
   return true;
 }
 
-// --- what backends' replies are not to show ---
-
-// CONFIG GET is answered by a backend, whose passwords are none of a client's business: they are
-// overwritten where they stand. The reply is flat: names and values in turn, all of them bulks.
-bool RedisDialect::shape(const link::Pending&, char* bytes, size_t size) {
-  constexpr auto kSecrets = std::to_array<std::string_view>(
-      {"requirepass", "masterauth", "tls-key-file-pass", "tls-client-key-file-pass"});
-  const std::string_view reply(bytes, size);
-  bool is_secret = false;
-  bool is_name = true;
-  size_t at = reply.find('$');
-  while (at != std::string_view::npos) {
-    const size_t line_end = reply.find("\r\n", at);
-    const auto length = base::parse_integer<size_t>(reply.substr(at + 1, line_end - at - 1));
-    const size_t begin = line_end + 2;
-    if (!length || begin + *length > size) break;
-    if (is_name) {
-      is_secret = std::ranges::find(kSecrets, reply.substr(begin, *length)) != kSecrets.end();
-    } else if (is_secret) {
-      std::fill_n(bytes + begin, *length, '*');
-    }
-    is_name = !is_name;
-    at = reply.find('$', begin + *length);
-  }
-  return true;
-}
-
 // --- joined replies ---
 
 void RedisDialect::render_join(const Session& session, const Join& join, base::ByteChain& out) {
@@ -826,6 +820,9 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
     const uint64_t unseen = relay_.facts().subscriber_counts.unseen_receivers(
         relay_.upstream(join.memory.fragments[0].upstream)->pool(), join.memory.keys, is_shard);
     wire::append_integer(text_, *counted + static_cast<int64_t>(unseen));
+  }
+  if (text_.empty() && join.kind == JoinKind::kSettings) {
+    text_ = without_secrets(join.memory.fragments[0].reply);
   }
   if (text_.empty() && join.kind == JoinKind::kScan && !join.first_error())
     render_scan(join, text_);

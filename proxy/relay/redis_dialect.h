@@ -20,6 +20,7 @@
 #include "backends/wire/route_class.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/relay.h"
+#include "proxy/relay/script_guards.h"
 
 namespace quorate::relay {
 
@@ -31,7 +32,6 @@ class RedisDialect final : public Dialect {
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   bool step_held(Session& session) override;
   void refuse_held(Session& session) override;
-  bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   bool repeat(Session& session, link::Link& link, const link::Pending& pending,
               std::string_view reply) override;
   void append_end(std::string& out, const link::Upstream& upstream, const link::Pending& pending,
@@ -100,13 +100,13 @@ class RedisDialect final : public Dialect {
       "CROSSSLOT Keys in request don't hash to the same backend";
   static constexpr std::string_view kReservedKey =
       "ERR keys that begin with \"~q:\" are the proxy's own in a pool that keeps replicas";
+  static constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
   static constexpr std::string_view kSyntaxError = "ERR syntax error";
   static constexpr std::string_view kBadName =
       "ERR Client names cannot contain spaces, newlines or special characters.";
   static bool is_client_name(std::string_view name) {
     return std::ranges::all_of(name, [](char c) { return c >= '!' && c <= '~'; });
   }
-  static constexpr uint8_t kMaskPasswords = kOwnShapes;  // CONFIG GET
   enum Question : uint32_t {
     kCommandInfo,
     kCommandGetkeys,
@@ -142,6 +142,7 @@ class RedisDialect final : public Dialect {
                           std::string_view raw);
   bool dispatch_by_circumstances(Session& session, const wire::CommandLookup& lookup,
                                  std::string_view raw);
+  bool dispatch_permitted(Session& session, const wire::CommandSpec& spec, std::string_view raw);
   bool dispatch_inline(Session& session);
   bool route(Session& session, const wire::CommandSpec& spec, std::string_view raw);
   bool may_replicate(const Session& session, const wire::CommandSpec& spec) const;
@@ -196,6 +197,7 @@ class RedisDialect final : public Dialect {
                std::string_view raw, uint8_t shape);
   bool send_for(Session& session, const wire::CommandSpec& spec, link::Upstream& upstream,
                 Relay::Use use, std::string_view raw, uint8_t shape);
+  void forward_config_get(Session& session, link::Link& link, std::string_view raw);
   static bool frame_again(std::string_view request, wire::Request& framed);
   const link::Upstream* choose_where_to_kill(const session::Session& session);
   bool to_all(Session& session, const wire::CommandSpec& spec, wire::ReplyJoin how,
@@ -232,6 +234,14 @@ class RedisDialect final : public Dialect {
   void drop_stale_script_notes();
   bool waits_as_function(Session& session);
   uint64_t& script_note(const link::Upstream& upstream, const std::string& name);
+  /// Answers SCRIPT EXISTS from the shelf alone.
+  bool tell_shelved_scripts(Session& session);
+  // Scripts of restricted users (redis_guarded_scripts.cpp).
+  bool needs_guard(const Session& session, const wire::CommandSpec& spec) {
+    return spec.categories.has(wire::AclCategory::kScripting) && !guards_.of(session).empty();
+  }
+  bool dispatch_guarded(Session& session, const wire::CommandSpec& spec, std::string_view raw);
+  bool eval_guarded(Session& session, const wire::CommandSpec& spec, std::string_view script);
   // What is asked of the proxy itself (redis_quorate.cpp).
   bool quorate(Session& session);
   void append_status(const Session& session);
@@ -327,6 +337,7 @@ class RedisDialect final : public Dialect {
   bool password_matches(const Session& session, std::string_view user,
                         std::string_view password) const;
   bool may_stream(const Session& session, const wire::CommandSpec& spec) const;
+  bool needs_named_user(const Session& session, const wire::CommandSpec& spec) const;
   bool refuse_by_user(Session& session, const wire::CommandSpec& spec);
   static std::string no_permission(const wire::CommandSpec& spec);
   bool acl(Session& session, const wire::CommandSpec& spec);
@@ -373,6 +384,7 @@ class RedisDialect final : public Dialect {
   std::unordered_set<uint64_t> seen_scripts_;
   std::unordered_map<std::string, std::vector<uint64_t>> loaded_scripts_;
   uint64_t script_flushes_ = 0;
+  ScriptGuards guards_;
 
   // split(): the upstream of each key, and the number of each upstream's fragment.
   std::vector<uint32_t> owners_;

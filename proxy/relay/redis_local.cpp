@@ -138,7 +138,10 @@ bool RedisDialect::auth(Session& session) {
                   "ERR AUTH <password> called without any password configured for the default "
                   "user. Are you sure your configuration is correct?");
   }
-  if (!authenticate(session, named ? arguments[1] : "default", arguments.back())) {
+  const std::string_view user = named ? arguments[1] : "default";
+  if (relay_.logins().must_wait(session, user)) return false;
+  if (!authenticate(session, user, arguments.back())) {
+    relay_.logins().on_failure(session, user);
     return refuse(session, kWrongPassword);
   }
   return ok(session);
@@ -175,7 +178,9 @@ bool RedisDialect::hello(Session& session) {
   for (size_t i = 2; i < arguments.size(); ++i) {
     const size_t left = arguments.size() - i - 1;
     if (equal_ignoring_case(arguments[i], "AUTH") && left >= 2) {
+      if (relay_.logins().must_wait(session, arguments[i + 1])) return false;
       if (!password_matches(session, arguments[i + 1], arguments[i + 2])) {
+        relay_.logins().on_failure(session, arguments[i + 1]);
         return refuse(session, kWrongPassword);
       }
       credentials = {arguments[i + 1], arguments[i + 2]};

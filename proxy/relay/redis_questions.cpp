@@ -48,8 +48,9 @@ RedisDialect::LearnedName RedisDialect::learned(Session& session) {
   using Verdict = LearnedName::Verdict;
   const std::string_view name = request_.name();
   // "config|get" is what COMMAND INFO calls a subcommand; a command of that name there is none.
-  const bool is_path = name.find('|') != std::string_view::npos;
-  if (is_path || name.size() > limits::kLearnedNameBytes) return {.verdict = Verdict::kUnknown};
+  // A server can take "config\0x" for CONFIG, which would then pass every check as a new command.
+  const bool is_odd = name.find_first_of(std::string_view("|\0", 2)) != std::string_view::npos;
+  if (is_odd || name.size() > limits::kLearnedNameBytes) return {.verdict = Verdict::kUnknown};
   std::string folded = base::lower(name);
   const auto found = learned_.find(folded);
   if (found != learned_.end()) {
@@ -96,15 +97,36 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
     case LearnedName::Verdict::kUnknown: return refuse_unknown(session);
     case LearnedName::Verdict::kKnown: break;
   }
-  if (session.user != nullptr && refuse_by_user(session, *known.spec)) return true;
-  if (!known.spec->accepts_count(request_.arguments.size())) {
+  const auto& arguments = request_.arguments;
+  const CommandSpec* spec = known.spec;
+  // A server tells the real name of a renamed command. Such a command would pass the rules for that
+  // name, so only plain data commands of clients without rules are served.
+  if (wire::find_command(spec->name) != nullptr &&
+      (session.user != nullptr || spec->subcommand_count != 0 ||
+       spec->flags.has(wire::CommandFlag::kNoscript) ||
+       spec->categories.has(wire::AclCategory::kConnection))) {
+    return refuse_unknown(session);
+  }
+  if (spec->subcommand_count != 0 && arguments.size() > 1) {
+    spec = wire::find_subcommand(*spec, arguments[1]);
+    if (spec == nullptr) {
+      abort_transaction(session);
+      text_.clear();
+      wire::append_unknown_subcommand(text_, arguments);
+      relay_.reply_own_error(session, text_);
+      return true;
+    }
+  }
+  if (!spec->accepts_count(arguments.size())) {
     abort_transaction(session);
-    return refuse_arity(session, *known.spec);
+    return refuse_arity(session, *spec);
   }
+  if (session.user != nullptr && refuse_by_user(session, *spec)) return true;
+  if (needs_guard(session, *spec)) return dispatch_guarded(session, *spec, raw);
   if (session.transaction != nullptr && session.transaction->open) {
-    return enqueue(session, *known.spec, raw);
+    return enqueue(session, *spec, raw);
   }
-  return route(session, *known.spec, raw);
+  return route(session, *spec, raw);
 }
 
 // The keys of this call are known to a server alone: COMMAND GETKEYS, then as ever.

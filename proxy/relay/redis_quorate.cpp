@@ -62,6 +62,11 @@ bool RedisDialect::quorate(Session& session) {
     session.transaction->aborted = true;
     return refuse(session, "ERR QUORATE is not part of a transaction");
   }
+  if (session.user != nullptr && !session.user->allows(*wire::find_command("info"))) {
+    return refuse(
+        session,
+        "NOPERM this user has no permissions to run the 'quorate' command, which needs +info");
+  }
   text_.clear();
   if (arguments.size() == 2 && base::equal_ignoring_case(arguments[1], "STATUS")) {
     append_status(session);

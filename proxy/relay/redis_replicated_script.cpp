@@ -21,8 +21,6 @@ using wire::RedisCommand;
 
 namespace {
 
-constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
-
 std::string another_key(std::string_view pool) {
   return "CROSSSLOT a transaction in pool '" + std::string(pool) +
          "', whose consistency is \"quorum\", is about one key";
@@ -147,14 +145,7 @@ std::optional<bool> RedisDialect::script_replicated(Session& session, const Comm
       text_.clear();
       wire::append_bulk(text_, script_name(arguments[2]));
       break;
-    case RedisCommand::kScriptExists:
-      text_.clear();
-      wire::append_array(text_, arguments.size() - 2);
-      for (size_t i = 2; i < arguments.size(); ++i) {
-        const bool known = shelf.find(session.pool, base::lower(arguments[i])) != nullptr;
-        wire::append_integer(text_, known ? 1 : 0);
-      }
-      break;
+    case RedisCommand::kScriptExists: return tell_shelved_scripts(session);
     case RedisCommand::kScriptFlush: {
       const bool is_valid =
           arguments.size() == 2 ||

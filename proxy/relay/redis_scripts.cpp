@@ -53,6 +53,7 @@ void RedisDialect::drop_stale_script_notes() {
 }
 
 void RedisDialect::show_script(const Session& session, std::string_view body) {
+  if (!guards_.of(session).empty()) return;  // dispatch_guarded() has shelved it without the guard
   drop_stale_script_notes();
   const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, body) ^ session.pool;
   if (seen_scripts_.insert(hash).second) relay_.facts().scripts.put(session.pool, body);
@@ -197,6 +198,18 @@ void RedisDialect::note_known_scripts(Session& session, Join& join) {
         relay_.facts().scripts.find(session.pool, base::lower(arguments[i])) != nullptr;
     join.memory.order.push_back(known ? 1 : 0);
   }
+}
+
+bool RedisDialect::tell_shelved_scripts(Session& session) {
+  const auto names = std::span(request_.arguments).subspan(2);
+  text_.clear();
+  wire::append_array(text_, names.size());
+  for (const std::string_view name : names) {
+    const bool known = relay_.facts().scripts.find(session.pool, base::lower(name)) != nullptr;
+    wire::append_integer(text_, known ? 1 : 0);
+  }
+  relay_.reply(session, text_);
+  return true;
 }
 
 /// A script is shown by the command at hand, or all are forgotten.

@@ -267,12 +267,11 @@ bool RedisDialect::hold_in_transaction(Session& session, const CommandSpec& spec
     return refuse_in_transaction(session, kTooLarge);
   }
   if (is_own(session, spec)) {
-    if (transaction.own.size() >= limits::kOwnInTransaction) {
-      return refuse_in_transaction(session, "ERR too many commands of this kind in a MULTI");
-    }
     transaction.own.push_back({transaction.queue_length, std::string(raw)});
   } else {
     transaction.queued.emplace_back(raw);
+    if (spec.id == RedisCommand::kConfigGet)
+      transaction.own.push_back({transaction.queue_length, {}});
     note_script_command(session, spec);
     const bool by_name = spec.id == RedisCommand::kEvalsha || spec.id == RedisCommand::kEvalshaRo;
     if (by_name) transaction.scripts.insert(base::lower(request_.arguments[1]));
@@ -287,6 +286,11 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
   Transaction& transaction = *session.transaction;
   if (spec.flags.has(wire::CommandFlag::kNoMulti)) {
     return refuse_in_transaction(session, "ERR Command not allowed inside a transaction");
+  }
+  const bool is_config_get = spec.id == RedisCommand::kConfigGet;
+  if (transaction.own.size() >= limits::kOwnInTransaction && !transaction.aborted &&
+      (is_config_get || is_own(session, spec))) {
+    return refuse_in_transaction(session, "ERR too many commands of this kind in a MULTI");
   }
   if (is_own(session, spec)) return hold_in_transaction(session, spec, raw);
   const std::vector<cluster::BackendId>& members = relay_.pool(session.pool).plan->members;
@@ -332,7 +336,12 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
     if (session.wait == Wait::kNone) transaction.aborted = true;
     return session.wait == Wait::kNone;
   }
-  relay_.forward(session, *session.pin, raw.data(), raw.size(), {.detail = session.database});
+  if (is_config_get) {
+    transaction.own.push_back({transaction.queue_length, {}});
+    forward_config_get(session, *session.pin, raw);  // a server that refused MULTI answers at once
+  } else {
+    relay_.forward(session, *session.pin, raw.data(), raw.size(), {.detail = session.database});
+  }
   ++transaction.queue_length;
   return true;
 }

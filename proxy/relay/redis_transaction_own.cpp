@@ -1,6 +1,7 @@
 // Commands of a transaction that are about the connection or the proxy: CLIENT, ROLE, ACL, PUBSUB,
 // CLUSTER. No backend can answer them, and its EXEC tells nothing of them: what it tells is held,
 // and they are done and answered at their places in it. Not if it tells that nothing was executed.
+// The reply is also held if it answers a CONFIG GET, so that the passwords can be masked.
 //
 //   EXEC             to the backend, as a join that is silent; the session waits, and EXEC is
 //                    dispatched again
@@ -11,6 +12,7 @@
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/relay/config_secrets.h"
 #include "proxy/relay/redis_dialect.h"
 
 namespace quorate::relay {
@@ -98,7 +100,9 @@ void RedisDialect::tell_exec(Session& session, std::string_view reply,
   session.replies_off = were_off || std::exchange(session.skip_next_reply, false);
   reply.remove_prefix(line_end + 2);
   std::string text;
-  const size_t all = static_cast<size_t>(*count) + own.size();
+  const auto masked =
+      static_cast<size_t>(std::ranges::count_if(own, &Transaction::Own::is_config_get));
+  const size_t all = static_cast<size_t>(*count) + own.size() - masked;
   wire::append_array(text, all);
   auto next = own.begin();
   for (size_t place = 0; place < all; ++place) {
@@ -106,6 +110,13 @@ void RedisDialect::tell_exec(Session& session, std::string_view reply,
       const size_t size = size_of_first(reply);
       text.append(reply.substr(0, size));
       reply.remove_prefix(size);
+      continue;
+    }
+    if (next->is_config_get()) {
+      const size_t size = size_of_first(reply);
+      text.append(without_secrets(reply.substr(0, size)));
+      reply.remove_prefix(size);
+      ++next;
       continue;
     }
     if (!text.empty()) relay_.reply(session, text);

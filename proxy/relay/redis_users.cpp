@@ -127,6 +127,18 @@ bool RedisDialect::may_stream(const Session& session, const CommandSpec& spec) c
          (spec.id != RedisCommand::kSortRo || session.user->reads_all_keys());
 }
 
+/// Returns true if the command is an operator's, although it does not change a backend.
+bool RedisDialect::needs_named_user(const Session& session, const CommandSpec& spec) const {
+  switch (spec.id) {
+    case RedisCommand::kClientPause:
+    case RedisCommand::kClientUnpause:
+    case RedisCommand::kPfselftest: return true;
+    case RedisCommand::kAclList:  // it shows the hashes of the other users' passwords
+      return relay_.pool(session.pool).plan->users != nullptr;
+    default: return false;
+  }
+}
+
 /// True: the session's user may not, and has been told.
 bool RedisDialect::refuse_by_user(Session& session, const CommandSpec& spec) {
   const AclUser& user = *session.user;

@@ -230,6 +230,7 @@ void Relay::on_time(base::Instant now) {
   sweep_idle_sessions();
   forget_late_leavers();
   if (any_pause_) end_pauses();
+  logins_.on_time();
   replication_->on_time();
   invalidations_->revive();
   monitors_->revive();

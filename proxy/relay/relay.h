@@ -27,6 +27,7 @@
 #include "proxy/relay/forward.h"
 #include "proxy/relay/invalidations.h"
 #include "proxy/relay/join.h"
+#include "proxy/relay/logins.h"
 #include "proxy/relay/monitors.h"
 #include "proxy/relay/notice.h"
 #include "proxy/relay/process_facts.h"
@@ -209,6 +210,7 @@ class Relay {
   base::Instant now() const { return now_; }
   base::WallTime wall_time() const { return wall_time_; }
   base::Random& random() { return random_; }
+  Logins& logins() { return logins_; }
 
   [[gnu::always_inline]] link::Upstream& upstream_for(PoolRuntime& pool, std::string_view key) {
     const PoolPlan& plan = *pool.plan;
@@ -610,6 +612,7 @@ class Relay {
   std::unique_ptr<Subscriptions> subscriptions_;
   std::unique_ptr<Invalidations> invalidations_;
   std::unique_ptr<Monitors> monitors_;
+  Logins logins_{*this};
   std::unique_ptr<Replication> replication_;
 
   std::vector<link::Link*> links_to_open_;

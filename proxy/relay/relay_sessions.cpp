@@ -540,6 +540,7 @@ void Relay::resume_if_possible(Session& session) {
     case Wait::kSideLink:
     case Wait::kBackend:
     case Wait::kPaused:
+    case Wait::kLogin:
     case Wait::kQuestion: break;
   }
   if (ready) make_runnable(session);

@@ -43,6 +43,7 @@ enum class Wait : uint8_t {
   kSideLink,  ///< until a side connection is free
   kBackend,   ///< until a backend connection has taken what is queued
   kPaused,    ///< until CLIENT PAUSE is over
+  kLogin,     ///< until the delay for wrong passwords is over (relay/logins.h)
   kQuestion,  ///< until a backend answered what the relay asked on its behalf
   kBlocked,   ///< until the blocking command before it is answered; it is still read from
 };
@@ -61,10 +62,12 @@ struct Transaction {
   std::string watched_key;
   base::Version watched;              ///< its version; zero: it was not there
   std::optional<base::SlabId> watch;  ///< the operation that looks at it, until that has ended
-  /// What the proxy answers itself, and how many commands were queued before it.
+  /// An element of EXEC's reply that the proxy makes itself, or changes.
   struct Own {
-    size_t place;
-    std::string command;
+    size_t place;         ///< the number of commands that were queued before it
+    std::string command;  ///< the proxy answers it; empty: the backend answers a CONFIG GET
+
+    bool is_config_get() const { return command.empty(); }
   };
   std::vector<Own> own;
   size_t queue_length = 0;
@@ -164,7 +167,9 @@ struct Session : link::Channel, Detours {
   size_t joined_bytes = 0;       ///< held of split commands' replies that are not whole yet
   uint32_t last_write_slot = 0;  ///< of the last command that may change data
   bool has_written = false;
-  uint32_t loss_number = 0;  ///< of the lost link that left a write of its in doubt
+  uint8_t failed_logins = 0;
+  bool has_waited_to_log_in = false;  ///< since its last wrong password
+  uint32_t loss_number = 0;           ///< of the lost link that left a write of its in doubt
 
   link::Link* side = nullptr;  ///< the side connection it has now: set_side()
   link::Link* pin = nullptr;   ///< the pinned connection it has now: set_pin()

@@ -35,3 +35,13 @@ function(embed_acceptor_scripts output)
   endforeach()
   file(CONFIGURE OUTPUT ${output} CONTENT "${result}" @ONLY)
 endfunction()
+
+# Makes one line of guard.lua, without comments, for script_guard.cpp to include.
+function(embed_script_guard output)
+  set(source ${CMAKE_SOURCE_DIR}/backends/redis/scripts/guard.lua)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
+  file(READ ${source} text)
+  string(REGEX REPLACE "(^|\n) *--[^\n]*" "" text "${text}")
+  string(REGEX REPLACE "\n[ \n]*" " " text "${text}")
+  file(CONFIGURE OUTPUT ${output} CONTENT "R\"lua(@text@)lua\"\n" @ONLY)
+endfunction()

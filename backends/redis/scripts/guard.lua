@@ -1,0 +1,126 @@
+-- The body of a function that returns a table like `redis`, whose calls obey the rules of one user.
+-- script_guard.cpp puts it on one line in front of the user's script, so comments stand on lines of
+-- their own. It passes `real`, the table that it replaces, and `rules`:
+--   denied          ' name name|subcommand … ': built-in commands that the user may not call
+--   containers      commands that have subcommands
+--   keyless, first, each, complex   permitted commands: without keys; the first argument is the
+--                   only key; each argument is a key; only the server can tell the keys
+--   others, categories   for newer commands: the default, then {category, verdict} in order
+--   keys            {pattern, may read, may write} for each rule; nil: keys are not checked
+--   sorts           true: SORT may read keys by a pattern
+--   channels        patterns
+-- A script can change the metatable of strings, so no method of a string is called here.
+if not real.acl_check_cmd then error('scripts of restricted users need Redis 7.0 or later') end
+local find, lower = string.find, string.lower
+local user = "ERR The user executing the script can't "
+local no_command = user .. 'run this command or subcommand'
+local no_key = user .. 'access at least one of the keys mentioned in the command arguments'
+local unknown = 'ERR Unknown Redis command called from script'
+
+local function is_in(list, name) return find(list, ' ' .. name .. ' ', 1, true) end
+local function is_name(word) return type(word) == 'string' and find(word, '^[^%z |]+$') end
+
+-- Returns the flags of a reply as a set. The script chooses the reply's form: RESP2 or RESP3.
+local function set_of(reply)
+  local set = {}
+  for key, value in pairs(reply.set or reply) do
+    local flag = reply.set and key or value
+    set[type(flag) == 'table' and flag.ok or flag] = true
+  end
+  return set
+end
+
+local function may_use(key, reads, writes)
+  if type(key) ~= 'string' then return false end
+  for _, rule in ipairs(rules.keys) do
+    if (rule[2] or not reads) and (rule[3] or not writes) and find(key, rule[1]) then return true end
+  end
+end
+
+-- Each of the next functions returns the error for a call, or nil if the call is permitted.
+local function check_newer(name, second)
+  local info = real.pcall('command', 'info', name)[1]
+  if info and next(info[10].set or info[10]) then
+    info = is_name(second) and real.pcall('command', 'info', name .. '|' .. second)[1]
+  end
+  if not info then return unknown end
+  -- A renamed command would pass the rules for its real name.
+  if lower(string.match(info[1], '[^|]*')) ~= name then return no_command end
+  local permitted, categories = rules.others, set_of(info[7])
+  for _, rule in ipairs(rules.categories) do
+    if categories[rule[1]] then permitted = rule[2] end
+  end
+  if not permitted then return no_command end
+end
+
+local function check_channel(channel)
+  if type(channel) == 'number' then channel = string.format('%.17g', channel) end
+  for _, pattern in ipairs(rules.channels) do
+    if type(channel) == 'string' and find(channel, pattern) then return end
+  end
+  return user .. 'publish to the channel mentioned in the command'
+end
+
+local function check_sort(words)
+  local i = 3
+  while i < #words do
+    local option = string.match(string.upper(words[i]), '^%Z*')
+    if option == 'GET' or (option == 'BY' and find(words[i + 1], '*', 1, true)) then
+      return 'ERR ' .. option .. ' option of SORT denied due to insufficient ACL permissions.'
+    end
+    i = i + ((option == 'BY' or option == 'STORE') and 2 or 1)
+  end
+end
+
+local function check_keys(name, ...)
+  if is_in(rules.first, name) then
+    if may_use(select(2, ...), true, true) then return end
+  elseif is_in(rules.each, name) then
+    local words, permitted = {...}, true
+    for i = 2, select('#', ...) do permitted = permitted and may_use(words[i], true, true) end
+    if permitted then return end
+  elseif is_in(rules.keyless, name) then
+    return
+  end
+  local keys = real.pcall('command', 'getkeysandflags', ...)
+  if keys.err and not find(keys.err, 'has no key arguments', 1, true) then return keys.err end
+  for _, key in ipairs(keys) do
+    local flags = set_of(key[2])
+    if not may_use(key[1], flags.access, flags.update or flags.insert or flags.delete) then
+      return no_key
+    end
+  end
+  if (name == 'sort' or name == 'sort_ro') and not rules.sorts then return check_sort({...}) end
+end
+
+local function check(...)
+  local name, second = ...
+  if not is_name(name) then return unknown end
+  name = lower(name)
+  if second and is_in(rules.containers, name) then
+    if not is_name(second) then return unknown end
+    name = name .. '|' .. lower(second)
+  end
+  if not (is_in(rules.first, name) or is_in(rules.each, name) or is_in(rules.complex, name) or
+          is_in(rules.keyless, name)) then
+    local is_denied = is_in(rules.denied, name) or find(name, '|', 1, true)
+    local problem = is_denied and no_command or check_newer(name, second)
+    if problem then return problem end
+  end
+  if name == 'publish' or name == 'spublish' then return check_channel(second) end
+  return rules.keys and check_keys(name, ...)
+end
+
+return setmetatable({
+  call = function(...)
+    local problem = check(...)
+    if problem then error({err = problem}) end
+    return real.call(...)
+  end,
+  pcall = function(...)
+    local problem = check(...)
+    if problem then return {err = problem} end
+    return real.pcall(...)
+  end,
+  acl_check_cmd = function(...) return real.acl_check_cmd(...) and not check(...) end,
+}, {__index = real, __metatable = false})

@@ -1,0 +1,49 @@
+// LoginFailures: the wrong passwords that all workers have seen lately. Workers ask it whether a
+// password is being guessed (logins.h); the control thread takes its reports for the log.
+//
+// Any thread may call it. Only a failure and a report take the lock. The table has a fixed size, so
+// two sources can share a counter.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "consensus/base/time.h"
+
+namespace quorate::relay {
+
+class LoginFailures {
+ public:
+  /// The failures in one pool since its last report. `client` and `user` are those of the last one.
+  struct Report {
+    std::string pool;
+    std::string client;
+    std::string user;
+    uint64_t count = 1;
+  };
+
+  /// `source`: a hash of the pool, the client's host and the user.
+  void add(uint64_t source, Report failure, base::Instant now);
+  /// Returns true while `source` fails more than once a second, after a burst of ten failures.
+  bool is_guessing(uint64_t source, base::Instant now) const;
+  /// Returns the reports that are due: for each pool at most one in ten seconds.
+  std::vector<Report> take_reports(base::Instant now);
+
+ private:
+  struct Unreported {
+    Report report{.count = 0};
+    base::Instant due{};
+  };
+
+  // A leaky bucket for each source: the time when its failures are forgotten.
+  std::array<std::atomic<base::Instant>, 4096> forgotten_at_{};
+  std::mutex mutex_;
+  std::map<std::string, Unreported> pools_;
+};
+
+}  // namespace quorate::relay

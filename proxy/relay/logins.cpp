@@ -1,0 +1,71 @@
+#include "proxy/relay/logins.h"
+
+#include <string>
+
+#include "consensus/cluster/hash.h"
+#include "proxy/relay/relay.h"
+
+namespace quorate::relay {
+
+namespace {
+
+constexpr uint8_t kFreeFailures = 5;
+constexpr base::Duration kConnectionDelay = std::chrono::seconds(1);
+constexpr base::Duration kHostDelay = std::chrono::milliseconds(100);
+
+}  // namespace
+
+// All unknown names count as one. The log never shows them: one may be a misplaced password.
+std::string_view Logins::known_name(const Session& session, std::string_view user) const {
+  const auto& users = relay_.pool(session.pool).plan->users;
+  const bool is_known = user == "default" || (users != nullptr && users->find(user) != nullptr);
+  return is_known ? user : "(unknown)";
+}
+
+uint64_t Logins::source_of(const Session& session, std::string_view user) const {
+  // One host can use all of 127.0.0.0/8, and all addresses of its IPv6 network.
+  const session::PeerAddress& peer = session.peer;
+  const int host_bytes = peer.ip_bytes == 4 && peer.ip[0] == 127 ? 1 : 8;
+  std::string source(peer.ip.begin(), peer.ip.begin() + host_bytes);
+  source.append(known_name(session, user));
+  return cluster::hash_of(cluster::HashKind::kXxh3, source) + session.pool;
+}
+
+bool Logins::must_wait(Session& session, std::string_view user) {
+  if (session.has_waited_to_log_in) return false;
+  const bool has_failed_often = session.failed_logins >= kFreeFailures;
+  if (!has_failed_often &&
+      !relay_.facts().login_failures.is_guessing(source_of(session, user), relay_.now())) {
+    return false;
+  }
+  const base::Instant due = relay_.now() + (has_failed_often ? kConnectionDelay : kHostDelay);
+  waiting_.emplace(due, session.id);
+  relay_.wake_at(due);
+  session.wait = Wait::kLogin;
+  return true;
+}
+
+void Logins::on_failure(Session& session, std::string_view user) {
+  PoolRuntime& pool = relay_.pool(session.pool);
+  ++pool.counters.auth_failures;
+  session.has_waited_to_log_in = false;
+  if (session.failed_logins < kFreeFailures) ++session.failed_logins;
+  relay_.facts().login_failures.add(source_of(session, user),
+                                    {.pool = pool.plan->name,
+                                     .client = session.peer.text(session.local_address()),
+                                     .user = std::string(known_name(session, user))},
+                                    relay_.now());
+}
+
+void Logins::on_time() {
+  while (!waiting_.empty() && waiting_.begin()->first <= relay_.now()) {
+    Session* session = relay_.find_session(waiting_.begin()->second);
+    waiting_.erase(waiting_.begin());
+    if (session == nullptr || session->dead || session->wait != Wait::kLogin) continue;
+    session->has_waited_to_log_in = true;
+    relay_.make_runnable(*session);
+  }
+  if (!waiting_.empty()) relay_.wake_at(waiting_.begin()->first);
+}
+
+}  // namespace quorate::relay

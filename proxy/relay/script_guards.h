@@ -1,0 +1,31 @@
+// ScriptGuards: one worker's cache of the guard of each user (backends/redis/script_guard.h).
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "backends/redis/script_guard.h"
+#include "proxy/session/session.h"
+
+namespace quorate::relay {
+
+class ScriptGuards {
+ public:
+  /// Returns the guard for the scripts of `session`; empty if they need none. The view is valid
+  /// until a call for another user.
+  std::string_view of(const session::Session& session) {
+    if (session.user == nullptr) return {};
+    if (const auto found = guards_.find(session.user); found != guards_.end()) return found->second;
+    if (guards_.size() >= kMostUsers) guards_.clear();
+    return guards_[session.user] = redis::script_guard(*session.user, session.replicated);
+  }
+
+ private:
+  static constexpr size_t kMostUsers = 1024;  // each reload makes all users anew
+
+  std::map<std::shared_ptr<const wire::AclUser>, std::string> guards_;
+};
+
+}  // namespace quorate::relay
