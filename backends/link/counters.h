@@ -7,6 +7,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #include "consensus/base/time.h"
 
@@ -47,6 +48,11 @@ struct BackendCounters {
   LatencyHistogram latency;
 };
 
+/// Limits that a client can run into, and their keys in quorate.toml.
+enum class ClientLimit : uint8_t { kMaxClientOutput, kSideConnections, kPinnedConnections };
+inline constexpr std::array<std::string_view, 3> kClientLimitKeys = {
+    "max_client_output", "side_connections", "pinned_connections"};
+
 struct PoolCounters {
   uint64_t clients = 0;  ///< now
   uint64_t blocked = 0;  ///< of them, in a blocking command
@@ -58,6 +64,7 @@ struct PoolCounters {
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
   uint64_t auth_failures = 0;  ///< logins with a wrong user or password
+  std::array<uint64_t, kClientLimitKeys.size()> limits_reached{};  ///< by ClientLimit
 };
 
 }  // namespace quorate::link

@@ -35,6 +35,13 @@ struct UpstreamRules {
   base::Duration backoff{};
   base::Duration backoff_max{};
   bool preconnect = true;
+
+  /// How long a command may wait for a side connection.
+  base::Duration side_wait() const {
+    const bool is_sooner =
+        request_timeout > base::Duration::zero() && request_timeout < busy_timeout;
+    return is_sooner ? request_timeout : busy_timeout;
+  }
 };
 
 /// A read that waits for a side link, to be asked there (again).

@@ -50,6 +50,9 @@ void add(link::PoolCounters& sum, const link::PoolCounters& more) {
   sum.bytes_in += more.bytes_in;
   sum.bytes_out += more.bytes_out;
   sum.auth_failures += more.auth_failures;
+  for (size_t i = 0; i < sum.limits_reached.size(); ++i) {
+    sum.limits_reached[i] += more.limits_reached[i];
+  }
 }
 
 void add(link::BackendCounters& sum, const link::BackendCounters& more) {
@@ -262,6 +265,14 @@ std::string render_metrics(const relay::ServingPlan& plan, const std::vector<Wor
   per_pool("quorate_client_received_bytes_total", "counter", "Bytes from clients.",
            &Pool::bytes_in);
   per_pool("quorate_client_sent_bytes_total", "counter", "Bytes to clients.", &Pool::bytes_out);
+  page.family("quorate_client_limits_reached_total", "counter",
+              "Clients that were closed or refused, by the configuration key of the limit.");
+  for (const PoolSum& pool : pools) {
+    for (size_t i = 0; i < link::kClientLimitKeys.size() && !pool.labels.empty(); ++i) {
+      page.sample(fmt::format("{},limit=\"{}\"", pool.labels, link::kClientLimitKeys[i]),
+                  pool.counters.limits_reached[i]);
+    }
+  }
   page.family("quorate_ring_epoch", "gauge", "Grows with every change of the pool's ring.");
   for (size_t id = 0; id < pools.size(); ++id) {
     if (plan.pools[id] != nullptr) page.sample(pools[id].labels, plan.pools[id]->epoch);

@@ -533,6 +533,8 @@ void Worker::arm_timer() {
         auto& worker = *static_cast<Worker*>(handle->data);
         worker.timer_due_ = base::kNever;
         worker.relay_.on_time(worker.now());
+        auto reports = worker.relay_.take_limit_reports();
+        if (!reports.empty()) worker.upcalls_.on_limit_reports(std::move(reports));
       },
       static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)), 0);
 }

@@ -31,6 +31,7 @@ class Worker {
   /// What a worker tells the control thread, on the worker's thread.
   struct Upcalls {
     std::function<void(uint32_t worker, std::vector<relay::LinkEvent>)> on_link_events;
+    std::function<void(std::vector<relay::LimitReport>)> on_limit_reports;
     std::function<void(uint32_t worker)> on_drained;
     std::function<void(uint32_t worker)> on_handed_over;
     /// Asks all workers, this one too, and has the answers sent to gathered().

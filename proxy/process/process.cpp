@@ -270,6 +270,17 @@ bool Process::start_workers() {
             mailbox_.post(
                 [this, worker, events = std::move(events)] { on_link_events(worker, events); });
           },
+      .on_limit_reports =
+          [this](std::vector<relay::LimitReport> reports) {
+            mailbox_.post([all = std::move(reports)] {
+              for (const relay::LimitReport& one : all) {
+                io::log_warn("client reached a limit", {{"pool", one.pool},
+                                                        {"client", one.client},
+                                                        {"limit", one.limit},
+                                                        {"effect", one.effect}});
+              }
+            });
+          },
       .on_drained = [this](uint32_t) { mailbox_.post([this] { on_worker_drained(); }); },
       .on_handed_over = [this](uint32_t) { mailbox_.post([this] { on_handed_over(); }); },
       .on_gathering =

@@ -375,7 +375,7 @@ void RedisDialect::append_client_info(const Session& session, size_t running,
   const bool queues = session.transaction != nullptr && session.transaction->open;
   add("multi", queues ? std::to_string(session.transaction->queue_length) : "-1");
   const size_t unsent = session.output.size() + session.slots.held_bytes();
-  number("qbuf", session.carry.size() + running);
+  number("qbuf", session.carry.size() + session.backlog_bytes() + running);
   add("qbuf-free", "0");
   add("argv-mem", "0");
   add("multi-mem", "0");
@@ -384,7 +384,7 @@ void RedisDialect::append_client_info(const Session& session, size_t running,
   add("obl", "0");
   add("oll", "0");
   number("omem", unsent);
-  number("tot-mem", session.carry.size() + running + unsent);
+  number("tot-mem", session.carry.size() + session.backlog_bytes() + running + unsent);
   add("events", "r");
   add("cmd", known ? wire::redis_command_table()[session.last_command].name : "NULL");
   add("user", user_of(session));

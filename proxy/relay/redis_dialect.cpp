@@ -320,6 +320,10 @@ bool RedisDialect::refuse_pick(Session& session, const link::Upstream& upstream)
   if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
     return refuse(session, std::exchange(session.tracking->refusal, {}));
   }
+  if (session.side_deadline == relay_.now() && upstream.available()) {
+    return refuse(session,
+                  "ERR all side_connections to backend " + upstream.label() + " are in use");
+  }
   if (inquiry != inquiries_.end() && !inquiry->second.refusal.empty()) {
     text_ = std::move(inquiry->second.refusal);
     const bool is_lost = inquiry->second.is_lost;

@@ -92,6 +92,12 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     if (pools_[id] == nullptr) pools_[id] = std::make_unique<PoolRuntime>();
     const auto users_before = pools_[id]->plan != nullptr ? pools_[id]->plan->users : nullptr;
     const auto epoch_before = pools_[id]->plan != nullptr ? pools_[id]->plan->epoch : 0;
+    const uint32_t max_pipeline = plan_->pools[id]->max_pipeline;
+    if (pools_[id]->plan != nullptr && max_pipeline < pools_[id]->plan->max_pipeline) {
+      sessions_.for_each([&](Session& session) {
+        if (session.pool == id) session.pacing.limit_window(max_pipeline);
+      });
+    }
     pools_[id]->plan = plan_->pools[id];
     if (pools_[id]->plan->epoch != epoch_before) {
       if (pools_[id]->plan->follows_servers) settle_sessions(static_cast<cluster::PoolId>(id));
@@ -216,8 +222,10 @@ void Relay::on_time(base::Instant now) {
       if (link.state() != link::LinkState::kClosed) links.push_back(&link);
     });
     for (link::Link* link : links) expire_link(*upstream, *link);
+    reclaim_lent(*upstream, links);
     upstream->forget_closed();
     expire_deferred(*upstream);
+    expire_side_waiters(*upstream);
     if (!upstream->removed()) subscriptions_->on_time(*upstream);
     if (upstream->down() && !upstream->removed()) {
       if (upstream->retry_at() <= now) {
@@ -228,6 +236,7 @@ void Relay::on_time(base::Instant now) {
     }
   }
   sweep_idle_sessions();
+  check_paused_readers();
   forget_late_leavers();
   if (any_pause_) end_pauses();
   logins_.on_time();
@@ -377,12 +386,15 @@ void Relay::settle() {
     if (session == nullptr) continue;
     session->runnable = false;
     if (session->has_steps() && !session->dead) go_on(*session);
+    if (session->postponed != nullptr && !session->dead) ask_postponed(*session);
     if (session->wait != Wait::kNone) continue;
     if (session->backlog != nullptr) [[unlikely]] {
       work_off_backlog(*session);
     } else {
       consume(*session, session->carry.data(), session->carry.data() + session->carry.size());
     }
+    decide_on_reading(*session);
+    if (session->input_ended && session->wait == Wait::kNone) end_input(*session);
     attend(*session);
   }
   unsettled_ = false;

@@ -27,6 +27,7 @@
 #include "proxy/relay/forward.h"
 #include "proxy/relay/invalidations.h"
 #include "proxy/relay/join.h"
+#include "proxy/relay/limit_report.h"
 #include "proxy/relay/logins.h"
 #include "proxy/relay/monitors.h"
 #include "proxy/relay/notice.h"
@@ -177,6 +178,8 @@ class Relay {
   void keep_rest(const Through& through, size_t taken);
   bool has_through() const { return through_.bytes != nullptr; }
   std::vector<LinkEvent>& events() { return events_; }
+  /// For the log. The io layer takes them after on_time().
+  std::vector<LimitReport> take_limit_reports() { return std::exchange(limit_reports_, {}); }
   /// Questions that every worker has to answer; then on_gathered().
   struct Gathering {
     base::SlabId session;
@@ -461,7 +464,6 @@ class Relay {
   // Sessions.
   void consume(Session& session, const char* begin, const char* end);
   const char* dispatch_all(Session& session, const char* begin, const char* end);
-  void decide_on_reading(Session& session);
   void keep_in_backlog(Session& session, const char* begin, const char* end);
   void work_off_backlog(Session& session);
   void drop_backlog(Session& session);
@@ -479,7 +481,7 @@ class Relay {
   void go_on(Session& session);
   void resume_if_possible(Session& session);
   void fill_slot(Session& session, uint32_t slot, const char* bytes, size_t count, bool last);
-  void after_fill(Session& session);
+  void after_fill(Session& session, size_t count, bool last);
   void cut_off(Session& session);
   void break_off(Session& session);
   void end_unanswered(Session& session);
@@ -493,6 +495,21 @@ class Relay {
   static char type_of_push(const Session& session, std::string_view message);
   void end_waiting(link::Upstream& upstream);
   static void forget_waiting(link::Link& link);
+
+  // Clients that do not read (relay_pacing.cpp).
+  void decide_on_reading(Session& session);
+  void check_paused_readers();
+  void consume_with_care(Session& session, const char* begin, const char* end, size_t fresh);
+  void after_fill_of_waiting(Session& session, size_t count, bool last);
+  void note_large_value(Session& session, uint64_t size);
+  void pace(Session& session);
+  bool postpone(link::Link& link, const link::Pending& pending, Session& session);
+  void ask_postponed(Session& session);
+  void report_limit(const Session& session, link::ClientLimit limit, std::string_view effect);
+  void check_stalls_soon();
+  void expire_side_waiters(link::Upstream& upstream);
+  void reclaim_lent(link::Upstream& upstream, const std::vector<link::Link*>& links);
+  bool reclaim(Session& holder, link::Link& lent, bool is_needed);
 
   // Requests.
   uint32_t open_request(Session& session, link::Link& link, RequestTraits traits);
@@ -590,6 +607,7 @@ class Relay {
   base::WallTime wall_time_{};
   base::Instant next_deadline_ = base::kNever;
   base::Instant next_idle_sweep_ = base::kNever;
+  base::Instant next_pause_check_ = base::kNever;
   base::Random random_;
   bool draining_ = false;
   bool any_pause_ = false;   // a CLIENT PAUSE may have to be ended
@@ -628,6 +646,7 @@ class Relay {
   };
   std::vector<Leaver> leavers_;  // sessions whose socket is gone
   std::vector<LinkEvent> events_;
+  std::vector<LimitReport> limit_reports_;
   std::deque<HeldRequest> held_;
   size_t held_bytes_ = 0;
   base::Instant moved_noted_{};
@@ -716,10 +735,10 @@ class Relay {
   open_request(session, link, traits);
 }
 
-[[gnu::always_inline]] inline void Relay::after_fill(Session& session) {
+[[gnu::always_inline]] inline void Relay::after_fill(Session& session, size_t count, bool last) {
   attend(session);
   if (session.wait != Wait::kNone) [[unlikely]]
-    resume_if_possible(session);
+    after_fill_of_waiting(session, count, last);
   if (session.output.size() + session.slots.held_bytes() >
       pool(session.pool).plan->max_client_output) [[unlikely]] {
     cut_off(session);
@@ -731,7 +750,7 @@ class Relay {
   if (through_.session == &session) [[unlikely]]
     settle_through();
   session.slots.fill(chunks_, slot, bytes, count, last, session.output);
-  after_fill(session);
+  after_fill(session, count, last);
 }
 
 }  // namespace quorate::relay

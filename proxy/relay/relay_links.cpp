@@ -247,6 +247,9 @@ void Relay::deliver_to_session(Link& link, Pending& pending, const ReplyPiece& p
   if (!piece.whole()) [[unlikely]]
     return deliver_large(link, pending, *session, piece);
   if (session->bulky > 0) [[unlikely]] {
+    // A large read from the socket may bring a large reply whole.
+    if (piece.size > limits::kReadBytes && !link.is_lent() && postpone(link, pending, *session))
+      return;
     if (piece.size <= limits::kReadBytes / 2) --session->bulky;
   }
   if (pending.shape == 0) [[likely]] {
@@ -328,8 +331,11 @@ void Relay::finish_on_lent(Link& lent) {
 void Relay::deliver_large(Link& link, Pending& pending, Session& session, const ReplyPiece& piece) {
   if (piece.first) {
     session.bulky = kBulkyFor;
-    if (!link.is_lent() && link.announced() > limits::kHeldReplyBytes &&
-        ask_again_aside(link, pending, session)) {
+    note_large_value(session,
+                     link.announced() != SIZE_MAX ? link.announced() : limits::kHeldReplyBytes);
+    const bool is_too_large = link.announced() > limits::kHeldReplyBytes;
+    if (!link.is_lent() && ((is_too_large && ask_again_aside(link, pending, session)) ||
+                            postpone(link, pending, session))) {
       pending.kind = PendingKind::kDiscard;
       return;
     }
@@ -352,7 +358,7 @@ void Relay::stream(Link& link, Session& session, uint32_t slot, std::string_view
     } else {
       session.slots.begin_front();
     }
-    after_fill(session);
+    after_fill(session, bytes.size(), last);
   } else {
     fill_slot(session, slot, bytes.data(), bytes.size(), last);
   }
@@ -362,7 +368,7 @@ void Relay::stream(Link& link, Session& session, uint32_t slot, std::string_view
 }
 
 void Relay::update_flow(Session& session, Link& lent) {
-  const size_t most = lent.wants_reading ? limits::kOutputHighWater : limits::kOutputHighWater / 2;
+  const size_t most = lent.wants_reading ? session.pacing.high_water() : session.pacing.low_water();
   bool wants = session.output.size() <= most;
   const bool in_reply = lent.in_large_reply() && !lent.pendings().empty();
   // Invalidations are not to pile up at the backend.
@@ -372,10 +378,16 @@ void Relay::update_flow(Session& session, Link& lent) {
     wants = front.kind != PendingKind::kReply || session.slots.is_head(front.slot) ||
             session.slots.held_bytes() <= limits::kOutputHighWater;
   }
+  if (!wants && session.buffers_lent) {
+    wants = session.held_bytes() + 2 * limits::kBulkReadBytes <=
+            pool(session.pool).plan->max_client_output;
+  }
   if (wants == lent.wants_reading) return;
+  lent.note_progress(now_);
   lent.wants_reading = wants;
   attend(lent);
   if (!wants) {
+    check_stalls_soon();
     if (waits_for_client(lent)) note_deadline(deadline_of(lent.pendings().front(), lent));
     return;
   }
@@ -395,7 +407,7 @@ base::Instant Relay::deadline_of(const Pending& pending, const Link& link) const
   if (!link.is_lent()) {
     return std::clamp(link.progress(), pending.arrival, pending.arrival + patience) + limit;
   }
-  if (link.in_large_reply() && !link.wants_reading) limit = std::max(limit, patience);
+  if (!link.wants_reading) limit = std::max(limit, patience);
   // A command that the server may let wait for ever: what counts is its reply, which has begun.
   if (pending.arrival == base::kNever) return link.progress() + limit;
   return std::max(pending.arrival, link.progress()) + limit;
@@ -405,15 +417,14 @@ base::Instant Relay::deadline_of(const Pending& pending, const Link& link) const
 // that owes the rest of an upload of which the server has all that came.
 bool Relay::waits_for_client(const Link& link) {
   if (!link.is_lent() || link.pendings().empty()) return false;
-  if (link.in_large_reply()) return !link.wants_reading;
+  if (link.in_large_reply() || !link.wants_reading) return !link.wants_reading;
   if (!link.pendings().front().is_upload || link.unsent() > 0) return false;
   const Session* session = find_live(link.owner);
   return session != nullptr && session->large != nullptr && session->large->link == &link;
 }
 
 bool Relay::ask_again_aside(Link& link, const Pending& pending, Session& session) {
-  const bool later_write =
-      session.has_written && static_cast<int32_t>(session.last_write_slot - pending.slot) > 0;
+  const bool later_write = session.has_write_after(pending.slot);
   Upstream& upstream = *upstreams_[link.upstream()];
   // A session is asked aside by one backend at a time: it has one side link.
   const auto here = std::ranges::count_if(upstream.deferred(), [&](const link::DeferredAsk& ask) {
@@ -434,6 +445,9 @@ bool Relay::ask_again_aside(Link& link, const Pending& pending, Session& session
   link.requests().copy_range(chunks_, link.front_begin(), pending.end, ask.bytes);
   ++upstream.counters.retried;
   ++session.deferred;
+  // Its next commands must not get onto the side link before earlier ones that may still go there.
+  session.unsettled = true;
+  check_stalls_soon();
   upstream.deferred().push_back(std::move(ask));
   serve_side_waiters(upstream);
   return true;
@@ -557,7 +571,7 @@ void Relay::finish_join(Join& join) {
     if (join.is_silent) rendered.clear(chunks_);
     if (through_.session == session) settle_through();
     session->slots.fill(chunks_, join.slot, rendered, true, session->output);
-    after_fill(*session);
+    after_fill(*session, join.held_bytes, true);
   }
   if (free_join_memory_.size() < kKeptJoinMemory) {
     for (Fragment& fragment : join.fragments()) {

@@ -118,15 +118,18 @@ void Relay::refuse_waiters(Upstream& upstream) {
 }
 
 void Relay::expire_deferred(Upstream& upstream) {
-  const base::Duration timeout = upstream.rules().request_timeout;
-  if (timeout == base::Duration::zero()) return;
+  const base::Duration timeout = upstream.rules().side_wait();
   auto& deferred = upstream.deferred();
   while (!deferred.empty()) {
     const Pending pending = deferred.front().pending;
     if (pending.arrival + timeout > now_) return note_deadline(pending.arrival + timeout);
     deferred.front().bytes.clear(chunks_);
     deferred.pop_front();
-    if (Session* session = find_live(pending.owner)) --session->deferred;
+    if (Session* session = find_live(pending.owner)) {
+      --session->deferred;
+      report_limit(*session, link::ClientLimit::kSideConnections,
+                   "a read failed: none was free in time");
+    }
     end_request(upstream, pending, RequestEnd::kTimedOut);
   }
 }

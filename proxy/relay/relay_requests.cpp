@@ -43,6 +43,9 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstrea
     // While some of its requests are on a side link, those to the same backend follow them there.
     if (session.side == nullptr || session.deferred != 0) return wait(Wait::kAnswered);
     if (session.side->upstream() == upstream.number() && session.side->flavor() == session.flavor) {
+      // A long pipeline gives the link back when others wait for one.
+      const bool is_needed = !upstream.side_waiters().empty() || !upstream.deferred().empty();
+      if (is_needed && session.slots.in_flight() != 0) return wait(Wait::kAnswered);
       chosen = session.side;
     } else if (large) {
       return wait(Wait::kAnswered);
@@ -58,6 +61,13 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstrea
         if (just_failed || upstream.side_waiters().size() >= limits::kSideWaiters) {
           return Pick::kUnavailable;
         }
+        if (session.side_deadline == now_) {
+          report_limit(session, link::ClientLimit::kSideConnections,
+                       "a command was refused: none was free in time");
+          return Pick::kUnavailable;
+        }
+        session.side_deadline = now_ + upstream.rules().side_wait();
+        check_stalls_soon();
         upstream.side_waiters().push_back(session.id);
         return wait(Wait::kSideLink);
       }
@@ -353,6 +363,7 @@ void Relay::ask(Session& session, link::Link& link, std::string_view bytes, uint
 }
 
 Join& Relay::open_join(Session& session, JoinKind kind, uint32_t fragments, bool is_silent) {
+  session.pacing.begin_carefully();
   Join& join = joins_.emplace();
   join.session = session.id;
   join.slot = session.slots.open();

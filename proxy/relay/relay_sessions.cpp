@@ -15,6 +15,8 @@ Session& Relay::open_session(cluster::PoolId pool_id, uint64_t client_id, base::
       pool_id, redis ? link::Flavor::kResp2 : link::Flavor::kMemcachedText, client_id, now);
   session.last_input = now;
   session.replicated = runtime.plan->replicated;
+  session.pacing.limit_window(runtime.plan->max_pipeline);
+  if (session.replicated) session.pacing.begin_carefully();
   if (redis) {
     redis_->begin(session);
   } else {
@@ -33,9 +35,15 @@ void Relay::on_client_bytes(Session& session, const char* begin, const char* end
                             base::Instant now) {
   now_ = now;
   session.last_input = now;
-  pool(session.pool).counters.bytes_in += static_cast<size_t>(end - begin) - session.carry.size();
+  const size_t fresh = static_cast<size_t>(end - begin) - session.carry.size();
+  pool(session.pool).counters.bytes_in += fresh;
   may_borrow_ = true;
-  consume(session, begin, end);
+  if (session.wait != Wait::kNone || session.backlog != nullptr ||
+      session.output.size() > limits::kOutputHighWater / 2) [[unlikely]] {
+    consume_with_care(session, begin, end, fresh);
+  } else {
+    consume(session, begin, end);
+  }
   may_borrow_ = false;
   if (unsettled_) [[unlikely]]
     settle();
@@ -43,45 +51,50 @@ void Relay::on_client_bytes(Session& session, const char* begin, const char* end
 
 void Relay::consume(Session& session, const char* begin, const char* end) {
   const char* rest = dispatch_all(session, begin, end);
-  if (session.is_blocked() || session.backlog != nullptr) [[unlikely]] {
+  const size_t left = static_cast<size_t>(end - rest);
+  if (session.wait == Wait::kNone && !session.closing) [[likely]]
+    return session.carry.keep(rest, left);
+  if (session.closing) attend(session);
+  // The client may be read while it waits, and a carry has to fit in front of the next read.
+  if (left > limits::kReadBytes) {
     keep_in_backlog(session, rest, end);
   } else {
-    session.carry.keep(rest, static_cast<size_t>(end - rest));
+    session.carry.keep(rest, left);
   }
   decide_on_reading(session);
 }
 
-// A blocked client is read from, so that its end is noticed; what it sends meanwhile is kept.
 void Relay::keep_in_backlog(Session& session, const char* begin, const char* end) {
   if (session.backlog == nullptr && begin != end) {
     session.backlog = std::make_unique<base::ByteChain>();
   }
   if (begin != end) session.backlog->append(chunks_, begin, static_cast<size_t>(end - begin));
   session.carry.release();
-  // (During CLIENT PAUSE it has to wait instead: decide_on_reading.)
-  if (session.backlog != nullptr && session.wait != Wait::kPaused &&
-      session.backlog->size() > pool(session.pool).plan->max_client_output)
-    cut_off(session);
 }
 
 // As if it were read now, a piece at a time.
 void Relay::work_off_backlog(Session& session) {
   base::ByteChain& backlog = *session.backlog;
-  const auto piece = std::make_unique_for_overwrite<char[]>(2 * limits::kReadBytes);
-  while (!backlog.empty() && session.wait == Wait::kNone && !session.closing) {
-    const size_t size = std::min(backlog.size(), 2 * limits::kReadBytes);
-    backlog.copy_out(0, size, piece.get());
-    const char* rest = dispatch_all(session, piece.get(), piece.get() + size);
-    const size_t used = static_cast<size_t>(rest - piece.get());
+  std::string joined;
+  bool spans_chunks = false;  // the next command does not end in the first chunk
+  while (!backlog.empty() && session.wait == Wait::kNone && !session.closing && !session.runnable) {
+    std::string_view piece(backlog.head()->data() + backlog.head()->begin, backlog.head()->size());
+    if (spans_chunks) {
+      joined.resize(std::min(backlog.size(), 2 * limits::kReadBytes));
+      backlog.copy_out(0, joined.size(), joined.data());
+      piece = joined;
+    }
+    const char* rest = dispatch_all(session, piece.data(), piece.data() + piece.size());
+    const size_t used = static_cast<size_t>(rest - piece.data());
     backlog.consume(chunks_, used);
-    if (used == 0 && session.wait == Wait::kNone) {
+    if (used == 0 && spans_chunks && session.wait == Wait::kNone && !session.runnable) {
       // A command whose end is yet to be read, and so there is nothing behind it.
-      session.carry.keep(piece.get(), size);
+      session.carry.keep(piece.data(), piece.size());
       backlog.clear(chunks_);
     }
+    spans_chunks = used == 0;
   }
   if (backlog.empty() || session.closing) drop_backlog(session);
-  decide_on_reading(session);
 }
 
 void Relay::drop_backlog(Session& session) {
@@ -106,13 +119,16 @@ const char* Relay::dispatch_all(Session& session, const char* begin, const char*
     return p != end || (session.large != nullptr && session.large->complete);
   };
   while (has_more() && session.wait == Wait::kNone && !session.closing) {
-    if (session.slots.in_flight() >= plan.max_pipeline) {
+    if (session.slots.in_flight() >= session.pacing.window() && session.large == nullptr) {
       session.wait = Wait::kPipeline;
       break;
     }
-    if (session.output.size() > limits::kOutputHighWater) {
-      session.wait = Wait::kOutput;
-      break;
+    if (session.output.size() > limits::kOutputHighWater && session.large == nullptr) [[unlikely]] {
+      session.pacing.limit_credit(session.held_bytes());
+      if (session.output.size() > session.pacing.high_water()) {
+        session.wait = Wait::kOutput;
+        break;
+      }
     }
     if (is_paused(runtime) && !runtime.pauses_writes_only) [[unlikely]] {
       wait_for_unpause(session);
@@ -134,18 +150,6 @@ const char* Relay::dispatch_all(Session& session, const char* begin, const char*
     p += used;
   }
   return session.closing ? end : p;
-}
-
-void Relay::decide_on_reading(Session& session) {
-  // During CLIENT PAUSE a client that sends much has to wait with it.
-  const bool has_much = session.wait == Wait::kPaused && session.backlog != nullptr &&
-                        session.backlog->size() > limits::kOutputHighWater;
-  const bool waits = (session.wait != Wait::kNone && !session.is_blocked()) || has_much;
-  const bool wants_reading = !waits && !session.closing;
-  if (wants_reading != session.wants_reading) {
-    session.wants_reading = wants_reading;
-    attend(session);
-  }
 }
 
 size_t Relay::consume_large(Session& session, const char* begin, const char* end) {
@@ -185,6 +189,7 @@ size_t Relay::consume_large(Session& session, const char* begin, const char* end
 
 void Relay::finish_large(Session& session) {
   session::LargeInput& large = *session.large;
+  note_large_value(session, large.uploaded + large.held.size());  // it may be read next
   switch (large.sink) {
     case session::LargeInput::Sink::kHold: large.complete = true; return;
     case session::LargeInput::Sink::kNowhere: break;
@@ -214,6 +219,8 @@ void Relay::begin_upload(Session& session, link::Link& link, std::string_view by
   // Not complete: until it is, whatever was sent of it is certainly not executed.
   link.pendings().back().end = UINT64_MAX;
   session.large->link = &link;
+  session.last_input = now_;
+  check_stalls_soon();
 }
 
 void Relay::upload(Session& session, const char* bytes, size_t count) {
@@ -221,6 +228,7 @@ void Relay::upload(Session& session, const char* bytes, size_t count) {
   session::LargeInput& large = *session.large;
   link::Link& link = *large.link;
   large.uploaded += count;
+  session.last_input = now_;  // the bytes may have waited for the backend, unread
   if (!large.answered) link.pendings().back().arrival = now_;  // the limit is for standing still
   link.requests().release_sent(chunks_);
   if (may_borrow_ && count >= kThroughBytes && link.state() == link::LinkState::kReady &&
@@ -241,6 +249,7 @@ void Relay::keep_rest(const Through& through, size_t taken) {
   } else if (count > 0) {
     through.session->output.append(chunks_, rest, count);
     attend(*through.session);
+    decide_on_reading(*through.session);
   }
 }
 
@@ -272,7 +281,10 @@ void Relay::lose_framing(Session& session, std::string_view error) {
 // A command that is here in part will never be whole; one that only waits for its turn still runs.
 void Relay::end_input(Session& session) {
   session.input_ended = true;
-  if (session.large != nullptr && !session.large->complete) abandon_upload(session);
+  const bool may_have_rest = session.wait != Wait::kNone || session.backlog != nullptr;
+  if (session.large != nullptr && !session.large->complete && !may_have_rest) {
+    abandon_upload(session);
+  }
   attend(session);
 }
 
@@ -285,18 +297,20 @@ void Relay::on_client_end(Session& session, base::Instant now) {
     wait_for_unpause(session);
   }
   end_input(session);
-  if (session.wait == Wait::kBlocked) redis_->stop_waiting(session);
+  if (session.wait == Wait::kBlocked && !session.dead) redis_->stop_waiting(session);
   settle();
 }
 
 [[gnu::always_inline]] inline void Relay::take_output(Session& session, size_t count) {
   session.output.consume(chunks_, count);
-  if (session.wait != Wait::kNone) resume_if_possible(session);
-  if (session.any_detour()) [[unlikely]] {
+  if (session.wait != Wait::kNone || session.has_lent) [[unlikely]] {
+    session.pacing.on_read(count);
+    session.last_input = now_;  // a client that reads the replies of a long pipeline is not idle
     session.for_each_lent([&](link::Link& lent) {
-      if (lent.in_large_reply()) lent.note_progress(now_);
+      if (lent.in_large_reply() || !lent.wants_reading) lent.note_progress(now_);
       update_flow(session, lent);
     });
+    pace(session);
   }
   if (unsettled_) [[unlikely]]
     settle();
@@ -395,6 +409,10 @@ void Relay::forget(Session& session) {
 void Relay::cut_off(Session& session) {
   if (session.dead) return;
   ++pool(session.pool).counters.clients_cut_off;
+  if (session.held_bytes() + session.joined_bytes > pool(session.pool).plan->max_client_output) {
+    report_limit(session, link::ClientLimit::kMaxClientOutput,
+                 "it was closed: too many bytes of commands and replies were held for it");
+  }
   kill(session);
 }
 
@@ -416,7 +434,8 @@ void Relay::end_unanswered(Session& session) {
   if (through_.session == &session) settle_through();
   session.dead = true;
   session.closing = true;
-  session.wants_reading = false;
+  decide_on_reading(session);
+  if (session.has_lent) check_stalls_soon();
   session.slots.clear(chunks_);
   attend(session);
 }
@@ -528,10 +547,8 @@ void Relay::resume_if_possible(Session& session) {
   bool ready = false;
   switch (session.wait) {
     case Wait::kAnswered: ready = session.slots.in_flight() == 0; break;
-    case Wait::kPipeline:
-      ready = session.slots.in_flight() <= pool(session.pool).plan->max_pipeline / 2;
-      break;
-    case Wait::kOutput: ready = session.output.size() <= limits::kOutputHighWater / 2; break;
+    case Wait::kPipeline: ready = session.slots.in_flight() <= session.pacing.window() / 2; break;
+    case Wait::kOutput: ready = !session.is_output_full(); break;
     case Wait::kBlocked:
       ready = session.slots.in_flight() == 0;
       if (ready) count_blocked(session, false);
@@ -609,7 +626,7 @@ void Relay::end_session(base::SlabId id, std::string_view error, bool is_lost) {
   if (session == nullptr || session->closing) return;
   ++pool(session->pool).counters.own_errors;
   session->closing = true;
-  session->wants_reading = false;
+  decide_on_reading(*session);
   if (is_lost && hang_up(*session, true)) return attend(*session);
   fill_slot(*session, session->slots.open(), error.data(), error.size(), true);
 }

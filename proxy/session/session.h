@@ -27,19 +27,21 @@
 #include "proxy/session/blocked_command.h"
 #include "proxy/session/client_filter.h"
 #include "proxy/session/dump.h"
+#include "proxy/session/pacing.h"
+#include "proxy/session/postponed_reads.h"
 #include "proxy/session/reply_slots.h"
 #include "proxy/session/subscriber.h"
 #include "proxy/session/tracking.h"
 
 namespace quorate::session {
 
-/// Why a session's next command waits, unread. The command stays in the carry and is dispatched
-/// again.
+/// Why a session's next command waits. The command stays in the carry or the backlog, and is
+/// dispatched again.
 enum class Wait : uint8_t {
   kNone,
   kAnswered,  ///< until everything in flight is answered
-  kPipeline,  ///< until half of max_pipeline is answered
-  kOutput,    ///< until the client has read half of what is unsent
+  kPipeline,  ///< until half of its window is answered
+  kOutput,    ///< until its unsent replies are at the low water mark (pacing.h)
   kSideLink,  ///< until a side connection is free
   kBackend,   ///< until a backend connection has taken what is queued
   kPaused,    ///< until CLIENT PAUSE is over
@@ -164,6 +166,8 @@ struct Session : link::Channel, Detours {
 
   ReplySlots slots;
   base::ByteChain output;
+  Pacing pacing;
+  base::Instant side_deadline = base::kNever;  ///< when its last wait for a side connection ends
   size_t joined_bytes = 0;       ///< held of split commands' replies that are not whole yet
   uint32_t last_write_slot = 0;  ///< of the last command that may change data
   bool has_written = false;
@@ -174,11 +178,13 @@ struct Session : link::Channel, Detours {
   link::Link* side = nullptr;  ///< the side connection it has now: set_side()
   link::Link* pin = nullptr;   ///< the pinned connection it has now: set_pin()
   bool holds_pin = false;      ///< a transaction or a WATCH lasts there: keep it even when idle
+  bool buffers_lent = false;   ///< its lent connections are read even if the client does not read
   PeerAddress peer;
   const std::string* listener = nullptr;  ///< the address it connected to; outlives the session
   std::unique_ptr<LargeInput> large;
-  /// What came behind a blocking command; then `carry` is empty. Exists while there is any.
+  /// Commands that were read while it waited; then `carry` is empty. Exists while there is any.
   std::unique_ptr<base::ByteChain> backlog;
+  std::unique_ptr<PostponedReads> postponed;  ///< exists while there are any
   std::shared_ptr<const wire::AclUser> user;  ///< nullptr: the default, who may do what is usual
   std::unique_ptr<ClientDetails> details;
   std::unique_ptr<Transaction> transaction;  ///< exists between MULTI or WATCH and their end
@@ -196,6 +202,15 @@ struct Session : link::Channel, Detours {
   Subscriber& own_subscriber() {
     if (subscriber == nullptr) subscriber = std::make_unique<Subscriber>();
     return *subscriber;
+  }
+
+  size_t backlog_bytes() const { return backlog != nullptr ? backlog->size() : 0; }
+  /// Bytes of commands and replies together; max_client_output bounds them.
+  size_t held_bytes() const { return backlog_bytes() + output.size() + slots.held_bytes(); }
+  /// Returns true if the session may stand still until its client reads, or sends more.
+  bool is_output_full() const { return output.size() > pacing.low_water(); }
+  bool has_write_after(uint32_t slot) const {
+    return has_written && static_cast<int32_t>(last_write_slot - slot) > 0;
   }
 
   /// Its command asks several backends, one after the other: it has a next step to go on with.
@@ -220,6 +235,7 @@ struct Session : link::Channel, Detours {
   }
   void note_lent() {
     has_lent = side != nullptr || pin != nullptr || tracking != nullptr || monitor != nullptr;
+    if (!has_lent) buffers_lent = false;
   }
   /// Those that its commands travel on.
   template <class Visit>

@@ -4,10 +4,9 @@ streaming_test.py.)
 """
 
 import resource
-import socket
 
 import harness
-from harness import PATIENCE, SANITIZED, connect, effort, wait_until
+from harness import SANITIZED, connect, effort, wait_until
 from resp import Resp, encode
 from streaming_test import MiB, PIECE, peak
 
@@ -116,8 +115,7 @@ class Bounds(harness.Test):
         self.assertLess(peak(proxy) - before, 16 * MiB)
 
     def test_one_that_asks_for_ever_and_never_reads(self):
-        """Of a backend, of the proxy itself, of several backends: nobody takes more from it at some
-        point, or it is closed."""
+        """Of a backend, of the proxy itself, of several backends: it is closed at max_client_output."""
         proxy, _ = self.redis_pool(3, workers=1)
         fast = self.client(proxy)
         for n in range(10):
@@ -126,16 +124,10 @@ class Bounds(harness.Test):
                             ("MGET", ("MGET", *[f"k{n}" for n in range(10)]))):
             before = peak(proxy)
             slow = self.client(proxy)
-            slow.socket.settimeout(1 * PATIENCE)
-            asked = 0
-            block = encode(*words) * 100
-            try:
-                while asked < 200_000:
+            block = encode(*words) * 1000
+            with self.assertRaises(ConnectionError, msg=name):
+                for _ in range(200 * MiB // len(block)):
                     slow.socket.sendall(block)
-                    asked += 100
-            except (socket.timeout, ConnectionError):
-                pass
-            self.assertLess(asked, 200_000, name)
             for n in range(100):
                 self.assertEqual(fast.ask("SET", "a", n), b"OK")
             self.say(f"one that never reads {name}", before, proxy)

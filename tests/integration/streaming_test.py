@@ -78,15 +78,10 @@ class Streaming(harness.Test):
             self.assertEqual(fast.ask_all([("SET", f"k{i}", i), ("GET", f"k{i}")]),
                              [b"OK", b"%d" % i])
         self.assertIsNone(fast.ask("GET", "a"))
-        # Held by the only side connection: the next large value waits its turn, and only it.
-        waiting = self.client(proxy)
-        waiting.send("SET", "b", "x" * 100_000)
-        self.assertEqual(fast.ask("GET", "k0"), b"0")
         for _ in range(3):
             stalled.send_raw(PIECE)
         stalled.send_raw(b"\r\n")
         self.assertEqual(stalled.read(), b"OK")
-        self.assertEqual(waiting.read(), b"OK")
 
     def test_a_slow_reader_delays_nobody(self):
         proxy, _ = self.redis_pool(1, workers=1, request_timeout="1h")
@@ -117,7 +112,9 @@ class Streaming(harness.Test):
         slow, fast = self.client(proxy), self.client(proxy)
         self.assertEqual(fast.ask("SET", "k", "v" * 60_000), b"OK")
         before = peak(proxy)
-        slow.send_raw(encode("GET", "k") * 1000)
+        with self.assertRaises(ConnectionError):
+            for _ in range(10_000):
+                slow.send_raw(encode("GET", "k") * 1000)
         for i in range(200):
             self.assertEqual(fast.ask("SET", "a", i), b"OK")
         wait_until(lambda: proxy.metric("quorate_clients_cut_off_total") == 1, "it to be closed")

@@ -380,7 +380,8 @@ void RelayLoop::check_invariants() {
     ASSERT(session.dump == nullptr || session.wait == Wait::kAnswered);
     ASSERT(session.wait == Wait::kNone || session.wait == Wait::kBlocked || session.closing ||
            !session.carry.empty() || session.large != nullptr || session.backlog != nullptr ||
-           session.dump != nullptr);
+           session.dump != nullptr || (session.wait == Wait::kAnswered && in_flight > 0));
+    ASSERT(session.postponed == nullptr || session.wait == Wait::kAnswered);
     if (session.backlog != nullptr) {
       ASSERT(!session.backlog->empty() && session.carry.empty());
       ASSERT(session.wait != Wait::kNone || session.closing);

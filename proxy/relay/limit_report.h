@@ -1,0 +1,17 @@
+// LimitReport: a client has run into a configured limit. The relay makes the report; the control
+// thread writes it to the log.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace quorate::relay {
+
+struct LimitReport {
+  std::string pool;
+  std::string client;       ///< its address
+  std::string_view limit;   ///< the key of quorate.toml; a literal
+  std::string_view effect;  ///< what happened to the client; a literal
+};
+
+}  // namespace quorate::relay

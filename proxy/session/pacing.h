@@ -1,0 +1,90 @@
+// Pacing: how far the commands of one client may run ahead of what that client has read.
+//
+// Many client libraries write a whole pipeline before they read the first reply. The proxy must go
+// on reading, and so it must hold either the commands or their replies. Two numbers keep that
+// small.
+//
+// The *window* limits the commands in flight, because a shared connection cannot wait for one
+// client. It begins small, grows with small replies and shrinks with large ones.
+//
+// The *credit* limits the unsent replies: they may grow by as many bytes as the client has sent
+// without reading. So SETs are executed and their replies are held, while GETs of large values are
+// held as commands. No knowledge of commands is needed, and at most about twice the minimum is
+// held.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "consensus/base/limits.h"
+#include "consensus/base/time.h"
+
+namespace quorate::session {
+
+class Pacing {
+ public:
+  /// Commands that may be in flight; at least 1.
+  uint32_t window() const { return window_; }
+  void limit_window(uint32_t max_pipeline) { window_ = std::min(window_, max_pipeline); }
+  /// For commands that cannot be asked again: begins with a smaller window, unless the sizes of
+  /// some replies are known already.
+  void begin_carefully() {
+    if (largest_ == 0) [[unlikely]]
+      limit_window(kCarefulWindow);
+  }
+  /// Adjusts the window to a reply, or an uploaded value, of `size` bytes.
+  void on_value(uint64_t size, uint64_t max_client_output, uint32_t max_pipeline) {
+    const uint64_t budget = max_client_output / kWindowShare;
+    const uint64_t remembered = largest_ - largest_ / kMemory;
+    largest_ = static_cast<uint32_t>(std::min(std::max(size + 1, remembered), budget));
+    const uint64_t fitting = std::max(budget / std::max(largest_, 1U), kSmallestWindow);
+    window_ = static_cast<uint32_t>(std::min<uint64_t>({window_ + kGrowth, fitting, max_pipeline}));
+  }
+  /// The same for a reply that comes in pieces.
+  void on_piece(size_t size, bool last, uint64_t max_client_output, uint32_t max_pipeline) {
+    pieces_ += size;
+    if (!last) return;
+    on_value(pieces_, max_client_output, max_pipeline);
+    pieces_ = 0;
+  }
+
+  /// Above so many unsent bytes no command is begun, and no lent connection is read.
+  size_t high_water() const { return credit_ + limits::kOutputHighWater; }
+  /// At so many unsent bytes both go on. Above it, the session may depend on its client.
+  size_t low_water() const { return credit_ + limits::kOutputHighWater / 2; }
+  /// The client sent `count` bytes while replies waited for it.
+  void on_sent_without_reading(size_t count) { credit_ += count; }
+  /// Drops credit that was not used. `held`: bytes of commands and replies that are held now.
+  void limit_credit(size_t held) { credit_ = std::min(credit_, held + limits::kOutputHighWater); }
+  /// The client read `count` bytes.
+  void on_read(size_t count) {
+    credit_ -= std::min(credit_, count);
+    pause_ends_ = base::kNever;
+  }
+
+  /// Returns true if a client that is near its bound is not to be read now. A client that writes
+  /// and reads at the same time is slowed down by this. For one that reads nothing the pause ends.
+  bool pauses(base::Instant now) {
+    if (pause_ends_ == base::kNever) pause_ends_ = now + kPause;
+    return now < pause_ends_;
+  }
+
+ private:
+  static constexpr uint32_t kFirstWindow = 16;
+  static constexpr uint32_t kCarefulWindow = 4;
+  static constexpr uint64_t kSmallestWindow = 2;
+  static constexpr uint32_t kGrowth = 3;       // for each reply: four times for each round trip
+  static constexpr uint32_t kWindowShare = 8;  // a window's replies take 1/8 of max_client_output
+  static constexpr uint32_t kMemory = 256;     // replies during which a large one is remembered
+  static constexpr base::Duration kPause = std::chrono::seconds(1);
+
+  uint32_t window_ = kFirstWindow;
+  uint32_t largest_ = 0;  // bytes of the largest recent value; it decays. 0: none was seen yet
+  uint64_t pieces_ = 0;   // bytes of replies that are not whole yet
+  size_t credit_ = 0;
+  base::Instant pause_ends_ = base::kNever;
+};
+
+}  // namespace quorate::session

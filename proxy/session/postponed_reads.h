@@ -1,0 +1,43 @@
+// PostponedReads: reads of one client whose large replies were dropped, because too much was held
+// for that client already. The commands are kept, and are sent again as the client reads. They are
+// commands in flight, so max_pipeline bounds them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "backends/link/link.h"
+#include "backends/link/pending.h"
+
+namespace quorate::session {
+
+class PostponedReads {
+ public:
+  struct Read {
+    link::Pending pending;
+    uint32_t upstream;
+    link::Flavor flavor;
+    std::string request;
+  };
+
+  bool empty() const { return by_slot_.empty(); }
+  void add(Read read) {
+    const uint32_t slot = read.pending.slot;
+    by_slot_.emplace(slot, std::move(read));
+  }
+  /// The reply slot of the oldest read. REQUIRES: !empty().
+  uint32_t first_slot() const { return by_slot_.begin()->first; }
+  /// REQUIRES: !empty().
+  Read take_first() { return std::move(by_slot_.extract(by_slot_.begin()).mapped()); }
+
+ private:
+  struct IsOlder {  // slot numbers wrap around
+    bool operator()(uint32_t a, uint32_t b) const { return static_cast<int32_t>(a - b) < 0; }
+  };
+
+  std::map<uint32_t, Read, IsOlder> by_slot_;
+};
+
+}  // namespace quorate::session
