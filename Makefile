@@ -14,7 +14,7 @@ PACKAGES := g++ cmake ninja-build ccache pkg-config libuv1-dev libhiredis-dev li
 # What the tests, the benchmark and the checks need besides: peers, client libraries, clang.
 TEST_PACKAGES := git python3 nutcracker haproxy python3-redis python3-pylibmc python3-pymemcache \
   prometheus clang clang-format clang-tidy libclang-rt-14-dev \
-  gnuplot-nox valgrind
+  gnuplot-nox valgrind python3-cryptography
 # What other people's tests take besides.
 SUITE_PACKAGES := tcl perl python3-pytest python3-pytest-asyncio python3-pytest-timeout python3-numpy
 # Servers that are newer than Debian's, from conda-forge, for the tests of mixed versions.

@@ -286,7 +286,7 @@ class Reload(Life):
         for path in ("/livez", "/readyz", "/metrics"):
             self.assertEqual(proxy.get(path)[0], 200)
         for connection in idle[-64:]:  # and who asks but does not read neither
-            connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n" * 100)
+            connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n" * 100)
         for path in ("/livez", "/readyz", "/metrics"):
             self.assertEqual(proxy.get(path)[0], 200)
 
@@ -363,7 +363,7 @@ class Admin(Life):
         self.assertEqual(proxy.get("/nothing")[0], 404)
         # A change needs the token.
         with connect(proxy.admin) as http:
-            http.sendall(b"POST /api/v1/reload HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n")
+            http.sendall(b"POST /api/v1/reload HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n")
             self.assertIn(b" 401 ", http.recv(1000).split(b"\r\n")[0])
 
     def test_what_is_no_http_is_closed(self):

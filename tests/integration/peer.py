@@ -1,0 +1,85 @@
+"""The dialing side of the peer protocol (proxy/peer), for tests that play a hostile peer."""
+
+import hmac
+import struct
+
+from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
+from harness import connect
+
+HELLO, PROOF, REFUSAL, PING, RECORD = range(1, 6)
+MEMBER, FOLLOW, REQUEST, RESPONSE, FORWARD, FORWARD_REPLY, PIECE = range(16, 23)
+RECORD_BYTES = 16 << 10
+
+
+def counted(data):
+    return struct.pack("<I", len(data)) + data
+
+
+def frame(kind, payload):
+    return counted(bytes([kind]) + payload)
+
+
+class Peer:
+    """Raises PermissionError if the handshake is refused. `restricted`: `secret` is observer_secret."""
+
+    def __init__(self, address, secret, member=0, restricted=False):
+        self.socket = connect(address)
+        self.file = self.socket.makefile("rb")
+        self.sent = 0
+        self.received = b""
+        own = X25519PrivateKey.generate()
+        hello = (b"QUORATE\n" + struct.pack("<HHI16xQ", 1, 3, restricted, member) +
+                 own.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw) +
+                 counted(b"quorate") + counted(b"hostile") + counted(b""))
+        self.socket.sendall(frame(HELLO, hello))
+        hellos = counted(hello) + counted(self._read())
+        secret = secret.encode()
+        self.socket.sendall(frame(PROOF, hmac.digest(secret, b"quorate dialer" + hellos, "sha256")))
+        proof = self._read()
+        if restricted:
+            secret += own.exchange(X25519PublicKey.from_public_bytes(proof[:32]))
+        self.cipher = AESGCM(hmac.digest(secret, b"records of dialer" + hellos, "sha256"))
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.file.close()
+        self.socket.close()
+
+    def _read(self):
+        length, kind = struct.unpack("<IB", self.file.read(5))
+        payload = self.file.read(length - 1)
+        if kind == REFUSAL:
+            self.__exit__()
+            raise PermissionError(payload.decode())
+        return payload
+
+    def send(self, kind, payload):
+        data = frame(kind, payload)
+        for at in range(0, len(data), RECORD_BYTES):
+            part = data[at:at + RECORD_BYTES]
+            tag = self.cipher.encrypt(struct.pack("<Q4x", self.sent), b"", part)
+            self.sent += 1
+            self.socket.sendall(frame(RECORD, part + tag))
+
+    def receive(self, kind, prefix=b""):
+        """The payload of the next frame of this kind that begins with `prefix`."""
+        while True:
+            end = 4 + int.from_bytes(self.received[:4], "little")
+            if len(self.received) < end:
+                self.received += self._read()[:-16]
+                self.send(PING, b"")
+                continue
+            one, self.received = self.received[4:end], self.received[end:]
+            if one.startswith(bytes([kind]) + prefix):
+                return one[1:]
+
+    def wait_for_end(self):
+        try:
+            self.file.read()
+        except ConnectionResetError:
+            pass
