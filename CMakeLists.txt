@@ -97,7 +97,7 @@ target_link_libraries(quorate_replicate PUBLIC quorate_backends)
 quorate_library(quorate_decides proxy/session proxy/relay proxy/control)
 target_link_libraries(quorate_decides PUBLIC quorate_backends quorate_replicate fmt::fmt)
 
-# What members say to each other; pure but for OpenSSL's HMAC.
+# What members say to each other; pure but for OpenSSL's cryptography.
 quorate_library(quorate_peer proxy/peer)
 target_link_libraries(quorate_peer PUBLIC quorate_consensus OpenSSL::Crypto)
 

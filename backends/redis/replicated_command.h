@@ -113,6 +113,9 @@ class ReplicatedCommand {
   /// As bytes for a forward, and back. false: they are not a command's.
   void encode(std::string& out) const;
   bool decode(std::string_view bytes);
+  /// Returns false if no client could have made this command. decode() checks only the form; this
+  /// is for senders that are not trusted. REQUIRES: decode() has returned true.
+  bool is_allowed_to_clients() const;
 
   void clear();
   bool empty() const { return bytes_.empty(); }
@@ -172,6 +175,8 @@ class ReplicatedCommand {
   };
   /// The one whose head is the part `at`, which then is that of the next.
   Queued next_queued(size_t& at) const;
+  bool is_allowed_command() const;
+  bool is_allowed_transaction() const;
   void unwrap(std::string_view replies, std::string& out) const;
   /// How the reply of such a write travels out of Lua.
   static acceptor::ReplyFrom reply_from(wire::RedisCommand id);

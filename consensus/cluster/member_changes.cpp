@@ -163,7 +163,12 @@ Verdict check(const ClusterMap& map, const OpenSession& change) {
 }
 
 Applied carry_out(ClusterMap& map, const OpenSession& change) {
-  if (const Session* session = map.find_session(change.nonce)) return {number(session->id), 0};
+  if (const Session* session = map.find_session(change.nonce)) {
+    // Every observer can read a member's nonce in the map. The member takes it back.
+    const bool copied = session->member == MemberId{} && change.member != MemberId{};
+    if (!copied) return {number(session->id), 0};
+    erase_session(map, session->id);
+  }
   // A member runs once: what it was before has ended.
   if (change.member != MemberId{}) erase_sessions_of(map, change.member);
   SessionId id{map.next_session++};

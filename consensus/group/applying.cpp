@@ -94,6 +94,7 @@ void Group::State::watch_map() {
   if (leads_) jury_.follow(map_, now_);
   deliberate_wanted_ = true;
   const cluster::Session* own = map_.find_session(process_.nonce);
+  if (own != nullptr && own->member != self_) own = nullptr;  // an observer has copied the nonce
   const SessionId before = std::exchange(session_, own == nullptr ? SessionId{} : own->id);
   if (session_ != before) {
     report_wanted_ = true;

@@ -9,6 +9,7 @@
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/follower_state.h"
 #include "consensus/group/mutation.h"
+#include "consensus/raft/jumps.h"
 
 namespace quorate::group {
 
@@ -153,6 +154,7 @@ void Follower::State::take_map(const std::string& bytes) {
                                   (map.generation == map_.generation && map.index < map_.index));
   if (other) return leave("its map is of another cluster");
   if (older) return leave("its map is older than the one that is known");
+  if (map.index > map_.index + raft::kMaxCatchUp) return leave("its index is absurd");
   map_ = std::move(map);
   has_map_ = true;
   watch_map();
@@ -162,6 +164,7 @@ void Follower::State::handle(const Changes& message) {
   ++messages_;
   const bool gap = !has_map_ || message.previous != map_.index;
   if (gap && !mutated(Mutation::kFollowerSkipsGaps)) return leave("changes are missing");
+  if (message.last > map_.index + raft::kMaxCatchUp) return leave("its index is absurd");
   for (const FeedEntry& entry : message.entries) {
     if (entry.index > map_.index && !apply(entry)) return;
   }

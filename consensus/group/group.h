@@ -78,6 +78,8 @@ class Group {
   /// Messages to `member` were lost, or cannot be delivered.
   void on_connection_lost(MemberId member, Instant now);
   void on_observer_connected(ConnectionId connection, Instant now);
+  /// This observer has only observer_secret (observer_rights.h). Call it before its first message.
+  void restrict_observer(ConnectionId connection);
   [[nodiscard]] bool on_observer_message(ConnectionId connection, std::string_view bytes,
                                          Instant now);
   void on_observer_lost(ConnectionId connection, Instant now);

@@ -123,6 +123,8 @@ struct Output {
   std::vector<ObserverEnvelope>
       to_observers;                 ///< in order, and all of them, or the connection ends
   std::vector<ConnectionId> close;  ///< observers whose connection is to end
+  /// Restricted observers, once for each forbidden request.
+  std::vector<ConnectionId> refused_orders;
   /// Who to be connected to, by address, this member left out; when it has changed.
   std::optional<std::map<MemberId, std::string>> peers;
   std::shared_ptr<const cluster::ClusterMap> map;  ///< to be published; none: it has not changed

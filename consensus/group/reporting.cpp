@@ -29,9 +29,11 @@ void Group::State::pulse() {
 
 void Group::State::handle(MemberId from, const Pulse& message) {
   if (leader_ != from || message.term != term_) return;
-  // Of two that overtook each other the later one says more.
+  // Of two that overtook each other the later one says more. That holds only for a moment, so
+  // that one absurd stamp cannot silence this voter for the rest of the term.
   const bool late = last_pulse_ && last_pulse_->from == from && last_pulse_->term == message.term &&
-                    message.stamp < last_pulse_->stamp;
+                    message.stamp < last_pulse_->stamp &&
+                    now_ - last_pulse_->arrived < options_.report_interval;
   if (late) return;
   last_pulse_ = {from, message.term, message.stamp, now_};
   report_wanted_ = true;

@@ -5,6 +5,7 @@
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/mutation.h"
+#include "consensus/raft/jumps.h"
 
 namespace quorate::group {
 namespace {
@@ -61,6 +62,14 @@ bool Group::State::on_message(MemberId from, std::string_view bytes, Instant now
     note(EventKind::kProtocol, "member " + plain(from) + " sent what cannot be");
     return false;
   }
+  const auto* of_raft = std::get_if<raft::Message>(&*message);
+  if (of_raft != nullptr &&
+      raft::jumps_absurdly(*of_raft, term_, raft_.log().last_index(), leader_.has_value())) {
+    note(EventKind::kProtocol, "member " + plain(from) +
+                                   " sent an absurd term or index; its term is " +
+                                   std::to_string(raft::term_of(*of_raft)));
+    return false;
+  }
   // A leader that was lost is one again when it speaks as one: it may have begun another life.
   const bool is_back = leader_ != from || is_of_leader(*message);
   if (is_back && unreachable_.erase(from) > 0 && leader_ == from) next_retry_ = now_;
@@ -90,17 +99,22 @@ void Group::State::on_observer_connected(ConnectionId connection, Instant now) {
 bool Group::State::on_observer_message(ConnectionId connection, std::string_view bytes,
                                        Instant now) {
   advance(now);
-  const auto message = decode_observer_message(bytes);
+  auto message = decode_observer_message(bytes);
   bool fine = message.has_value();
   if (fine) {
     if (const auto* subscribe = std::get_if<Subscribe>(&*message)) {
       fine = feed_.subscribe(connection, *subscribe, map_, now);
-    } else if (const auto* confirm = std::get_if<Confirm>(&*message)) {
+    } else if (auto* confirm = std::get_if<Confirm>(&*message)) {
+      if (!rights_.may_confirm(connection, confirm->session, map_)) confirm->session = {};
       fine = feed_.confirm(connection, *confirm, now);
     } else if (const auto* propose = std::get_if<Propose>(&*message)) {
       fine = feed_.subscribed(connection) || feed_.is_gone(connection);
-      if (feed_.subscribed(connection))
-        start(OfObserver{connection, propose->request}, propose->what);
+      const OfObserver origin{connection, propose->request};
+      if (auto refused = rights_.judge(connection, propose->what, map_, now)) {
+        finish(origin, *std::move(refused));
+      } else if (feed_.subscribed(connection)) {
+        start(origin, propose->what);
+      }
     } else {
       detector_.on_traffic(std::get<Traffic>(*message).backend, now);
     }
@@ -113,6 +127,7 @@ bool Group::State::on_observer_message(ConnectionId connection, std::string_view
 void Group::State::on_observer_lost(ConnectionId connection, Instant now) {
   advance(now);
   feed_.on_lost(connection);
+  rights_.forget(connection);
   settle();
 }
 
@@ -245,6 +260,8 @@ Output Group::State::take_output() {
   output.to_members = std::exchange(to_members_, {});
   output.to_observers = feed_.take_sent();
   output.close = feed_.take_closed();
+  for (const ConnectionId connection : output.close) rights_.forget(connection);
+  output.refused_orders = rights_.take_refused();
   if (std::exchange(peers_changed_, false)) {
     output.peers.emplace(raft_.configuration().addresses);
     for (const auto& [id, left] : leaving_) output.peers->emplace(id, left.first);
@@ -309,6 +326,7 @@ void Group::on_connection_lost(MemberId member, Instant now) {
 void Group::on_observer_connected(ConnectionId connection, Instant now) {
   state_->on_observer_connected(connection, now);
 }
+void Group::restrict_observer(ConnectionId connection) { state_->restrict_observer(connection); }
 bool Group::on_observer_message(ConnectionId connection, std::string_view bytes, Instant now) {
   return state_->on_observer_message(connection, bytes, now);
 }

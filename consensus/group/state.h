@@ -11,6 +11,7 @@
 #include "consensus/group/feed.h"
 #include "consensus/group/group.h"
 #include "consensus/group/jury.h"
+#include "consensus/group/observer_rights.h"
 
 namespace quorate::group {
 
@@ -23,6 +24,7 @@ class Group::State {
   bool on_message(MemberId from, std::string_view bytes, Instant now);
   void on_connection_lost(MemberId member, Instant now);
   void on_observer_connected(ConnectionId connection, Instant now);
+  void restrict_observer(ConnectionId connection) { rights_.restrict(connection); }
   bool on_observer_message(ConnectionId connection, std::string_view bytes, Instant now);
   void on_observer_lost(ConnectionId connection, Instant now);
   void on_persisted(uint64_t sequence, Instant now);
@@ -151,6 +153,7 @@ class Group::State {
   std::optional<std::string> fatal_;
 
   Feed feed_;
+  ObserverRights rights_;
   Detector detector_;
   Jury jury_;
 

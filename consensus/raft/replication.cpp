@@ -66,7 +66,7 @@ Progress* Raft::contact(MemberId from) {
 
 void Raft::handle(MemberId from, const HeartbeatResponse& m) {
   Progress* progress = contact(from);
-  if (progress == nullptr) return;
+  if (progress == nullptr || m.round > leader()->round) return;
   progress->round = std::max(progress->round, m.round);
   confirm_reads();
 }

@@ -2,7 +2,6 @@
 
 #include <nlohmann/json.hpp>
 
-#include "proxy/admin/token.h"
 #include "proxy/io/log.h"
 
 namespace quorate::admin {
@@ -42,23 +41,20 @@ HttpResponse unpause(Operations& operations, const std::string& pool) {
               pool.empty() ? "no pool is paused now\n" : "pool " + pool + " is not paused now\n");
 }
 
-bool may_change(const HttpRequest& request, const std::string& token) {
-  const auto header = request.headers.find("authorization");
-  constexpr std::string_view kBearer = "Bearer ";
-  return header != request.headers.end() && header->second.starts_with(kBearer) &&
-         same_token(std::string_view(header->second).substr(kBearer.size()), token);
-}
-
 }  // namespace
 
-Handler make_admin_api(Operations& operations, std::string token) {
-  return [&operations, token = std::move(token)](const HttpRequest& request, Respond respond) {
+Handler make_admin_api(Operations& operations, Gate& gate, std::string token) {
+  return [&operations, &gate, token = std::move(token)](const HttpRequest& request,
+                                                        Respond respond) {
+    if (!gate.accepts_host(request)) {
+      return respond(
+          text(403, "unknown Host: use the IP address, or add the name to admin.hosts\n"));
+    }
     const bool reads = request.method == "GET" || request.method == "HEAD";
     if (request.path == "/api/v1/reload" || request.path == "/api/v1/change" ||
         request.path == "/api/v1/unpause") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));
-      if (!may_change(request, token)) {
-        io::log_warn("admin request refused", {{"path", request.path}, {"why", "no valid token"}});
+      if (!gate.accepts_token(request, token)) {
         return respond(text(401, "needs the token: Authorization: Bearer …\n"));
       }
       io::log_info("admin request", {{"path", request.path}, {"body", request.body}});

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "proxy/admin/gate.h"
 #include "proxy/admin/http_server.h"
 
 namespace quorate::admin {
@@ -47,6 +48,6 @@ class Operations {
   virtual bool unpause(const std::string& name) = 0;
 };
 
-Handler make_admin_api(Operations& operations, std::string token);
+Handler make_admin_api(Operations& operations, Gate& gate, std::string token);
 
 }  // namespace quorate::admin

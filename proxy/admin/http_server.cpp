@@ -6,6 +6,7 @@
 
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
+#include "proxy/io/refusals.h"
 
 namespace quorate::admin {
 
@@ -16,6 +17,7 @@ std::string_view reason(int status) {
     case 200: return "OK";
     case 400: return "Bad Request";
     case 401: return "Unauthorized";
+    case 403: return "Forbidden";
     case 404: return "Not Found";
     case 405: return "Method Not Allowed";
     case 409: return "Conflict";
@@ -37,14 +39,19 @@ struct HttpServer::Connection {
   std::string url;
   std::string header_name;
   std::string header_value;
-  size_t received = 0;    // of the current request
-  bool complete = false;  // a request waits for its answer: nothing more is parsed
+  bool has_value = false;  // which may be empty
+  size_t received = 0;     // of the current request
+  bool complete = false;   // a request waits for its answer: nothing more is parsed
   bool keep_alive = false;
   std::string unparsed;
   std::string output;
 
   void finish_header() {
-    if (!header_name.empty()) request.headers[base::lower(header_name)] = header_value;
+    if (std::exchange(has_value, false)) {
+      // A repeated header is a list (RFC 9110, 5.3): a second Host does not hide the first.
+      const auto [header, is_new] = request.headers.try_emplace(base::lower(header_name));
+      header->second.append(is_new ? "" : ", ").append(header_value);
+    }
     header_name.clear();
     header_value.clear();
   }
@@ -53,6 +60,7 @@ struct HttpServer::Connection {
     url.clear();
     header_name.clear();
     header_value.clear();
+    has_value = false;
     received = 0;
     complete = false;
   }
@@ -71,11 +79,12 @@ const http_parser_settings& HttpServer::Connection::callbacks() {
     };
     hooks.on_header_field = [](http_parser* source, const char* at, size_t length) {
       Connection& connection = of(source);
-      if (!connection.header_value.empty()) connection.finish_header();
+      if (connection.has_value) connection.finish_header();
       connection.header_name.append(at, length);
       return 0;
     };
     hooks.on_header_value = [](http_parser* source, const char* at, size_t length) {
+      of(source).has_value = true;
       of(source).header_value.append(at, length);
       return 0;
     };
@@ -189,6 +198,7 @@ void HttpServer::dispatch(Connection& connection) {
 
   HttpRequest& request = connection.request;
   request.method = http_method_str(static_cast<http_method>(connection.parser.method));
+  request.from = io::remote_address(connection.stream->handle());
   const size_t question = connection.url.find('?');
   request.path = connection.url.substr(0, question);
   if (question != std::string::npos) request.query = connection.url.substr(question + 1);

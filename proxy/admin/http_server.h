@@ -22,6 +22,7 @@ struct HttpRequest {
   std::string query;                           ///< "verbose"
   std::map<std::string, std::string> headers;  ///< names in lower case
   std::string body;
+  std::string from;  ///< the client's IP address
 };
 
 struct HttpResponse {

@@ -46,7 +46,7 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
     answer.exit_code = kExitUsage;
     return answer;
   }
-  std::string request = head + " HTTP/1.1\r\nHost: quorate\r\n";
+  std::string request = head + " HTTP/1.1\r\nHost: localhost\r\n";
   answer.exit_code = kExitUnreachable;
   if (with_token) {
     const auto token = admin::read_token(address.value().port);
@@ -63,7 +63,10 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
   std::string problem = connected.ok() ? "" : connected.error();
   if (connected.ok()) {
     BlockingSocket socket = std::move(connected).value();
-    problem = exchange(socket, request, answer);
+    // The token belongs to the proxy that has this port on this host.
+    problem = with_token && !socket.ends_on_this_host()
+                  ? "is on another host: give this command there"
+                  : exchange(socket, request, answer);
   }
   if (!problem.empty()) {
     err << "quorate: " << admin << ": " << problem << "\n";

@@ -96,6 +96,21 @@ BlockingSocket::~BlockingSocket() {
   if (descriptor_ >= 0) ::close(descriptor_);
 }
 
+bool BlockingSocket::ends_on_this_host() const {
+  const auto host_by = [this](auto get_name) {
+    sockaddr_storage storage{};
+    auto* address = reinterpret_cast<sockaddr*>(&storage);
+    socklen_t size = sizeof storage;
+    char host[NI_MAXHOST] = "";
+    if (get_name(descriptor_, address, &size) == 0) {
+      ::getnameinfo(address, size, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
+    }
+    return std::string(host);
+  };
+  const std::string other = host_by(::getpeername);
+  return other.starts_with("127.") || (!other.empty() && other == host_by(::getsockname));
+}
+
 std::string BlockingSocket::send(std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t count = ::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL);

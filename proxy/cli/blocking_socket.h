@@ -27,6 +27,9 @@ class BlockingSocket {
   BlockingSocket& operator=(BlockingSocket&& other) = delete;
   ~BlockingSocket();
 
+  /// Returns false if the other end is on another host, or has gone.
+  bool ends_on_this_host() const;
+
   /// Each returns what went wrong, or nothing.
   std::string send(std::string_view bytes);
   /// Exactly `size` bytes.

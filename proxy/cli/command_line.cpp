@@ -18,6 +18,7 @@
 #include "proxy/cli/reload_command.h"
 #include "proxy/cli/ring_command.h"
 #include "proxy/cli/unpause_command.h"
+#include "proxy/cli/voter_key_command.h"
 #include "proxy/config/nearest.h"
 #include "proxy/config/units.h"
 #include "proxy/exit_code.h"
@@ -221,7 +222,8 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
 
 void add_recover_command(CLI::App& member, RecoverOptions& options, int& result) {
   auto* recover = member.add_subcommand(
-      "recover", "after the majority is lost for good: go on with what one stopped member knows");
+      "recover",
+      "after a lost majority or an absurd term: go on with what one stopped member knows");
   recover->add_option("-c,--config", options.config_file, "that member's configuration")
       ->required();
   recover->add_flag("--force", options.force, "without it, only says what would be done");
@@ -233,6 +235,13 @@ void add_unpause_command(CLI::App& pool, UnpauseOptions& options, int& result) {
   unpause->add_option("-p,--pool", options.pool, "only in this pool");
   unpause->add_option("--admin", options.admin, "the proxy's admin address")->capture_default_str();
   unpause->callback([&] { result = run_unpause(options, std::cout, std::cerr); });
+}
+
+void add_voter_key_command(CLI::App& member, std::string& file, int& result) {
+  auto* key =
+      member.add_subcommand("voter-key", "print the public key by which observers know the voters");
+  key->add_option("-c,--config", file, "a voter's configuration")->required();
+  key->callback([&] { result = run_voter_key(file, std::cout, std::cerr); });
 }
 
 /// "quorate statsu", "quorate backend lst": the word that no command has, and the nearest that one
@@ -299,6 +308,8 @@ int run_command_line(int argc, char** argv) {
   add_recover_command(*app.get_subcommand("member"), recover_options, result);
   UnpauseOptions unpause_options;
   add_unpause_command(*app.get_subcommand("pool"), unpause_options, result);
+  std::string voter_file;
+  add_voter_key_command(*app.get_subcommand("member"), voter_file, result);
 
   ReloadOptions reload_options;
   auto* reload =

@@ -17,6 +17,9 @@ void say(const member::RecoveryReport& report, std::ostream& out) {
       << report.term << ", snapshot at " << report.snapshot_index << "\n";
   for (const std::string& member : report.removed) out << "remove   " << member << "\n";
   for (const std::string& pool : report.pools) out << "pool     " << pool << "\n";
+  if (report.next_term < report.term) {
+    out << "reset    the absurd term to " << report.next_term << "\n";
+  }
   out << "begin    generation " << report.generation << ", every number and epoch raised\n"
       << "may lose what the removed members acknowledged and this one never received\n"
       << "may do   what this one received and nobody acknowledged\n"

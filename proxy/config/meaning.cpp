@@ -557,6 +557,7 @@ class ClusterCheck {
     check_founders();
     check_port();
     check_secret();
+    check_observer_secret();
   }
 
  private:
@@ -566,6 +567,7 @@ class ClusterCheck {
   void check_founders();
   void check_port();
   void check_secret();
+  void check_observer_secret();
 
   Place place(std::string_view key) const {
     return places_.of("cluster." + std::string(key), "cluster");
@@ -673,6 +675,26 @@ void ClusterCheck::check_port() {
           own.text() + " is no address that others can connect to: set \"advertise\"");
   } else if (own.port == 0) {
     error("listen", "listen: others have to know the port; 0 is none");
+  }
+}
+
+void ClusterCheck::check_observer_secret() {
+  constexpr size_t kShort = 16;
+  if (!sound("secret") || !sound("observer_secret") || !sound("role")) return;
+  if (cluster_.observer_secret.empty()) return;
+  const bool observer = cluster_.role == MemberRole::kObserver;
+  if (cluster_.observer_secret == cluster_.secret) {
+    error("observer_secret", "observer_secret: must differ from \"secret\"");
+  } else if (!observer && cluster_.secret.empty()) {
+    error("observer_secret", "observer_secret: a " + std::string(choice_text(cluster_.role)) +
+                                 " needs \"secret\" too");
+  } else if (observer && !cluster_.secret.empty()) {
+    findings_.warning(
+        place("secret"),
+        "secret: gives this observer every right; remove it to use \"observer_secret\"");
+  } else if (cluster_.observer_secret.size() < kShort) {
+    findings_.warning(place("observer_secret"),
+                      "observer_secret: shorter than 16 bytes can be guessed");
   }
 }
 

@@ -84,6 +84,8 @@ class SettingsReader {
   void read(const Value& value, const Slot& slot, SecretKeys& secrets, Duration& target);
   void read(const Value& value, const Slot& slot, SecretKeys& secrets, FileMode& target);
   void read(const Value& value, const Slot& slot, SecretKeys& secrets, std::string& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+            std::vector<std::string>& target);
   void read(const Value& value, const Slot& slot, SecretKeys& secrets, Address& target);
   void read(const Value& value, const Slot& slot, SecretKeys& secrets,
             std::optional<Address>& target);
@@ -395,6 +397,14 @@ void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secr
   const std::string problem = slot.traits.rule == nullptr ? "" : slot.traits.rule(text->value);
   if (!problem.empty()) return fail(value, slot, problem);
   target = std::move(text->value);
+}
+
+void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+                          std::vector<std::string>& target) {
+  const Array* list = value.array();
+  if (list == nullptr) return refuse_type(value, slot, "a list of strings");
+  target.clear();
+  for (const Value& element : *list) read(element, slot, secrets, target.emplace_back());
 }
 
 template <class Enumeration>

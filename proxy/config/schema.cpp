@@ -4,6 +4,7 @@
 #include <array>
 
 #include "backends/wire/acl.h"
+#include "proxy/config/host_pattern.h"
 
 namespace quorate::config {
 namespace {
@@ -92,7 +93,10 @@ constexpr std::array<Key<L>, 3> kLogKeys{{
 }};
 
 using A = AdminSettings;
-constexpr std::array<Key<A>, 1> kAdminKeys{{{"listen", &A::listen, restarted()}}};
+constexpr std::array<Key<A>, 2> kAdminKeys{{
+    {"listen", &A::listen, restarted()},
+    {"hosts", &A::hosts, {.rule = problem_with_host_pattern}},
+}};
 
 std::string member_name(std::string_view text) {
   constexpr size_t kLongest = 64;
@@ -108,14 +112,24 @@ std::string cluster_name(std::string_view text) {
   return text.empty() ? "cannot be empty" : member_name(text);
 }
 
+std::string public_key(std::string_view text) {
+  const bool hex = text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+  if (text.empty() || (hex && text.size() == 64)) return {};
+  return "is the 64 digits that `quorate member voter-key` prints";
+}
+
 using C = ClusterSettings;
-constexpr std::array<Key<C>, 17> kClusterKeys{{
+constexpr std::array<Key<C>, 19> kClusterKeys{{
     {"name", &C::name, {.reload = Reload::kRestart, .rule = cluster_name}},
     {"member", &C::member, {.reload = Reload::kRestart, .rule = member_name}},
     {"listen", &C::listen, restarted()},
     {"advertise", &C::advertise, restarted()},
     {"data_dir", &C::data_dir, {.reload = Reload::kRestart, .rule = folder_path}},
     {"secret", &C::secret, {.reload = Reload::kRestart, .rule = credential, .secret = true}},
+    {"observer_secret",
+     &C::observer_secret,
+     {.reload = Reload::kRestart, .rule = credential, .secret = true}},
+    {"voter_key", &C::voter_key, {.reload = Reload::kRestart, .rule = public_key}},
     {"bootstrap", &C::bootstrap, {.reload = Reload::kRestart, .may_be_empty = true}},
     {"join", &C::join, {.reload = Reload::kRestart, .may_be_empty = true}},
     {"role", &C::role, restarted()},
@@ -130,13 +144,16 @@ constexpr std::array<Key<C>, 17> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 45> kPoolKeys{{
+constexpr std::array<Key<P>, 46> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kRestart, .required = true}},
     {"consistency", &P::consistency, restarted()},
     {"replicas", &P::replicas, restarted({1, 5})},
     {"sweep_rate", &P::sweep_rate, restarted({1, 10'000'000})},
     {"listen", &P::listen, {.reload = Reload::kRestart, .required = true}},
     {"backends", &P::backends, {.required = true, .moves_keys = true}},
+    {"password_hosts",
+     &P::password_hosts,
+     {.reload = Reload::kDrain, .rule = problem_with_host_pattern}},
     {"unix_mode", &P::unix_mode, restarted({0, 0777})},
     {"backlog", &P::backlog, restarted({1, 65535})},
 

@@ -59,7 +59,7 @@ struct Members<LogSettings> {
 };
 template <>
 struct Members<AdminSettings> {
-  using Type = MemberOf<AdminSettings, std::optional<Address>>;
+  using Type = MemberOf<AdminSettings, std::optional<Address>, std::vector<std::string>>;
 };
 template <>
 struct Members<ClusterSettings> {
@@ -68,9 +68,10 @@ struct Members<ClusterSettings> {
 };
 template <>
 struct Members<PoolSettings> {
-  using Type = MemberOf<PoolSettings, bool, uint32_t, uint64_t, Duration, FileMode, std::string,
-                        Protocol, Consistency, HashKind, Distribution, OnEject, Discovery, Reads,
-                        std::vector<Address>, std::vector<BackendSettings>>;
+  using Type =
+      MemberOf<PoolSettings, bool, uint32_t, uint64_t, Duration, FileMode, std::string, Protocol,
+               Consistency, HashKind, Distribution, OnEject, Discovery, Reads, std::vector<Address>,
+               std::vector<BackendSettings>, std::vector<std::string>>;
 };
 template <>
 struct Members<BackendSettings> {

@@ -94,6 +94,8 @@ struct PoolSettings {
   uint32_t sweep_rate = 20'000;  ///< keys a second and worker
   std::vector<ListenAddress> listen{};      ///< at least one
   std::vector<BackendSettings> backends{};  ///< at least one
+  /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
+  std::vector<std::string> password_hosts{};
   FileMode unix_mode{0660};
   uint32_t backlog = 512;
 
@@ -158,6 +160,8 @@ struct LogSettings {
 
 struct AdminSettings {
   std::optional<ListenAddress> listen = ListenAddress{"127.0.0.1", 9180, ""};  ///< TCP; or none
+  std::vector<std::string>
+      hosts{};  ///< patterns (host_pattern.h) of names that the port answers to
 
   SecretKeys secrets{};
   bool operator==(const AdminSettings&) const = default;
@@ -179,7 +183,9 @@ struct ClusterSettings {
   std::optional<Address> listen{};
   std::optional<Address> advertise{};  ///< none: what `bootstrap` says, or `listen`
   std::string data_dir{};
-  std::string secret{};  ///< empty: none, and then `listen` is loopback
+  std::string secret{};           ///< empty: none, and then `listen` is loopback
+  std::string observer_secret{};  ///< lets a proxy follow and order nothing; empty: none
+  std::string voter_key{};        ///< in hex (peer/voter_key.h); empty: the first one that is met
   std::vector<Founder> bootstrap{};
   std::vector<Address> join{};
   MemberRole role = MemberRole::kVoter;

@@ -41,6 +41,10 @@ std::string text_of(const T& value) {
     std::string list;
     for (const Founder& one : value) list += (list.empty() ? "" : ", ") + one.text();
     return "[" + list + "]";
+  } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
+    std::string list;
+    for (const std::string& one : value) list += (list.empty() ? "" : ", ") + toml_string(one);
+    return "[" + list + "]";
   } else {
     static_assert(std::is_enum_v<T>);
     return std::string(choice_text(value));
@@ -57,7 +61,8 @@ std::string toml_of(const T& value) {
     return literal(value ? value->text() : "");
   } else if constexpr (std::is_same_v<T, std::string>) {
     return literal(value);
-  } else if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, uint32_t>) {
+  } else if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, uint32_t> ||
+                       std::is_same_v<T, std::vector<std::string>>) {
     return text_of(value);
   } else {
     return literal(text_of(value));

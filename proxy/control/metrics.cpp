@@ -194,6 +194,20 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
 
 }  // namespace
 
+std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
+                            const std::map<std::string_view, uint64_t>& peer) {
+  Page page;
+  const auto family = [&page](std::string_view name, std::string_view help, const auto& counts) {
+    if (!counts.empty()) page.family(name, "counter", help);
+    for (const auto& [reason, count] : counts) {
+      page.sample(fmt::format("reason=\"{}\"", reason), count);
+    }
+  };
+  family("quorate_admin_refused_total", "Requests with a wrong token or a foreign Host.", admin);
+  family("quorate_peer_refused_total", "Connections and orders of peers that were refused.", peer);
+  return page.take();
+}
+
 std::string render_metrics(const relay::ServingPlan& plan, const std::vector<WorkerReport>& reports,
                            const GroupReport& group,
                            const std::map<cluster::PoolSerial, cluster::PoolMotion>& motions,

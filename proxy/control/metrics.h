@@ -82,6 +82,10 @@ inline constexpr ReplicationFigure kReplicationFigures[] = {
      &replicate::Counters::failed_ends},
 };
 
+/// Returns the counters of what the admin port and the peer port have refused, by reason.
+std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
+                            const std::map<std::string_view, uint64_t>& peer);
+
 /// Which backends are ejected is the plan's; up means: neither ejected nor down on every worker.
 std::string render_metrics(const relay::ServingPlan& plan, const std::vector<WorkerReport>& reports,
                            const GroupReport& group,

@@ -4,6 +4,7 @@
 
 #include "consensus/base/assert.h"
 #include "proxy/config/address.h"
+#include "proxy/config/login.h"
 
 namespace quorate::control {
 
@@ -71,6 +72,9 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
     backend.host = address.value().host;
     backend.port = address.value().port;
     backend.path = address.value().path;
+    const config::Login login = config::login_for(from, address.value(), agreed.rules.name);
+    backend.user = login.user;
+    backend.password = login.password;
   } else {
     backend.host = "invalid.";
   }
@@ -78,8 +82,6 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
       std::ranges::find(from.backends, agreed.rules.name, &config::BackendSettings::name);
   const config::BackendSettings& own =
       named != from.backends.end() ? *named : from.backends.front();
-  backend.user = own.user;
-  backend.password = own.password;
   backend.database = static_cast<uint16_t>(own.db);
   return backend;
 }
@@ -190,8 +192,9 @@ cluster::BackendId PlanBuilder::add_found(relay::ServingPlan& plan, const relay:
   backend.name = backend.label = address.text();
   backend.host = address.host;
   backend.port = address.port;
-  backend.user = own.user;
-  backend.password = own.password;
+  const config::Login login = config::login_for(from, {address.host, address.port});
+  backend.user = login.user;
+  backend.password = login.password;
   backend.database = static_cast<uint16_t>(own.db);
   backend.says_readonly = pool.by_slot && pool.reads_from_replicas;
   backend.serial =

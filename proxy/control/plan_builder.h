@@ -22,8 +22,8 @@ class PlanBuilder {
  public:
   /// The next plan, with a pool for each of the file's. One that the map does not have, and one
   /// with nobody on its ring, gets a backend that nobody can reach: its commands fail at once. A
-  /// backend's password is that which the file gives to the backend of its name, and if there is
-  /// none, to the pool's first. A pool with discovery has the servers that were `found` for it, by
+  /// backend's password is that which the file gives to its address
+  /// (config/login.h). A pool with discovery has the servers that were `found` for it, by
   /// its name, whatever the map says. `session`: this process's own.
   std::shared_ptr<const relay::ServingPlan> build(
       const config::Settings& settings, const cluster::ClusterMap& map,

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "proxy/config/address.h"
+#include "proxy/config/login.h"
+
 namespace quorate::control {
 
 namespace {
@@ -55,9 +58,25 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   return seed;
 }
 
+std::vector<std::string> withheld_passwords(const config::Settings& settings,
+                                            const cluster::ClusterMap& map) {
+  std::vector<std::string> warnings;
+  for (const auto& [serial, backend] : map.backends) {
+    const auto pool = std::ranges::find(settings.pools, map.pools.at(backend.pool).rules.name,
+                                        &config::PoolSettings::name);
+    if (pool == settings.pools.end() || backend.state == cluster::BackendState::kRemoved) continue;
+    const auto address = config::parse_address(backend.rules.address);
+    if (!address.ok() || !config::login_for(*pool, address.value()).withheld) continue;
+    warnings.push_back("pool " + pool->name + ": " + backend.rules.address +
+                       " is sent no password: add it to backends or password_hosts in the file of "
+                       "each proxy, and reload");
+  }
+  return warnings;
+}
+
 std::vector<std::string> differences(const config::Settings& settings,
                                      const cluster::ClusterMap& map) {
-  std::vector<std::string> found;
+  std::vector<std::string> found = withheld_passwords(settings, map);
   for (const config::PoolSettings& pool : settings.pools) {
     const std::string where = "pool " + pool.name + ": ";
     const cluster::Pool* agreed = map.find_pool(pool.name);

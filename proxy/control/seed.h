@@ -16,4 +16,9 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
 std::vector<std::string> differences(const config::Settings& settings,
                                      const cluster::ClusterMap& map);
 
+/// Returns a warning for each backend of the map that gets none of its pool's passwords, because
+/// the file does not cover its address.
+std::vector<std::string> withheld_passwords(const config::Settings& settings,
+                                            const cluster::ClusterMap& map);
+
 }  // namespace quorate::control

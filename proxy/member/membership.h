@@ -9,6 +9,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -100,7 +101,10 @@ class Membership {
   }
   virtual bool reply_forward(uint64_t, std::string_view, Pieces) { return false; }
   virtual bool takes_replies(uint64_t) const { return true; }
+  virtual bool is_restricted(uint64_t) const { return false; }
   virtual void flush_forwards() {}
+  /// Returns how often peers were refused, by reason.
+  virtual std::map<std::string_view, uint64_t> refusals() const { return {}; }
 
   /// Never nullptr; of a group that is not known yet, an empty map.
   virtual std::shared_ptr<const cluster::ClusterMap> map() const = 0;

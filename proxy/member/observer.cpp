@@ -34,6 +34,8 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   local.hello.cluster = settings.name;
   local.hello.name = settings.member;
   local.secret = settings.secret;
+  local.observer_secret = settings.observer_secret;
+  local.voter_key = settings.voter_key;
   PeerPort::Upcalls port;
   port.on_voter_connected = [this] {
     problem_.clear();

@@ -32,6 +32,9 @@ class Observer final : public Membership {
   void list_members(std::function<void(MemberTable)> answer) override;
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
   void flush_forwards() override { port_->flush(); }
+  std::map<std::string_view, uint64_t> refusals() const override {
+    return port_->refusals().counts();
+  }
   void close() override;
 
  private:

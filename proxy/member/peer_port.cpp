@@ -26,6 +26,8 @@ constexpr base::Duration kBackoffMax = 1s;
 constexpr uint64_t kTickMs = 50;
 constexpr int kBacklog = 256;
 constexpr size_t kIncoming = 8192;  ///< connections that others may have made
+static_assert(peer::kMaxRestrictedConnections < kIncoming);
+constexpr size_t kLongestQuestion = 4096;
 constexpr size_t kWriteParts = 64;
 /// Raft's messages wait for no more than this of what large commands have given the kernel.
 constexpr int kUnsent = 128 << 10;
@@ -52,7 +54,7 @@ struct PeerPort::Link {
   uint64_t id = 0;
   Purpose purpose{};
   raft::MemberId member{};  ///< kMember: whom it was dialed for
-  std::string address;      ///< whom it was dialed at
+  std::string address;      ///< whom it was dialed at; kIncoming: where it comes from
   io::Stream* stream = nullptr;
   std::optional<peer::Connection> connection;
   bool known = false;     ///< it has been told that it is established
@@ -149,7 +151,9 @@ void PeerPort::accept() {
       links_.size() >= kIncoming) {
     return stream->close();
   }
-  begin(add_link(Purpose::kIncoming), peer::Side::kListener, stream);
+  Link& link = add_link(Purpose::kIncoming);
+  link.address = io::remote_address(stream->handle());
+  begin(link, peer::Side::kListener, stream);
 }
 
 void PeerPort::dial(Link& link, const std::string& address) {
@@ -233,7 +237,31 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
       still = nullptr;
     }
   }
+  if (still != nullptr && still->known) keep_budget(*still);
   if (is_new || taken.others || still == nullptr) told();
+}
+
+/// May close any connection, also this one.
+void PeerPort::keep_budget(const Link& link) {
+  budget_.set(link.id, link.connection->held_bytes(), link.connection->peer_is_restricted());
+  while (timer_ != nullptr) {
+    const auto id = budget_.to_close();
+    if (!id) return;
+    expel(*links_.at(*id), "limit", "peers hold too much memory or too many connections");
+  }
+}
+
+bool PeerPort::is_restricted(uint64_t id) const {
+  const Link* link = find(id);
+  return link == nullptr || !link->known || link->connection->peer_is_restricted();
+}
+
+void PeerPort::note_refused_order(uint64_t id) {
+  const Link* link = find(id);
+  if (link == nullptr) return;
+  refusals_.add(
+      "order", link->address,
+      link->connection->remote().name + " has only observer_secret and has ordered a change");
 }
 
 PeerPort::Taken PeerPort::take_frames(uint64_t id) {
@@ -246,7 +274,7 @@ PeerPort::Taken PeerPort::take_frames(uint64_t id) {
         frame->kind == peer::FrameKind::kForward || frame->kind == peer::FrameKind::kForwardReply;
     (is_forward ? taken.forwards : taken.others) = true;
     if (!dispatch(*link, *frame)) {
-      if (Link* still = find(id)) lose(*still, "sent what cannot be");
+      if (Link* still = find(id)) expel(*still, "message", "sent what cannot be");
       break;
     }
   }
@@ -255,6 +283,11 @@ PeerPort::Taken PeerPort::take_frames(uint64_t id) {
 
 void PeerPort::on_established(Link& link) {
   const peer::Hello& remote = link.connection->remote();
+  if (local_.voter_key.empty() && !link.connection->voter_key().empty()) {
+    local_.voter_key = link.connection->voter_key();
+    io::log_warn("no voter_key is set: the key of the first voter is trusted until a restart",
+                 {{"address", link.address}, {"voter_key", local_.voter_key}});
+  }
   switch (link.purpose) {
     case Purpose::kMember: {
       const auto member = members_.find(link.member);
@@ -300,7 +333,8 @@ bool PeerPort::dispatch(Link& link, peer::Frame& frame) {
              upcalls_.on_forward_reply(link.member, frame.payload, std::move(frame.more));
     case peer::FrameKind::kRequest:
       if (link.purpose != Purpose::kIncoming || !upcalls_.on_request) return false;
-      upcalls_.on_request(std::string(frame.payload),
+      if (frame.payload.size() > kLongestQuestion) return false;
+      upcalls_.on_request(id, std::string(frame.payload),
                           [this, id](const std::string& text) { answer(id, text); });
       return true;
     case peer::FrameKind::kResponse: {
@@ -416,6 +450,7 @@ void PeerPort::disconnect_from_voter() {
   Link* link = voter_link();
   if (link == nullptr) return;
   if (link->stream != nullptr) link->stream->close();
+  budget_.remove(link->id);
   links_.erase(link->id);
 }
 
@@ -473,6 +508,20 @@ void PeerPort::on_end(io::Stream& stream, int status) {
   told();
 }
 
+void PeerPort::expel(Link& link, std::string_view reason, const std::string& why) {
+  refusals_.add(reason, link.address, why);
+  lose(link, why);
+}
+
+void PeerPort::note_end(const Link& link, const std::string& why) {
+  const peer::Offence offence = link.connection ? link.connection->offence() : peer::Offence::kNone;
+  if (offence != peer::Offence::kNone) {
+    refusals_.add(offence == peer::Offence::kSecret ? "secret" : "frame", link.address, why);
+  } else if (link.purpose == Purpose::kIncoming && !link.known && why != "closed by the peer") {
+    refusals_.add("handshake", link.address, why);
+  }
+}
+
 void PeerPort::lose(Link& link, const std::string& why) {
   const auto node = links_.extract(link.id);
   ASSERT(!node.empty());
@@ -482,6 +531,8 @@ void PeerPort::lose(Link& link, const std::string& why) {
     if (lost.connection && !lost.stream->is_writing()) write(*node.mapped());
     lost.stream->close();
   }
+  budget_.remove(lost.id);
+  note_end(lost, why);
   const bool was_established = lost.known;
   switch (lost.purpose) {
     case Purpose::kMember: {
@@ -515,9 +566,6 @@ void PeerPort::lose(Link& link, const std::string& why) {
     case Purpose::kIncoming:
       if (lost.observer && upcalls_.on_observer_lost) {
         upcalls_.on_observer_lost(group::ConnectionId{lost.id});
-      }
-      if (!was_established && why != "closed by the peer") {
-        io::log_warn("peer connection refused", {{"why", why}});
       }
       break;
   }

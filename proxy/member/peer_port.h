@@ -25,8 +25,10 @@
 #include "backends/io/stream.h"
 #include "consensus/base/random.h"
 #include "consensus/group/output.h"
+#include "proxy/io/refusals.h"
 #include "proxy/member/membership.h"
 #include "proxy/peer/connection.h"
+#include "proxy/peer/peer_budget.h"
 
 namespace quorate::member {
 
@@ -44,7 +46,8 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void(group::ConnectionId)> on_observer_connected;
     std::function<bool(group::ConnectionId, std::string_view bytes)> on_observer_message;
     std::function<void(group::ConnectionId)> on_observer_lost;
-    std::function<void(const std::string& question, std::function<void(std::string)> answer)>
+    std::function<void(uint64_t link, const std::string& question,
+                       std::function<void(std::string)> answer)>
         on_request;
     /// Of a member or an observer; `way_back` is what reply_forward() takes.
     std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
@@ -69,6 +72,12 @@ class PeerPort final : private io::Stream::Listener {
 
   /// Who this member is to say it is, from the next connection on.
   peer::Local& local() { return local_; }
+
+  /// Whether the peer on this connection has only observer_secret; true if it has gone.
+  bool is_restricted(uint64_t id) const;
+  /// Counts and logs that the peer on this connection has ordered what it may not.
+  void note_refused_order(uint64_t id);
+  const io::Refusals& refusals() const { return refusals_; }
 
   /// The members to be connected to; connections to others end.
   void set_members(const std::map<raft::MemberId, std::string>& addresses);
@@ -125,6 +134,9 @@ class PeerPort final : private io::Stream::Listener {
   Link* voter_link();
   void write(Link& link);
   void lose(Link& link, const std::string& why);
+  void expel(Link& link, std::string_view reason, const std::string& why);
+  void keep_budget(const Link& link);
+  void note_end(const Link& link, const std::string& why);
   void sweep();
   void tick();
   void told();
@@ -142,6 +154,9 @@ class PeerPort final : private io::Stream::Listener {
   base::Random random_;
   uv_tcp_t* listener_ = nullptr;
   uv_timer_t* timer_ = nullptr;
+  peer::PeerBudget budget_;
+  io::Refusals refusals_{"peer refused",
+                         {"handshake", "secret", "frame", "message", "order", "limit"}};
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Link>> links_;
   std::map<raft::MemberId, Dialed> members_;

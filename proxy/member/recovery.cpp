@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "consensus/cluster/cluster_codec.h"
+#include "consensus/raft/jumps.h"
 #include "consensus/storage/storage.h"
 #include "proxy/member/identity_file.h"
 
@@ -94,6 +95,18 @@ base::Result<raft::SnapshotRef, std::string> restart(cluster::ClusterMap map,
   return raft::make_snapshot(index, term, std::move(configuration), cluster::encode(map));
 }
 
+/// Returns the highest term on the disk that real elections can have reached.
+raft::Term last_credible_term(const raft::Durable& durable) {
+  raft::Term last = 0;
+  const auto consider = [&last](raft::Term term) {
+    if (term < raft::kMaxTermJump) last = std::max(last, term);
+  };
+  consider(durable.hard_state.term);
+  if (durable.snapshot != nullptr) consider(durable.snapshot->head.term);
+  for (const raft::EntryRef& entry : durable.entries) consider(entry->term);
+  return last;
+}
+
 std::string described(const cluster::Member& member) {
   return member.name + " (" + std::to_string(raft::number(member.id)) + ") at " + member.address;
 }
@@ -137,17 +150,25 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
     report.pools.push_back(pool.rules.name + ": " + std::to_string(count) + " backends, epoch " +
                            std::to_string(pool.epoch));
   }
-  const raft::Term term = durable.hard_state.term + 1;
+  const raft::Term term = last_credible_term(durable) + 1;
+  report.next_term = term;
   auto snapshot = restart(map, report.last_index, term, self, address, report.generation, since);
   if (!snapshot.ok()) return Failure{snapshot.error()};
   if (!write) return report;
 
   raft::Persist order;
-  order.hard_state = raft::HardState{term, std::nullopt};
+  // The hard state must never be below the log, also after a crash: a term falls in a second step.
+  order.hard_state = raft::HardState{std::max(term, report.term), std::nullopt};
   order.snapshot = std::move(snapshot).value();
   order.snapshot_replaces_log = true;
   storage::Status done = opened.value().storage->append(order);
   if (done) done = opened.value().storage->sync();
+  if (done && term < report.term) {
+    raft::Persist lower;
+    lower.hard_state = raft::HardState{term, std::nullopt};
+    done = opened.value().storage->append(lower);
+    if (done) done = opened.value().storage->sync();
+  }
   if (!done) return Failure{storage::to_string(done.error())};
   return report;
 }

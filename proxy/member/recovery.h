@@ -18,6 +18,7 @@ namespace quorate::member {
 
 struct RecoveryReport {
   uint64_t term = 0;        ///< the last that this member knew
+  uint64_t next_term = 0;   ///< that begins; lower than `term` if that one is absurd
   uint64_t last_index = 0;  ///< of its log
   uint64_t snapshot_index = 0;
   uint32_t generation = 0;           ///< that begins

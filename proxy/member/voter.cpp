@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/group/observer_rights.h"
+#include "consensus/raft/jumps.h"
 #include "consensus/storage/posix_directory.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
@@ -82,6 +84,8 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
   local.hello.name = settings.member;
   local.hello.address = own_address_;
   local.secret = settings.secret;
+  local.observer_secret = settings.observer_secret;
+  if (!local.observer_secret.empty()) local.private_key = peer::voters_private_key(local.secret);
   local.objection = [this](const peer::Hello& remote) { return objection_to(remote); };
   port_.emplace(loop, buffer, std::move(local), random_number(), port_upcalls());
   uv_timer_init(loop_, timer_);
@@ -183,6 +187,13 @@ void Voter::start_group(const raft::Durable& durable) {
           .on_failed = [this](const std::string& why) { stop_member("the disk failed: " + why); }});
   waiting_.reset();
   named_ = named_in(durable);
+  if (durable.hard_state.term > raft::kMaxCatchUp) {
+    io::log_error("the term on this disk is absurd",
+                  {{"term", durable.hard_state.term},
+                   {"hint",
+                    "if the other members have a leader, replace this one; if not, stop all and "
+                    "run quorate member recover on the one with the longest log"}});
+  }
   port_->local().hello.member = identity_.id;
   port_->local().hello.cluster_id = wire(identity_.cluster);
   const group::Self self{.name = settings_.member,
@@ -223,7 +234,9 @@ PeerPort::Upcalls Voter::port_upcalls() {
     if (upcalls_.after_forwards) upcalls_.after_forwards();
   };
   upcalls.on_observer_connected = [this](group::ConnectionId connection) {
-    if (group_) group_->on_observer_connected(connection, monotonic_now());
+    if (!group_) return;
+    group_->on_observer_connected(connection, monotonic_now());
+    if (port_->is_restricted(group::number(connection))) group_->restrict_observer(connection);
   };
   upcalls.on_observer_message = [this](group::ConnectionId connection, std::string_view bytes) {
     return group_ && group_->on_observer_message(connection, bytes, monotonic_now());
@@ -232,8 +245,9 @@ PeerPort::Upcalls Voter::port_upcalls() {
     if (group_) group_->on_observer_lost(connection, monotonic_now());
     again_ = true;
   };
-  upcalls.on_request = [this](const std::string& text, std::function<void(std::string)> answer) {
-    answer_question(text, std::move(answer));
+  upcalls.on_request = [this](uint64_t link, const std::string& text,
+                              std::function<void(std::string)> answer) {
+    answer_question(link, text, std::move(answer));
   };
   upcalls.after = [this] { pump(); };
   return upcalls;
@@ -316,6 +330,9 @@ bool Voter::carry_out(group::Output& output) {
   }
   for (const group::ObserverEnvelope& one : output.to_observers) {
     port_->send_to_observer(one.to, *one.bytes);
+  }
+  for (const group::ConnectionId connection : output.refused_orders) {
+    port_->note_refused_order(group::number(connection));
   }
   for (const group::ConnectionId connection : output.close) port_->close_observer(connection);
   log_events(output.events);
@@ -491,9 +508,14 @@ void Voter::on_refused(raft::MemberId by, const std::string& why) {
               ". Nothing is founded here: empty data_dir, and put `join` in place of `bootstrap`");
 }
 
-void Voter::answer_question(const std::string& text, std::function<void(std::string)> answer) {
+void Voter::answer_question(uint64_t link, const std::string& text,
+                            std::function<void(std::string)> answer) {
   const auto question = decode_question(text);
   if (!question) return answer(encode_error(question.error()));
+  if (port_->is_restricted(link) && !std::holds_alternative<ListMembers>(question.value())) {
+    port_->note_refused_order(link);
+    return answer(encode_error(group::kMayOrderNothing));
+  }
   if (!group_) return answer(encode_error("this member has not joined its cluster yet"));
   if (const auto* one = std::get_if<Register>(&question.value())) {
     return answer_register(*one, std::move(answer));

@@ -50,7 +50,11 @@ class Voter final : public Membership {
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
   bool reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) override;
   bool takes_replies(uint64_t way_back) const override;
+  bool is_restricted(uint64_t way_back) const override { return port_->is_restricted(way_back); }
   void flush_forwards() override;
+  std::map<std::string_view, uint64_t> refusals() const override {
+    return port_->refusals().counts();
+  }
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
   Standing standing() const override;
   void list_members(std::function<void(MemberTable)> answer) override;
@@ -88,7 +92,8 @@ class Voter final : public Membership {
   void say_once(const std::string& why);
 
   // What others ask.
-  void answer_question(const std::string& text, std::function<void(std::string)> answer);
+  void answer_question(uint64_t link, const std::string& text,
+                       std::function<void(std::string)> answer);
   void answer_register(const Register& question, std::function<void(std::string)> answer);
   void answer_admit(const Admit& question, std::function<void(std::string)> answer);
   std::string objection_to(const peer::Hello& remote) const;

@@ -4,14 +4,13 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
+#include "consensus/raft/bytes.h"
 
 namespace quorate::peer {
 
 namespace {
 
 constexpr size_t kLongestRefusal = 512;
-/// Small frames that wait together are one part of what is written.
-constexpr size_t kPartBytes = size_t{16} * 1024;
 /// So much of what waits for its turn is queued at once: what is sent next waits behind it.
 constexpr size_t kTurnBytes = 4 * kPieceBytes;
 
@@ -32,18 +31,28 @@ Connection::Connection(Side side, const Local& local, const Nonce& nonce, const 
     : side_(side),
       local_(local),
       limits_(limits),
+      nonce_(nonce),
       handshake_deadline_(now + limits.handshake),
       heard_(now),
       spoke_(now) {
   Hello hello = local.hello;
   hello.nonce = nonce;
-  own_hello_ = encode(hello);
-  if (side_ == Side::kDialer) put(FrameKind::kHello, own_hello_, now);
+  if (side_ == Side::kListener) {
+    listener_hello_ = encode(hello);
+    return;
+  }
+  restricted_ = local.secret.empty() && !local.observer_secret.empty();
+  if (restricted_) {
+    hello.flags |= kRestrictedFlag;
+    hello.nonce = public_key_of(nonce);
+  }
+  dialer_hello_ = encode(hello);
+  put(FrameKind::kHello, dialer_hello_, now);
 }
 
 void Connection::on_bytes(std::string_view bytes, base::Instant now) {
   if (over()) return;
-  heard_ = now;
+  read_ = now;
   decoder_.add(bytes);
   while (state_ == State::kHello || state_ == State::kProof) {
     const auto frame = decoder_.next();
@@ -62,10 +71,11 @@ void Connection::on_bytes(std::string_view bytes, base::Instant now) {
 
 std::optional<Frame> Connection::next_frame() {
   while (state_ == State::kEstablished) {
-    auto frame = decoder_.next();
+    auto frame = frames_.next();
+    if (frames_.broken()) end("sent a frame that is too long", Offence::kFrame);
     if (!frame) {
-      if (decoder_.broken()) end("sent a frame that is too long");
-      return std::nullopt;
+      if (over() || !open_record()) return std::nullopt;
+      continue;
     }
     if (frame->kind == FrameKind::kPing) continue;
     if (frame->kind == FrameKind::kRefusal) {
@@ -74,7 +84,9 @@ std::optional<Frame> Connection::next_frame() {
     }
     if (frame->kind == FrameKind::kPiece) {
       const PieceReader::Step step = pieces_.add(frame->payload);
-      if (step == PieceReader::Step::kWrong) end("sent pieces that do not fit together");
+      if (step == PieceReader::Step::kWrong) {
+        end("sent pieces that do not fit together", Offence::kFrame);
+      }
       if (step != PieceReader::Step::kWhole) continue;
       PieceReader::Message message = pieces_.take();
       first_piece_ = std::move(message.pieces.front());
@@ -86,34 +98,95 @@ std::optional<Frame> Connection::next_frame() {
   return std::nullopt;
 }
 
+/// Returns false if no whole record is there, or if the connection has ended.
+bool Connection::open_record() {
+  const auto record = decoder_.next();
+  if (!record && !decoder_.broken()) return false;
+  const auto bytes = record ? receiving_->open(*record) : std::nullopt;
+  if (!bytes) {
+    end("a frame is not authentic: bytes were changed on the way", Offence::kFrame);
+    return false;
+  }
+  heard_ = read_;
+  frames_.add(*bytes);
+  return true;
+}
+
+size_t Connection::held_bytes() const {
+  const size_t input =
+      decoder_.held_bytes() + frames_.held_bytes() + pieces_.held_bytes() + first_piece_.capacity();
+  return peer_is_restricted() ? input + queued_bytes_ + waiting_.bytes() : input;
+}
+
 // ---- The handshake.
 
 void Connection::on_hello(std::string_view payload, base::Instant now) {
   auto decoded = decode_hello(payload);
   if (!decoded.ok()) return refuse(decoded.error(), now);
   remote_ = std::move(decoded).value();
+  if (side_ == Side::kListener) restricted_ = (remote_.flags & kRestrictedFlag) != 0;
   if (std::string why = problem_with(remote_); !why.empty()) return refuse(std::move(why), now);
-  remote_hello_ = payload;
+  (side_ == Side::kListener ? dialer_hello_ : listener_hello_) = payload;
+  secret_ = restricted_ ? local_.observer_secret : local_.secret;
   state_ = State::kProof;
   if (side_ == Side::kListener) {
-    put(FrameKind::kHello, own_hello_, now);
+    put(FrameKind::kHello, listener_hello_, now);
   } else {
     put(FrameKind::kProof, proof_of(Side::kDialer), now);
   }
 }
 
 void Connection::on_proof(std::string_view payload, base::Instant now) {
-  const Side other = side_ == Side::kDialer ? Side::kListener : Side::kDialer;
-  if (!same_proof(payload, proof_of(other))) {
-    return refuse("the cluster secret is another one, or one side has none", now);
+  if (side_ == Side::kListener ? accept_dialer(payload, now) : accept_listener(payload)) {
+    return establish();
   }
-  if (side_ == Side::kListener) put(FrameKind::kProof, proof_of(Side::kListener), now);
-  establish();
+  if (!restricted_) {
+    refuse("the cluster secret is another one, or one side has none", now);
+  } else if (side_ == Side::kListener) {
+    refuse("observer_secret is another one, or the voter has none", now);
+  } else {
+    end("has not proved the voter key: it is no voter, or the voters have a new secret");
+  }
+  offence_ = Offence::kSecret;
+}
+
+/// Returns false if the proof is wrong. Otherwise it is answered.
+bool Connection::accept_dialer(std::string_view proof, base::Instant now) {
+  if (!same_proof(proof, proof_of(Side::kDialer))) return false;
+  std::string answer;
+  if (restricted_) {
+    if (secret_.empty() || !mix_into_secret(local_.private_key, remote_.nonce)) return false;
+    raft::put(answer, public_key_of(local_.private_key));
+  }
+  put(FrameKind::kProof, answer + proof_of(Side::kListener), now);
+  return true;
+}
+
+bool Connection::accept_listener(std::string_view proof) {
+  raft::ByteReader reader(proof);
+  if (restricted_) {
+    const auto key = reader.get<Key>();
+    voter_key_ = key_text(key);
+    const bool expected = local_.voter_key.empty() || local_.voter_key == voter_key_;
+    if (reader.failed() || !expected || !mix_into_secret(nonce_, key)) return false;
+  }
+  return same_proof(reader.take(reader.left()), proof_of(Side::kListener));
+}
+
+bool Connection::mix_into_secret(const Key& private_key, const Key& public_key) {
+  const auto shared = shared_value(private_key, public_key);
+  if (shared) secret_ += *shared;
+  return shared.has_value();
 }
 
 void Connection::establish() {
   state_ = State::kEstablished;
-  decoder_.set_limit(kMaxPayloadBytes);
+  heard_ = read_;
+  const Side other = side_ == Side::kDialer ? Side::kListener : Side::kDialer;
+  sending_.emplace(record_key(secret_, side_, dialer_hello_, listener_hello_));
+  receiving_.emplace(record_key(secret_, other, dialer_hello_, listener_hello_));
+  decoder_.set_limit(kRecordBytes + kTagBytes);
+  frames_.set_limit(kMaxPayloadBytes);
 }
 
 std::string Connection::problem_with(const Hello& remote) const {
@@ -127,27 +200,45 @@ std::string Connection::problem_with(const Hello& remote) const {
   if (raft::number(own.member) != 0 && remote.member == own.member) {
     return "has the id of this member: itself, or a copy of its data directory";
   }
+  if (peer_is_restricted() && raft::number(remote.member) != 0) {
+    return "claims to be a member, but offers only observer_secret";
+  }
   return local_.objection ? local_.objection(remote) : std::string();
 }
 
 std::string Connection::proof_of(Side side) const {
-  const bool dialer = side_ == Side::kDialer;
-  return prove(local_.secret, side, dialer ? own_hello_ : remote_hello_,
-               dialer ? remote_hello_ : own_hello_);
+  return prove(secret_, side, dialer_hello_, listener_hello_);
 }
 
 // ---- Sending.
 
 void Connection::put(FrameKind kind, std::string_view payload, base::Instant now) {
-  const size_t bytes = kFrameHeaderBytes + payload.size();
-  // Never behind what may be on its way out: that stays where it is.
-  if (queue_.size() > 1 && queue_.back().size() + bytes <= kPartBytes) {
-    append_frame(kind, payload, queue_.back());
-  } else {
-    queue_.push_back(encode_frame(kind, payload));
-  }
-  queued_bytes_ += bytes;
   spoke_ = now;
+  if (!established()) {
+    queued_bytes_ += queue_.emplace_back(encode_frame(kind, payload)).size();
+    return;
+  }
+  std::string header;
+  append_frame_header(kind, payload.size(), header);
+  put_in_records(header);
+  put_in_records(payload);
+}
+
+void Connection::put_in_records(std::string_view bytes) {
+  queued_bytes_ += bytes.size();
+  while (!bytes.empty()) {
+    const std::string_view part = bytes.substr(0, kRecordBytes - record_.size());
+    record_.append(part);
+    bytes.remove_prefix(part.size());
+    if (record_.size() == kRecordBytes) close_record();
+  }
+}
+
+void Connection::close_record() {
+  if (record_.empty()) return;
+  queue_.push_back(sending_->close(record_));
+  queued_bytes_ += queue_.back().size() - record_.size();
+  record_.clear();
 }
 
 bool Connection::has_room(size_t bytes) const {
@@ -167,10 +258,6 @@ SendResult Connection::send(FrameKind kind, std::string_view payload, base::Inst
   return SendResult::kClosed;
 }
 
-bool Connection::speaks_of_pieces() const {
-  return std::min(remote_.version, local_.hello.version) >= kPiecesVersion;
-}
-
 bool Connection::send_in_turn(FrameKind kind, std::string_view payload,
                               std::vector<std::string> more, base::Instant now) {
   ASSERT(established());
@@ -180,14 +267,8 @@ bool Connection::send_in_turn(FrameKind kind, std::string_view payload,
   }
   size_t size = payload.size();
   for (const std::string& piece : more) size += piece.size();
-  if (size > (speaks_of_pieces() ? kMaxMessageBytes : kMaxPayloadBytes)) return false;
+  if (size > kMaxMessageBytes) return false;
   more.emplace(more.begin(), payload);
-  if (!speaks_of_pieces()) {
-    std::string whole;
-    whole.reserve(size);
-    for (const std::string& piece : more) whole += piece;
-    more = {std::move(whole)};
-  }
   waiting_.add(kind, std::move(more));
   take_turns();
   return true;
@@ -195,10 +276,9 @@ bool Connection::send_in_turn(FrameKind kind, std::string_view payload,
 
 void Connection::take_turns() {
   while (established() && !waiting_.empty() && queued_bytes_ < kTurnBytes) {
-    auto [head, rest] = waiting_.take();
-    queued_bytes_ += head.size() + rest.size();
-    queue_.push_back(std::move(head));
-    queue_.push_back(std::move(rest));
+    const auto [head, rest] = waiting_.take();
+    put_in_records(head);
+    put_in_records(rest);
   }
 }
 
@@ -225,7 +305,7 @@ void Connection::on_time(base::Instant now) {
   // With bytes waiting, a ping would say nothing sooner.
   if (now >= spoke_ + limits_.ping) {
     spoke_ = now;
-    if (queue_.empty()) put(FrameKind::kPing, {}, now);
+    if (queued_bytes_ == 0) put(FrameKind::kPing, {}, now);
   }
 }
 
@@ -240,7 +320,8 @@ void Connection::refuse(std::string why, base::Instant now) {
   end(std::move(why));
 }
 
-void Connection::end(std::string why) {
+void Connection::end(std::string why, Offence offence) {
+  offence_ = offence;
   state_ = State::kOver;
   problem_ = std::move(why);
 }

@@ -8,8 +8,9 @@
 //                       ◄──   Proof             the dialer proves itself first: whoever merely
 //   frames              ◄─►   frames            connects learns nothing to guess the secret from
 //
-// A proof shows that the peer knew the secret when the connection began; it does not protect the
-// bytes that follow. TLS will: it goes between the socket and this class, which does not notice.
+// After the handshake, frames travel in authenticated records (seal.h). A dialer that has only
+// observer_secret makes a *restricted* connection: the listener then puts the voter key in front of
+// its proof (voter_key.h).
 //
 // What is to be sent waits in a queue with a bound. A peer that does not read costs its own
 // messages and nobody else's: Raft's messages are dropped (its core repeats what matters), any
@@ -32,6 +33,8 @@
 #include "proxy/peer/hello.h"
 #include "proxy/peer/pieces.h"
 #include "proxy/peer/proof.h"
+#include "proxy/peer/seal.h"
+#include "proxy/peer/voter_key.h"
 
 namespace quorate::peer {
 
@@ -46,6 +49,10 @@ struct Limits {
 struct Local {
   Hello hello;         ///< its nonce is not used
   std::string secret;  ///< empty: nobody is asked for one, and nobody who has one is served
+  /// A listener also accepts this one; a dialer uses it if it has no `secret`. Empty: none.
+  std::string observer_secret;
+  Key private_key{};      ///< of a listener with observer_secret: voters_private_key(secret)
+  std::string voter_key;  ///< that a restricted dialer demands, as key_text(); empty: any
   /// Why a peer is not welcome, besides what a connection finds out itself; a sentence, or nothing.
   /// May be missing.
   std::function<std::string(const Hello& remote)> objection;
@@ -55,6 +62,13 @@ enum class SendResult : uint8_t {
   kQueued,
   kDropped,  ///< no room; the connection goes on
   kClosed,   ///< it is over, or is now
+};
+
+/// What a peer did wrong, if that ended its connection.
+enum class Offence : uint8_t {
+  kNone,
+  kSecret,  ///< a wrong proof or voter key
+  kFrame,   ///< a record that is not authentic, or frames beyond their bounds
 };
 
 class Connection {
@@ -71,27 +85,37 @@ class Connection {
   bool established() const { return state_ == State::kEstablished; }
   /// Who the other side says it is. REQUIRES: established().
   const Hello& remote() const { return remote_; }
+  /// Whether the peer has proved only observer_secret. REQUIRES: established().
+  bool peer_is_restricted() const { return restricted_ && side_ == Side::kListener; }
+  /// Returns the key that the listener has proved to a restricted dialer; otherwise it is empty.
+  const std::string& voter_key() const { return voter_key_; }
 
   /// REQUIRES: established().
   SendResult send(FrameKind kind, std::string_view payload, base::Instant now);
   /// Whether `bytes` of payload more would be queued.
   bool has_room(size_t bytes) const;
   /// A forward or a reply to one, of any length: `more` follows `payload`. It leaves between other
-  /// frames, and they may overtake each other. False: too long for a peer of an earlier version, or
-  /// for any; nothing is sent of it. REQUIRES: established(), and pieces of about kPieceBytes.
+  /// frames, and they may overtake each other. Returns false if it is longer than
+  /// kMaxMessageBytes; nothing is sent of it. REQUIRES: established(), and pieces of about
+  /// kPieceBytes.
   bool send_in_turn(FrameKind kind, std::string_view payload, std::vector<std::string> more,
                     base::Instant now);
   /// Of forwards and replies that have not had their turn.
   size_t waiting_bytes() const { return waiting_.bytes(); }
   size_t queued_bytes() const { return queued_bytes_; }
+  /// Returns the memory taken by input that is not whole yet. For a restricted peer, also by the
+  /// output that it has not read.
+  size_t held_bytes() const;
 
   /// Why it is over: a sentence; empty: it is not. What is unsent may still be sent, once.
   const std::string& problem() const { return problem_; }
+  Offence offence() const { return offence_; }
   bool over() const { return state_ == State::kOver; }
 
   /// Calls visit(bytes) for what is to be sent, in order, until it returns false.
   template <class Visit>
-  void visit_unsent(Visit visit) const {
+  void visit_unsent(Visit visit) {
+    close_record();
     size_t skipped = sent_of_front_;
     for (const std::string& part : queue_) {
       if (!visit(std::string_view(part).substr(skipped))) return;
@@ -104,31 +128,46 @@ class Connection {
   enum class State : uint8_t { kHello, kProof, kEstablished, kOver };
 
   void put(FrameKind kind, std::string_view payload, base::Instant now);
-  bool speaks_of_pieces() const;
+  void put_in_records(std::string_view bytes);
+  void close_record();
+  bool open_record();
   void take_turns();
   void on_hello(std::string_view payload, base::Instant now);
   void on_proof(std::string_view payload, base::Instant now);
+  bool accept_dialer(std::string_view proof, base::Instant now);
+  bool accept_listener(std::string_view proof);
+  bool mix_into_secret(const Key& private_key, const Key& public_key);
   void establish();
   std::string problem_with(const Hello& remote) const;
   std::string proof_of(Side side) const;
   void refuse(std::string why, base::Instant now);
-  void end(std::string why);
+  void end(std::string why, Offence offence = Offence::kNone);
 
   const Side side_;
   const Local& local_;
   const Limits limits_;
   State state_ = State::kHello;
-  std::string own_hello_;
-  std::string remote_hello_;
+  const Nonce nonce_;
+  bool restricted_ = false;
+  std::string secret_;  ///< of this handshake
+  std::string voter_key_;
+  std::string dialer_hello_;
+  std::string listener_hello_;
   Hello remote_;
   std::string problem_;
-  FrameDecoder decoder_;
+  Offence offence_ = Offence::kNone;
+  std::optional<Seal> sending_;
+  std::optional<Seal> receiving_;
+  FrameDecoder decoder_;  ///< of the socket's bytes: the handshake, then records
+  FrameDecoder frames_;   ///< of the bytes in records
   PieceReader pieces_;
   std::string first_piece_;  ///< of the message that next_frame() gave last
   base::Instant handshake_deadline_;
-  base::Instant heard_;
+  base::Instant read_;   ///< any bytes
+  base::Instant heard_;  ///< authentic bytes
   base::Instant spoke_;
   std::deque<std::string> queue_;
+  std::string record_;  ///< follows the queue; it has no tag yet
   size_t queued_bytes_ = 0;
   PieceQueue waiting_;
   size_t sent_of_front_ = 0;

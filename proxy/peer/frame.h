@@ -20,13 +20,14 @@ enum class FrameKind : uint8_t {
   kProof = 2,          ///< both sides, second
   kRefusal = 3,        ///< why the connection closes: a sentence
   kPing = 4,           ///< nothing to say, but still there
+  kRecord = 5,         ///< carries all frames after the handshake (seal.h)
   kMember = 16,        ///< group messages of voters and learners; may be lost
   kFollow = 17,        ///< group messages between an observer and its voter; all or nothing
   kRequest = 18,       ///< JSON: a process that wants to become a member (proxy/member/joining.h)
   kResponse = 19,      ///< JSON: what it is told
   kForward = 20,       ///< commands of a replicated pool, for the owner of their slots
   kForwardReply = 21,  ///< how such commands ended; on the connection they came on
-  kPiece = 22,         ///< of one of these two (pieces.h); to who speaks kPiecesVersion
+  kPiece = 22,         ///< of one of these two (pieces.h)
 };
 
 inline constexpr size_t kFrameHeaderBytes = 5;
@@ -54,6 +55,7 @@ class FrameDecoder {
   std::optional<Frame> next();
   /// A length that cannot be; nothing more comes out.
   bool broken() const { return broken_; }
+  size_t held_bytes() const { return buffer_.capacity(); }
   void set_limit(size_t payload_bytes) { limit_ = payload_bytes; }
 
  private:

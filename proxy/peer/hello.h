@@ -17,10 +17,11 @@
 
 namespace quorate::peer {
 
-inline constexpr uint16_t kLeastVersion = 1;
-inline constexpr uint16_t kVersion = 2;
-/// Who speaks it takes messages in pieces (pieces.h).
-inline constexpr uint16_t kPiecesVersion = 2;
+/// Versions before 3 do not authenticate their frames.
+inline constexpr uint16_t kLeastVersion = 3;
+inline constexpr uint16_t kVersion = 3;
+/// A flag: the dialer has only observer_secret. Its nonce is then its public key (voter_key.h).
+inline constexpr uint32_t kRestrictedFlag = 1;
 inline constexpr size_t kMaxNameBytes = 64;
 inline constexpr size_t kMaxAddressBytes = 512;
 

@@ -1,6 +1,5 @@
 #include "proxy/peer/pieces.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "consensus/base/assert.h"
@@ -16,12 +15,18 @@ void PieceQueue::add(FrameKind kind, std::vector<std::string> pieces) {
   }
   ASSERT(message.left > 0 && message.left <= kMaxMessageBytes);
   bytes_ += message.left;
-  const auto free =
-      std::ranges::find_if(lanes_, [](const Message& lane) { return lane.pieces.empty(); });
-  if (free == lanes_.end()) {
-    waiting_.push_back(std::move(message));
-  } else {
-    *free = std::move(message);
+  message.size = message.left;
+  waiting_.push_back(std::move(message));
+  fill_lanes();
+}
+
+void PieceQueue::fill_lanes() {
+  for (Message& lane : lanes_) {
+    if (waiting_.empty() || in_lanes_ + waiting_.front().size > kMaxMessageBytes) return;
+    if (!lane.pieces.empty()) continue;
+    lane = std::move(waiting_.front());
+    waiting_.pop_front();
+    in_lanes_ += lane.size;
   }
 }
 
@@ -44,11 +49,9 @@ PieceQueue::Next PieceQueue::take() {
     raft::put(next.head, static_cast<uint32_t>(message.left));
   }
   if (message.left == 0) {
+    in_lanes_ -= message.size;
     message = {};
-    if (!waiting_.empty()) {
-      message = std::move(waiting_.front());
-      waiting_.pop_front();
-    }
+    fill_lanes();
   }
   return next;
 }
@@ -62,15 +65,29 @@ PieceReader::Step PieceReader::add(std::string_view piece) {
   const bool may_be_long = kind == FrameKind::kForward || kind == FrameKind::kForwardReply;
   if (reader.failed() || number >= kLanes || !may_be_long || bytes.empty()) return Step::kWrong;
   Lane& lane = lanes_[number];
-  const bool fits = lane.left == 0 ? left + bytes.size() <= kMaxMessageBytes
+  const bool fits = lane.left == 0 ? announced_ + left + bytes.size() <= kMaxMessageBytes
                                    : lane.message.kind == kind && lane.left == left + bytes.size();
   if (!fits) return Step::kWrong;
+  if (lane.left == 0) {
+    lane.size = left + bytes.size();
+    announced_ += lane.size;
+  }
   lane.message.kind = kind;
   lane.message.pieces.emplace_back(bytes);
   lane.left = left;
   if (left > 0) return Step::kMore;
+  announced_ -= std::exchange(lane.size, 0);
   whole_ = std::exchange(lane.message, {});
   return Step::kWhole;
+}
+
+size_t PieceReader::held_bytes() const {
+  size_t held = 0;
+  // A tiny piece costs more than its bytes.
+  for (const Lane& lane : lanes_) {
+    held += lane.size - lane.left + lane.message.pieces.capacity() * 2 * sizeof(std::string);
+  }
+  return held;
 }
 
 }  // namespace quorate::peer

@@ -14,7 +14,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <limits>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,7 +26,8 @@ inline constexpr size_t kLanes = 8;
 inline constexpr size_t kPieceHeaderBytes = 6;
 /// Of a message; the last piece has what is left.
 inline constexpr size_t kPieceBytes = size_t{64} << 10;
-inline constexpr size_t kMaxMessageBytes = std::numeric_limits<uint32_t>::max();
+/// Redis' longest value with its command. Also the bound for the messages in all lanes together.
+inline constexpr size_t kMaxMessageBytes = size_t{513} << 20;
 
 /// What waits for its turn.
 class PieceQueue {
@@ -51,11 +51,15 @@ class PieceQueue {
     FrameKind kind{};
     std::vector<std::string> pieces;  ///< none: the lane is free
     size_t taken = 0;                 ///< of them
-    size_t left = 0;                  ///< bytes
+    size_t size = 0;                  ///< bytes
+    size_t left = 0;                  ///< bytes not taken yet
   };
 
+  void fill_lanes();
+
   std::array<Message, kLanes> lanes_;
-  std::deque<Message> waiting_;  ///< for a lane: none is free then
+  std::deque<Message> waiting_;  ///< for a lane, or for room in the lanes
+  size_t in_lanes_ = 0;          ///< the sizes of their messages
   size_t turn_ = 0;
   size_t bytes_ = 0;
 };
@@ -75,13 +79,17 @@ class PieceReader {
   };
   /// REQUIRES: add() has just said kWhole.
   Message take() { return std::move(whole_); }
+  /// Returns the memory that unfinished messages take.
+  size_t held_bytes() const;
 
  private:
   struct Lane {
     Message message;
+    size_t size = 0;  ///< as announced
     size_t left = 0;  ///< 0: it is free
   };
   std::array<Lane, kLanes> lanes_;
+  size_t announced_ = 0;  ///< of all lanes
   Message whole_;
 };
 

@@ -9,10 +9,11 @@
 
 namespace quorate::peer {
 
-std::string prove(std::string_view secret, Side side, std::string_view dialer_hello,
-                  std::string_view listener_hello) {
-  if (secret.empty()) return {};
-  std::string proven(side == Side::kDialer ? "quorate dialer" : "quorate listener");
+namespace {
+
+std::string hmac_of_hellos(std::string_view secret, std::string_view label,
+                           std::string_view dialer_hello, std::string_view listener_hello) {
+  std::string proven(label);
   raft::put_bytes(proven, dialer_hello);
   raft::put_bytes(proven, listener_hello);
   std::string proof(kProofBytes, '\0');
@@ -23,6 +24,21 @@ std::string prove(std::string_view secret, Side side, std::string_view dialer_he
            reinterpret_cast<unsigned char*>(proof.data()), &size);
   ASSERT(done != nullptr && size == kProofBytes);
   return proof;
+}
+
+}  // namespace
+
+std::string prove(std::string_view secret, Side side, std::string_view dialer_hello,
+                  std::string_view listener_hello) {
+  if (secret.empty()) return {};
+  return hmac_of_hellos(secret, side == Side::kDialer ? "quorate dialer" : "quorate listener",
+                        dialer_hello, listener_hello);
+}
+
+std::string record_key(std::string_view secret, Side side, std::string_view dialer_hello,
+                       std::string_view listener_hello) {
+  return hmac_of_hellos(secret, side == Side::kDialer ? "records of dialer" : "records of listener",
+                        dialer_hello, listener_hello);
 }
 
 bool same_proof(std::string_view given, std::string_view wanted) {

@@ -17,6 +17,10 @@ enum class Side : bool { kDialer, kListener };
 std::string prove(std::string_view secret, Side side, std::string_view dialer_hello,
                   std::string_view listener_hello);
 
+/// Returns the key, of kProofBytes, for the records that `side` sends on this connection.
+std::string record_key(std::string_view secret, Side side, std::string_view dialer_hello,
+                       std::string_view listener_hello);
+
 /// Compares in a time that does not tell where two proofs differ.
 bool same_proof(std::string_view given, std::string_view wanted);
 

@@ -6,6 +6,7 @@
 #include "backends/link/link.h"
 #include "backends/redis/handshake.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/config/login.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 
@@ -178,7 +179,8 @@ void Discoverer::on_dialed(Asker& asker, uint64_t round, io::Stream* stream) {
   stream->owner = &asker;
   stream->tune(0);
   const config::PoolSettings& settings = asker.pool->settings;
-  const config::BackendSettings& server = settings.backends.front();
+  const config::Login server =
+      config::login_for(settings, {asker.address.host, asker.address.port});
   const bool cluster = asker.pool->is_cluster();
   const auto greeting = redis::greeting(
       link::Flavor::kResp2, {.user = cluster ? server.user : settings.sentinel_user,

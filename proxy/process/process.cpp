@@ -187,7 +187,7 @@ bool Process::bind_admin() {
     io::log_warn("no token for the admin port", {{"why", created.error()}});
     token = random_hex(48);
   }
-  admin_.emplace(&loop_, buffer_, admin::make_admin_api(*this, std::move(token)));
+  admin_.emplace(&loop_, buffer_, admin::make_admin_api(*this, admin_gate_, std::move(token)));
   const int status = admin_->listen(admin_socket_->take(0));
   if (status == 0) return true;
   return cannot_start("cannot listen", {{"address", address.text()}, {"why", uv_strerror(status)}});

@@ -155,6 +155,7 @@ class Process final : private admin::Operations {
   Mover mover_;
   cluster::Reconfiguration reconfiguration_;  ///< for what the pages say
   std::optional<Discoverer> discoverer_;
+  admin::Gate admin_gate_{settings_.admin};
   std::optional<admin::HttpServer> admin_;
   std::optional<io::ListeningSocket> admin_socket_;
   std::optional<io::ListeningSocket> peer_socket_;

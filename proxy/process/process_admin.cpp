@@ -20,6 +20,18 @@ namespace {
 constexpr int kStepAttempts = 50;
 constexpr uint64_t kStepPauseMs = 100;
 
+/// Adds to the plan of a command which servers will be sent no password after it.
+void warn_of_passwords(OperatorCommand& command, const config::Settings& settings,
+                       cluster::ClusterMap map) {
+  for (const group::Request& step : command.steps) {
+    const auto* change = std::get_if<cluster::Change>(&step);
+    if (change == nullptr || !cluster::apply(map, map.index + 1, *change)) return;
+  }
+  for (std::string& warning : control::withheld_passwords(settings, map)) {
+    command.consequences.push_back(std::move(warning));
+  }
+}
+
 }  // namespace
 
 admin::Readiness Process::readiness() {
@@ -141,7 +153,8 @@ void Process::metrics(std::function<void(std::string)> answer) {
                                      .applied = now.applied,
                                      .behind = now.behind.value_or(0),
                                      .epoch = map_->epoch};
-    answer(control::render_metrics(*plan_, reports, group, motions(), usage, kVersion));
+    answer(control::render_metrics(*plan_, reports, group, motions(), usage, kVersion) +
+           control::render_refusals(admin_gate_.refusals().counts(), membership_->refusals()));
   });
 }
 
@@ -188,6 +201,7 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
   auto parsed = parse_operator_command(body, *map_, returned);
   if (!parsed.ok()) return answer(409, outcome_json({}, "invalid", parsed.error()));
   OperatorCommand& command = parsed.value();
+  warn_of_passwords(command, settings_, *map_);
   if (command.dry_run) return answer(200, outcome_json(command, "planned", {}));
   // What was asked is under way already.
   if (command.steps.empty()) return answer(200, outcome_json(command, "done", {}));

@@ -41,7 +41,8 @@ struct Forward {
   std::vector<std::string> more{};  ///< what follows, of one that is cut
   uint64_t way_back = 0;  ///< of one that came from another process: the connection it came on
   bool is_reply = false;
-  bool is_local = false;  ///< for a worker of this process
+  bool is_local = false;       ///< for a worker of this process
+  bool is_restricted = false;  ///< its sender has only observer_secret
 };
 
 /// Which worker of a process answers for a slot.

@@ -507,6 +507,9 @@ void Replication::on_forward(const Forward& forward) {
       forward.header.to != relay_.plan().session || !command_.decode(forward.bytes)) {
     return answer_guest(id, End::kNotOwner, "0:0");
   }
+  if (forward.is_restricted && !command_.is_allowed_to_clients()) {
+    return answer_guest(id, End::kFailed, "-NOPERM an observer may not forward this command\r\n");
+  }
   coordinator_of(*pool).on_forward(replicate::GuestId{number_of(id)}, command_, forward.header.seen,
                                    now());
   if (command_.size() > replicate::limits::kWarmBytes) base::release(command_);

@@ -1,5 +1,8 @@
 // Arbitrary bytes at either end of a connection between members, before the handshake and after it:
 // nothing is read past its end, no frame outgrows its bound, and how bytes are cut changes nothing.
+// No frame passes without its tag. The first byte chooses: 1 the dialer, 2 after the handshake,
+// 128 after it: bytes that are not put into records; before it: with observer_secret.
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -44,8 +47,9 @@ void drain(Connection& to, Seen& seen) {
   }
 }
 
-Seen feed(Side side, bool established, std::string_view bytes, size_t piece) {
-  const Local own = local_of(1);
+Seen feed(Side side, bool established, bool hostile, std::string_view bytes, size_t piece) {
+  Local own = local_of(1);
+  if (hostile && !established) own.observer_secret = "o";
   const Local other = local_of(2);
   Connection under_test(side, own, {}, {}, {});
   if (established) {
@@ -56,11 +60,18 @@ Seen feed(Side side, bool established, std::string_view bytes, size_t piece) {
     }
     ASSERT(under_test.established());
   }
+  const bool dials = side == Side::kDialer;
+  Seal seal(record_key("", dials ? Side::kListener : Side::kDialer,
+                       encode((dials ? own : other).hello), encode((dials ? other : own).hello)));
+  const bool sealed = established && !hostile;
+  piece = std::min(piece, kRecordBytes);
   Seen seen;
   for (size_t at = 0; at < bytes.size() && !under_test.over(); at += piece) {
-    under_test.on_bytes(bytes.substr(at, piece), {});
+    const std::string_view part = bytes.substr(at, piece);
+    under_test.on_bytes(sealed ? seal.close(part) : std::string(part), {});
     drain(under_test, seen);
   }
+  ASSERT(sealed || seen.frames.empty());
   seen.problem = under_test.problem();
   return seen;
 }
@@ -72,8 +83,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
   const Side side = (data[0] & 1) != 0 ? Side::kDialer : Side::kListener;
   const bool established = (data[0] & 2) != 0;
-  const Seen whole = feed(side, established, bytes, bytes.size() + 1);
-  ASSERT(feed(side, established, bytes, 1) == whole);
-  ASSERT(feed(side, established, bytes, 1 + (data[0] >> 2)) == whole);
+  const bool hostile = (data[0] & 128) != 0;
+  const Seen whole = feed(side, established, hostile, bytes, bytes.size() + 1);
+  ASSERT(feed(side, established, hostile, bytes, 1) == whole);
+  ASSERT(feed(side, established, hostile, bytes, 1 + (data[0] >> 2)) == whole);
   return 0;
 }

@@ -8,6 +8,8 @@
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/follower.h"
 #include "consensus/group/messages.h"
+#include "consensus/group/observer_rights.h"
+#include "consensus/raft/jumps.h"
 
 namespace quorate::group {
 namespace {
@@ -236,6 +238,55 @@ TEST_CASE("bytes that cannot be are refused, of members and of observers") {
   CHECK_FALSE(alone.group.on_message(MemberId{2}, "", alone.now));
   CHECK_FALSE(alone.group.on_message(MemberId{2}, "\xff garbage", alone.now));
   CHECK_FALSE(alone.group.on_observer_message(kLine, "\x07", alone.now));
+}
+
+TEST_CASE("a restricted observer cannot report that a member's session is alive") {
+  Alone alone;
+  REQUIRE(alone.group.session() != SessionId{});
+  alone.group.on_observer_connected(kLine, alone.now);
+  alone.group.restrict_observer(kLine);
+  for (const ObserverMessage& message :
+       {ObserverMessage(Subscribe{}), ObserverMessage(Confirm{0, 0, alone.group.session()})}) {
+    REQUIRE(alone.group.on_observer_message(kLine, encode(message), alone.now));
+  }
+  CHECK(alone.group.status().observers.at(0).session == SessionId{});
+}
+
+TEST_CASE("a member gets its session back from an observer that has copied its nonce") {
+  Alone alone;
+  alone.group.request(RequestId{1},
+                      cluster::EndSession{alone.group.session(), cluster::SessionEnd::kLost},
+                      alone.now);
+  alone.group.request(RequestId{2}, cluster::OpenSession{.nonce = {1, 1}, .ttl_ms = 60'000},
+                      alone.now);
+  alone.settle();
+  alone.pass(1s);
+  CHECK(alone.group.map().sessions.at(alone.group.session()).member == kSelf);
+}
+
+TEST_CASE("restricted observers open sessions at a bounded rate, and leave room for members") {
+  ObserverRights rights;
+  rights.restrict(kLine);
+  cluster::ClusterMap map;
+  const Request open = cluster::OpenSession{.nonce = {1, 1}};
+  for (size_t i = 0; i < ObserverRights::kSessionsPerSecond; ++i) {
+    CHECK_FALSE(rights.judge(kLine, open, map, {}));
+  }
+  CHECK(rights.judge(kLine, open, map, {}));
+  CHECK_FALSE(rights.judge(kLine, open, map, Instant(1s)));
+  for (uint32_t id = 1; id <= ObserverRights::kMostSessions; ++id) map.sessions[SessionId{id}] = {};
+  CHECK(rights.judge(kLine, open, map, Instant(2s)));
+}
+
+TEST_CASE("a new member follows a leader whose term has jumped often, but no absurd one") {
+  using raft::jumps_absurdly;
+  const raft::Term far = 3 * raft::kMaxTermJump;
+  CHECK_FALSE(jumps_absurdly(raft::Heartbeat{far}, 0, 0, false));
+  CHECK(jumps_absurdly(raft::Heartbeat{far}, 0, 0, true));
+  CHECK(jumps_absurdly(raft::RequestVote{far}, 0, 0, false));
+  CHECK_FALSE(jumps_absurdly(raft::RequestVote{far + 1}, far, 0, true));
+  CHECK(jumps_absurdly(raft::Heartbeat{raft::kMaxCatchUp + 1}, 0, 0, false));
+  CHECK(jumps_absurdly(raft::InstallSnapshot{1, {.index = raft::kMaxCatchUp + 1}}, 1, 0, false));
 }
 
 // ---- An observer.

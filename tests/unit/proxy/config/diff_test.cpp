@@ -21,6 +21,7 @@ void change(uint64_t& value) { value += kKibibyte; }
 void change(Duration& value) { value += 1s; }
 void change(FileMode& value) { value.bits ^= 0100; }
 void change(std::string& value) { value += "x"; }
+void change(std::vector<std::string>& value) { value.emplace_back("x"); }
 void change(Address& value) { value.port ^= 1; }
 void change(std::optional<Address>& value) {
   value = value ? std::nullopt : std::optional(Address{"127.0.0.1", 1, ""});

@@ -13,6 +13,7 @@ TEST_CASE("what is printed loads to the same settings, and prints the same again
   for (int i = 0; i < 500; ++i) {
     Settings settings = random_settings(random);
     settings.cluster.secret.clear();
+    settings.cluster.observer_secret.clear();
     for (PoolSettings& pool : settings.pools) {
       pool.password.clear();
       pool.sentinel_user.clear();

@@ -51,6 +51,9 @@ class Draw {
     const auto all = choices<Enumeration>();
     target = all[random_.below(all.size())].value;
   }
+  void value(const KeyTraits&, std::vector<std::string>& target) {
+    target = {"*.example.com", "10.0.0.0/8"};
+  }
   // Lists and addresses must be distinct, so the tables that hold them draw them.
   void value(const KeyTraits&, Address&) {}
   void value(const KeyTraits&, std::optional<Address>&) {}
@@ -193,6 +196,9 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
 ClusterSettings Draw::cluster() {
   ClusterSettings cluster;
   fill(cluster);
+  if (cluster.secret.empty() || cluster.secret == cluster.observer_secret) {
+    cluster.observer_secret.clear();
+  }
   if (cluster.probe_failures == 1) cluster.probe_failures = 2;
   if (cluster.name.empty()) cluster.name = "quorate";
   cluster.election_timeout = std::max(cluster.election_timeout, 3 * cluster.heartbeat_interval);

@@ -74,9 +74,9 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   // 32 keys of a pool, and its name, which is the table's; the sizes tell when one is forgotten.
   CHECK(keys_of<Settings>().size() == 2);
   CHECK(keys_of<LogSettings>().size() == 3);
-  CHECK(keys_of<AdminSettings>().size() == 1);
-  CHECK(keys_of<ClusterSettings>().size() == 17);
-  CHECK(keys_of<PoolSettings>().size() == 45);
+  CHECK(keys_of<AdminSettings>().size() == 2);
+  CHECK(keys_of<ClusterSettings>().size() == 19);
+  CHECK(keys_of<PoolSettings>().size() == 46);
   CHECK(keys_of<BackendSettings>().size() == 8);
   const auto all_differ = [](auto keys) {
     for (size_t i = 0; i < keys.size(); ++i) {
@@ -128,7 +128,8 @@ TEST_CASE("passwords, users' hashes and the cluster's secret are secret, and onl
   each_key_of_every_table([&](const auto& key, const auto&) {
     if (key.traits.secret) secret.insert(key.name);
   });
-  CHECK(secret == std::set<std::string_view>{"password", "users", "secret", "sentinel_password"});
+  CHECK(secret == std::set<std::string_view>{"password", "users", "secret", "observer_secret",
+                                             "sentinel_password"});
 }
 
 TEST_CASE("another program's word leads to a key that exists") {

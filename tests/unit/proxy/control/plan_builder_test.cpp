@@ -152,14 +152,14 @@ TEST_CASE("a spare answers for exactly the keys of the ejected one, and gives th
   CHECK(owners(*builder.build(settings, map)) == before);
 }
 
-TEST_CASE("a backend that only the map has takes the password of the file's first") {
+TEST_CASE("a backend that only the map has gets no password") {
   const auto settings = file("rehash");
   auto map = map_of(settings);
   change(map, cluster::AddBackend{map.find_pool("p")->serial,
                                   {.name = "d", .address = "127.0.0.1:4", .zone = {}}});
   const auto joining = PlanBuilder().build(settings, map);
   REQUIRE(joining->backends.size() == 4);
-  CHECK(joining->backends[3]->password == "one");
+  CHECK(joining->backends[3]->password.empty());
   CHECK(!has(owners(*joining), "d"));
   change(map, cluster::ReadyBackend{serial_of(map, "d"), cluster::Cause::kOperator, {}});
   CHECK(has(owners(*PlanBuilder().build(settings, map)), "d"));
@@ -223,9 +223,11 @@ TEST_CASE("differences between the file and the map are said, and only they") {
   change(map, cluster::DrainBackend{serial_of(map, "a"), true});
   change(map, cluster::RemoveBackend{serial_of(map, "a")});
   CHECK(differences(settings, map) ==
-        std::vector<std::string>{"pool p: backend a is in the file only",
+        std::vector<std::string>{"pool p: 127.0.0.1:4 is sent no password: add it to backends or "
+                                 "password_hosts in the file of each proxy, and reload",
+                                 "pool p: backend a is in the file only",
                                  "pool p: backend d is not in the file"});
-  CHECK(differences(file("keep"), map).front() ==
+  CHECK(differences(file("keep"), map).at(1) ==
         "pool p: its rules are others than those in the file");
   CHECK(differences(settings, cluster::ClusterMap()) ==
         std::vector<std::string>{"pool p: is in the file only"});

@@ -93,6 +93,26 @@ TEST_CASE("after recovery this member is the only voter, and every number is abo
   CHECK(map.value().find_backend(map.value().find_pool("p")->serial, "x") != nullptr);
 }
 
+TEST_CASE("recovery resets an absurd term, also one that is in the log") {
+  constexpr raft::Term kAbsurd = raft::Term{1} << 62;
+  simulation::SimulatedDisk disk(1);
+  fill(disk, story());
+  {
+    auto opened = storage::Storage::open(disk);
+    raft::Persist order;
+    order.hard_state = raft::HardState{kAbsurd + 1, std::nullopt};
+    order.entries = {std::make_shared<const raft::Entry>(raft::Entry{kAbsurd, 7, raft::Noop{}})};
+    REQUIRE(opened.value().storage->append(order).ok());
+    REQUIRE(opened.value().storage->sync().ok());
+  }
+  REQUIRE(recover(disk, "10.0.0.1:7400", kNow, true).ok());
+  disk.lose_power();
+  const auto opened = storage::Storage::open(disk);
+  REQUIRE(opened.ok());
+  CHECK(opened.value().durable.hard_state.term == 6);
+  CHECK(cluster::decode_map(opened.value().durable.snapshot->state).value().pools.size() == 1);
+}
+
 TEST_CASE("who recovers again, from an older disk, is above what the first one gave away") {
   const auto recovered = [](const std::vector<cluster::Change>& changes, base::WallTime when) {
     simulation::SimulatedDisk disk(1);

@@ -119,7 +119,7 @@ TEST_CASE("a version that is not spoken here is refused with both versions named
   future.hello.least_version = 7;
   future.hello.version = 9;
   Pair pair(future, member(2));
-  check_refused(pair, "speaks versions 7 to 9 of the peer protocol, this one 1 to 2");
+  check_refused(pair, "speaks versions 7 to 9 of the peer protocol, this one 3 to 3");
   // A newer one that still speaks this version is welcome.
   Local newer = member(1);
   newer.hello.version = 9;
@@ -212,7 +212,7 @@ TEST_CASE("small frames that wait are one part, but never with what may be on it
   CHECK(parts().size() == 2);
   CHECK(parts().at(0).data() == on_its_way.data());
   CHECK(parts().at(0).size() == on_its_way.size());
-  pair.dialer.send(FrameKind::kForward, std::string(20'000, 'x'), pair.now);
+  pair.dialer.send(FrameKind::kForward, std::string(10'000, 'x'), pair.now);
   CHECK(parts().size() == 3);
   pair.settle(777);
   REQUIRE(pair.at_listener.size() == 1002);
@@ -224,7 +224,7 @@ TEST_CASE("a frame larger than the bound ends an established connection") {
   Pair pair(member(1), member(2));
   pair.settle();
   std::string header("\xff\xff\xff\x7f\x10", 5);
-  pair.listener.on_bytes(header, pair.now);
+  pair.listener.on_bytes(dialers_seal(member(1), member(2)).close(header), pair.now);
   CHECK(!pair.listener.next_frame());
   CHECK(pair.listener.problem() == "sent a frame that is too long");
 }

@@ -31,6 +31,14 @@ inline Nonce nonce(uint8_t seed) {
   return made;
 }
 
+/// Returns the seal that the dialer of a Pair of these two begins with.
+inline Seal dialers_seal(Local dialer, Local listener) {
+  dialer.hello.nonce = nonce(1);
+  listener.hello.nonce = nonce(2);
+  return Seal(
+      record_key(dialer.secret, Side::kDialer, encode(dialer.hello), encode(listener.hello)));
+}
+
 class Pair {
  public:
   Pair(Local dialer_local, Local listener_local, Limits limits = {})

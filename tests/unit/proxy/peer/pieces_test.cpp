@@ -7,6 +7,7 @@
 
 #include "consensus/raft/bytes.h"
 #include "pair.h"
+#include "proxy/peer/peer_budget.h"
 
 using namespace quorate;
 using namespace quorate::peer;
@@ -97,18 +98,29 @@ TEST_CASE("a reply for which the queue has no room waits, and the connection goe
   CHECK(pair.listener.established());
 }
 
-TEST_CASE("a peer of the first version gets what fits into a frame as one, and nothing longer") {
-  Local old = member(2);
-  old.hello.version = 1;
-  Pair pair(member(1), old);
-  pair.settle();
-  const auto pieces = cut(kMaxPayloadBytes, 'x');
-  send(pair.dialer, FrameKind::kForward, pieces);
-  CHECK_FALSE(pair.dialer.send_in_turn(FrameKind::kForward, "y", pieces, pair.now));
-  pair.settle();
-  REQUIRE(pair.at_listener.size() == 1);
-  CHECK(pair.at_listener[0].payload == joined(pieces));
-  CHECK(pair.dialer.established());
+TEST_CASE("the messages in all lanes together are no longer than one may be") {
+  PieceReader reader;
+  CHECK(reader.add(piece(0, FrameKind::kForward, kMaxMessageBytes - 3, "a")) == Step::kMore);
+  CHECK(reader.add(piece(1, FrameKind::kForward, 0, "ab")) == Step::kWhole);
+  CHECK(reader.add(piece(1, FrameKind::kForward, 1, "a")) == Step::kMore);
+  CHECK(reader.held_bytes() > 2 * sizeof(std::string));
+  CHECK(reader.add(piece(2, FrameKind::kForward, 1, "a")) == Step::kWrong);
+}
+
+TEST_CASE("beyond the budget the largest holder is closed, a restricted one before a member") {
+  PeerBudget budget;
+  budget.set(1, kMaxMessageBytes, false);
+  budget.set(2, 1000, true);
+  CHECK_FALSE(budget.to_close());
+  budget.set(3, kMaxHeldBytes - kMaxMessageBytes, true);
+  CHECK(budget.to_close() == 3U);
+  budget.remove(3);
+  budget.set(4, kMaxHeldBytes - kMaxMessageBytes, false);
+  CHECK(budget.to_close() == 1U);
+  budget.set(1, 0, false);
+  CHECK_FALSE(budget.to_close());
+  for (uint64_t id = 1; id <= kMaxRestrictedConnections; ++id) budget.set(10 + id, 0, true);
+  CHECK(budget.to_close() == 10 + kMaxRestrictedConnections);
 }
 
 TEST_CASE("a message is whole with its last piece, whatever comes on other lanes meanwhile") {
@@ -134,8 +146,8 @@ TEST_CASE("pieces that cannot be are told from others") {
   CHECK(PieceReader().add(piece(kLanes, FrameKind::kForward, 5, "abc")) == Step::kWrong);
   CHECK(PieceReader().add(piece(1, FrameKind::kMember, 5, "abc")) == Step::kWrong);
   CHECK(PieceReader().add(piece(1, FrameKind::kPiece, 5, "abc")) == Step::kWrong);
-  CHECK(PieceReader().add(piece(1, FrameKind::kForward, 0xFFFFFFFF, "a")) == Step::kWrong);
-  CHECK(PieceReader().add(piece(1, FrameKind::kForward, 0xFFFFFFFE, "a")) == Step::kMore);
+  CHECK(PieceReader().add(piece(1, FrameKind::kForward, kMaxMessageBytes, "a")) == Step::kWrong);
+  CHECK(PieceReader().add(piece(1, FrameKind::kForward, kMaxMessageBytes - 1, "a")) == Step::kMore);
   // What follows has to fit what was announced.
   const auto after_good = [&](const std::string& next) {
     PieceReader reader;
@@ -152,12 +164,12 @@ TEST_CASE("pieces that cannot be are told from others") {
 TEST_CASE("a piece that cannot be ends the connection; what was not whole is never seen") {
   Pair pair(member(1), member(2));
   pair.settle();
-  pair.listener.on_bytes(encode_frame(FrameKind::kPiece, piece(0, FrameKind::kForward, 9, "abc")),
-                         {});
+  pair.dialer.send(FrameKind::kPiece, piece(0, FrameKind::kForward, 9, "abc"), {});
+  pair.listener.on_bytes(Pair::take(pair.dialer, 1000), {});
   CHECK_FALSE(pair.listener.next_frame());
   CHECK(pair.listener.established());
-  pair.listener.on_bytes(encode_frame(FrameKind::kPiece, piece(0, FrameKind::kForward, 9, "abc")),
-                         {});
+  pair.dialer.send(FrameKind::kPiece, piece(0, FrameKind::kForward, 9, "abc"), {});
+  pair.listener.on_bytes(Pair::take(pair.dialer, 1000), {});
   CHECK_FALSE(pair.listener.next_frame());
   CHECK(pair.listener.problem() == "sent pieces that do not fit together");
 }

@@ -1,0 +1,49 @@
+// Checks a command that an untrusted proxy has forwarded. The sender states the command's name,
+// class and key beside its words. The words are taken once more, as a client's are, and must agree.
+#include "backends/redis/replicated_command.h"
+
+namespace quorate::redis {
+
+bool ReplicatedCommand::is_allowed_to_clients() const {
+  if (key().starts_with(acceptor::kReservedPrefix)) return false;
+  switch (kind_) {
+    case Kind::kCommand: return is_allowed_command();
+    case Kind::kTransaction: return is_allowed_transaction();
+    case Kind::kScript:  // its calls are checked where it runs
+      return class_ == ReplicationClass::kState && shown_keys_ <= acceptor::kMaxArguments &&
+             (id_ == wire::RedisCommand::kEval || id_ == wire::RedisCommand::kEvalRo);
+  }
+  return false;
+}
+
+bool ReplicatedCommand::is_allowed_command() const {
+  using enum wire::RedisCommand;
+  std::vector<std::string_view> words(parts_.size());
+  for (size_t i = 0; i < words.size(); ++i) words[i] = part(i);
+  const wire::CommandLookup known = wire::look_up_command(words);
+  ReplicatedCommand again;
+  if (known.error != wire::CommandError::kNone || again.assign(*known.spec, words, {})) {
+    return false;
+  }
+  const bool renamed = (id_ == kGeoradius && again.id_ == kGeoradiusRo) ||
+                       (id_ == kGeoradiusbymember && again.id_ == kGeoradiusbymemberRo);
+  return (again.id_ == id_ || renamed) && again.class_ == class_ && again.key_part_ == key_part_;
+}
+
+bool ReplicatedCommand::is_allowed_transaction() const {
+  ReplicatedCommand again;
+  again.begin_transaction();
+  for (size_t at = 0; at < parts_.size();) {
+    const std::string_view head = part(at);
+    const Queued queued = next_queued(at);
+    if (queued.id == wire::RedisCommand::kUnknown) return false;
+    // The server cuts the words by this head, so it must mean there what it means here.
+    const char how = queued.names_its_key ? head.front() : acceptor::letter_of(queued.reply_from);
+    if (head != how + std::to_string(queued.arguments.size())) return false;
+    const wire::CommandSpec& spec = *wire::look_up_command(queued.arguments).spec;
+    if (again.add_to_transaction(spec, queued.arguments, {})) return false;
+  }
+  return again.id_ == id_ && again.class_ == class_ && again.key() == key();
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,49 @@
+#include "consensus/group/observer_rights.h"
+
+#include <algorithm>
+
+namespace quorate::group {
+namespace {
+
+bool is_session_of_observer(const cluster::OpenSession& open) {
+  constexpr uint32_t kLongestExpiryMs = 24 * 3600 * 1000;
+  return open.member == MemberId{} && !open.coordinator && open.address.empty() &&
+         open.ttl_ms <= kLongestExpiryMs && open.name.size() <= cluster::kMaxNameBytes &&
+         std::ranges::all_of(open.name, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+}  // namespace
+
+std::optional<Refused> ObserverRights::judge(ConnectionId connection, const Request& request,
+                                             const cluster::ClusterMap& map, Instant now) {
+  const auto found = restricted_.find(connection);
+  if (found == restricted_.end()) return std::nullopt;
+  cluster::Nonce& own = found->second;
+  const auto* open = std::get_if<cluster::OpenSession>(std::get_if<cluster::Change>(&request));
+  if (open == nullptr || !is_session_of_observer(*open) || (own && own != open->nonce)) {
+    refused_.push_back(connection);
+    return Refused{Refused::Reason::kInvalid, kMayOrderNothing};
+  }
+  own = open->nonce;
+  if (map.sessions.size() >= kMostSessions) {
+    return Refused{Refused::Reason::kInvalid, "too many observers have a session"};
+  }
+  if (now >= second_ends_) {
+    second_ends_ = now + std::chrono::seconds(1);
+    opened_in_this_second_ = 0;
+  }
+  if (++opened_in_this_second_ > kSessionsPerSecond) {
+    return Refused{Refused::Reason::kBusy, "too many observers ask for a session"};
+  }
+  return std::nullopt;
+}
+
+bool ObserverRights::may_confirm(ConnectionId connection, SessionId session,
+                                 const cluster::ClusterMap& map) const {
+  if (!restricted_.contains(connection)) return true;
+  const auto found = map.sessions.find(session);
+  return found != map.sessions.end() && found->second.member == MemberId{} &&
+         !found->second.coordinator;
+}
+
+}  // namespace quorate::group

@@ -1,0 +1,52 @@
+#include "proxy/admin/gate.h"
+
+#include "proxy/admin/token.h"
+#include "proxy/config/address.h"
+#include "proxy/config/host_pattern.h"
+
+namespace quorate::admin {
+
+namespace {
+
+std::string_view without_port(std::string_view host) {
+  const size_t last = host.find_last_not_of("0123456789");
+  if (last != std::string_view::npos && host[last] == ':') host = host.substr(0, last);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  return host;
+}
+
+}  // namespace
+
+bool Gate::is_open_page(const HttpRequest& request) const {
+  // Probes send any Host, and their answers show nothing of the pools.
+  if (request.path == "/livez" || (request.path == "/readyz" && request.query.empty())) return true;
+  // Prometheus may know a port on the network by any name, until the operator lists the names.
+  return request.path == "/metrics" && settings_.hosts.empty() &&
+         !config::is_loopback(*settings_.listen);
+}
+
+bool Gate::accepts_host(const HttpRequest& request) {
+  const auto header = request.headers.find("host");
+  if (header == request.headers.end()) return true;  // a browser always sends one
+  const std::string_view host = without_port(header->second);
+  if (is_open_page(request) || config::is_ip_address(host) ||
+      config::matches_host({"localhost", settings_.listen->host}, host) ||
+      config::matches_host(settings_.hosts, host)) {
+    return true;
+  }
+  refusals_.add("host", request.from, "not in admin.hosts: " + header->second);
+  return false;
+}
+
+bool Gate::accepts_token(const HttpRequest& request, const std::string& token) {
+  constexpr std::string_view kBearer = "Bearer ";
+  const auto header = request.headers.find("authorization");
+  if (header != request.headers.end() && header->second.starts_with(kBearer) &&
+      same_token(std::string_view(header->second).substr(kBearer.size()), token)) {
+    return true;
+  }
+  refusals_.add("token", request.from, "no valid token for " + request.path);
+  return false;
+}
+
+}  // namespace quorate::admin

@@ -1,0 +1,34 @@
+// Gate: decides which requests the admin port answers, and counts the others.
+//
+// A web page can point its own DNS name at this port and then read the answers (DNS rebinding). The
+// browser still sends that name as Host. So Host must be an IP address, "localhost", or a name from
+// the configuration.
+#pragma once
+
+#include <string>
+
+#include "proxy/admin/http_server.h"
+#include "proxy/config/settings.h"
+#include "proxy/io/refusals.h"
+
+namespace quorate::admin {
+
+class Gate {
+ public:
+  /// `settings` must outlive the gate; a reload may change them.
+  explicit Gate(const config::AdminSettings& settings) : settings_(settings) {}
+
+  /// Returns false if the page may not be shown under the request's Host.
+  bool accepts_host(const HttpRequest& request);
+  /// Returns false if the request does not carry `token`.
+  bool accepts_token(const HttpRequest& request, const std::string& token);
+  const io::Refusals& refusals() const { return refusals_; }
+
+ private:
+  bool is_open_page(const HttpRequest& request) const;
+
+  const config::AdminSettings& settings_;
+  io::Refusals refusals_{"admin request refused", {"host", "token"}};
+};
+
+}  // namespace quorate::admin

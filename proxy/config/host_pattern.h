@@ -1,0 +1,20 @@
+// Host patterns, as `admin.hosts` and `password_hosts` list them. Nothing is resolved: a name
+// matches only names, and a network matches only IP addresses.
+//
+//   "cache.example.com"   "*.example.com"   "10.0.1.7"   "10.0.1.0/24"   "fd00::/8"   "*"
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace quorate::config {
+
+/// Returns what is wrong with the pattern, or an empty string.
+std::string problem_with_host_pattern(std::string_view pattern);
+
+/// `host` has no port and no brackets, here and below.
+bool is_ip_address(std::string_view host);
+bool matches_host(const std::vector<std::string>& patterns, std::string_view host);
+
+}  // namespace quorate::config

@@ -1,0 +1,23 @@
+// Which user and password a server is sent. A password belongs to the address that this proxy's own
+// file gives it to. Names on the ring do not count: the cluster can point a name at any address.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "proxy/config/settings.h"
+
+namespace quorate::config {
+
+struct Login {
+  std::string user;
+  std::string password;   ///< empty: the server is sent none
+  bool withheld = false;  ///< the pool has passwords, but the file does not cover this address
+};
+
+/// `name` only chooses between several entries of the same address. An address that is not listed
+/// gets the first backend's login if `password_hosts` matches it. In a pool with discovery and
+/// without `password_hosts`, every server that is found matches.
+Login login_for(const PoolSettings& pool, const Address& address, std::string_view name = {});
+
+}  // namespace quorate::config

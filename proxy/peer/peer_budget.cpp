@@ -1,0 +1,33 @@
+#include "proxy/peer/peer_budget.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::peer {
+
+void PeerBudget::set(uint64_t connection, size_t bytes, bool restricted) {
+  Holders& holders = restricted ? restricted_ : members_;
+  holders.sum -= std::exchange(holders.bytes[connection], bytes);
+  holders.sum += bytes;
+}
+
+void PeerBudget::remove(uint64_t connection) {
+  for (Holders* holders : {&members_, &restricted_}) {
+    if (const auto node = holders->bytes.extract(connection)) holders->sum -= node.mapped();
+  }
+}
+
+std::optional<uint64_t> PeerBudget::to_close() const {
+  if (restricted_.bytes.size() > kMaxRestrictedConnections) {
+    return restricted_.bytes.rbegin()->first;
+  }
+  if (members_.sum + restricted_.sum <= kMaxHeldBytes) return std::nullopt;
+  // Restricted peers cannot push out a member's longest message; ordinary observers stay if
+  // members hold too much.
+  const bool restricted_hold_much = restricted_.sum > (kMaxHeldBytes - kMaxMessageBytes) / 2;
+  const Holders& holders = restricted_hold_much ? restricted_ : members_;
+  return std::ranges::max_element(holders.bytes, {}, [](const auto& one) { return one.second; })
+      ->first;
+}
+
+}  // namespace quorate::peer

@@ -1,0 +1,45 @@
+// Which server is sent which password, and the host patterns that widen it.
+#include "proxy/config/login.h"
+
+#include <doctest/doctest.h>
+
+#include "proxy/config/host_pattern.h"
+
+namespace quorate::config {
+
+TEST_CASE("a password goes to its address and to password_hosts, whatever the name") {
+  PoolSettings pool;
+  pool.backends = {{.address = {"10.0.0.1", 1}, .name = "a", .password = "one"},
+                   {.address = {"10.0.0.1", 1}, .name = "b", .password = "two"},
+                   {.address = {"10.0.0.2", 1}, .name = "c"}};
+  CHECK(login_for(pool, {"10.0.0.1", 1}, "b").password == "two");
+  CHECK(login_for(pool, {"10.0.0.1", 1}, "c").password == "one");
+  CHECK(login_for(pool, {"10.0.0.1", 2}, "a").password.empty());
+  CHECK(login_for(pool, {"10.0.0.1", 2}, "a").withheld);
+  pool.password_hosts = {"10.0.0.0/24"};
+  CHECK(login_for(pool, {"10.0.0.9", 2}, "b").password == "one");
+  CHECK(login_for(pool, {"10.0.0.2", 1}, "a").password.empty());
+  for (const Discovery discovery : {Discovery::kNone, Discovery::kCluster, Discovery::kSentinel}) {
+    pool.discovery = discovery;
+    CHECK(login_for(pool, {"10.0.1.1", 1}, "a").password.empty());
+  }
+  pool.password_hosts.clear();
+  CHECK(login_for(pool, {"10.0.1.1", 1}).password == "one");
+}
+
+TEST_CASE("host patterns match whole labels and whole bits") {
+  const std::vector<std::string> patterns{"*.example.com", "db", "10.0.0.0/23", "fd00::/8", "*.9"};
+  for (const char* host : {"a.b.Example.com", "DB", "10.0.1.255", "fd12::1"}) {
+    CHECK_MESSAGE(matches_host(patterns, host), host);
+  }
+  for (const char* host :
+       {"example.com", "aexample.com", "a.example.com.evil", "evil, a.example.com", "db2",
+        "10.0.2.0", "10.0.0.1.evil", "253.0.0.1", "9.9.9.9", ""}) {
+    CHECK_MESSAGE(!matches_host(patterns, host), host);
+  }
+  for (const char* pattern : {"", "a:1", "*a", "*.", "10.0.0.0/33", "10.0.0.0/", "a/8"}) {
+    CHECK_MESSAGE(!problem_with_host_pattern(pattern).empty(), pattern);
+  }
+}
+
+}  // namespace quorate::config
