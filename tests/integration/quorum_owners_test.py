@@ -1,0 +1,185 @@
+"""Quorum pools on real servers: every command gets one reply, every slot has an owner, and one
+server with damaged data neither stops writes nor deletes a value."""
+
+import contextlib
+import socket
+import threading
+
+import harness
+from harness import HOST, connect, free_port, wait_until
+from quorum_moves_test import MovesTest
+from resp import Error, Resp
+
+FENCE = "~q:f:1"
+MARK = b"this reply is lost"
+
+
+class ReplyCutter:
+    """A relay in front of a server. Once for each release() of `cuts`, it closes the connection
+    instead of passing on a reply that contains MARK."""
+
+    def __init__(self, test, server, cuts):
+        self.server, self.cuts = server, cuts
+        self.listener = socket.create_server((HOST, free_port()))
+        self.address = "%s:%d" % self.listener.getsockname()
+        test.addCleanup(self.listener.close)
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                proxy, server = self.listener.accept()[0], connect(self.server.address)
+                server.settimeout(None)
+                for way in ((proxy, server, False), (server, proxy, True)):
+                    threading.Thread(target=self.pass_on, args=way, daemon=True).start()
+
+    def pass_on(self, source, target, are_replies):
+        with source, contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                if are_replies and MARK in data and self.cuts.acquire(blocking=False):
+                    break
+                target.sendall(data)
+            target.shutdown(socket.SHUT_RDWR)
+
+
+class OwnersTest(MovesTest):
+    def fences(self, server):
+        """{slot: (term number, session, highest counter)}"""
+        with Resp(server.address) as client:
+            fields = client.ask("HGETALL", FENCE)
+        return {int(slot): tuple(map(int, text.replace(b"|", b":").split(b":")))
+                for slot, text in zip(fields[::2], fields[1::2]) if slot.isdigit()}
+
+    def wait_for_owners(self, members):
+        wait_until(lambda: sum(self.replication(one)[0]["sweep"]["in_sync"]
+                               for one in members) == 4096, "all slots to be owned and swept", 60)
+
+    def write_key(self, client, server, key):
+        """Sets the key to "v". Returns its slot and the term, "T:S"."""
+        self.assertEqual(client.ask("SET", key, "v"), b"OK")
+        with Resp(server.address) as direct:
+            meta = wait_until(lambda: direct.ask("GET", f"~q:m:{key}"), "the server to have it")
+        version = tuple(map(int, meta[1:meta.index(b"|")].split(b":")))
+        (slot,) = [slot for slot, fence in self.fences(server).items() if fence == version]
+        return slot, "%d:%d" % version[:2]
+
+
+class Replies(OwnersTest):
+    def test_a_command_whose_reply_is_lost_ends_unknown_and_the_next_one_gets_its_own(self):
+        cuts = threading.Semaphore(0)
+        relays = [ReplyCutter(self, self.redis(), cuts) for _ in range(3)]
+        members = self.found("a", {"backends": [one.address for one in relays],
+                                   "consistency": "quorum", "replicas": 3})
+        self.wait_for_owners(members)
+        script = "redis.call('SET', KEYS[1], 1) return {ARGV[1]}"
+        for protocol in (2, 3):
+            for commands in ([("SPOP", "s", 1)], [("EVAL", script, 1, "e", MARK)],
+                             [("MULTI",), ("SMEMBERS", "s"), ("DEL", "s"), ("EXEC",)]):
+                with Resp(members[0].proxy.address()) as client:
+                    client.ask("HELLO", protocol)
+                    wait_until(lambda: client.ask("SADD", "s", MARK) == 0, "a member to pop")
+                    # A repair of the set may use up the cut: then the command has its own reply.
+                    cuts.release()
+                    *_, reply, after = client.ask_all([*commands, ("ECHO", "next")])
+                    self.assertRegex(repr(reply), f"INDETERMINATE|{MARK.decode()}", commands)
+                    self.assertEqual(after, b"next")
+        self.assertGreater(members[0].proxy.metric("quorate_replication_unknown_ends_total"), 0)
+
+    def test_an_error_with_a_line_break_is_one_reply(self):
+        members, _ = self.quorum(proxies="a")
+        with Resp(members[0].proxy.address()) as client:
+            client.ask("HELLO", 3)
+            error, after = client.ask_all([("EVAL", r'return 1 "\r\n+more"', 1, "k"),
+                                           ("ECHO", "next")])
+        self.assertIsInstance(error, Error)
+        self.assertEqual(after, b"next")
+
+
+class Owners(OwnersTest):
+    workers = 2
+
+    def test_the_recorded_owner_takes_slots_back_from_a_proxy_that_gave_them_up(self):
+        members, servers = self.quorum(proxies="ab")
+        wait_until(lambda: all(1000 < self.replication(one)[0]["owned_slots"] < 3000
+                               for one in members), "both proxies to have their slots")
+        self.wait_for_owners(members)
+        fences = self.fences(servers[0])
+        recorded, other = {session for _, session, _ in fences.values()}
+        taken = {slot: term + 5 for slot, (term, session, _) in fences.items()
+                 if session == recorded}
+        for server in servers:
+            with Resp(server.address) as client:
+                client.ask_all([("HSET", FENCE, slot, f"{term}:{other}|0")
+                                for slot, term in taken.items()])
+        for member in members:  # reads show some of the fences to the owner; nobody writes
+            with Resp(member.proxy.address()) as client:
+                client.ask_all([("GET", i) for i in range(200)])
+
+        def are_back():
+            now = self.fences(servers[0])
+            return all(now[slot][1] == recorded for slot in taken)
+        wait_until(are_back, "the recorded owner to have its slots again", 40)
+        self.wait_for_owners(members)
+
+    def test_a_slot_without_an_owner_is_reported(self):
+        (member,), servers = self.quorum(proxies="a")
+        self.wait_for_owners([member])
+        before = "%d:%d|%d" % self.fences(servers[0])[7]
+        for fence, unowned in (("99999999999:7|0", 1), (before, 0)):
+            for server in servers:
+                with Resp(server.address) as client:
+                    client.ask("HSET", FENCE, 7, fence)
+            wait_until(lambda: unowned == member.get("/readyz?verbose")[1].count(
+                "[!]pool p: 1 of 4096 slots have no owner"), "/readyz to tell", 40)
+            self.assertEqual(member.proxy.metric("quorate_replication_unowned_slots"), unowned)
+            self.assertEqual(self.replication(member)[0]["unowned_slots"], unowned)
+        self.assertIn("UNOWNED", self.ok(member.cli("status")))
+
+
+class OneBadServer(OwnersTest):
+    def setUp(self):
+        super().setUp()
+        (self.one,), self.servers = self.quorum(proxies="a")
+        self.wait_for_owners([self.one])
+        self.client = self.enterContext(Resp(self.one.proxy.address()))
+        self.bad = self.enterContext(Resp(self.servers[0].address))
+
+    def named(self):
+        return [address for address, backend in self.replication(self.one)[1].items()
+                if "damage" in backend]
+
+    def test_writes_go_on_whatever_its_fence_says_and_it_is_named_until_it_is_emptied(self):
+        for number, fence in enumerate(("99999999999:7|0", "{term}|999999999", "{last}:7|0", "x")):
+            slot, term = self.write_key(self.client, self.servers[0], f"k{number}")
+            last = int(term.split(":")[0]) | 0xFFFF
+            self.bad.ask("HSET", FENCE, slot, fence.format(term=term, last=last))
+            self.bad.ask("DEL", f"k{number}", f"~q:m:k{number}")
+            for length in range(2, 6):
+                self.assertEqual(self.client.ask("APPEND", f"k{number}", "v"), length, fence)
+                self.assertEqual(self.client.ask("GET", f"k{number}"), b"v" * length)
+            wait_until(lambda: self.named() == [self.servers[0].address], "it to be named")
+        wait_until(lambda: "has damaged data" in self.one.get("/readyz?verbose")[1], "/readyz")
+        wait_until(lambda: "backend has damaged data" in self.one.proxy.log(), "the log")
+        self.assertEqual(self.one.proxy.metric("quorate_backend_damaged"), 1)
+        self.assertIn("(damaged)", self.ok(self.one.cli("backend", "list")))
+        self.bad.ask("FLUSHALL")
+        wait_until(lambda: not self.named(), "it to be admitted again")
+
+    def test_its_floor_deletes_no_value_while_another_server_is_slow(self):
+        slot, term = self.write_key(self.client, self.servers[0], "k")
+        self.bad.ask("DEL", "k", "~q:m:k")
+        self.bad.ask("HSET", FENCE, f"g{slot}", f"{term}:999999999")
+        self.servers[2].freeze()
+        self.assertIsInstance(self.client.ask("GET", "k"), Error)
+        self.servers[2].thaw()
+        wait_until(lambda: self.client.ask("GET", "k") == b"v", "the value")
+        self.assertEqual(self.named(), [self.servers[0].address])
+
+    def test_its_expiry_deletes_no_value(self):
+        self.write_key(self.client, self.servers[0], "k")
+        self.bad.ask("SET", "~q:m:k", self.bad.ask("GET", "~q:m:k").replace(b"|s|0|", b"|s|1|"))
+        self.assertEqual([self.client.ask("GET", "k") for _ in range(30)], [b"v"] * 30)
+
+
+if __name__ == "__main__":
+    harness.main()
