@@ -149,8 +149,9 @@ class ReplicatedCommand {
   void plan(const BaseState& base, std::string_view read_reply, int64_t now_ms, Plan& out) const;
 
   /// The client's reply, RESP3, appended, from an acceptor that said kOk or kDuplicate to what the
-  /// plan (kFull, kDelta, kState) proposed. false: only duplicates were told, and the reply was too
-  /// long to be recorded: the write is done, its reply is not known.
+  /// plan (kFull, kDelta, kState) proposed. Returns false if the answer holds no reply: the member
+  /// did not run the command now, and the reply was too long to be recorded. A malformed answer
+  /// gives a malformed reply, so the caller checks its framing.
   bool finish_write(const Plan& plan, const acceptor::Answer& answer, std::string& out) const;
 
   /// How the reply differs in RESP2; of a transaction, how each of its replies does.

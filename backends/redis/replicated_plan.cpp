@@ -386,7 +386,8 @@ bool ReplicatedCommand::finish_write(const Plan& plan, const acceptor::Answer& a
     append_with_key(key(), element, out);
     return true;
   }
-  if (answered.kind != acceptor::AnswerKind::kOk) return false;
+  // A member that was only sent the state says OK without a reply.
+  if (answered.kind != acceptor::AnswerKind::kOk || answered.reply.empty()) return false;
   if (plan.body == acceptor::Body::kTransaction) {
     unwrap(answered.reply, out);
   } else if (plan.reply_from == acceptor::ReplyFrom::kCommandResp2) {
@@ -403,10 +404,7 @@ bool ReplicatedCommand::finish_write(const Plan& plan, const acceptor::Answer& a
 void ReplicatedCommand::unwrap(std::string_view replies, std::string& out) const {
   wire::RespCursor cursor(replies);
   wire::RespElement element;
-  if (!cursor.read(element) || !element.is_array()) {
-    out.append("-ERR the replica's reply is not known\r\n");
-    return;
-  }
+  if (!cursor.read(element) || !element.is_array() || element.count < 0) return;
   wire::append_array(out, static_cast<size_t>(element.count));
   size_t at = 0;
   for (int64_t left = element.count; left > 0; --left) {

@@ -266,6 +266,7 @@ void Coordinator::State::end(Operation& operation) {
 
 void Coordinator::State::answer(Operation& operation, End end, std::string_view reply) {
   ASSERT(!operation.is_answered);
+  ASSERT(!reply.empty());
   operation.is_answered = true;
   if (end == End::kFailed) ++counters.failed_ends;
   if (end == End::kUnknown) ++counters.unknown_ends;

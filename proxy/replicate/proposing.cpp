@@ -8,9 +8,11 @@
 //   lost              the identical message again: it is accepted once, however often it comes
 //   STALE, nacks      certainly not accepted there; if a majority is full, or cannot save what it
 //                     has, the client is told what they say
+#include <algorithm>
 #include <bit>
 #include <tuple>
 
+#include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
 #include "proxy/replicate/state.h"
 
@@ -21,6 +23,27 @@ namespace {
 bool is_for_long(acceptor::Nack nack) {
   return nack == acceptor::Nack::kOutOfMemory || nack == acceptor::Nack::kMisconf ||
          nack == acceptor::Nack::kNoReplicas || nack == acceptor::Nack::kNoPermission;
+}
+
+/// Returns false if members are sent what a command has made, under a new version. Their answers
+/// then say nothing about the command.
+bool proposes_the_command(const Operation& operation) {
+  return operation.purpose == Purpose::kClient && (operation.proposal == Proposal::kCommand ||
+                                                   operation.plan.kind == redis::Plan::Kind::kFull);
+}
+
+/// Returns true for exactly one RESP value. More or less would shift the client's later replies.
+bool is_one_reply(std::string_view bytes) {
+  wire::RespCursor cursor(bytes);
+  return !cursor.skip().empty() && cursor.at_end();
+}
+
+/// An error of a script may quote line breaks, which would end the reply early.
+std::string as_one_line(std::string_view error) {
+  std::string line(error);
+  std::ranges::replace(line, '\r', ' ');
+  std::ranges::replace(line, '\n', ' ');
+  return line;
 }
 
 }  // namespace
@@ -186,7 +209,7 @@ void Coordinator::State::on_proposal_answer(Operation& operation, uint8_t place,
       case acceptor::AnswerKind::kError:
         vote.kind = Vote::Kind::kErrored;
         if (!operation.has_reply && !operation.is_answered) {
-          operation.reply.assign("-").append(answer->reply).append("\r\n");
+          operation.reply.assign("-").append(as_one_line(answer->reply)).append("\r\n");
         }
         break;
       case acceptor::AnswerKind::kStale:
@@ -200,7 +223,7 @@ void Coordinator::State::on_proposal_answer(Operation& operation, uint8_t place,
         vote.kind = Vote::Kind::kRefused;
         if (!is_for_long(answer->nack)) break;
         operation.refused_by = static_cast<PlaceMask>(operation.refused_by | 1u << place);
-        operation.refusal.assign(answer->reply);
+        operation.refusal = as_one_line(answer->reply);
         break;
       default: vote.kind = Vote::Kind::kRefused; break;
     }
@@ -216,12 +239,14 @@ void Coordinator::State::accepted(Operation& operation, uint8_t place,
   if (operation.proposal != Proposal::kState && answer.meta.version == operation.version) {
     operation.result = {operation.version, answer.meta.type, answer.meta.expires_at_ms};
   }
-  if (operation.stage == Stage::kRepairing || operation.purpose != Purpose::kClient ||
-      operation.proposal == Proposal::kRenewal || operation.has_reply || operation.is_answered) {
+  if (operation.stage == Stage::kRepairing || !proposes_the_command(operation) ||
+      operation.has_reply || operation.is_answered) {
     return;
   }
   operation.reply.clear();
-  operation.has_reply = operation.command.finish_write(operation.plan, answer, operation.reply);
+  operation.has_reply =
+      operation.command.finish_write(operation.plan, answer, operation.reply) &&
+      (operation.plan.kind == redis::Plan::Kind::kFull || is_one_reply(operation.reply));
 }
 
 void Coordinator::State::judge_proposal(Operation& operation) {
@@ -230,7 +255,7 @@ void Coordinator::State::judge_proposal(Operation& operation) {
     return chosen(operation);
   }
   const PlaceMask errored = votes_of(operation, Vote::Kind::kErrored);
-  if (operation.purpose == Purpose::kClient && has == 0 &&
+  if (proposes_the_command(operation) && has == 0 &&
       (operation.set.is_majority(errored) || (errored != 0 && mutated(Mutation::kErrorFromOne)))) {
     // The base is chosen, and this is what the command says of it; nothing has changed.
     if (!operation.is_answered) succeed(operation);
@@ -466,7 +491,7 @@ void Coordinator::State::chosen(Operation& operation) {
     if (operation.has_reply) {
       succeed(operation);
     } else {
-      tell_unknown(operation);  // it is done, but only duplicates have said so
+      tell_unknown(operation);  // it is done, but no member that ran it has told its reply
     }
   }
   if (lagging != 0 && !is_over(operation)) return begin_repair(operation, lagging);

@@ -174,6 +174,10 @@ void Coordinator::State::on_forward_reply(ForwardId id, End end, std::string_vie
       [[fallthrough]];
     case End::kSucceeded:
     case End::kFailed:
+      if (reply.empty()) {  // a faulty peer
+        tell_unknown(operation);
+        return finish(operation);
+      }
       operation.reply.assign(reply);
       answer(operation, end, operation.reply);
       return finish(operation);
