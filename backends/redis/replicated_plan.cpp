@@ -404,7 +404,7 @@ bool ReplicatedCommand::finish_write(const Plan& plan, const acceptor::Answer& a
 void ReplicatedCommand::unwrap(std::string_view replies, std::string& out) const {
   wire::RespCursor cursor(replies);
   wire::RespElement element;
-  if (!cursor.read(element) || !element.is_array() || element.count < 0) return;
+  if (!cursor.read(element) || !element.is_array()) return;
   wire::append_array(out, static_cast<size_t>(element.count));
   size_t at = 0;
   for (int64_t left = element.count; left > 0; --left) {

@@ -38,6 +38,7 @@ int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostre
 std::string backend_state(const Json& backend) {
   std::string state = at(backend, "state");
   if (backend.value("spare", false)) state += " (spare)";
+  if (backend.contains("damage")) state += " (damaged)";
   if (backend.contains("stands_in_for")) state += " for " + at(backend, "stands_in_for");
   if (backend.value("by_operator", false)) state += " by operator";
   return state;
@@ -68,7 +69,7 @@ Table backend_table() {
 /// Of replicated pools: how their slots stand. Nothing if there are none.
 void write_replication(const Json& status, OutputForm form, std::ostream& out) {
   Table table({"POOL", "REPLICAS", "IN-PLACE", "MOVING", "WAITING", "HELD", "FROZEN", "UNSERVED",
-               "OWNED-HERE"});
+               "OWNED-HERE", "UNOWNED"});
   bool some = false;
   for (const Json& pool : status.at("pools")) {
     if (!pool.contains("replication")) continue;
@@ -77,7 +78,8 @@ void write_replication(const Json& status, OutputForm form, std::ostream& out) {
     const Json& slots = replication.at("slots");
     table.add({at(pool, "name"), at(replication, "replicas"), at(slots, "in_place"),
                at(slots, "moving"), at(slots, "waiting"), at(slots, "held"), at(slots, "frozen"),
-               at(slots, "unserved"), at(replication, "owned_slots")});
+               at(slots, "unserved"), at(replication, "owned_slots"),
+               at(replication, "unowned_slots")});
   }
   if (!some) return;
   out << "\n";

@@ -28,12 +28,14 @@ struct PoolSum {
   link::PoolCounters counters;
   replicate::Counters replication;
   uint32_t owned_slots = 0;
+  uint32_t unowned_slots = 0;
   uint32_t slots_in_sync = 0;
   const cluster::PoolMotion* motion = nullptr;  ///< of a replicated pool
 };
 struct BackendSum {
   std::string labels;
   const cluster::BackendSlots* slots = nullptr;
+  bool damaged = false;
   bool ejected = false;
   bool down = false;
   link::BackendCounters counters;
@@ -172,6 +174,9 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.motion->unserved); });
   each("quorate_replication_owned_slots", "gauge", "Slots that this proxy owns.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.owned_slots); });
+  each("quorate_replication_unowned_slots", "gauge",
+       "Slots that this proxy should own and does not, or for which the group has no owner.",
+       [&](const PoolSum& pool) { page.sample(pool.labels, pool.unowned_slots); });
   each(
       "quorate_replication_slots_in_sync", "gauge",
       "Of the slots that this proxy owns, those of which the last sweep saw everything everywhere.",
@@ -180,6 +185,11 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
     const std::string name = fmt::format("quorate_replication_{}_total", figure.name);
     each(name, "counter", figure.help,
          [&](const PoolSum& pool) { page.sample(pool.labels, pool.replication.*figure.counter); });
+  }
+  page.family("quorate_backend_damaged", "gauge",
+              "1 if the backend has lately given an answer that no correct replica can give.");
+  for (const BackendSum& backend : backends) {
+    if (backend.slots != nullptr) page.sample(backend.labels, backend.damaged ? 1 : 0);
   }
   page.family("quorate_backend_slots", "gauge",
               "Slots of a replicated pool that the backend holds, that are on their way to it, and "
@@ -231,6 +241,7 @@ std::string render_metrics(const relay::ServingPlan& plan, const std::vector<Wor
     backends[id].down = !reports.empty();
     const cluster::PoolMotion* motion = pools[backend->pool].motion;
     if (motion == nullptr) continue;
+    backends[id].damaged = find_damage(reports, backend->serial) != nullptr;
     const auto slots = motion->backends.find(backend->serial);
     if (slots != motion->backends.end()) backends[id].slots = &slots->second;
   }
@@ -239,6 +250,7 @@ std::string render_metrics(const relay::ServingPlan& plan, const std::vector<Wor
       if (pool.id >= pools.size()) continue;
       add(pools[pool.id].counters, pool.counters);
       pools[pool.id].owned_slots += pool.owned_slots;
+      pools[pool.id].unowned_slots += pool.alarms.unowned_slots;
       pools[pool.id].slots_in_sync += pool.sweep.slots_in_sync;
       for (const ReplicationFigure& figure : kReplicationFigures) {
         pools[pool.id].replication.*figure.counter += pool.replication.*figure.counter;

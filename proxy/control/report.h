@@ -17,6 +17,7 @@ struct WorkerReport {
     cluster::PoolId id;
     link::PoolCounters counters;
     replicate::Counters replication;  ///< of a pool that keeps replicas
+    replicate::Alarms alarms;
     uint32_t owned_slots = 0;
     replicate::SweepProgress sweep;
   };
@@ -33,5 +34,18 @@ struct WorkerReport {
   std::vector<Backend> backends;
   size_t buffered_bytes = 0;  ///< replies not yet sent, requests not yet answered
 };
+
+/// Returns what a worker has found wrong with the backend's data; null if none has.
+inline const replicate::ServerDamage* find_damage(const std::vector<WorkerReport>& reports,
+                                                  cluster::BackendSerial backend) {
+  for (const WorkerReport& report : reports) {
+    for (const WorkerReport::Pool& pool : report.pools) {
+      for (const replicate::ServerDamage& damage : pool.alarms.damage) {
+        if (damage.backend == backend) return &damage;
+      }
+    }
+  }
+  return nullptr;
+}
 
 }  // namespace quorate::control

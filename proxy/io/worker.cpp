@@ -234,6 +234,7 @@ void Worker::report(std::function<void(control::WorkerReport)> answer) {
       report.pools.push_back({.id = id,
                               .counters = relay_.pool(id).counters,
                               .replication = relay_.replication().counters(id),
+                              .alarms = relay_.replication().alarms(id),
                               .owned_slots = relay_.replication().owned_slots(id),
                               .sweep = relay_.replication().sweep_progress(id)});
     }

@@ -10,6 +10,7 @@
 #include "proxy/control/metrics.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
+#include "proxy/process/replica_alarms.h"
 
 namespace quorate::process {
 
@@ -69,6 +70,9 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
                          {"arriving", slots->second.arriving},
                          {"wanted", slots->second.wanted}};
       }
+      if (const auto* damage = control::find_damage(page.reports, plan.serial)) {
+        json["damage"] = damage_text(*damage);
+      }
       const auto objection = page.objections.find(plan.serial);
       if (objection != page.objections.end() && !objection->second.empty()) {
         json["objection"] = objection->second;
@@ -105,12 +109,14 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
                    {"held", motion.slots.held},     {"frozen", motion.slots.frozen},
                    {"unserved", motion.unserved}};
   uint32_t owned = 0;
+  uint32_t unowned = 0;
   replicate::SweepProgress sweep;
   replicate::Counters sum;
   for (const auto& report : page.reports) {
     for (const auto& one : report.pools) {
       if (one.id != id) continue;
       owned += one.owned_slots;
+      unowned += one.alarms.unowned_slots;
       sweep.slots += one.sweep.slots;
       sweep.slots_in_sync += one.sweep.slots_in_sync;
       sweep.slots_joint += one.sweep.slots_joint;
@@ -122,6 +128,7 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
     }
   }
   json["owned_slots"] = owned;
+  json["unowned_slots"] = unowned;
   json["sweep"] = {{"slots", sweep.slots},
                    {"in_sync", sweep.slots_in_sync},
                    {"moving", sweep.slots_joint},

@@ -36,6 +36,7 @@
 #include "proxy/process/mover.h"
 #include "proxy/process/operator_command.h"
 #include "proxy/process/prober.h"
+#include "proxy/process/replica_alarms.h"
 
 namespace quorate::process {
 
@@ -152,6 +153,7 @@ class Process final : private admin::Operations {
   uv_timer_t drain_timer_{};
   std::optional<Prober> prober_;
   std::optional<Admission> admission_;  ///< if a pool keeps replicas
+  ReplicaAlarms replica_alarms_;
   Mover mover_;
   cluster::Reconfiguration reconfiguration_;  ///< for what the pages say
   std::optional<Discoverer> discoverer_;

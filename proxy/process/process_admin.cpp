@@ -83,6 +83,7 @@ admin::Readiness Process::readiness() {
     result.ready = result.ready && serves;
     result.lines.push_back(slots_line(pool->name, motion->second));
   }
+  for (const std::string& line : replica_alarms_.lines()) result.lines.push_back(line);
   return result;
 }
 

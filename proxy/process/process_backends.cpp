@@ -377,6 +377,11 @@ void Process::on_tick() {
       return !id || health_.answers(*id);
     };
     mover_.on_tick(*membership_, settings_.cluster.moving_slots, answers, now);
+    if (replica_alarms_.wants_reports(now)) {
+      gather([this](const std::vector<control::WorkerReport>& reports) {
+        replica_alarms_.on_reports(*plan_, reports, io::monotonic_now());
+      });
+    }
   }
 }
 
@@ -398,6 +403,7 @@ void Process::tell_facts() {
                                 .applied = now.applied,
                                 .behind = now.behind.value_or(0),
                                 .in_touch = now.in_touch};
+  facts_.in_touch = now.in_touch;
   if (facts != *facts_.group.load()) {
     facts_.group.store(std::make_shared<const relay::GroupFacts>(facts));
   }

@@ -40,6 +40,7 @@ struct ProcessFacts {
 
   /// Replaced whole by the control thread; never nullptr.
   std::atomic<std::shared_ptr<const GroupFacts>> group{std::make_shared<const GroupFacts>()};
+  std::atomic<bool> in_touch{true};  ///< as in `group`, for workers that ask often
 
   std::atomic<uint64_t> connections_received{0};
   std::atomic<uint64_t> commands_processed{0};

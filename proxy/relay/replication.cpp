@@ -101,6 +101,7 @@ void Replication::on_time() {
   for (const auto& pool : pools_) {
     if (pool == nullptr) continue;
     if (pool->coordinator.next_deadline() <= relay_.now()) {
+      pool->coordinator.note_in_touch(relay_.facts().in_touch);
       coordinator_of(*pool).on_time(now());
     } else {
       relay_.wake_at(pool->coordinator.next_deadline());
@@ -421,12 +422,7 @@ bool must_be_renewed(const acceptor::Answer& answer) {
 
 void Replication::tell(PoolReplicas& pool, replicate::RequestId request,
                        const acceptor::Answer& answer) {
-  replicate::Coordinator& coordinator = coordinator_of(pool);
-  if (answer.kind == acceptor::AnswerKind::kBroken) {
-    coordinator.on_request_lost(request, false, now());
-  } else {
-    coordinator.on_answer(request, answer, now());
-  }
+  coordinator_of(pool).on_answer(request, answer, now());
 }
 
 void Replication::on_answer(link::Link& link, link::Pending& pending,
@@ -728,6 +724,11 @@ replicate::Counters Replication::counters(cluster::PoolId pool) const {
 replicate::SweepProgress Replication::sweep_progress(cluster::PoolId pool) const {
   if (pool >= pools_.size() || pools_[pool] == nullptr) return {};
   return pools_[pool]->coordinator.sweep_progress();
+}
+
+replicate::Alarms Replication::alarms(cluster::PoolId pool) const {
+  if (pool >= pools_.size() || pools_[pool] == nullptr) return {};
+  return pools_[pool]->coordinator.alarms();
 }
 
 uint32_t Replication::owned_slots(cluster::PoolId pool) const {

@@ -90,6 +90,7 @@ class Replication {
   bool owns_slots() const;
   /// Of a pool that keeps no replicas: nothing.
   replicate::Counters counters(cluster::PoolId pool) const;
+  replicate::Alarms alarms(cluster::PoolId pool) const;
   uint32_t owned_slots(cluster::PoolId pool) const;
   replicate::SweepProgress sweep_progress(cluster::PoolId pool) const;
 

@@ -70,6 +70,8 @@ void Coordinator::on_request_lost(RequestId id, bool certainly_not_sent, Now now
   state_->settle_down();
 }
 
+void Coordinator::note_in_touch(bool is_in_touch) { state_->note_in_touch(is_in_touch); }
+
 void Coordinator::on_time(Now now) {
   state_->begin_event(now);
   state_->on_time();
@@ -89,6 +91,7 @@ const Output& Coordinator::output() const { return state_->output; }
 void Coordinator::carried_out() { state_->carried_out(); }
 const Counters& Coordinator::counters() const { return state_->counters; }
 uint32_t Coordinator::owned_slots() const { return state_->owned_slots(); }
+Alarms Coordinator::alarms() const { return state_->alarms(); }
 SweepProgress Coordinator::sweep_progress() const { return state_->sweep_progress(); }
 
 // ---- Operations.
@@ -114,7 +117,7 @@ Operation& Coordinator::State::make(Origin origin, uint64_t external,
   operation.is_answered = operation.has_touched = operation.is_plan_made = false;
   operation.is_state_known = operation.has_read_reply = false;
   operation.has_reply = operation.must_restart = operation.is_retry_armed = false;
-  operation.is_counted = operation.is_fetching = false;
+  operation.is_counted = operation.is_fetching = operation.was_restarted = false;
   operation.is_patient = true;
   operation.proposal = Proposal::kCommand;
   operation.copied_to = operation.staged = operation.declined = 0;
@@ -185,13 +188,17 @@ void Coordinator::State::pump(Key& key) {
     Operation& front = *key.first;
     if (front.stage == Stage::kReady) {
       if (!front.is_answered) {
-        const bool overtaken = front.must_restart || front.read_version < key.told;
+        // A read that began after those before it had ended cannot be older, whatever floor a
+        // server has told them.
+        const bool overtaken =
+            front.must_restart || (front.read_version < key.told && !front.was_restarted);
         if (overtaken && !mutated(Mutation::kReadsOutOfOrder)) {
           front.must_restart = false;
+          front.was_restarted = true;
           start_direct(front);
           continue;
         }
-        key.told = front.read_version;
+        key.told = std::max(key.told, front.read_version);
         ++counters.direct_reads;
         succeed(front);
       }
@@ -357,6 +364,7 @@ void Coordinator::State::on_time() {
   });
   run_timers(pauses_, true, [this](Operation& operation) { route(operation); });
   retry_installs();
+  patrol();
   if (wishes_at_ <= now_.instant) repeat_wishes();
   if (sweep_.at <= now_.instant) sweep();
 }
@@ -368,7 +376,7 @@ base::Instant Coordinator::State::first_of(const base::RingBuffer<Timer>& timers
 base::Instant Coordinator::State::next_deadline() const {
   return std::min({first_of(hedges_), first_of(looks_), first_of(retries_), first_of(pauses_),
                    first_of(guest_deadlines_), first_of(client_deadlines_), installs_at_,
-                   wishes_at_, sweep_.at});
+                   wishes_at_, sweep_.at, patrol_.next_deadline()});
 }
 
 void Coordinator::State::on_hedge(Operation& operation) {
@@ -503,10 +511,7 @@ PlaceMask Coordinator::State::outstanding_of(const Operation& operation) const {
   return static_cast<PlaceMask>(mask);
 }
 
-void Coordinator::State::on_answer(RequestId id, const acceptor::Answer& answer) {
-  Question question;
-  if (!take(id, question)) return;
-  if (!silent_.empty()) std::erase(silent_, question.backend);
+void Coordinator::State::use_answer(const Question& question, const acceptor::Answer& answer) {
   switch (question.about) {
     case Question::About::kInstall: return on_install_answer(question, &answer);
     case Question::About::kScan: return on_scan_answer(question, &answer);
@@ -558,7 +563,10 @@ void Coordinator::State::on_answer(RequestId id, const acceptor::Answer& answer)
 
 void Coordinator::State::on_request_lost(RequestId id, bool certainly_not_sent) {
   Question question;
-  if (!take(id, question)) return;
+  if (take(id, question)) on_no_answer(question, certainly_not_sent);
+}
+
+void Coordinator::State::on_no_answer(const Question& question, bool certainly_not_sent) {
   const auto& backends = table_->backends();
   for (size_t i = 0; i < backends.size() && i < avoided_until_.size(); ++i) {
     if (backends[i].serial == question.backend) {

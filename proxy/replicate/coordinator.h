@@ -74,6 +74,9 @@ class Coordinator {
   /// There will be no answer. `certainly_not_sent`: not a byte of it has left.
   void on_request_lost(RequestId id, bool certainly_not_sent, Now now);
 
+  /// Whether this process hears from its group, so that its table is current. Wants nothing done.
+  void note_in_touch(bool is_in_touch);
+
   void on_time(Now now);
   /// When on_time() is wanted; kNever: not at all.
   base::Instant next_deadline() const;
@@ -90,6 +93,7 @@ class Coordinator {
   const Counters& counters() const;
   /// Slots that this worker owns with an installed term.
   uint32_t owned_slots() const;
+  Alarms alarms() const;
   SweepProgress sweep_progress() const;
 
  private:

@@ -40,6 +40,7 @@ void Coordinator::State::raise_floors() {
     const bool is_joint = table_->slot(slot).phase == cluster::SlotPhase::kJoint;
     if (!mine.was_swept && !mutated(Mutation::kFloorThoughLacking)) continue;
     if (!is_joint && !mine.has_tombstones) continue;
+    slots_[slot].sweep.raised = mine.floor;
     ReplicaSet set;
     set.assign(*table_, slot);
     for (uint8_t i = 0; i < set.count; ++i) {
@@ -175,11 +176,13 @@ void Coordinator::State::end_pass() {
     sweep_.pause = {};
   }
   if (is_lacking) {
-    sweep_.long_pause = std::clamp(sweep_.long_pause * 2, options_.sweep_pause,
-                                   std::max(limits::kLongestSweepPause, options_.sweep_pause));
-    want_pass(now_.instant + sweep_.long_pause);
+    // By time, not by passes: many short ones in a short outage must not delay the repair.
+    sweep_.lacking_since = std::min(sweep_.lacking_since, now_.instant);
+    want_pass(now_.instant +
+              std::clamp(now_.instant - sweep_.lacking_since, options_.sweep_pause,
+                         std::max(limits::kLongestSweepPause, options_.sweep_pause)));
   } else {
-    sweep_.long_pause = {};
+    sweep_.lacking_since = base::kNever;
     want_pass(now_.instant + limits::kLongestSweepPause);  // for what nobody has noticed
   }
   sweep_.at = std::min(sweep_.at, sweep_.next_pass);

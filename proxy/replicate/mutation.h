@@ -18,6 +18,7 @@ enum class Mutation : uint8_t {
   kFailedThoughAccepted,
   kReplyWithoutConfirmation,
   kErrorFromOne,
+  kReplyFromAnyMember,
   // Owners.
   kKeepCache,      // M8
   kFirstTouchAny,  // M11
@@ -27,6 +28,12 @@ enum class Mutation : uint8_t {
   kForgetSettlement,
   kServeExpired,
   kExpireWithoutCommit,
+  kLeaveVacant,
+  kSkipPatrol,
+  // One bad server.
+  kBelieveAnyFence,
+  kBelieveAnyVersion,
+  kDeleteOnOneWord,
   // Reads.
   kMaximumOfMajority,  // M4
   kReadOne,

@@ -113,6 +113,7 @@ struct Operation {
   bool has_read_reply = false;  ///< `read_reply` is there
   bool has_reply = false;       ///< `reply` is there
   bool must_restart = false;    ///< a direct read that what came before may have overtaken
+  bool was_restarted = false;   ///< a direct read that began again as the first of its key
   bool is_patient = true;       ///< waits for more than a majority before it settles
   bool is_retry_armed = false;
   bool looks_again = false;  ///< of a read: it is judged again after kHedgeDelay

@@ -119,6 +119,21 @@ struct Counters {
   uint64_t purged = 0;          ///< keys dropped where they do not belong any more
 };
 
+/// An answer that no correct server can give.
+struct ServerDamage {
+  cluster::BackendSerial backend{};
+  uint16_t slot = 0;
+  std::string_view what;  ///< a string literal, for the operator
+};
+
+/// What the operator has to know, from one worker.
+struct Alarms {
+  /// Slots of this worker that it does not hold, though the group has recorded this proxy as their
+  /// owner, or nobody.
+  uint32_t unowned_slots = 0;
+  std::vector<ServerDamage> damage;  ///< at most one for each server
+};
+
 /// How far the sweep is; of the slots that this worker owns.
 struct SweepProgress {
   uint32_t slots = 0;          ///< owned

@@ -43,6 +43,11 @@ void Coordinator::State::adopt(std::shared_ptr<const cluster::ReplicaTable> tabl
     return std::ranges::find(table_->backends(), one.first, &cluster::ReplicaBackend::serial) ==
            table_->backends().end();
   });
+  if (before != nullptr) suspects_.adopt(*before, *table_);
+  if (before == nullptr || self != self_ ||
+      !std::ranges::equal(before->sessions(), table_->sessions())) {
+    patrol_.hurry(now_.instant);
+  }
   const bool other_self = self != self_;
   self_ = self;
   ReplicaSet old_set;
@@ -59,6 +64,7 @@ void Coordinator::State::adopt(std::shared_ptr<const cluster::ReplicaTable> tabl
     }
     bool is_late = false;
     if (before == nullptr || before->slot(slot).owner != view.owner) {
+      patrol_.hurry(now_.instant);
       state.owner = view.owner;
       const bool keeps = view.owner == self_ && self_ != cluster::SessionId{};
       if (!keeps && state.stage != Slot::Stage::kNotOurs) lose(slot);
@@ -76,6 +82,7 @@ void Coordinator::State::adopt(std::shared_ptr<const cluster::ReplicaTable> tabl
     if (wanted && state.stage == Slot::Stage::kNotOurs && new_set.count > 0 && !is_leaving_) {
       begin_install(slot);
     }
+    if (new_set.count > 0 && is_vacant(slot)) patrol_.add_vacancy(slot, now_.instant);
   }
 }
 
@@ -259,6 +266,7 @@ void Coordinator::State::lose(uint16_t slot) {
   if (state.seen > state.term && by != self_ && table_->find_session(by) != nullptr) {
     state.owner = by;
   }
+  if (is_vacant(slot)) patrol_.add_vacancy(slot, now_.instant);
   // Outdone by a session that has ended: nobody else takes it, or mends what it lacks.
   if (is_left_to_us(slot)) want_pass(now_.instant + options_.sweep_pause);
   release_waiting(slot);

@@ -215,10 +215,6 @@ void Coordinator::State::on_proposal_answer(Operation& operation, uint8_t place,
       case acceptor::AnswerKind::kStale:
         if (on_stale(operation, place, answer->floor)) return;
         break;
-      case acceptor::AnswerKind::kBroken:
-        vote.kind = Vote::Kind::kMissing;
-        vote.may_have_accepted = true;
-        break;
       case acceptor::AnswerKind::kNack:
         vote.kind = Vote::Kind::kRefused;
         if (!is_for_long(answer->nack)) break;
@@ -247,6 +243,7 @@ void Coordinator::State::accepted(Operation& operation, uint8_t place,
   operation.has_reply =
       operation.command.finish_write(operation.plan, answer, operation.reply) &&
       (operation.plan.kind == redis::Plan::Kind::kFull || is_one_reply(operation.reply));
+  operation.has_reply |= mutated(Mutation::kReplyFromAnyMember);
 }
 
 void Coordinator::State::judge_proposal(Operation& operation) {

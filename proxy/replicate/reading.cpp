@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "consensus/base/assert.h"
+#include "proxy/replicate/newest.h"
 #include "proxy/replicate/state.h"
 
 namespace quorate::replicate {
@@ -102,7 +103,7 @@ PlaceMask Coordinator::State::agreeing_with(const Operation& operation, uint8_t 
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& other = operation.votes[i];
     if (other.kind != Vote::Kind::kRead) continue;
-    bool same = other.is_blank == mine.is_blank && other.version == mine.version;
+    bool same = hold_the_same(other, mine);
     // Blank, where everything up to a floor has been seen, is the same as a tombstone below it.
     if (!exactly && !mine.is_blank && mine.type == acceptor::Type::kNone && other.is_blank) {
       same = mine.version <= other.gc_floor;

@@ -44,7 +44,11 @@ void Coordinator::State::note_seen(uint16_t slot, base::Term term) {
   const bool is_news = term > state.seen;
   if (is_news) state.seen = term;
   const cluster::SessionId session{term.session};
-  if (session == self_ && is_ours(slot)) return;
+  if (session == self_ && is_ours(slot)) {
+    // A damaged fence: this worker has never used that term. A higher one mends it.
+    if (term > state.term && state.stage == Slot::Stage::kOwned) self_bump(slot);
+    return;
+  }
   if (state.stage == Slot::Stage::kNotOurs) {
     // The group's record is newer than a fence of a session that has ended.
     if (is_news && table_->find_session(session) != nullptr) state.owner = session;

@@ -4,6 +4,8 @@
 //   reading.cpp      direct reads
 //   routing.cpp      who owns the slot; forwards
 //   owning.cpp       owner: slots and their terms
+//   patrolling.cpp   owner: fences and the group's record, while nobody writes
+//   screening.cpp    answers that cannot be true
 //   touching.cpp     owner: majority reads, settling
 //   proposing.cpp    owner: writes
 //   copying.cpp      owner: large states, to members that lag
@@ -27,6 +29,8 @@
 #include "proxy/replicate/key_table.h"
 #include "proxy/replicate/limits.h"
 #include "proxy/replicate/operation.h"
+#include "proxy/replicate/patrol.h"
+#include "proxy/replicate/suspects.h"
 #include "proxy/replicate/sweep.h"
 
 namespace quorate::replicate {
@@ -49,12 +53,14 @@ class Coordinator::State {
   }
   void on_answer(RequestId id, const acceptor::Answer& answer);
   void on_request_lost(RequestId id, bool certainly_not_sent);
+  void note_in_touch(bool is_in_touch) { is_in_touch_ = is_in_touch; }
   void on_time();
   base::Instant next_deadline() const;
   void hand_over();
   bool is_idle() const;
   void carried_out();
   uint32_t owned_slots() const;
+  Alarms alarms() const { return {unowned_slots(), suspects_.damage(now_.instant)}; }
   SweepProgress sweep_progress() const;
 
   /// REQUIRES: what the last event led to has been carried out, or its views may be of anything.
@@ -155,6 +161,8 @@ class Coordinator::State {
   // ---- Requests.
   RequestId add(const Question& question);
   bool take(RequestId id, Question& question);
+  void use_answer(const Question& question, const acceptor::Answer& answer);
+  void on_no_answer(const Question& question, bool certainly_not_sent);
   template <class What>
   void ask(Operation& operation, uint8_t place, What&& what,
            Question::About about = Question::About::kVote);
@@ -221,6 +229,23 @@ class Coordinator::State {
   void wish_record(uint16_t slot);
   void repeat_wishes();
 
+  // ---- Fences and the group's record (patrolling.cpp).
+  /// Returns true if the group has recorded this worker, which neither holds nor takes the slot.
+  bool is_vacant(uint16_t slot) const;
+  uint32_t unowned_slots() const;
+  void patrol();
+  void check_fences(uint16_t slot);
+
+  // ---- Answers that cannot be true (screening.cpp). Each is_credible…() also names the server.
+  bool is_credible(const Question& question, const acceptor::Answer& answer);
+  bool is_credible_fence(const Question& question, base::Term fence);
+  bool is_credible_floor(const Question& question, const base::Version& floor, base::Term fence);
+  bool is_credible_read(const Question& question, const acceptor::Answer& answer);
+  bool is_possible(uint16_t slot, const base::Version& version, base::Term fence) const;
+  void check_installed(const Question& question, const acceptor::Answer& answer);
+  void on_confirmed_fence(uint16_t slot, base::Term fence);
+  void accuse(const Question& question, std::string_view what);
+
   // ---- Owner: state (touching.cpp).
   void advance(Operation& operation);
   void touch(Operation& operation, int preferred);
@@ -228,6 +253,8 @@ class Coordinator::State {
   void on_touch_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer);
   void judge_touch(Operation& operation);
   void conclude_touch(Operation& operation, uint8_t place, PlaceMask agreeing);
+  /// Returns true if members dispute a value, and one that can decide is expected to answer.
+  bool awaits_witness(const Operation& operation) const;
   void settle(Operation& operation);
   void make_plan(Operation& operation);
 
@@ -317,6 +344,7 @@ class Coordinator::State {
   std::shared_ptr<const cluster::ReplicaTable> table_;
   cluster::SessionId self_{};
   bool is_leaving_ = false;
+  bool is_in_touch_ = true;
   uint64_t counter_ = 0;
   uint32_t forward_stamp_ = 0;
   uint32_t rotation_ = 0;
@@ -325,6 +353,8 @@ class Coordinator::State {
   std::vector<uint16_t> installing_;
   base::Instant installs_at_ = base::kNever;
   base::Instant wishes_at_ = base::kNever;
+  Patrol patrol_;
+  Suspects suspects_;
 
   std::vector<std::unique_ptr<Operation>> operations_;
   std::vector<uint32_t> free_operations_;

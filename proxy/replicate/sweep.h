@@ -30,6 +30,7 @@ struct SlotSweep {
   PlaceMask floored = 0;        ///< places that have acknowledged `floor`
   base::Term term;              ///< of the pass
   base::Version floor;          ///< the last version before the pass
+  base::Version raised;         ///< the highest floor that members were sent under the slot's term
 };
 
 struct Sweep {
@@ -69,7 +70,8 @@ struct Sweep {
   base::Instant filled{};                   ///< when `budget` was counted
   double budget = 0;                        ///< keys that may be looked at now
   base::Duration pause{};                   ///< after a pass that left urgent slots
-  base::Duration long_pause{};              ///< after one that left a member without something
+  /// Every pass since then has left a member without something.
+  base::Instant lacking_since = base::kNever;
 };
 
 }  // namespace quorate::replicate

@@ -337,6 +337,7 @@ void Coordinator::State::judge_look(Operation& operation) {
     return finish(operation);
   }
   if (is_settled) return propose_deleted(operation, Purpose::kExpire);
+  if (awaits_witness(operation)) return finish(operation);  // a later pass decides
   const bool may_be_large =
       vote.type != acceptor::Type::kNone && vote.type != acceptor::Type::kString;
   if (may_be_large && is_copying()) return postpone(operation);

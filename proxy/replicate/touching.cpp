@@ -4,7 +4,9 @@
 //
 // Settling: the newest state seen is proposed once more, by a version of this term. So the base of
 // every plan is chosen, and its reply is true whatever happens to a minority.
-#include "consensus/base/assert.h"
+#include <algorithm>
+
+#include "proxy/replicate/newest.h"
 #include "proxy/replicate/state.h"
 
 namespace quorate::replicate {
@@ -107,6 +109,7 @@ void Coordinator::State::judge_touch(Operation& operation) {
   if (find_agreement(operation, exactly, place, agreeing)) {
     return conclude_touch(operation, place, agreeing);
   }
+  if (awaits_witness(operation)) return;
   if (outstanding_of(operation) == 0 || !operation.is_patient) return settle(operation);
   if (!operation.is_retry_armed) {
     operation.is_retry_armed = true;  // once in this step
@@ -153,28 +156,30 @@ void Coordinator::State::conclude_touch(Operation& operation, uint8_t place, Pla
   finish(operation);
 }
 
-void Coordinator::State::settle(Operation& operation) {
-  // The newest, where a blank register is "deleted, at its floor".
-  int newest = -1;
-  const auto version_of = [&](int place) {
-    const Vote& vote = operation.votes[static_cast<size_t>(place)];
-    return vote.is_blank ? vote.gc_floor : vote.version;
-  };
+bool Coordinator::State::awaits_witness(const Operation& operation) const {
   for (uint8_t i = 0; i < operation.set.count; ++i) {
-    const Vote& vote = operation.votes[i];
-    if (vote.kind != Vote::Kind::kRead) continue;
-    const bool newer = newest < 0 || version_of(i) > version_of(newest) ||
-                       (version_of(i) == version_of(newest) && vote.is_blank);
-    if (newer) newest = i;
+    const bool is_silent =
+        std::ranges::find(silent_, operation.set.places[i].serial) != silent_.end();
+    if (operation.votes[i].is_outstanding && !is_silent) return newest_of(operation).is_disputed;
   }
-  ASSERT(newest >= 0);
+  return false;
+}
+
+void Coordinator::State::settle(Operation& operation) {
+  const Newest newest = newest_of(operation);
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if ((newest.refuted & 1u << i) == 0) continue;
+    suspects_.accuse({operation.set.places[i].serial, operation.key->slot,
+                      "it has lost or changed a key that a majority holds"},
+                     now_.instant);
+  }
   ++counters.settlements;
-  const Vote vote = operation.votes[static_cast<size_t>(newest)];
+  const Vote vote = operation.votes[newest.place];
   if (vote.type == acceptor::Type::kNone) return propose_deleted(operation, Purpose::kSettle);
   unsigned behind = 0;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& other = operation.votes[i];
-    if (other.kind == Vote::Kind::kRead && other.version != vote.version) behind |= 1u << i;
+    if (other.kind == Vote::Kind::kRead && !hold_the_same(other, vote)) behind |= 1u << i;
   }
   operation.state.expires_at_ms = vote.expires_at_ms;
   propose_renewal(operation, vote.version, static_cast<PlaceMask>(behind), Purpose::kSettle);

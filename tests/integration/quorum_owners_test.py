@@ -133,7 +133,7 @@ class Owners(OwnersTest):
                 "[!]pool p: 1 of 4096 slots have no owner"), "/readyz to tell", 40)
             self.assertEqual(member.proxy.metric("quorate_replication_unowned_slots"), unowned)
             self.assertEqual(self.replication(member)[0]["unowned_slots"], unowned)
-        self.assertIn("UNOWNED", self.ok(member.cli("status")))
+            self.assertIn(f"\t{4096 - unowned}\t{unowned}\n", self.ok(member.cli("status")))
 
 
 class OneBadServer(OwnersTest):

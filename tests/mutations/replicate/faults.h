@@ -46,6 +46,8 @@ inline constexpr std::array kReplicateFaults = {
           "replies from what it remembers", "duels"),
     fault(replicate::Mutation::kErrorFromOne, "error_from_one",
           "an error that one member gives is the reply", "duels"),
+    fault(replicate::Mutation::kReplyFromAnyMember, "reply_from_any_member",
+          "a member that did not run the command makes the reply", "forgetting"),
     // Owners.
     fault(replicate::Mutation::kKeepCache, "keep_cache",
           "remembers in a new term what it knew in the last"),
@@ -62,6 +64,17 @@ inline constexpr std::array kReplicateFaults = {
           "expiry"),
     fault(replicate::Mutation::kExpireWithoutCommit, "expire_without_commit",
           "says that a value is gone, and writes it nowhere", "expiry"),
+    fault(replicate::Mutation::kLeaveVacant, "leave_vacant",
+          "the recorded owner does not take back a slot that it has lost", "duels"),
+    fault(replicate::Mutation::kSkipPatrol, "skip_patrol",
+          "an owner looks at its fences only when clients write", "duels"),
+    // One bad server.
+    fault(replicate::Mutation::kBelieveAnyFence, "believe_any_fence",
+          "one fence of an unknown configuration stops the owner"),
+    fault(replicate::Mutation::kBelieveAnyVersion, "believe_any_version",
+          "versions, floors and counters that no owner has given count"),
+    fault(replicate::Mutation::kDeleteOnOneWord, "delete_on_one_word",
+          "one member's floor deletes what a majority holds"),
     // Reads.
     fault(replicate::Mutation::kMaximumOfMajority, "maximum_of_majority",
           "reads the newest of a majority that differs"),

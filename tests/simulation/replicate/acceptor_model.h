@@ -33,6 +33,12 @@ class AcceptorModel {
   /// Either may go alone.
   void evict_data(std::string_view key) { data_.erase(std::string(key)); }
   void evict_meta(std::string_view key) { metas_.erase(std::string(key)); }
+  /// Stored fields that change without a request.
+  void damage_fence(uint16_t slot, base::Term term) { slots_[slot].floor = term; }
+  void damage_high_water(uint16_t slot, uint64_t counter) { slots_[slot].high_water = counter; }
+  void damage_gc_floor(uint16_t slot, base::Version floor) { slots_[slot].gc_floor = floor; }
+  redis::acceptor::Meta& meta_to_damage(const std::string& key) { return metas_.at(key).meta; }
+  void damage_reply(const std::string& key, const std::string& to) { metas_.at(key).recorded = to; }
   /// From now on, writes are refused for this reason; deletes only if it is not kOutOfMemory.
   void set_nack(redis::acceptor::Nack nack) { nack_ = nack; }
 

@@ -220,7 +220,7 @@ std::string World::state_at(uint32_t backend, const std::string& key) const {
   return meta.present() ? version + " " + model.value_of(key) : version + " (deleted)";
 }
 
-void World::check_members() {
+void World::check_members(bool are_forgotten) {
   for (const Key& key : keys_) {
     const cluster::SlotView& view = table_->slot(table_->slot_of(key.name));
     const auto wrong = [&key](const std::string& what) {
@@ -232,6 +232,7 @@ void World::check_members() {
     }
     std::optional<std::string> common;
     for (uint32_t i = 0; i < backends_.size(); ++i) {
+      if (is_damaged(i)) continue;
       const std::string state = state_at(i, key.name);
       if (!is_member(i, key.name)) {
         // What came to a former member after the move stays until a pass meets it: no pass can
@@ -246,7 +247,7 @@ void World::check_members() {
       if (!common) common = state;
       if (state != *common) throw wrong("is " + *common + ", and elsewhere " + state);
     }
-    if (profile_.ends_deleted && common != "nothing") throw wrong("is not forgotten: " + *common);
+    if (are_forgotten && common != "nothing") throw wrong("is not forgotten: " + *common);
   }
 }
 

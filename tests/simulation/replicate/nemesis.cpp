@@ -132,7 +132,9 @@ void World::tell(uint32_t index) {
 }
 
 void World::wish(uint32_t proxy, const replicate::Output::Wish& wish) {
-  after(5ms + delay(), [this, proxy, wish] {
+  const bool is_slow =
+      profile_.has_slow_wishes && wish.kind == replicate::Output::Wish::Kind::kRecordOwner;
+  after((is_slow ? 1000ms : 5ms) + delay(), [this, proxy, wish] {
     if (verbose_) {
       note("proxy " + std::to_string(proxy) + " wishes " +
            std::to_string(static_cast<int>(wish.kind)) + " of slot " + std::to_string(wish.slot) +
@@ -247,6 +249,14 @@ void World::change_slots() {
   }
   note("the group changes slots");
   publish();
+}
+
+void World::damage_fence() {
+  note("a fence of backend 0 is damaged");
+  const base::Term term = base::Term::of(1'000'000, 0, cluster::number(any_session()));
+  backends_[0].server.handle(
+      {{cluster::PoolSerial{1}, table_->slot_of(keys_[0].name), backends_[0].incarnation, {}},
+       acceptor::Install{term, 0}});
 }
 
 void World::heal() {

@@ -77,8 +77,10 @@ void World::carry_out(uint32_t index) {
   const Instant wake = proxy.coordinator->next_deadline();
   if (wake == base::kNever || (proxy.wakes_at > now_ && proxy.wakes_at <= wake)) return;
   proxy.wakes_at = std::max(wake, now_ + 1us);
-  on_proxy_later(index, proxy.life, proxy.wakes_at,
-                 [this](Proxy& it) { it.coordinator->on_time(now_of(it)); });
+  on_proxy_later(index, proxy.life, proxy.wakes_at, [this](Proxy& it) {
+    it.coordinator->note_in_touch(!group_down_);
+    it.coordinator->on_time(now_of(it));
+  });
 }
 
 void World::send(uint32_t proxy, replicate::RequestId id, cluster::BackendSerial serial,

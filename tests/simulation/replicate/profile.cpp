@@ -196,6 +196,10 @@ Profile draw_profile(base::Random& random, Mix mix) {
   }
   Profile profile = draw_by(random, mix);
   profile.mix = mix;
+  profile.transactions = Draw(random).small(0, 0, 50);
+  profile.rests = random.below(2) == 0;
+  profile.has_slow_wishes = profile.rests && random.below(2) == 0;
+  profile.damages_fence = !profile.loses_memory && random.below(10) == 0;
   return profile;
 }
 
@@ -210,6 +214,8 @@ std::string describe(const Profile& p) {
          text("faults", p.faults) + text("cuts", p.cuts) + text("moves", p.moves) +
          text("duels", p.duels) + text("restarts", p.restarts) + text("slow_ppm", p.slow_ppm) +
          text("reads", p.reads) + text("deletes", p.deletes) + text("expiring", p.expiring) +
+         text("transactions", p.transactions) + text("rests", p.rests) +
+         text("slow_wishes", p.has_slow_wishes) + text("damages_fence", p.damages_fence) +
          text("part_size", static_cast<int64_t>(p.part_size));
 }
 

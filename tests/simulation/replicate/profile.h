@@ -59,6 +59,10 @@ struct Profile {
   int64_t sweep_pause_us = 300'000;  ///< between two passes
   uint64_t part_size = 0;            ///< of states that go in parts; 0: all go at once
   bool ends_deleted = false;         ///< the last that is done to each key
+  uint32_t transactions = 0;  ///< of 100 pushes and pops: in MULTI, so that one member runs them
+  bool rests = false;  ///< after the faults no command is sent until owners and members are checked
+  bool has_slow_wishes = false;  ///< a wish for an owner waits for a second, as in the program
+  bool damages_fence = false;    ///< backend 0 gets a fence of a configuration that never comes
 };
 
 /// `mix`: may be kAny.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <set>
 
 #include "consensus/base/assert.h"
 
@@ -92,8 +93,16 @@ void World::run() {
   for (uint32_t i = 0; i < profile_.faults; ++i) {
     after(std::chrono::microseconds(random_.between(0, span_us)), [this] { fault(); });
   }
+  if (profile_.damages_fence) {
+    after(std::chrono::microseconds(random_.between(0, span_us)), [this] { damage_fence(); });
+  }
   Instant calm_at = now_ + std::chrono::microseconds(span_us) + 2s;
   at(calm_at, [this] { heal(); });
+  if (profile_.rests) {
+    at(calm_at + 15s, [this] { check_owners(); });
+    calm_at += 40s;
+    at(calm_at, [this] { check_members(false); });
+  }
   at(calm_at + 2500ms, [this] { wake_owners(); });
   at(calm_at + 3s, [this] { final_reads(); });
   const Instant end = calm_at + 40s;  // sweeps rest between passes
@@ -167,7 +176,11 @@ void World::submit(uint32_t client, uint32_t key, Verb verb) {
   redis::ReplicatedCommand command;
   const wire::CommandLookup found = wire::look_up_command(views);
   ASSERT(found.spec != nullptr);
-  const auto refused = command.assign(*found.spec, views, "p");
+  const bool is_transaction = of.is_list && (verb == Verb::kPush || verb == Verb::kPop) &&
+                              random_.below(100) < profile_.transactions;
+  if (is_transaction) command.begin_transaction();
+  const auto refused = is_transaction ? command.add_to_transaction(*found.spec, views, "p")
+                                      : command.assign(*found.spec, views, "p");
   ASSERT(!refused);
   ++of.sent;
   ++me.under_way;
@@ -175,7 +188,7 @@ void World::submit(uint32_t client, uint32_t key, Verb verb) {
   const uint64_t id = next_operation_++;
   note("client " + std::to_string(client) + " at proxy " + std::to_string(me.proxy) + ": " +
        args[0] + " " + of.name + " " + event.text + " (" + std::to_string(id) + ")");
-  proxies_[me.proxy].pending[id] = {key, place, client};
+  proxies_[me.proxy].pending[id] = {key, place, client, is_transaction};
   on_proxy(me.proxy, [this, id, command](Proxy& proxy) {
     proxy.coordinator->submit(replicate::OperationId{id}, command, now_of(proxy));
   });
@@ -189,6 +202,10 @@ void World::end_of(Proxy& proxy, uint64_t id, replicate::End end, std::string_vi
   Event& event = keys_[pending.key].history.at(pending.event);
   --clients_[pending.client].under_way;
   event.ended = now_;
+  if (pending.is_transaction && end == replicate::End::kSucceeded) {
+    if (!reply.starts_with("*1\r\n")) throw Violation{"EXEC was answered " + std::string(reply)};
+    reply.remove_prefix(4);
+  }
   event.reply = reply;
   switch (end) {
     case replicate::End::kSucceeded:
@@ -210,6 +227,37 @@ void World::end_of(Proxy& proxy, uint64_t id, replicate::End end, std::string_vi
 
 bool World::all_ended() const {
   return std::ranges::all_of(proxies_, [](const Proxy& proxy) { return proxy.pending.empty(); });
+}
+
+/// Each proxy holds exactly the slots that are recorded for it, and the members' fences say so.
+void World::check_owners() const {
+  std::map<cluster::SessionId, std::set<uint16_t>> recorded;
+  for (const Key& key : keys_) {
+    const uint16_t slot = table_->slot_of(key.name);
+    const cluster::SessionId owner = table_->slot(slot).owner;
+    recorded[owner].insert(slot);
+    for (uint32_t i = 0; i < backends_.size(); ++i) {
+      const base::Term fence = backends_[i].server.model().floor_of(slot);
+      if (!is_member(i, key.name) || is_damaged(i) || fence.session == number(owner)) continue;
+      throw Violation{"all is calm, and yet slot " + std::to_string(slot) + " of session " +
+                      std::to_string(number(owner)) + " has the fence " + base::to_string(fence)};
+    }
+  }
+  for (const Proxy& proxy : proxies_) {
+    if (proxy.coordinator->owned_slots() == recorded[proxy.session].size()) continue;
+    throw Violation{"all is calm, and yet session " + std::to_string(number(proxy.session)) +
+                    " does not hold the slots that are recorded for it"};
+  }
+}
+
+void World::check_accusations() const {
+  for (const Proxy& proxy : proxies_) {
+    const replicate::Alarms alarms = proxy.coordinator->alarms();
+    for (const replicate::ServerDamage& damage : alarms.damage) {
+      if (is_damaged(number(damage.backend) - 1)) continue;
+      throw Violation{"a correct server is accused: " + std::string(damage.what)};
+    }
+  }
 }
 
 /// An owner that was outdone unseen, by one who heard too late that it had not the slot any more,
@@ -248,7 +296,9 @@ void World::check() {
       throw Violation{key.name + " " + *violation};
     }
   }
-  check_members();
+  check_members(profile_.ends_deleted && !profile_.damages_fence);
+  check_owners();
+  check_accusations();
   for (const Proxy& proxy : proxies_) {
     if (proxy.coordinator == nullptr) continue;
     const replicate::Counters& c = proxy.coordinator->counters();

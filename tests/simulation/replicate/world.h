@@ -7,7 +7,11 @@
 //               ╚═ forwards between proxies (likewise)         the group: one truth, told late
 //
 // Says of each key whether what its clients saw is linearizable, of each version whether it had one
-// state, and whether all goes on once the faults have ended.
+// state, and whether all goes on once the faults have ended. Commands mend much by themselves, so
+// half of the worlds first rest without any: then record, fences and members must agree.
+//
+// Not simulated: several workers in a proxy, slots without keys, the group's own choice of owners,
+// a live proxy whose session ends, `pool recover`, and the relay between clients and coordinator.
 #pragma once
 
 #include <deque>
@@ -81,6 +85,7 @@ class World {
     uint32_t key = 0;
     size_t event = 0;
     uint32_t client = 0;
+    bool is_transaction = false;
   };
   struct Proxy {
     std::unique_ptr<replicate::Coordinator> coordinator;
@@ -126,6 +131,8 @@ class World {
   void client_turn(uint32_t client);
   void submit(uint32_t client, uint32_t key, Verb verb);
   void end_of(Proxy& proxy, uint64_t id, replicate::End end, std::string_view reply);
+  void check_owners() const;
+  void check_accusations() const;
   void wake_owners();
   void final_reads();
   void check();
@@ -167,6 +174,8 @@ class World {
   cluster::SessionId any_session();
   void fault();
   void change_slots();
+  void damage_fence();
+  bool is_damaged(uint32_t backend) const { return profile_.damages_fence && backend == 0; }
   void heal();
 
   // moves.cpp: members of slots, backends without memory
@@ -186,7 +195,7 @@ class World {
   base::Version version_at(uint32_t backend, const std::string& key) const;
   bool is_member(uint32_t backend, const std::string& key) const;
   std::string state_at(uint32_t backend, const std::string& key) const;
-  void check_members();
+  void check_members(bool are_forgotten);
 
   base::Random random_;
   Profile profile_;

@@ -118,6 +118,27 @@ TEST_CASE("replicate: what one member runs, no other one runs by the same versio
   CHECK(scene.backend(2).value_of("{k}") == scene.backend(0).value_of("{k}"));
 }
 
+TEST_CASE("replicate: a write whose only reply is lost or malformed ends unknown") {
+  Scene scene(1);
+  scene.pass(100ms);
+  scene.cut(0, 1);  // it lags, and will be sent the state
+  const std::string element(acceptor::kMaxRecordedReply + 1, 'x');
+  REQUIRE(scene.call(0, {"rpush", "{k}", element, "y"}) == "ok :2");
+  scene.flow(0, 1);
+  for (const uint32_t backend : {0u, 2u}) scene.hold(0, backend);
+  const uint64_t id = scene.submit(0, {"lpop", "{k}"});
+  for (const uint32_t backend : {0u, 2u}) scene.cut(0, backend, Fate::kExecuted);
+  SUBCASE("too long to be recorded") {
+    REQUIRE(scene.backend(0).metas().at("{k}").recorded.empty());
+  }
+  SUBCASE("half a reply") { scene.backend(0).damage_reply("{k}", "*2"); }
+  SUBCASE("two replies") { scene.backend(0).damage_reply("{k}", ":1\r\n:2"); }
+  scene.flow(0, 0);
+  scene.pass(100ms);
+  CHECK(scene.end_of(id).starts_with("unknown -INDETERMINATE"));
+  CHECK(scene.call(0, {"llen", "{k}"}) == "ok :1");
+}
+
 TEST_CASE("replicate: what outran a command is told its state, not the command again") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"del", "{k}a"}) == "ok :0");

@@ -96,6 +96,7 @@ class Scene {
   void outdo(uint32_t backend);
   void tell(uint32_t proxy);
   void tell_all();
+  void set_in_touch(uint32_t proxy, bool is) { proxies_[proxy].coordinator->note_in_touch(is); }
 
   // ---- What can be looked at.
 
@@ -103,6 +104,8 @@ class Scene {
   const replicate::Counters& counters(uint32_t proxy) const {
     return proxies_[proxy].coordinator->counters();
   }
+  uint32_t owned_slots(uint32_t proxy) const { return proxies_[proxy].coordinator->owned_slots(); }
+  replicate::Alarms alarms(uint32_t proxy) const { return proxies_[proxy].coordinator->alarms(); }
   uint16_t slot() const { return slot_; }
   /// What a proxy has wished of this kind, ever.
   size_t wishes(replicate::Output::Wish::Kind kind) const;

@@ -1,0 +1,61 @@
+// Suspects: what one worker holds against the servers of a pool. Pure.
+//
+//   a rumour   is a term that would stop this proxy from owning a slot. It is true if this proxy's
+//              table is old, and false if the server is damaged; a second server decides that.
+//   damage     is an answer that no correct server can give. It is kept for the operator.
+//
+// Holds at most one rumour for each slot and one damage for each server. Used by screening.cpp.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "consensus/base/time.h"
+#include "proxy/replicate/output.h"
+
+namespace quorate::replicate {
+
+class Suspects {
+ public:
+  /// A second server confirms a rumour within this time, or the rumour is suspect.
+  static constexpr base::Duration kConfirmation = std::chrono::milliseconds(1500);
+  /// Damage that does not show again is forgotten. Longer than the pause between two sweeps.
+  static constexpr base::Duration kMemory = std::chrono::minutes(10);
+
+  struct Hearing {
+    std::optional<base::Term> confirmed;  ///< the lower of the terms that two servers have told
+    bool is_new = false;                  ///< the slot had no rumour before
+    bool is_suspect = false;              ///< only this server has told it, for kConfirmation
+  };
+  Hearing hear(uint16_t slot, cluster::BackendSerial backend, base::Term term, base::Instant now);
+  /// Records that a server has shown a fence which is no rumour.
+  void hear_denial(uint16_t slot, cluster::BackendSerial backend);
+
+  void accuse(const ServerDamage& damage, base::Instant now);
+  /// Returns the last damage of each server, ascending by server.
+  std::vector<ServerDamage> damage(base::Instant now) const;
+
+  /// Forgets servers that were emptied or removed, and rumours of slots with a new configuration.
+  void adopt(const cluster::ReplicaTable& before, const cluster::ReplicaTable& after);
+
+ private:
+  struct Rumour {
+    cluster::BackendSerial backend{};
+    base::Term term;
+    base::Instant first_heard{};
+    base::Instant last_heard{};
+    bool is_denied = false;  // by another server, since first_heard
+  };
+  struct Accusation {
+    ServerDamage damage;
+    base::Instant at{};
+  };
+
+  std::map<uint16_t, Rumour> rumours_;
+  std::map<cluster::BackendSerial, Accusation> accusations_;
+};
+
+}  // namespace quorate::replicate
