@@ -88,7 +88,9 @@ std::string objection_to(const Identity& identity) {
 
 link::Greeting replica_greeting(const link::Credentials& credentials) {
   link::Greeting result = greeting(link::Flavor::kResp3, credentials);
-  wire::append_command(result.bytes, {"INFO"});
+  // Without Errorstats, which clients can make longer than a reply to a greeting may be.
+  wire::append_command(result.bytes, {"INFO", "server", "memory", "persistence", "stats",
+                                      "replication", "keyspace"});
   acceptor::append_script_loads(result.bytes);
   result.replies += 1 + acceptor::kScripts;
   return result;

@@ -7,6 +7,7 @@
 #include "backends/redis/waiting_command.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 
 namespace quorate::redis {
@@ -120,7 +121,7 @@ bool take_bulk(std::string_view& rest, std::string_view& bulk) {
   const size_t line = rest.find("\r\n");
   if (line == std::string_view::npos) return false;
   const auto size = base::parse_integer<size_t>(rest.substr(1, line - 1));
-  if (!size || rest.size() < line + 2 || rest.size() - line - 2 < *size + 2) return false;
+  if (!size || *size > rest.size() - line - 2) return false;
   bulk = rest.substr(line + 2, *size);
   rest.remove_prefix(line + 2 + *size);
   if (!rest.starts_with("\r\n")) return false;
@@ -457,7 +458,7 @@ void ReplicatedCommand::finish_read(const acceptor::Meta& meta, std::string_view
       return wire::append_simple(out, to_string(meta.present() ? meta.version : base::Version{}));
     case RedisCommand::kTtl: return time((std::max<int64_t>(expires - now_ms, 0) + 500) / 1000);
     case RedisCommand::kPttl: return time(std::max<int64_t>(expires - now_ms, 0));
-    case RedisCommand::kExpiretime: return time((expires + 500) / 1000);
+    case RedisCommand::kExpiretime: return time(base::saturating_add<int64_t>(expires, 500) / 1000);
     case RedisCommand::kPexpiretime: return time(expires);
     default: break;
   }

@@ -303,7 +303,8 @@ void ReplicatedCommand::plan_expire(const BaseState& base, int64_t now_ms, Plan&
                    : equal_ignoring_case(part(i), "LT") ? &lt
                                                         : nullptr;
     if (option == nullptr) {
-      return answer(out, "-ERR Unsupported option " + std::string(part(i)) + "\r\n");
+      out.kind = Plan::Kind::kReply;
+      return wire::append_error(out.reply, "ERR Unsupported option " + std::string(part(i)));
     }
     *option = true;
   }

@@ -1,5 +1,7 @@
 #include "backends/redis/waiting_command.h"
 
+#include <algorithm>
+
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -141,8 +143,14 @@ std::vector<std::string_view> for_key(RedisCommand command, std::span<const std:
   if (reads_streams(command)) {
     StreamRead read(args);
     const size_t count = (args.size() - read.keys) / 2;
-    size_t at = read.keys;
-    while (args[at] != key) ++at;
+    // A key that is one of `args` is found by its address: thousands of long keys may differ only
+    // in their last bytes.
+    const auto keys = args.subspan(read.keys, count);
+    auto found = std::ranges::find_if(keys, [key](std::string_view one) {
+      return one.data() == key.data() && one.size() == key.size();
+    });
+    if (found == keys.end()) found = std::ranges::find(keys, key);
+    const size_t at = read.keys + static_cast<size_t>(found - keys.begin());
     read.head.insert(read.head.end(), {"STREAMS", key, args[at + count]});
     return read.head;
   }

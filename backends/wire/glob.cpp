@@ -61,21 +61,23 @@ std::string lua_element(std::string_view pattern, size_t& at) {
                                                           : "[" + inside + "]";
 }
 
-}  // namespace
-
-bool matches_glob(std::string_view pattern, std::string_view text) {
+/// Takes its steps from `steps`. Returns false if they run out.
+bool matches_within(std::string_view pattern, std::string_view text, int64_t& steps) {
   size_t at = 0;
   size_t behind_star = std::string_view::npos;  // of the last * seen, and where its match ends
   size_t star_text = 0;
   size_t i = 0;
   while (i < text.size()) {
+    if (--steps < 0) return false;
     if (at < pattern.size() && pattern[at] == '*') {
       behind_star = ++at;
       star_text = i;
       continue;
     }
     size_t next = at;
-    if (at < pattern.size() && matches_one(pattern, next, text[i])) {
+    const bool is_match = at < pattern.size() && matches_one(pattern, next, text[i]);
+    if (next > at) steps -= static_cast<int64_t>(next - at - 1);
+    if (is_match) {
       at = next;
       ++i;
       continue;
@@ -84,8 +86,19 @@ bool matches_glob(std::string_view pattern, std::string_view text) {
     at = behind_star;
     i = ++star_text;
   }
-  while (at < pattern.size() && pattern[at] == '*') ++at;
+  while (at < pattern.size() && pattern[at] == '*' && --steps >= 0) ++at;
   return at == pattern.size();
+}
+
+}  // namespace
+
+bool matches_glob(std::string_view pattern, std::string_view text) {
+  int64_t steps = INT64_MAX;
+  return matches_within(pattern, text, steps);
+}
+
+bool GlobBudget::matches(std::string_view pattern, std::string_view text) {
+  return matches_within(pattern, text, steps_);
 }
 
 std::string glob_as_lua_pattern(std::string_view pattern) {

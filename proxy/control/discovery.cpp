@@ -29,6 +29,16 @@ DiscoveryAnswer failed(std::string problem) {
   return answer;
 }
 
+/// Returns `answer`, or a failure if it names more servers than any real installation has. Each
+/// server costs connections, probes and memory in every worker.
+DiscoveryAnswer bounded(DiscoveryAnswer answer) {
+  constexpr size_t kMostServers = 2048;
+  size_t servers = 0;
+  for (const FoundPrimary& primary : answer.found.primaries) servers += 1 + primary.replicas.size();
+  if (servers <= kMostServers) return answer;
+  return failed("an answer with more than " + std::to_string(kMostServers) + " servers");
+}
+
 std::string error_text(std::string_view reply) {
   return std::string(reply.substr(1, reply.find("\r\n") - 1));
 }
@@ -96,7 +106,8 @@ std::vector<std::string_view> split(std::string_view text, char by) {
 std::vector<ServerAddress> without_slots(std::string_view nodes, const ServerAddress& asked,
                                          const std::map<ServerAddress, FoundPrimary>& known) {
   const auto is_known = [&](std::string_view host) {
-    return std::ranges::any_of(known, [&](const auto& one) { return one.first.host == host; });
+    const auto first = known.lower_bound({.host = std::string(host), .port = 0});
+    return first != known.end() && first->first.host == host;
   };
   struct Node {
     std::string_view host;
@@ -151,6 +162,7 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
   answer.epoch =
       base::parse_integer<uint64_t>(field(text.value().text, "cluster_current_epoch")).value_or(0);
   std::map<ServerAddress, FoundPrimary> primaries;
+  int64_t slot_count = 0;
   for (const RespTree& range : tree.value().elements) {
     if (range.kind != RespTree::Kind::kArray || range.elements.size() < 3) continue;
     const int64_t first = range.elements[0].integer;
@@ -161,6 +173,8 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
       if (node.size() > 2) answer.ids.insert(std::string(node[2].text));
     }
     if (first < 0 || last < first || last >= kSlots || !address) continue;
+    slot_count += last - first + 1;
+    if (slot_count > kSlots) return failed("an answer with more slots than a cluster has");
     FoundPrimary& primary = primaries[*address];
     primary.address = *address;
     primary.slots.push_back({static_cast<uint16_t>(first), static_cast<uint16_t>(last)});
@@ -178,11 +192,11 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
     answer.found.primaries.push_back(std::move(primary));
   }
   const auto list = wire::parse_resp_tree(nodes);
-  if (!list.ok() || nodes.starts_with('-')) return answer;
+  if (!list.ok() || nodes.starts_with('-')) return bounded(std::move(answer));
   for (const ServerAddress& address : without_slots(list.value().text, asked, primaries)) {
     answer.found.primaries.push_back({.address = address, .replicas = {}, .slots = {}});
   }
-  return answer;
+  return bounded(std::move(answer));
 }
 
 DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
@@ -224,7 +238,7 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
   }
   if (found.replicas.empty()) found.replicas = std::move(cut_off);
   std::ranges::sort(found.replicas);
-  return answer;
+  return bounded(std::move(answer));
 }
 
 std::vector<ServerAddress> Discovery::begin_round(base::Instant now) {

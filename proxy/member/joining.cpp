@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/io/untrusted_json.h"
+
 namespace quorate::member {
 
 namespace {
@@ -15,7 +17,7 @@ std::string text_of(const Json& json) {
 /// Calls read(json); what is missing or of another type is an error, as is an "error" in it.
 template <class Value, class Read>
 base::Result<Value, std::string> decode(const std::string& text, Read read) {
-  const Json json = Json::parse(text, nullptr, false);
+  const auto json = io::parse_untrusted_json<Json>(text);
   try {
     if (json.is_object() && json.contains("error")) {
       return base::Failure{json.at("error").get<std::string>()};

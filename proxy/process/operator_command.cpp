@@ -11,6 +11,7 @@
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/slot_members.h"
 #include "proxy/config/address.h"
+#include "proxy/io/untrusted_json.h"
 
 namespace quorate::process {
 
@@ -179,7 +180,7 @@ class Parser {
     command_.then = Body{{"do", "backend remove"},
                          {"pool", map_.pools.at(backend.pool).rules.name},
                          {"name", backend.rules.name}}
-                        .dump();
+                        .dump(-1, ' ', false, Body::error_handler_t::replace);
   }
 
   /// Out of a replicated pool: what it holds goes to others first.
@@ -534,7 +535,7 @@ double moved_share(const cluster::ClusterMap& before, const cluster::ClusterMap&
 }
 
 bool needs_cluster(const std::string& text) {
-  const Body body = Body::parse(text, nullptr, false);
+  const auto body = io::parse_untrusted_json<Body>(text);
   if (!body.is_object()) return false;
   const auto what = body.find("do");
   if (what == body.end() || !what->is_string()) return false;
@@ -545,7 +546,7 @@ bool needs_cluster(const std::string& text) {
 base::Result<OperatorCommand, std::string> parse_operator_command(
     const std::string& text, const cluster::ClusterMap& map,
     const std::vector<cluster::ThawSlots::Returned>& returned) {
-  const Body body = Body::parse(text, nullptr, false);
+  const auto body = io::parse_untrusted_json<Body>(text);
   if (!body.is_object()) return Failure{std::string("the body is no JSON object")};
   return Parser(body, map, returned).parse();
 }

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <map>
 
+#include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 
 namespace quorate::relay {
@@ -111,10 +113,28 @@ std::string merged_fields(std::string_view one, std::string_view other) {
       merged.append(a);
     } else {
       const bool is_average = a.starts_with("avg_") && first != 0 && second != 0;
-      merged.append(label).append(std::to_string((first + second) / (is_average ? 2 : 1)));
+      merged.append(label).append(
+          std::to_string(base::saturating_add(first, second) / (is_average ? 2 : 1)));
     }
   }
   return merged;
+}
+
+/// Adds another server's value of the line `name` to `ours`.
+void merge_value(std::string_view name, bool has_fields, std::string_view theirs,
+                 std::string& ours) {
+  // No figures are this long, and a server could repeat the name to have the text read each time.
+  constexpr size_t kLongestFigures = 256;
+  if (ours.size() > kLongestFigures) return;
+  if (has_fields) {
+    ours = merged_fields(ours, theirs);
+    return;
+  }
+  const auto a = base::parse_integer<uint64_t>(ours);
+  const auto b = base::parse_integer<uint64_t>(theirs);
+  if (!a || !b) return;
+  if (is_one_of(kSums, name)) ours = std::to_string(*a + *b);
+  if (is_one_of(kMaxima, name)) ours = std::to_string(std::max(*a, *b));
 }
 
 }  // namespace
@@ -176,24 +196,29 @@ void InfoText::remove_numbered(std::string_view name) {
   }
 }
 
-void InfoText::merge(const InfoText& other) {
-  for (const Section& theirs : other.sections_) {
-    const bool is_open = is_one_of(kOpenSections, theirs.name);
-    for (const auto& [name, value] : theirs.lines) {
-      std::string* ours = find(name);
-      if (ours == nullptr) {
-        if (is_open) put(theirs.name, name, value);
-        continue;
+void InfoText::merge(std::span<const std::string_view> others) {
+  if (others.empty()) return;
+  // Clients decide how many lines Errorstats has, so lines are found through an index.
+  std::map<std::string_view, Section*> sections;
+  std::map<std::string, std::pair<Section*, size_t>> lines;
+  for (Section& ours : sections_) {
+    sections.try_emplace(ours.name, &ours);
+    for (size_t i = 0; i < ours.lines.size(); ++i) lines.try_emplace(ours.lines[i].first, &ours, i);
+  }
+  for (const std::string_view text : others) {
+    const InfoText other = parse(text);
+    for (const Section& theirs : other.sections_) {
+      const bool is_open = is_one_of(kOpenSections, theirs.name);
+      const auto ours = sections.find(theirs.name);
+      for (const auto& [name, value] : theirs.lines) {
+        if (const auto line = lines.find(name); line != lines.end()) {
+          const auto [owner, index] = line->second;
+          merge_value(name, is_open, value, owner->lines[index].second);
+        } else if (is_open && ours != sections.end()) {
+          lines.try_emplace(name, ours->second, ours->second->lines.size());
+          ours->second->lines.emplace_back(name, value);
+        }
       }
-      if (is_open) {
-        *ours = merged_fields(*ours, value);
-        continue;
-      }
-      const auto a = base::parse_integer<uint64_t>(*ours);
-      const auto b = base::parse_integer<uint64_t>(value);
-      if (!a || !b) continue;
-      if (is_one_of(kSums, name)) *ours = std::to_string(*a + *b);
-      if (is_one_of(kMaxima, name)) *ours = std::to_string(std::max(*a, *b));
     }
   }
   for (const std::string_view name :

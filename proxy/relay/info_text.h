@@ -2,6 +2,7 @@
 // become one: what counts data is added up, what describes a server is the first one's.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,8 +15,8 @@ class InfoText {
   /// Lines that are none are left out.
   static InfoText parse(std::string_view text);
 
-  /// Adds the figures of another server.
-  void merge(const InfoText& other);
+  /// Adds the figures in the INFO texts of other servers. Takes n log n steps for n lines.
+  void merge(std::span<const std::string_view> others);
   /// Replaces the value of a line, wherever it stands; no line, no change.
   void set(std::string_view name, std::string_view value);
   /// The same; without such a line it is added to the section, if that is there.

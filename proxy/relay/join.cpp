@@ -5,6 +5,7 @@
 
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 
 namespace quorate::relay {
@@ -94,7 +95,7 @@ bool render_sum(const Join& join, base::ChunkPool& pool, base::ByteChain& out) {
   for (const Fragment& fragment : join.memory.fragments) {
     const auto value = integer_of(fragment.reply);
     if (!value) return false;
-    sum += *value;
+    sum = base::saturating_add(sum, *value);
   }
   std::string text;
   wire::append_integer(text, sum);

@@ -43,7 +43,7 @@ bool matches(const ClientFilter& filter, const Session& session) {
   if (session.io == nullptr) return false;
   if (filter.skip == session.client_id) return false;
   if (filter.subscribed && *filter.subscribed != session.is_subscribed()) return false;
-  if (!filter.ids.empty() && std::ranges::find(filter.ids, session.client_id) == filter.ids.end()) {
+  if (!filter.ids.empty() && !std::ranges::binary_search(filter.ids, session.client_id)) {
     return false;
   }
   if (filter.user && *filter.user != user_of(session)) return false;
@@ -165,6 +165,7 @@ bool RedisDialect::client_list(Session& session) {
       if (!id) return refuse(session, "ERR Invalid client ID");
       question.filter.ids.push_back(*id);
     }
+    std::ranges::sort(question.filter.ids);
   } else if (arguments.size() != 2) {
     return refuse(session, kSyntaxError);
   }

@@ -7,6 +7,7 @@
 #include "backends/wire/command_error.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 #include "proxy/relay/config_secrets.h"
 
@@ -469,7 +470,13 @@ bool RedisDialect::route(Session& session, const CommandSpec& spec, std::string_
       }
       return to_one(session, spec, any, raw);
     }
-    case RouteClass::kLocal: return answer_locally(session, spec, raw);
+    case RouteClass::kLocal:
+      // One list at a time: all workers write theirs before max_client_output can count it.
+      if (spec.id == RedisCommand::kClientList && session.slots.in_flight() != 0) {
+        session.wait = session::Wait::kAnswered;
+        return false;
+      }
+      return answer_locally(session, spec, raw);
     case RouteClass::kAllBackends:
       if (!to_all(session, spec, route.join, raw)) return false;
       if (spec.container == RedisCommand::kScript) note_script_command(session, spec);
@@ -823,7 +830,7 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
     const bool is_shard = join.opcode == static_cast<uint16_t>(RedisCommand::kSpublish);
     const uint64_t unseen = relay_.facts().subscriber_counts.unseen_receivers(
         relay_.upstream(join.memory.fragments[0].upstream)->pool(), join.memory.keys, is_shard);
-    wire::append_integer(text_, *counted + static_cast<int64_t>(unseen));
+    wire::append_integer(text_, base::saturating_add(*counted, static_cast<int64_t>(unseen)));
   }
   if (text_.empty() && join.kind == JoinKind::kSettings) {
     text_ = without_secrets(join.memory.fragments[0].reply);

@@ -71,6 +71,7 @@ namespace {
 std::string keys_of_clients(std::string_view line, size_t answered, size_t servers,
                             size_t replicas) {
   constexpr std::string_view kKeys = "keys=";
+  if (!line.starts_with(kKeys)) return std::string(line);
   const std::string_view digits = line.substr(kKeys.size(), line.find(',') - kKeys.size());
   const auto all = base::parse_integer<uint64_t>(digits).value_or(0);
   const uint64_t there = (all - std::min<uint64_t>(all, answered)) * servers / answered;
@@ -92,7 +93,7 @@ void RedisDialect::render_info(const Session& session, const Join& join, std::st
 void RedisDialect::append_info(const Session& session, const std::vector<std::string_view>& texts,
                                std::string& out) {
   InfoText info = InfoText::parse(texts.empty() ? kOwnSections : texts.front());
-  for (size_t i = 1; i < texts.size(); ++i) info.merge(InfoText::parse(texts[i]));
+  if (!texts.empty()) info.merge(std::span(texts).subspan(1));
 
   const ProcessFacts& facts = relay_.facts();
   const PoolPlan& plan = *relay_.pool(session.pool).plan;

@@ -7,6 +7,7 @@
 // PUBSUB tells of this process's clients (subscriber_counts.h).
 #include <algorithm>
 
+#include "backends/wire/glob.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/relay/process_facts.h"
 #include "proxy/relay/redis_dialect.h"
@@ -144,8 +145,9 @@ bool RedisDialect::pubsub(Session& session, RedisCommand command) {
       if (arguments.size() > 3) return refuse_form(session, "PUBSUB");
       const auto names =
           counts.names(session.pool, kind, arguments.size() == 3 ? &arguments[2] : nullptr);
-      wire::append_array(text_, names.size());
-      for (const std::string& name : names) wire::append_bulk(text_, name);
+      if (!names) return refuse(session, wire::GlobBudget::kError);
+      wire::append_array(text_, names->size());
+      for (const std::string& name : *names) wire::append_bulk(text_, name);
       break;
     }
     case RedisCommand::kPubsubNumpat:

@@ -10,6 +10,7 @@
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
+#include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 #include "proxy/relay/redis_dialect.h"
 #include "proxy/relay/replication.h"
@@ -144,8 +145,9 @@ void RedisDialect::render_parts(const Session& session, const Join& join, std::s
       } else {
         values.append(reply);
       }
-    } else {
-      sum += base::parse_integer<int64_t>(reply.substr(1, reply.size() - 3)).value_or(0);
+    } else if (reply.starts_with(':')) {
+      const auto count = base::parse_integer<int64_t>(reply.substr(1, reply.size() - 3));
+      sum = base::saturating_add(sum, count.value_or(0));
     }
   }
   if (error != nullptr) {

@@ -12,6 +12,7 @@
 // before the first try.
 #include <algorithm>
 #include <array>
+#include <set>
 
 #include "backends/redis/replicated_command.h"
 #include "backends/redis/waiting_command.h"
@@ -56,7 +57,9 @@ bool RedisDialect::block_replicated(Session& session, const CommandSpec& spec) {
   if (arguments.size() > limits::kBlockingArguments) return refuse(session, kTooManyKeys);
   auto blocked = std::make_unique<BlockedCommand>();
   size_t bytes = 0;  // what does not belong to a key is kept for each
+  std::set<std::string_view> seen;
   for (const auto key : wire::KeyWalk(spec, arguments)) {
+    if (!seen.insert(arguments[key.index]).second) continue;
     const auto pop = redis::for_key(spec.id, arguments, arguments[key.index]);
     for (const std::string_view word : pop) bytes += word.size();
     if (bytes > relay_.pool(session.pool).plan->max_split)
@@ -67,10 +70,7 @@ bool RedisDialect::block_replicated(Session& session, const CommandSpec& spec) {
       if (blocked->words.empty()) blocked->words = {arguments.begin(), arguments.end()};
     }
     if (refusal) return refuse(session, *refusal);
-    const bool is_known = std::ranges::any_of(
-        blocked->pops,
-        [this](const redis::ReplicatedCommand& one) { return one.key() == replicated_.key(); });
-    if (!is_known) blocked->pops.push_back(replicated_);
+    blocked->pops.push_back(replicated_);
   }
   if (blocked->pops.empty()) {
     return refuse(session, replicated_.assign(spec, arguments, pool).value_or("ERR syntax error"));

@@ -288,7 +288,9 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
     return refuse_in_transaction(session, "ERR Command not allowed inside a transaction");
   }
   const bool is_config_get = spec.id == RedisCommand::kConfigGet;
-  if (transaction.own.size() >= limits::kOwnInTransaction && !transaction.aborted &&
+  constexpr size_t kMostLists = 16;  // each may be long, and all are in memory at once
+  const size_t most = spec.id == RedisCommand::kClientList ? kMostLists : limits::kOwnInTransaction;
+  if (transaction.own.size() >= most && !transaction.aborted &&
       (is_config_get || is_own(session, spec))) {
     return refuse_in_transaction(session, "ERR too many commands of this kind in a MULTI");
   }

@@ -105,7 +105,7 @@ void RedisDialect::tell_exec(Session& session, std::string_view reply,
   const size_t all = static_cast<size_t>(*count) + own.size() - masked;
   wire::append_array(text, all);
   auto next = own.begin();
-  for (size_t place = 0; place < all; ++place) {
+  for (size_t place = 0; place < all && !session.dead; ++place) {
     if (next == own.end() || next->place != place) {
       const size_t size = size_of_first(reply);
       text.append(reply.substr(0, size));

@@ -591,19 +591,22 @@ void Relay::finish_join(Join& join) {
 }
 
 void Relay::deliver_to_question(Link& link, Pending& pending, const ReplyPiece& piece) {
-  if (!piece.whole()) return;  // no question of ours has such an answer: it is dropped
+  if (!piece.last) return;
+  // An answer in pieces is not kept, but the client that waits for it has to go on.
+  const std::string_view said =
+      piece.whole() ? piece.view() : "-ERR the backend's answer about this command is too long\r\n";
   Session* session = find_live(pending.owner);
   if (pending.slot == kTrackingQuestion) {
     if (session != nullptr) {
-      invalidations_->on_answer(*session, upstream_of(link), pending, piece.view());
+      invalidations_->on_answer(*session, upstream_of(link), pending, said);
     }
   } else if (pending.slot == kMonitorQuestion) {
-    if (session != nullptr) monitors_->on_answer(*session, upstream_of(link), piece.view());
+    if (session != nullptr) monitors_->on_answer(*session, upstream_of(link), said);
   } else {
-    const bool was_selected = pending.slot == kDatabaseQuestion && piece.view().starts_with('+') &&
+    const bool was_selected = pending.slot == kDatabaseQuestion && said.starts_with('+') &&
                               link.database() == link::kOpenDatabase;
     if (was_selected) link.set_database(static_cast<uint16_t>(pending.detail));
-    redis_->on_answer(session, upstream_of(link), pending, piece.view());
+    redis_->on_answer(session, upstream_of(link), pending, said);
   }
   if (session != nullptr && session->wait == Wait::kQuestion) make_runnable(*session);
 }

@@ -18,6 +18,7 @@
 // What is bound to one connection cannot move: a transaction there is refused with -TRYAGAIN, and
 // begins anew at the right place when the client tries again.
 #include <algorithm>
+#include <set>
 
 #include "backends/redis/redirection.h"
 #include "proxy/relay/redis_dialect.h"
@@ -270,7 +271,7 @@ void Relay::ask_held_again(bool all) {
   if (held_.empty()) return;
   auto waiting = std::exchange(held_, {});
   held_bytes_ = 0;
-  std::vector<base::SlabId> behind;  // sessions one of whose requests is held on
+  std::set<uint64_t> behind;  // sessions one of whose requests is held on
   std::string text;
   for (HeldRequest& held : waiting) {
     Session* session = session_of(held.pending);
@@ -279,8 +280,8 @@ void Relay::ask_held_again(bool all) {
       continue;
     }
     const bool due = all || held.retry_at <= now_;
-    if (!due || std::ranges::find(behind, session->id) != behind.end()) {
-      behind.push_back(session->id);
+    if (!due || behind.contains(session->client_id)) {
+      behind.insert(session->client_id);
       held_bytes_ += held.bytes.size();
       note_deadline(std::max(held.retry_at, now_));
       held_.push_back(std::move(held));
@@ -292,7 +293,7 @@ void Relay::ask_held_again(bool all) {
     Upstream* home = redis_->home_of(pool(session->pool), text);
     if (home == nullptr) home = upstreams_[held.upstream].get();
     if (send_again(*session, *home, held.pending, held.bytes, false)) continue;
-    behind.push_back(session->id);
+    behind.insert(session->client_id);
     held.retry_at = now_ + kPause;
     hold_request(*session, std::move(held));
   }

@@ -23,16 +23,19 @@ bool is_added(std::string_view name) {
   return std::ranges::find(kNotAdded, word) == kNotAdded.end();
 }
 
-/// rusage_user and rusage_system: seconds with six digits behind the point.
+/// Returns the microseconds of "12.000345", the form of rusage_user and rusage_system; 0 for any
+/// other text.
+uint64_t microseconds_in(std::string_view text) {
+  const size_t point = text.find('.');
+  if (point == std::string_view::npos || text.size() - point != 7) return 0;
+  const auto whole = base::parse_integer<uint32_t>(text.substr(0, point));
+  const auto rest = base::parse_integer<uint32_t>(text.substr(point + 1));
+  return whole && rest ? uint64_t{*whole} * 1'000'000 + *rest : 0;
+}
+
 std::string add_seconds(std::string_view a, std::string_view b) {
-  const auto micros = [](std::string_view text) -> int64_t {
-    const size_t point = text.find('.');
-    const auto whole = base::parse_integer<int64_t>(text.substr(0, point));
-    const auto rest = base::parse_integer<int64_t>(text.substr(point + 1));
-    return whole && rest ? *whole * 1'000'000 + *rest : 0;
-  };
-  const int64_t sum = micros(a) + micros(b);
-  std::string rest = std::to_string(sum % 1'000'000);
+  const uint64_t sum = microseconds_in(a) + microseconds_in(b);
+  const std::string rest = std::to_string(sum % 1'000'000);
   return std::to_string(sum / 1'000'000) + "." + std::string(6 - rest.size(), '0') + rest;
 }
 

@@ -4,9 +4,9 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 namespace quorate::relay {
@@ -27,7 +27,7 @@ class StatsSum {
  private:
   const bool adds_up_;
   std::vector<Line> lines_;
-  std::unordered_map<std::string, size_t> places_;
+  std::map<std::string, size_t> places_;
 };
 
 /// The same for "stats detail dump": lines "PREFIX foo get 2 hit 1 set 1 del 0", without line end.
@@ -46,7 +46,8 @@ class PrefixSum {
   };
 
   std::vector<Prefix> prefixes_;
-  std::unordered_map<std::string, size_t> places_;
+  // A tree, because clients can choose names that all have the same std::hash.
+  std::map<std::string, size_t> places_;
 };
 
 }  // namespace quorate::relay

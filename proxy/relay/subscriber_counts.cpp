@@ -45,21 +45,27 @@ uint64_t SubscriberCounts::unseen_receivers(uint32_t pool, std::string_view chan
   const auto found = exact->find(channel);
   if (found != exact->end()) unseen += found->second.clients - found->second.workers;
   if (is_shard) return unseen;
+  wire::GlobBudget budget;
   for (const auto& [pattern, count] : *find(pool, Kind::kPattern)) {
-    if (count.clients == count.workers || !wire::matches_glob(pattern, channel)) continue;
+    if (count.clients == count.workers) continue;
+    budget.grant_for(pattern);
+    if (!budget.matches(pattern, channel)) continue;
     unseen += count.clients - count.workers;
   }
   return unseen;
 }
 
-std::vector<std::string> SubscriberCounts::names(uint32_t pool, Kind kind,
-                                                 const std::string_view* pattern) const {
+std::optional<std::vector<std::string>> SubscriberCounts::names(
+    uint32_t pool, Kind kind, const std::string_view* pattern) const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
   const Topics* topics = find(pool, kind);
   if (topics == nullptr) return names;
+  wire::GlobBudget budget;
   for (const auto& [name, count] : *topics) {
-    if (pattern == nullptr || wire::matches_glob(*pattern, name)) names.push_back(name);
+    budget.grant_for(name);
+    if (pattern == nullptr || budget.matches(*pattern, name)) names.push_back(name);
+    if (budget.is_spent()) return std::nullopt;
   }
   return names;
 }

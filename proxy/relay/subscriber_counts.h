@@ -10,7 +10,9 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -30,11 +32,14 @@ class SubscriberCounts {
 
   /// Whether any topic has more clients than a backend knows of.
   bool any_unseen() const { return unseen_.load(std::memory_order_acquire) != 0; }
-  /// Receivers of a message on `channel` that no backend has counted.
+  /// Receivers of a message on `channel` that no backend has counted. The count is too low if the
+  /// patterns take too many steps.
   uint64_t unseen_receivers(uint32_t pool, std::string_view channel, bool is_shard) const;
 
   /// PUBSUB CHANNELS, SHARDCHANNELS: those that match; no pattern: all. In any order.
-  std::vector<std::string> names(uint32_t pool, Kind kind, const std::string_view* pattern) const;
+  /// Returns nothing if the pattern takes too many steps (wire::GlobBudget).
+  std::optional<std::vector<std::string>> names(uint32_t pool, Kind kind,
+                                                const std::string_view* pattern) const;
   /// PUBSUB NUMSUB, SHARDNUMSUB.
   uint64_t clients(uint32_t pool, Kind kind, std::string_view topic) const;
   /// PUBSUB NUMPAT.
@@ -45,11 +50,8 @@ class SubscriberCounts {
     uint32_t clients = 0;
     uint32_t workers = 0;
   };
-  struct Hash {
-    using is_transparent = void;
-    size_t operator()(std::string_view text) const { return std::hash<std::string_view>{}(text); }
-  };
-  using Topics = std::unordered_map<std::string, Count, Hash, std::equal_to<>>;
+  // A tree, because clients can choose names that all have the same std::hash.
+  using Topics = std::map<std::string, Count, std::less<>>;
   using Pool = std::array<Topics, session::kTopicKinds>;
 
   const Topics* find(uint32_t pool, Kind kind) const;

@@ -38,7 +38,7 @@ class BulkReader {
     const size_t line_end = rest_.find("\r\n");
     if (!rest_.starts_with('$') || line_end == std::string_view::npos) return {};
     const auto length = base::parse_integer<size_t>(rest_.substr(1, line_end - 1));
-    if (!length || line_end + 2 + *length > rest_.size()) return {};
+    if (!length || *length > rest_.size() - line_end - 2) return {};
     const std::string_view bulk = rest_.substr(line_end + 2, *length);
     rest_.remove_prefix(std::min(rest_.size(), line_end + 4 + *length));
     return bulk;
@@ -344,6 +344,7 @@ void Subscriptions::revive(Upstream& upstream) {
 void Subscriptions::subscribe(Upstream& upstream, Feed& feed, const Topic& topic) {
   send(upstream, feed, {kSubscribe[index_of(topic.kind)], topic.name});
   feed.topics[topic.number] = feed.asked;
+  feed.subscribing.emplace_back(feed.asked, topic.number);
   feed.errors.erase(topic.number);
 }
 
@@ -450,10 +451,11 @@ void Subscriptions::on_answered(Feed& feed, std::string_view error) {
   if (feed.answered == feed.asked) return;  // (a server that says more than it was asked)
   ++feed.answered;
   feed.oldest = relay_.now();
-  if (!error.empty()) {
-    for (const auto& [number, asked] : feed.topics) {
-      if (asked == feed.answered) feed.errors[number] = error;
-    }
+  if (!feed.subscribing.empty() && feed.subscribing.front().first == feed.answered) {
+    const auto topic = feed.topics.find(feed.subscribing.front().second);
+    feed.subscribing.pop_front();
+    const bool is_current = topic != feed.topics.end() && topic->second == feed.answered;
+    if (is_current && !error.empty()) feed.errors[topic->first] = error;
   }
   while (!feed.waiters.empty() && feed.waiters.front().first <= feed.answered) {
     const base::SlabId id = feed.waiters.front().second;

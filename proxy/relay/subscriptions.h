@@ -24,6 +24,7 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -96,6 +97,8 @@ class Subscriptions {
     base::Instant lost_at = base::kNever;              // the connection before this one
     std::unordered_map<uint32_t, uint64_t> topics;     // number of its SUBSCRIBE, in `asked`
     std::unordered_map<uint32_t, std::string> errors;  // instead of a confirmation
+    // Each SUBSCRIBE that is not answered: its number in `asked`, and its topic.
+    std::deque<std::pair<uint64_t, uint32_t>> subscribing;
     std::deque<std::pair<uint64_t, base::SlabId>> waiters;
     std::string held;          // a message that comes in pieces
     bool is_too_long = false;  // it is longer than any subscriber may be sent
@@ -126,8 +129,9 @@ class Subscriptions {
   Relay& relay_;
   std::vector<std::unique_ptr<Topic>> topics_;  // by number; nullptr: free
   std::vector<uint32_t> free_numbers_;
-  std::unordered_map<std::string, uint32_t> by_name_;  // see key_of()
-  std::vector<std::unique_ptr<Feed>> feeds_;           // by upstream
+  // A tree, because clients can choose names that all have the same std::hash.
+  std::map<std::string, uint32_t> by_name_;   // see key_of()
+  std::vector<std::unique_ptr<Feed>> feeds_;  // by upstream
   std::string key_;
   std::string bytes_;
   std::string refusal_;

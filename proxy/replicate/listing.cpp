@@ -200,10 +200,11 @@ void Listing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
   if (checks_ == 0 && !is_done_) go_on();
 }
 
-bool Listing::wants(std::string_view key, const acceptor::Meta& meta) const {
+bool Listing::wants(std::string_view key, const acceptor::Meta& meta) {
   if (!meta.present() || (meta.expires_at_ms != 0 && meta.expires_at_ms <= now_ms_)) return false;
   if (wanted_.type && meta.type != *wanted_.type) return false;
-  return !wanted_.pattern || wire::matches_glob(*wanted_.pattern, key);
+  glob_.grant_for(key);
+  return !wanted_.pattern || glob_.matches(*wanted_.pattern, key);
 }
 
 void Listing::on_part(const acceptor::Answer& answer) {
@@ -211,7 +212,7 @@ void Listing::on_part(const acceptor::Answer& answer) {
   acceptor::ScannedKeys keys(answer);
   std::string_view key;
   acceptor::Meta meta;
-  while (keys.next(key, meta)) {
+  while (!glob_.is_spent() && keys.next(key, meta)) {
     if (!is_whole() && !wants(key, meta)) continue;
     const uint16_t slot = table_->slot_of(key);
     bool is_asked = false;
@@ -239,6 +240,7 @@ void Listing::on_part(const acceptor::Answer& answer) {
                       backend.serial,
                       {{table_->pool(), slot, backend.incarnation, checking_.back()}, read}});
   }
+  if (glob_.is_spent()) return end(wire::GlobBudget::kError);
   place_.assign(answer.cursor);
 }
 

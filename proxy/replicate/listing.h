@@ -21,16 +21,17 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "backends/redis/acceptor.h"
+#include "backends/wire/glob.h"
 #include "consensus/base/random.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/replica_table.h"
@@ -87,7 +88,7 @@ class Listing {
   void end(std::string_view error);
   void on_part(const redis::acceptor::Answer& answer);
   bool is_whole() const { return wanted_.kind == Kind::kKeys || wanted_.kind == Kind::kSize; }
-  bool wants(std::string_view key, const redis::acceptor::Meta& meta) const;
+  bool wants(std::string_view key, const redis::acceptor::Meta& meta);
   /// Of the members that are asked for this slot the last one; kNone: too few are left.
   cluster::BackendIndex speaker_of(uint16_t slot, cluster::BackendIndex asker,
                                    bool& is_asked) const;
@@ -114,8 +115,10 @@ class Listing {
   };
   size_t count_wanted() const;
 
-  std::vector<std::string> told_;                 // kScan, kRandomKey
-  std::unordered_map<std::string, Known> known_;  // kKeys, kSize
+  std::vector<std::string> told_;  // kScan, kRandomKey
+  wire::GlobBudget glob_;
+  // A tree, because clients can choose names that all have the same std::hash.
+  std::map<std::string, Known> known_;  // kKeys, kSize
 };
 
 }  // namespace quorate::replicate

@@ -38,7 +38,8 @@ void Coordinator::State::hurry(base::Instant at) {
 void Coordinator::State::expect_expiry(int64_t expires_at_ms) {
   if (expires_at_ms == 0) return;
   const auto left = std::chrono::milliseconds(std::max<int64_t>(0, expires_at_ms - now_ms()));
-  if (left > limits::kLongestSweepPause) return;  // a later pass will meet it
+  // A later pass will meet it. Compared in milliseconds, because a finer unit could overflow.
+  if (left > std::chrono::ceil<std::chrono::milliseconds>(limits::kLongestSweepPause)) return;
   want_pass(now_.instant + std::max<base::Duration>(left, options_.sweep_pause));
 }
 

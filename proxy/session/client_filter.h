@@ -33,7 +33,7 @@ struct ClientPlace {
 
 struct ClientFilter {
   uint32_t pool = 0;
-  std::vector<uint64_t> ids;  ///< empty: any
+  std::vector<uint64_t> ids;  ///< ascending; empty: any
   std::optional<std::string> address;
   std::optional<std::string> local_address;
   std::optional<std::string> user;

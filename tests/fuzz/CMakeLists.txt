@@ -13,9 +13,10 @@ function(quorate_fuzz_target name)
   # What a run finds is kept in the first folder: not in the seeds.
   set(found ${CMAKE_CURRENT_BINARY_DIR}/found/${name})
   file(MAKE_DIRECTORY ${found})
+  # The entropic schedule and the names of new functions would use up a short run of a large target.
   add_test(NAME fuzz/${name}
     COMMAND ${name}_fuzz -seed=1 -runs=${QUORATE_FUZZ_RUNS} -max_total_time=${QUORATE_FUZZ_SECONDS}
-      -max_len=4096 -rss_limit_mb=1024 -timeout=10
+      -max_len=4096 -rss_limit_mb=1024 -timeout=10 -entropic=0 -print_funcs=0
       -artifact_prefix=${CMAKE_CURRENT_BINARY_DIR}/${name}-
       ${found} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
 endfunction()
@@ -28,3 +29,14 @@ quorate_fuzz_target(memcached_binary_request)
 quorate_fuzz_target(memcached_binary_reply)
 quorate_fuzz_target(cluster_codec)
 quorate_fuzz_target(peer_connection quorate_peer)
+quorate_fuzz_target(replicated_command)
+quorate_fuzz_target(joined_reply quorate_decides)
+# The rest of its folder would need proxy/config.
+target_sources(joined_reply_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/proxy/control/discovery.cpp)
+quorate_fuzz_target(relay quorate_decides)
+target_sources(relay_fuzz PRIVATE ../simulation/relay/relay_loop.cpp ../simulation/relay/plans.cpp)
+set_target_properties(relay_fuzz PROPERTIES UNITY_BUILD ${QUORATE_BY_FOLDER})
+# With the fuzzer's instrumentation, optimizing these takes much longer than the short runs do.
+foreach(target quorate_replicate quorate_decides relay_fuzz)
+  target_compile_options(${target} PRIVATE -O0)
+endforeach()

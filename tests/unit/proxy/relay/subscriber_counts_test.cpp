@@ -45,6 +45,6 @@ TEST_CASE("shard channels are channels of their own") {
   CHECK(counts.unseen_receivers(0, "a", false) == 1);
   CHECK(counts.names(0, Kind::kShard, nullptr) == std::vector<std::string>{"a"});
   const std::string_view pattern = "b*";
-  CHECK(counts.names(0, Kind::kShard, &pattern).empty());
-  CHECK(counts.names(7, Kind::kChannel, nullptr).empty());
+  CHECK(counts.names(0, Kind::kShard, &pattern) == std::vector<std::string>{});
+  CHECK(counts.names(7, Kind::kChannel, nullptr) == std::vector<std::string>{});
 }
