@@ -264,6 +264,13 @@ class Reload(Life):
         self.assertIn("3s", done.stdout)
         self.assertTrue(proxy.events("reload"))
 
+    def test_signals_without_a_meaning_are_ignored(self):
+        proxy, _ = self.redis_pool(1)
+        client = self.client(proxy.address())
+        for name in ("USR1", "USR2", "TTIN", "TTOU", "ALRM", "VTALRM", "IO", "PWR", "RTMIN"):
+            proxy.signal(getattr(signal, "SIG" + name))
+            self.assertEqual(client.ask("SET", "k", name), b"OK")
+
     def test_a_wrong_file_changes_nothing(self):
         proxy, _ = self.redis_pool(1, request_timeout="2s")
         self.rewrite(proxy, 'request_timeout = "2s"', 'request_timeout = "3s"\nnonsence = 1')
