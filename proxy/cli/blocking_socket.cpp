@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <memory>
@@ -132,6 +133,18 @@ std::string BlockingSocket::receive(size_t size, std::string& bytes) {
     filled += static_cast<size_t>(count);
   }
   return {};
+}
+
+std::string BlockingSocket::receive_more(std::string& bytes) {
+  std::array<char, 16384> buffer;
+  while (true) {
+    const ssize_t count = ::recv(descriptor_, buffer.data(), buffer.size(), 0);
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) return reason(errno, timeout_);
+    if (count == 0) return "the connection was closed";
+    bytes.append(buffer.data(), static_cast<size_t>(count));
+    return {};
+  }
 }
 
 std::string BlockingSocket::receive_line(size_t most, std::string& line) {

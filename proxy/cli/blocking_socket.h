@@ -34,6 +34,8 @@ class BlockingSocket {
   std::string send(std::string_view bytes);
   /// Exactly `size` bytes.
   std::string receive(size_t size, std::string& bytes);
+  /// Appends the bytes that have arrived; waits for at least one.
+  std::string receive_more(std::string& bytes);
   /// Up to and without CRLF, of at most `most` bytes.
   std::string receive_line(size_t most, std::string& line);
 

@@ -4,8 +4,11 @@
 #include <array>
 #include <atomic>
 #include <iterator>
+#include <optional>
 #include <ostream>
+#include <set>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "proxy/cli/inspect_backend.h"
@@ -46,7 +49,8 @@ std::string verdict(const config::Settings& settings) {
 
 struct Visit {
   const config::PoolSettings* pool = nullptr;
-  const config::BackendSettings* backend = nullptr;
+  config::BackendSettings backend;
+  std::optional<RedisRole> named_as;  ///< of a server that a seed has named
   Inspection found;
 };
 
@@ -54,10 +58,45 @@ std::vector<Visit> visits_of(const config::Settings& settings) {
   std::vector<Visit> visits;
   for (const config::PoolSettings& pool : settings.pools) {
     for (const config::BackendSettings& backend : pool.backends) {
-      visits.push_back({&pool, &backend, {}});
+      visits.push_back({&pool, backend, {}, {}});
     }
   }
   return visits;
+}
+
+/// Returns the servers that the seeds have named and that their pools would use, each once.
+std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
+  std::set<std::pair<std::string, std::string>> known;
+  for (const Visit& seed : seeds) known.emplace(seed.pool->name, seed.backend.address.text());
+  std::vector<Visit> visits;
+  for (const Visit& seed : seeds) {
+    const config::PoolSettings& pool = *seed.pool;
+    const auto add = [&](const control::ServerAddress& address, RedisRole role) {
+      if (!known.emplace(pool.name, address.text()).second) return;
+      config::BackendSettings backend = pool.backends.front();
+      backend.address = {.host = address.host, .port = address.port};
+      const bool is_cluster = pool.discovery == config::Discovery::kCluster;
+      visits.push_back({&pool, backend, is_cluster ? RedisRole::kClusterNode : role, {}});
+    };
+    for (const control::FoundPrimary& primary : seed.found.servers.primaries) {
+      add(primary.address, RedisRole::kPrimary);
+      if (pool.reads != config::Reads::kReplica) continue;
+      for (const auto& replica : primary.replicas) add(replica, RedisRole::kReplica);
+    }
+  }
+  return visits;
+}
+
+Inspection inspect(const Visit& visit) {
+  const config::PoolSettings& pool = *visit.pool;
+  if (pool.protocol != config::Protocol::kRedis) {
+    return inspect_memcached(visit.backend, pool.connect_timeout);
+  }
+  if (pool.discovery != config::Discovery::kNone && !visit.named_as) {
+    return inspect_seed(pool, visit.backend.address);
+  }
+  return inspect_redis(visit.backend, visit.named_as.value_or(RedisRole::kPrimary),
+                       pool.connect_timeout);
 }
 
 // A few at a time, so that one backend that does not answer costs its time-out only once.
@@ -65,10 +104,7 @@ void inspect_all(std::vector<Visit>& visits) {
   std::atomic<size_t> next{0};
   const auto work = [&] {
     for (size_t i = next++; i < visits.size(); i = next++) {
-      Visit& visit = visits[i];
-      const bool redis = visit.pool->protocol == config::Protocol::kRedis;
-      visit.found =
-          (redis ? inspect_redis : inspect_memcached)(*visit.backend, visit.pool->connect_timeout);
+      visits[i].found = inspect(visits[i]);
     }
   };
   std::vector<std::jthread> threads;
@@ -82,9 +118,9 @@ Row row_of(const Visit& visit) {
   const auto or_dash = [](const std::string& text) {
     return text.empty() ? "-" : config::printable(text);
   };
-  const bool hidden = visit.backend->secrets.contains("address");
+  const bool hidden = visit.backend.secrets.contains("address");
   return {visit.pool->name,
-          hidden ? "(secret)" : visit.backend->address.text(),
+          hidden ? "(secret)" : config::printable(visit.backend.address.text()),
           or_dash(visit.found.version),
           or_dash(visit.found.role),
           or_dash(visit.found.eviction_policy),
@@ -113,6 +149,9 @@ void write_lines(const std::vector<Row>& rows, std::ostream& out) {
 int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out) {
   std::vector<Visit> visits = visits_of(settings);
   inspect_all(visits);
+  std::vector<Visit> named = visits_behind(visits);
+  inspect_all(named);
+  visits.insert(visits.end(), named.begin(), named.end());
   std::vector<Row> rows;
   if (options.table) rows.push_back({"POOL", "BACKEND", "VERSION", "ROLE", "EVICTION", "STATE"});
   std::transform(visits.begin(), visits.end(), std::back_inserter(rows), row_of);

@@ -1,6 +1,7 @@
 #include "backends/wire/memcached_binary.h"
 #include "proxy/cli/blocking_socket.h"
 #include "proxy/cli/inspect_backend.h"
+#include "proxy/cli/server_connection.h"
 
 namespace quorate::cli {
 namespace {
@@ -84,6 +85,19 @@ Inspection inspect_text(BlockingSocket& socket) {
   return inspection;
 }
 
+/// Returns true for a memcached with an auth file (-Y): it has no SASL, and takes the login as
+/// text.
+bool wants_text_login(const config::Address& address, base::Duration timeout) {
+  return ServerConnection(address, config::Protocol::kMemcached, {}, timeout).problem() ==
+         "CLIENT_ERROR unauthenticated";
+}
+
+Inspection inspect_with_text_login(const config::BackendSettings& backend, base::Duration timeout) {
+  const ServerConnection server(backend.address, config::Protocol::kMemcached,
+                                {.user = backend.user, .password = backend.password}, timeout);
+  return {.problem = server.problem(), .version = server.version()};
+}
+
 }  // namespace
 
 Inspection inspect_memcached(const config::BackendSettings& backend, base::Duration timeout) {
@@ -93,8 +107,9 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
     inspection.problem = "cannot connect: " + socket.error();
     return inspection;
   }
-  return backend.user.empty() ? inspect_text(socket.value())
-                              : inspect_binary(socket.value(), backend);
+  if (backend.user.empty()) return inspect_text(socket.value());
+  return wants_text_login(backend.address, timeout) ? inspect_with_text_login(backend, timeout)
+                                                    : inspect_binary(socket.value(), backend);
 }
 
 }  // namespace quorate::cli

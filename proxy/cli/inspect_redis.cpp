@@ -101,7 +101,8 @@ bool shake_hands(Conversation& conversation, const config::BackendSettings& back
 
 }  // namespace
 
-Inspection inspect_redis(const config::BackendSettings& backend, base::Duration timeout) {
+Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
+                         base::Duration timeout) {
   Inspection inspection;
   Context context = connect(backend.address, timeout);
   if (!context || context->err != 0) {
@@ -116,12 +117,20 @@ Inspection inspect_redis(const config::BackendSettings& backend, base::Duration 
   inspection.version = field(info, "redis_version");
   inspection.role = field(info, "role");
   inspection.eviction_policy = field(info, "maxmemory_policy");
-  if (inspection.role == "slave") {
+  if (inspection.role == "slave" && needed == RedisRole::kPrimary) {
     inspection.problem = "is a replica of " + field(info, "master_host") + ":" +
                          field(info, "master_port") + ": writes are refused";
   }
-  if (field(info, "cluster_enabled") == "1") {
-    inspection.problem = "runs in cluster mode: it redirects keys that are not its own";
+  const bool is_node = field(info, "cluster_enabled") == "1";
+  if (is_node != (needed == RedisRole::kClusterNode)) {
+    inspection.problem = is_node ? "runs in cluster mode: the pool needs discovery = \"cluster\""
+                                 : "does not run in cluster mode";
+  }
+  const bool is_sentinel = !field(info, "sentinel_masters").empty();
+  if (is_sentinel) inspection.role = "sentinel";
+  if (is_sentinel != (needed == RedisRole::kSentinel)) {
+    inspection.problem = is_sentinel ? "is a sentinel: the pool needs discovery = \"sentinel\""
+                                     : "is not a sentinel";
   }
   return inspection;
 }

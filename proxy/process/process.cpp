@@ -45,6 +45,15 @@ std::string random_hex(size_t digits) {
   return text;
 }
 
+/// By default these signals end or suspend a process. Scripts that were written for other proxies
+/// send some of them: twemproxy takes SIGTTIN, SIGTTOU, SIGUSR1 and SIGUSR2.
+void ignore_unused_signals() {
+  for (const int number : {SIGTTIN, SIGTTOU, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGIO, SIGPWR}) {
+    std::signal(number, SIG_IGN);
+  }
+  for (int number = SIGRTMIN; number <= SIGRTMAX; ++number) std::signal(number, SIG_IGN);
+}
+
 std::string os_name() {
   utsname name{};
   ::uname(&name);
@@ -71,10 +80,13 @@ Process::~Process() {
 int Process::run() {
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);  // a file that may not grow is an error of that file, not the end
-  const bool started = load_configuration() && bind_addresses() && bind_admin() &&
-                       bind_peer_port() && start_membership() && start_workers() && say_ready();
+  ignore_unused_signals();
+  const bool loaded = load_configuration();
+  // Before a port is open or the ready file is written: a signal may follow either at once.
+  if (loaded) start_signals();
+  const bool started = loaded && bind_addresses() && bind_admin() && bind_peer_port() &&
+                       start_membership() && start_workers() && say_ready();
   if (started) {
-    start_signals();
     announce();
   } else {
     stop("could not start");

@@ -8,6 +8,7 @@
 //
 //   SIGTERM, SIGINT   drain: stop accepting, finish what was accepted, exit 0; again: at once
 //   SIGHUP            read the configuration again, all or nothing; open the log file again
+//   SIGUSR1, SIGUSR2, SIGTTIN, SIGTTOU and others without a meaning here are ignored
 #pragma once
 
 #include <uv.h>

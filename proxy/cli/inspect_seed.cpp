@@ -1,0 +1,48 @@
+// `quorate check --online` for pools with discovery: asks a seed what the running proxy would ask.
+#include <utility>
+
+#include "proxy/cli/inspect_backend.h"
+#include "proxy/cli/server_connection.h"
+#include "proxy/control/discovery.h"
+
+namespace quorate::cli {
+namespace {
+
+control::DiscoveryAnswer ask_node(ServerConnection& node, const config::Address& address) {
+  const std::string info = node.ask({"CLUSTER", "INFO"});
+  const std::string slots = node.ask({"CLUSTER", "SLOTS"});
+  const std::string nodes = node.ask({"CLUSTER", "NODES"});
+  return control::read_cluster({address.host, address.port}, info, slots, nodes);
+}
+
+control::DiscoveryAnswer ask_sentinel(ServerConnection& sentinel, const std::string& name) {
+  const std::string where = sentinel.ask({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name});
+  const std::string primary = sentinel.ask({"SENTINEL", "MASTER", name});
+  const std::string replicas = sentinel.ask({"SENTINEL", "REPLICAS", name});
+  return control::read_sentinel(where, primary, replicas);
+}
+
+}  // namespace
+
+Inspection inspect_seed(const config::PoolSettings& pool, const config::Address& address) {
+  const bool is_cluster = pool.discovery == config::Discovery::kCluster;
+  config::BackendSettings seed = pool.backends.front();
+  seed.address = address;
+  if (!is_cluster) {
+    seed.user = pool.sentinel_user;
+    seed.password = pool.sentinel_password;
+    seed.db = 0;
+  }
+  Inspection inspection = inspect_redis(
+      seed, is_cluster ? RedisRole::kClusterNode : RedisRole::kSentinel, pool.connect_timeout);
+  if (!inspection.ok()) return inspection;
+  ServerConnection server(address, pool.protocol, {.user = seed.user, .password = seed.password},
+                          pool.connect_timeout);
+  auto answer = is_cluster ? ask_node(server, address) : ask_sentinel(server, pool.sentinel_name);
+  inspection.problem = server.ok() ? answer.problem : server.problem();
+  if (inspection.ok() && !answer.certain) inspection.problem = "its cluster_state is not ok";
+  inspection.servers = std::move(answer.found);
+  return inspection;
+}
+
+}  // namespace quorate::cli
