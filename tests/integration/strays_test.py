@@ -1,0 +1,127 @@
+"""Strays are the copies that a change of the ring leaves on their old servers. They are counted, told
+by plans, and deleted on request, so that old values do not come back."""
+
+import base64
+import json
+
+import cluster
+import harness
+from harness import QUORATE, connect, run, wait_until
+from resp import Resp
+
+KEYS = [b"key:%d" % i for i in range(1500)] + [b"odd \r\n%%20\xff%d" % i for i in range(30)]
+PATIENT = {"request_timeout": "60s", "eject_after": 0, "readmit_after": 1}
+
+
+class Redis:
+    @staticmethod
+    def write(address, value, database=0):
+        with Resp(address) as client:
+            client.ask_all([("SELECT", database)] + [("SET", key, value) for key in KEYS])
+
+    @staticmethod
+    def count(address, value, database=0):
+        with Resp(address) as client:
+            return client.ask_all([("SELECT", database), ("MGET", *KEYS)])[1].count(value)
+
+
+class Memcached:
+    @staticmethod
+    def ask_each(address, command):
+        with connect(address) as client:
+            client.sendall(b"".join(command % base64.b64encode(key) for key in KEYS) + b"quit\r\n")
+            return client.makefile("rb").read()
+
+    @staticmethod
+    def write(address, value):
+        Memcached.ask_each(address, b"ms %%s %d b\r\n%s\r\n" % (len(value), value))
+
+    @staticmethod
+    def count(address, value):
+        return Memcached.ask_each(address, b"mg %s b v\r\n").count(value)
+
+
+class Strays(cluster.ClusterTest):
+    def backend(self, proxy, *words, code=0):
+        done = run(QUORATE, "backend", *words, "--admin", proxy.admin, env=self.env)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stdout + done.stderr
+
+    def strays(self, proxy):
+        return sum(row["strays"] for row in json.loads(self.backend(proxy, "strays", "-o", "json")))
+
+    def add_and_remove(self, proxy, new, kind):
+        kind.write(proxy.address(), b"old")
+        self.assertEqual(self.strays(proxy), 0)
+        plan = self.backend(proxy, "add", new, "--dry-run")
+        told = self.backend(proxy, "add", new)
+        wait_until(lambda: proxy.backend_state(new) == "up", "it to join")
+        moved = len(KEYS) - kind.count(proxy.address(), b"old")
+        for text in (plan, told):
+            self.assertIn(f" {moved} keys become strays", text)
+        kind.write(proxy.address(), b"new")
+        self.assertIn(f" {moved} strays are served again", self.backend(proxy, "remove", new, "--dry-run"))
+        self.backend(proxy, "remove", new, "--dry-run", "--drop-strays")
+        self.assertEqual(self.strays(proxy), moved)
+
+        self.assertIn(f"deleted {moved} strays", self.backend(proxy, "remove", new, "--yes", "--drop-strays"))
+        self.assertEqual(kind.count(proxy.address(), b"old"), 0)
+        self.assertEqual(kind.count(proxy.address(), b"new"), len(KEYS) - moved)
+
+        # The removed server comes back with the values that it had.
+        kind.write(proxy.address(), b"last")
+        self.backend(proxy, "add", new, "--drop-strays")
+        self.assertEqual(kind.count(proxy.address(), b"new"), 0)
+        self.assertEqual(kind.count(proxy.address(), b"last"), len(KEYS) - moved)
+        self.assertEqual(self.strays(proxy), 0)
+
+    def test_old_values_of_redis_do_not_come_back(self):
+        self.add_and_remove(self.redis_pool(1, **PATIENT)[0], self.redis().address, Redis)
+
+    def test_old_values_of_memcached_do_not_come_back(self):
+        self.add_and_remove(self.memcached_pool(1, **PATIENT)[0], self.memcached().address, Memcached)
+
+    def test_old_values_do_not_come_back_in_a_cluster(self):
+        member, = self.found("a", {"backends": [self.redis().address], "request_timeout": "60s"})
+        self.add_and_remove(member.proxy, self.redis().address, Redis)
+
+    def test_a_weight_leaves_strays_in_every_database_but_that_of_another_pool(self):
+        first, second = self.redis().address, self.redis().address
+        proxy = self.quorate({"p": {"backends": [first, second], **PATIENT},
+                              "q": {"backends": [{"address": first, "db": 5}], **PATIENT}})
+        Redis.write(proxy.address(), b"v", 3)
+        Redis.write(proxy.address("q"), b"v")
+        plan = json.loads(self.backend(proxy, "weight", second, 3, "--dry-run", "-o", "json"))
+        self.backend(proxy, "weight", second, 3, "--yes")
+        self.backend(proxy, "strays", "--pool", "p", "--drop")
+        kept = Redis.count(proxy.address(), b"v", 3)
+        self.assertIn(f"'{len(KEYS) - kept} keys become strays", str(plan["consequences"]))
+        self.assertEqual(Redis.count(first, b"v", 3) + Redis.count(second, b"v", 3), kept)
+        self.assertEqual(Redis.count(proxy.address("q"), b"v"), len(KEYS))
+
+    def test_keys_that_are_in_use_in_another_way_are_not_deleted(self):
+        alias = self.path("alias")
+        server, other = self.redis("--unixsocket", alias).address, self.redis().address
+        proxy = self.quorate({"p": {"backends": [server], **PATIENT},
+                              "q": {"backends": [other], "distribution": "random", **PATIENT}})
+        for address, why in [("unix:" + alias, "under another address"), (other, "pool q uses it")]:
+            Redis.write(address, b"v")
+            add = ("add", address, "--pool", "p")
+            wait_until(lambda: why in self.backend(proxy, *add, "--dry-run"), why)
+            self.assertIn(why, self.backend(proxy, *add, "--drop-strays", code=1))
+            self.assertEqual(Redis.count(address, b"v"), len(KEYS))
+        self.assertIn("at random", self.backend(proxy, "strays", "--pool", "q", "--drop", code=1))
+
+    def test_a_dead_server_stops_the_change_unless_it_is_the_one_that_goes(self):
+        proxy, servers = self.redis_pool(3, **PATIENT)
+        living, dead = servers[0].address, servers[2].address
+        servers[2].kill()
+        self.assertIn(f"not counted on {dead}", self.backend(proxy, "weight", living, 2, "--dry-run"))
+        self.assertIn("the ring was not changed",
+                      self.backend(proxy, "weight", living, 2, "--yes", "--drop-strays", code=1))
+        self.backend(proxy, "remove", dead, "--yes", "--drop-strays")
+        self.assertIsNone(proxy.backend_state(dead))
+
+
+if __name__ == "__main__":
+    harness.main()
