@@ -37,19 +37,6 @@ constexpr std::array<uint8_t, 256> make_digit_values() {
 
 constexpr std::array<uint8_t, 256> kDigitValues = make_digit_values();
 
-void append_base64(std::string_view bytes, std::string& out) {
-  for (size_t i = 0; i < bytes.size(); i += 3) {
-    const size_t left = bytes.size() - i;
-    uint32_t group = 0;
-    for (size_t j = 0; j < 3; ++j) {
-      group = (group << 8) | (j < left ? static_cast<unsigned char>(bytes[i + j]) : 0u);
-    }
-    for (size_t j = 0; j < 4; ++j) {
-      out += j <= left ? kDigits[(group >> (18 - 6 * j)) & 63] : '=';
-    }
-  }
-}
-
 /// Is `text` what append_base64() would write for `bytes`?
 bool is_canonical_base64(std::string_view text, std::string_view bytes) {
   if (text.size() != (bytes.size() + 2) / 3 * 4) return false;
@@ -249,6 +236,19 @@ MemcachedStatus refuse_meta_set(const LineReader& line, std::string_view answer,
 }
 
 }  // namespace
+
+void append_base64(std::string_view bytes, std::string& out) {
+  for (size_t i = 0; i < bytes.size(); i += 3) {
+    const size_t left = bytes.size() - i;
+    uint32_t group = 0;
+    for (size_t j = 0; j < 3; ++j) {
+      group = (group << 8) | (j < left ? static_cast<unsigned char>(bytes[i + j]) : 0u);
+    }
+    for (size_t j = 0; j < 4; ++j) {
+      out += j <= left ? kDigits[(group >> (18 - 6 * j)) & 63] : '=';
+    }
+  }
+}
 
 size_t decode_base64(std::string_view text, char* out) {
   size_t digits = 0;

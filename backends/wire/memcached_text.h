@@ -167,6 +167,7 @@ class TextKeyScanner {
   bool skips_;
 };
 
+void append_base64(std::string_view bytes, std::string& out);
 /// Decodes base64 as the server does: characters that are not base64 are skipped, what follows the
 /// padding is ignored. 0: not base64. REQUIRES: room for text.size() bytes.
 size_t decode_base64(std::string_view text, char* out);

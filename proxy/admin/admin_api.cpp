@@ -52,10 +52,14 @@ Handler make_admin_api(Operations& operations, Gate& gate, std::string token) {
     }
     const bool reads = request.method == "GET" || request.method == "HEAD";
     if (request.path == "/api/v1/reload" || request.path == "/api/v1/change" ||
-        request.path == "/api/v1/unpause") {
+        request.path == "/api/v1/unpause" || request.path == "/api/v1/strays") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));
       if (!gate.accepts_token(request, token)) {
         return respond(text(401, "needs the token: Authorization: Bearer …\n"));
+      }
+      if (request.path == "/api/v1/strays") {  // it is polled, and logs its deletions itself
+        const auto [code, json] = operations.strays(request.body);
+        return respond({.status = code, .content_type = std::string(kJson), .body = json});
       }
       io::log_info("admin request", {{"path", request.path}, {"body", request.body}});
       if (request.path == "/api/v1/reload") return respond(reload(operations));

@@ -8,12 +8,14 @@
 //   GET  /api/v1/ring      what every pool's ring is made of, and its epoch
 //   POST /api/v1/change    what an operator wants changed (process/operator_command.h); needs the
 //                          token; 503: no leader, 504: nobody knows whether it was done
+//   POST /api/v1/strays    counts or deletes strays (process/stray_job.h); needs the token
 //   POST /api/v1/reload    reads the configuration again; needs the token
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names; needs the token
 #pragma once
 
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "proxy/admin/gate.h"
@@ -41,6 +43,8 @@ class Operations {
   virtual void status(std::function<void(std::string json)> answer) = 0;
   virtual void members(std::function<void(std::string json)> answer) = 0;
   virtual std::string ring() = 0;
+  /// Returns the HTTP status and JSON.
+  virtual std::pair<int, std::string> strays(const std::string& body) = 0;
   virtual void change(const std::string& body,
                       std::function<void(int status, std::string json)> answer) = 0;
   virtual ReloadOutcome reload() = 0;

@@ -8,6 +8,7 @@
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/follow_moves.h"
+#include "proxy/cli/strays_command.h"
 #include "proxy/cli/table.h"
 #include "proxy/exit_code.h"
 
@@ -259,11 +260,16 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
 int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out,
                std::ostream& err) {
   Json answered;
+  const auto strays = [&options] {
+    return options.moves_keys ? strays_in_plan(options, body_of(options, false))
+                              : std::vector<std::string>();
+  };
   if (options.dry_run || (options.dangerous && !options.yes)) {
     if (const int problem = ask(options, body_of(options, true), answered, out, err);
         problem != kExitOk) {
       return problem;
     }
+    for (const std::string& line : strays()) answered["consequences"].push_back(line);
     if (options.dry_run && options.form == OutputForm::kJson) {
       write_line(answered, out);
       return kExitOk;
@@ -281,8 +287,14 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       err << "nothing was changed\n";
       return kExitFailed;
     }
+  } else if (!options.drop_strays) {
+    for (const std::string& line : strays()) err << "warning: " << line << "\n";
   }
   Json body = body_of(options, false);
+  if (options.drop_strays) {
+    if (const int problem = drop_strays_before(options, body, err); problem != kExitOk)
+      return problem;
+  }
   while (true) {
     if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
       return problem;
@@ -293,6 +305,7 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       if (answered.value("epoch", uint64_t{0}) != 0) out << ", epoch " << at(answered, "epoch");
       out << "\n" << std::flush;
     }
+    if (options.drop_strays) return drop_strays_after(options, answered, err);
     if (!options.wait || !answered.contains("moves_slots_of")) {
       if (answered.contains("then")) {
         err << "once its slots have moved, say: quorate backend remove "

@@ -35,6 +35,8 @@ struct ChangeOptions {
   bool force = false;
   bool dry_run = false;
   bool yes = false;
+  bool drop_strays = false;
+  bool moves_keys = false;   ///< strays are counted for it
   bool dangerous = false;    ///< a plan is shown first
   bool interactive = false;  ///< somebody is there to be asked
   bool wait = true;          ///< until what a change of a replicated pool moves, has moved

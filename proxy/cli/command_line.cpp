@@ -17,6 +17,7 @@
 #include "proxy/cli/recover_command.h"
 #include "proxy/cli/reload_command.h"
 #include "proxy/cli/ring_command.h"
+#include "proxy/cli/strays_command.h"
 #include "proxy/cli/unpause_command.h"
 #include "proxy/cli/voter_key_command.h"
 #include "proxy/config/nearest.h"
@@ -98,7 +99,8 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
   command->add_option("-o,--output", *json, "json: what was answered, a line for each step")
       ->check(CLI::IsMember({"json"}));
   const std::string words = noun.get_name() + " " + verb;
-  command->callback([&options, &result, words, dangerous, json] {
+  command->callback([&options, &result, command, words, dangerous, json] {
+    options.moves_keys = command->get_option_no_throw("--drop-strays") != nullptr;
     options.form = output_form(*json);
     options.what = words;
     options.dangerous = dangerous;
@@ -138,6 +140,26 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   named("weight", "its share of the keys, from now on", true, false)
       ->add_option("weight", change.weight, "beside the weights of the others")
       ->required();
+}
+
+void add_strays_command(CLI::App& backend, ChangeOptions& change, std::string& form, int& result) {
+  for (const char* verb : {"add", "remove", "drain", "ready", "replace", "weight"}) {
+    backend.get_subcommand(verb)->add_flag(
+        "--drop-strays", change.drop_strays,
+        "without replicas: before and after the change, delete all keys\n"
+        "that lie on a server which does not own them (all of a new one)");
+  }
+  auto* strays = backend.add_subcommand(
+      "strays", "count the keys that lie on a server which does not own them");
+  strays->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
+  strays->add_flag("--drop,--drop-strays", change.drop_strays,
+                   "delete them, so that their old values cannot come back");
+  add_admin_option(*strays, change.admin);
+  add_output_option(*strays, form);
+  strays->callback([&] {
+    change.form = output_form(form);
+    result = run_strays(change, std::cout, std::cerr);
+  });
 }
 
 void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
@@ -214,6 +236,7 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
   backend->require_subcommand(1);
   add_list(*backend, "list", "every backend, and what is agreed of it", run_backend_list);
   add_backend_commands(*backend, change, result);
+  add_strays_command(*backend, change, form, result);
   auto* pool = app.add_subcommand("pool", "what the pools are");
   pool->require_subcommand(1);
   add_list(*pool, "list", "every pool, and what is agreed of it", run_pool_list);

@@ -145,6 +145,7 @@ class Parser {
     const auto found = backend_named(map_, text("pool"), text("name"));
     if (!found.ok()) return found.error();
     const cluster::BackendSerial serial = found.value()->serial;
+    command_.pool = map_.pools.at(found.value()->pool).rules.name;
     const bool force = flag("force");
     const auto cause = force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
     if (verb == "eject") return eject(*found.value(), cause);
@@ -409,6 +410,7 @@ class Parser {
   std::string add_backend() {
     const auto pool = pool_named(map_, text("pool"));
     if (!pool.ok()) return pool.error();
+    command_.pool = pool.value()->rules.name;
     const std::string address = text("address");
     const auto parsed = config::parse_address(address);
     if (!parsed.ok()) return parsed.error();

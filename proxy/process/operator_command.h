@@ -23,6 +23,7 @@ struct OperatorCommand {
   /// The replicated pool whose slots begin to move when this is done; empty: none do.
   std::string moves_slots_of;
   std::string then;  ///< the command to be asked for when they have moved, as JSON; empty: none
+  std::string pool;  ///< of the backend that the command is about; empty: it is about none
 };
 
 /// Errors: a sentence for the operator. `returned`: Admission::returned().

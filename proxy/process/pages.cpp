@@ -288,6 +288,7 @@ std::string outcome_json(const OperatorCommand& command, const std::string& outc
   body["outcome"] = outcome;
   body["what"] = command.text;
   body["consequences"] = command.consequences;
+  if (!command.pool.empty()) body["pool"] = command.pool;
   if (!command.moves_slots_of.empty()) body["moves_slots_of"] = command.moves_slots_of;
   if (!command.then.empty()) body["then"] = Json::parse(command.then);
   body["text"] = text;

@@ -38,6 +38,7 @@
 #include "proxy/process/operator_command.h"
 #include "proxy/process/prober.h"
 #include "proxy/process/replica_alarms.h"
+#include "proxy/process/stray_job.h"
 
 namespace quorate::process {
 
@@ -129,6 +130,7 @@ class Process final : private admin::Operations {
   void status(std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
   std::string ring() override;
+  std::pair<int, std::string> strays(const std::string& body) override;
   void change(const std::string& body, std::function<void(int, std::string)> answer) override;
   admin::ReloadOutcome reload() override;
   bool unpause(const std::string& name) override;
@@ -156,6 +158,7 @@ class Process final : private admin::Operations {
   std::optional<Admission> admission_;  ///< if a pool keeps replicas
   ReplicaAlarms replica_alarms_;
   Mover mover_;
+  StrayJob stray_job_;
   cluster::Reconfiguration reconfiguration_;  ///< for what the pages say
   std::optional<Discoverer> discoverer_;
   admin::Gate admin_gate_{settings_.admin};

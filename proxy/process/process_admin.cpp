@@ -191,6 +191,10 @@ void Process::members(std::function<void(std::string)> answer) {
 
 std::string Process::ring() { return ring_json(*map_); }
 
+std::pair<int, std::string> Process::strays(const std::string& body) {
+  return stray_job_.answer(body, {settings_, *map_, builder_, plan_, standing().in_touch});
+}
+
 void Process::change(const std::string& body, std::function<void(int, std::string)> answer) {
   if (alone_ != nullptr && needs_cluster(body)) {
     return answer(409, outcome_json({}, "invalid",

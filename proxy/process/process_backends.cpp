@@ -307,6 +307,7 @@ void Process::on_found(const std::string& name) {
 void Process::publish_plan() {
   const auto session = membership_ != nullptr ? membership_->session() : cluster::SessionId{};
   plan_ = builder_.build(settings_, *map_, discoverer_->all_found(), session);
+  stray_job_.on_plan(*plan_);
   for (auto& worker : workers_) worker->adopt(plan_);
 }
 

@@ -1,0 +1,31 @@
+// `quorate backend strays`, and the part that strays (proxy/process/strays.h) have in commands that
+// change a ring. The proxy does the work; this file asks it, waits, and prints the counts.
+#pragma once
+
+#include <iosfwd>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "proxy/cli/cluster_command.h"
+
+namespace quorate::cli {
+
+/// Prints the counts of each server of `options.pool`; deletes with `options.drop_strays`. Returns
+/// the exit code, which is kExitFailed if a server could not be swept.
+int run_strays(const ChangeOptions& options, std::ostream& out, std::ostream& err);
+
+/// Returns the lines about strays for the plan of `change`, a body for /api/v1/change.
+std::vector<std::string> strays_in_plan(const ChangeOptions& options,
+                                        const nlohmann::ordered_json& change);
+
+/// Deletes the strays that are there before `change` is made. Returns the exit code.
+int drop_strays_before(const ChangeOptions& options, const nlohmann::ordered_json& change,
+                       std::ostream& err);
+/// Waits until the change that the proxy answered with `done` is on the ring, and deletes the
+/// strays that it has made. Returns the exit code.
+int drop_strays_after(const ChangeOptions& options, const nlohmann::ordered_json& done,
+                      std::ostream& err);
+
+}  // namespace quorate::cli

@@ -1,0 +1,56 @@
+// StrayJob: POST /api/v1/strays. Runs one sweep for strays at a time, on a thread of its own.
+//
+//   {"pool":"cache","drop":false}                 begins a sweep; the answer has its "id"
+//   {"change":{"do":"backend add",…},"drop":false}  the same for the pool of this change, which is
+//                                                 not made. Counts a million keys at most
+//   {"id":7}                                      "done", and then the counts of the "servers"
+//
+// A sweep ends early when its pool's ring changes, and when nobody has asked about it for 10 s.
+// Called on the control thread only.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "proxy/control/plan_builder.h"
+#include "proxy/process/stray_sweep.h"
+
+namespace quorate::process {
+
+class StrayJob {
+ public:
+  /// The state of the process; `builder` has made `plan` from `settings` and `map`.
+  struct Context {
+    const config::Settings& settings;
+    const cluster::ClusterMap& map;
+    const control::PlanBuilder& builder;
+    StrayFinder::Plan plan;
+    bool in_touch;  ///< with its group; otherwise its ring may be an old one
+  };
+  using Answer = std::pair<int, std::string>;  ///< HTTP status and JSON
+
+  Answer answer(const std::string& text, const Context& context);
+  /// Ends the sweep if its pool has another ring now. Call it before workers get the plan.
+  void on_plan(const relay::ServingPlan& plan);
+
+ private:
+  void begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finders, bool is_for_plan);
+  Answer progress();
+
+  uint64_t id_ = 0;
+  cluster::PoolId pool_ = 0;
+  std::string pool_name_;
+  uint64_t epoch_ = 0;
+  bool deletes_ = false;
+  std::atomic<bool> is_outdated_{false};
+  std::atomic<base::Instant> asked_at_{};
+  std::atomic<bool> is_done_{true};
+  std::vector<SweptServer> servers_;  // belongs to the thread until is_done_
+  std::jthread thread_;               // the last member, so it ends before the others
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,216 @@
+#include "proxy/process/stray_sweep.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <span>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "backends/redis/identity.h"
+#include "backends/wire/memcached_text.h"
+#include "backends/wire/resp_tree.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/cli/server_connection.h"
+
+namespace quorate::process {
+
+namespace {
+
+using cli::ServerConnection;
+
+constexpr size_t kKeysAtOnce = 500;
+/// Keys of a memcached that are kept to be deleted. For more, the server is listed again.
+constexpr size_t kMostKeptStrays = 250'000;
+
+/// Returns the numbers of the lines "db3:keys=…" in the reply to INFO keyspace.
+std::vector<uint32_t> databases_in(std::string_view info) {
+  std::vector<uint32_t> databases;
+  for (size_t at = info.find("\ndb"); at != std::string_view::npos;
+       at = info.find("\ndb", at + 1)) {
+    const std::string_view rest = info.substr(at + 3, 12);
+    if (const auto number = base::parse_integer<uint32_t>(rest.substr(0, rest.find(':')))) {
+      databases.push_back(*number);
+    }
+  }
+  return databases;
+}
+
+/// Returns the key of a line "key=a%20b exp=…". REQUIRES: the line begins with "key=".
+std::string key_in_dump(std::string_view line) {
+  const std::string_view text = line.substr(4, line.find_first_of(" \r\n") - 4);
+  std::string key;
+  for (size_t i = 0; i < text.size(); ++i) {
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%' && text.size() - i > 2) {
+      std::from_chars(text.data() + i + 1, text.data() + i + 3, byte, 16);
+      i += 2;
+    }
+    key.push_back(static_cast<char>(byte));
+  }
+  return key;
+}
+
+/// Keys of binary clients may hold blanks and line ends; such keys travel in base64.
+void append_delete(std::string_view key, std::string& out) {
+  if (std::ranges::all_of(key, [](unsigned char c) { return c > ' '; })) {
+    out.append("delete ").append(key).append("\r\n");
+    return;
+  }
+  out.append("md ");
+  wire::append_base64(key, out);
+  out.append(" b\r\n");
+}
+
+class ServerSweep {
+ public:
+  ServerSweep(const StrayFinder& finder, const SweepOrder& order)
+      : finder_(finder), order_(order) {}
+
+  SweptServer run() {
+    result_.label = finder_.server().label;
+    result_.problem = finder_.objection({});
+    if (goes_on()) order_.protocol == cluster::Protocol::kRedis ? sweep_redis() : sweep_memcached();
+    return result_;
+  }
+
+ private:
+  ServerConnection connect() const {
+    const relay::BackendPlan& server = finder_.server();
+    return {{server.host, server.port, server.path},
+            order_.protocol,
+            {.user = server.user, .password = server.password},
+            order_.timeout};
+  }
+
+  bool goes_on() {
+    if (result_.problem.empty()) result_.problem = order_.interruption();
+    result_.is_partial = listed_ >= order_.most_keys;
+    return result_.problem.empty() && !result_.is_partial;
+  }
+
+  void fail(const ServerConnection& server, std::string_view command, std::string_view reply) {
+    const auto line = reply.substr(0, std::min<size_t>(reply.find_first_of("\r\n"), 200));
+    result_.problem =
+        server.ok() ? std::string(command).append(": ").append(line) : server.problem();
+  }
+
+  void sweep_redis() {
+    ServerConnection server = connect();
+    const std::string who = server.ask({"INFO", "server"});
+    const std::string keyspace = server.ask({"INFO", "keyspace"});
+    if (!keyspace.starts_with('$')) return fail(server, "INFO", keyspace);
+    result_.problem = finder_.objection(redis::read_identity(who).run_id);
+    for (const uint32_t database : databases_in(keyspace)) {
+      if (!finder_.covers(database) || !goes_on()) continue;
+      const std::string reply = server.ask({"SELECT", std::to_string(database)});
+      if (!reply.starts_with('+')) return fail(server, "SELECT", reply);
+      scan(server);
+    }
+  }
+
+  void scan(ServerConnection& server) {
+    std::string cursor = "0";
+    do {
+      const std::string reply = server.ask({"SCAN", cursor, "COUNT", std::to_string(kKeysAtOnce)});
+      const auto tree = wire::parse_resp_tree(reply);
+      if (!tree.ok() || tree.value().elements.size() != 2) return fail(server, "SCAN", reply);
+      cursor = tree.value().elements[0].text;
+      listed_ += kKeysAtOnce;  // also if it told none: a bad server's cursor may never end
+      std::vector<std::string_view> words = {"UNLINK"};
+      for (const wire::RespTree& key : tree.value().elements[1].elements) {
+        if (finder_.count(key.text, result_.counts)) words.push_back(key.text);
+      }
+      if (!order_.deletes || words.size() == 1 || !goes_on()) continue;
+      std::string command;
+      wire::append_command(command, words);
+      server.send(command);
+      const std::string count = server.receive();
+      if (!count.starts_with(':')) return fail(server, "UNLINK", count);
+      result_.counts.deleted +=
+          base::parse_integer<uint32_t>(count.substr(1, count.size() - 3)).value_or(0);
+    } while (cursor != "0" && goes_on());
+  }
+
+  // Nothing is deleted during a dump: the crawler may hold an item's lock while it waits for us.
+  void sweep_memcached() {
+    std::vector<std::string> strays;
+    do {
+      const uint64_t deleted = result_.counts.deleted;
+      result_.counts = {.keys = deleted, .strays = deleted, .deleted = deleted};
+      strays.clear();
+      dump(strays);
+      if (!strays.empty()) remove(strays);
+    } while (strays.size() == kMostKeptStrays && goes_on());
+  }
+
+  /// Returns the first line of the dump. "hash" lists every item; "all", for older servers, may
+  /// miss items that move between the LRUs meanwhile.
+  std::string begin_dump(ServerConnection& server) {
+    constexpr std::chrono::milliseconds kBusyPause{100};
+    std::string_view command = "lru_crawler metadump hash\r\n";
+    std::string line;
+    for (auto tries = order_.timeout / kBusyPause + 2; tries > 0; --tries) {
+      server.send(command);
+      line = server.receive();
+      if (line.starts_with("BADCLASS")) {
+        command = "lru_crawler metadump all\r\n";
+      } else if (line.starts_with("BUSY") && goes_on()) {
+        std::this_thread::sleep_for(kBusyPause);
+      } else {
+        break;
+      }
+    }
+    return line;
+  }
+
+  void dump(std::vector<std::string>& strays) {
+    ServerConnection server = connect();
+    for (std::string line = begin_dump(server); line != "END\r\n" && goes_on();
+         line = server.receive()) {
+      std::string key = line.starts_with("key=") ? key_in_dump(line) : std::string();
+      if (key.empty() || key.size() > limits::kMemcachedKeyBytes) {
+        return fail(server, "lru_crawler metadump", line);
+      }
+      ++listed_;
+      if (finder_.count(key, result_.counts) && order_.deletes) strays.push_back(std::move(key));
+      if (strays.size() == kMostKeptStrays) return;
+    }
+  }
+
+  void remove(std::span<const std::string> keys) {
+    ServerConnection server = connect();
+    std::string refusal;  // of one key; the others are deleted all the same
+    while (!keys.empty() && server.ok() && goes_on()) {
+      const size_t count = std::min(keys.size(), kKeysAtOnce);
+      std::string commands;
+      for (const std::string& key : keys.first(count)) append_delete(key, commands);
+      keys = keys.subspan(count);
+      server.send(commands);
+      for (size_t i = 0; i < count; ++i) {
+        const std::string reply = server.receive();
+        if (reply == "DELETED\r\n" || reply.starts_with("HD")) {
+          ++result_.counts.deleted;
+        } else if (reply != "NOT_FOUND\r\n" && !reply.starts_with("NF")) {
+          refusal = reply;
+        }
+      }
+    }
+    if (!server.ok() || !refusal.empty()) fail(server, "delete", refusal);
+  }
+
+  const StrayFinder& finder_;
+  const SweepOrder& order_;
+  SweptServer result_;
+  uint64_t listed_ = 0;
+};
+
+}  // namespace
+
+SweptServer sweep_strays(const StrayFinder& finder, const SweepOrder& order) {
+  return ServerSweep(finder, order).run();
+}
+
+}  // namespace quorate::process

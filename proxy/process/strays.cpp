@@ -1,0 +1,93 @@
+#include "proxy/process/strays.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "proxy/config/settings.h"
+
+namespace quorate::process {
+
+bool StrayFinder::applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map) {
+  const cluster::Pool* agreed = map.find_pool(pool.name);
+  return agreed != nullptr && !pool.replicated && !pool.follows_servers &&
+         agreed->rules.placement.distribution != cluster::Distribution::kRandom;
+}
+
+std::vector<StrayFinder> StrayFinder::of_pool(cluster::PoolId pool, const Plan& now,
+                                              const Plan& after, const cluster::ClusterMap& map) {
+  std::vector<StrayFinder> finders;
+  for (const auto& backend : after->backends) {
+    if (backend == nullptr || backend->pool != pool || backend->is_nobody()) continue;
+    if (std::ranges::any_of(finders, [&](const StrayFinder& one) { return one.is(*backend); }))
+      continue;
+    finders.push_back(StrayFinder(backend, now, after, map));
+  }
+  return finders;
+}
+
+StrayFinder::StrayFinder(std::shared_ptr<const relay::BackendPlan> backend, const Plan& now,
+                         const Plan& after, const cluster::ClusterMap& map)
+    : server_(std::move(backend)),
+      address_(config::Address{server_->host, server_->port, server_->path}.text()),
+      now_(share_in(*now)),
+      after_(share_in(*after)) {
+  std::set<cluster::BackendSerial> served;
+  for (const auto& other : now->backends) {
+    if (other == nullptr) continue;
+    served.insert(other->serial);
+    if (config::Address{other->host, other->port, other->path}.text() != address_) {
+      if (!other->run_id.empty()) other_run_ids_.insert(other->run_id);
+    } else if (other->database != server_->database) {
+      other_databases_.insert(other->database);
+    } else if (other->pool != server_->pool) {
+      objection_ = "pool " + now->pools[other->pool]->name + " uses it, too";
+    }
+  }
+  // Of a pool that only other proxies serve, the database is not known here.
+  for (const auto& [serial, other] : map.backends) {
+    if (served.contains(serial) || other.state == cluster::BackendState::kRemoved) continue;
+    if (other.rules.address != address_) continue;
+    objection_ = "pool " + map.pools.at(other.pool).rules.name + " uses it, too";
+  }
+  if (now->backends[now_.pool->members.front()]->is_nobody()) {
+    objection_ = "no backend is on the ring, so no key has an owner";
+  }
+}
+
+bool StrayFinder::is(const relay::BackendPlan& other) const {
+  return other.host == server_->host && other.port == server_->port &&
+         other.path == server_->path && other.database == server_->database;
+}
+
+StrayFinder::Share StrayFinder::share_in(const relay::ServingPlan& plan) const {
+  Share share{.pool = plan.pools[server_->pool], .is_own = {}};
+  for (const cluster::BackendId member : share.pool->members) {
+    share.is_own.push_back(is(*plan.backends[member]));
+  }
+  return share;
+}
+
+bool StrayFinder::Share::has(std::string_view key) const {
+  const auto member = pool->placement.explain(key).member;
+  return !member || is_own[*member];
+}
+
+std::string StrayFinder::objection(std::string_view run_id) const {
+  return other_run_ids_.contains(run_id) ? "the same server is in use under another address"
+                                         : objection_;
+}
+
+bool StrayFinder::covers(uint32_t database) const {
+  return server_->database != 0 ? database == server_->database
+                                : !other_databases_.contains(database);
+}
+
+bool StrayFinder::count(std::string_view key, StrayCount& counts) const {
+  ++counts.keys;
+  const bool is_own = now_.has(key);
+  if (is_own != after_.has(key)) ++(is_own ? counts.leaving : counts.returning);
+  if (!is_own) ++counts.strays;
+  return !is_own;
+}
+
+}  // namespace quorate::process

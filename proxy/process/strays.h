@@ -1,0 +1,74 @@
+// Strays: keys that lie on a server which does not own them, in a pool without replicas.
+//
+// A change of the ring moves no data, so the old owner keeps its copy of each key that moves. If a
+// later change gives the key back to that server, clients read the old value again.
+//
+// This file decides which servers are searched and which keys are strays. It is pure:
+// proxy/process/stray_sweep lists the keys and deletes them.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/relay/serving_plan.h"
+
+namespace quorate::process {
+
+/// The keys that were seen on one server.
+struct StrayCount {
+  uint64_t keys = 0;
+  uint64_t strays = 0;     ///< not its own now
+  uint64_t returning = 0;  ///< strays that are its own after the change
+  uint64_t leaving = 0;    ///< its own now, strays after the change
+  uint64_t deleted = 0;
+};
+
+/// One server of a pool, with the ring as it is now and as a change would make it.
+class StrayFinder {
+ public:
+  using Plan = std::shared_ptr<const relay::ServingPlan>;
+
+  /// Returns false if the pool has replicas or discovery, or places keys at random.
+  static bool applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map);
+  /// Returns a finder for each server that the pool has in `after`, which may be `now`.
+  /// REQUIRES: applies_to() the pool; both plans have it under this id; `now` was made from `map`.
+  static std::vector<StrayFinder> of_pool(cluster::PoolId pool, const Plan& now, const Plan& after,
+                                          const cluster::ClusterMap& map);
+
+  const relay::BackendPlan& server() const { return *server_; }
+  /// Returns why a key that looks like a stray may be in use on this server; empty if none can be.
+  /// `run_id` is the server's own, or empty.
+  std::string objection(std::string_view run_id) const;
+  /// Returns true if the pool's clients reach this Redis database, and no other backend names it.
+  bool covers(uint32_t database) const;
+  /// Adds the key to `counts`. Returns true if it is a stray now.
+  bool count(std::string_view key, StrayCount& counts) const;
+
+ private:
+  /// A ring, and for each of its members whether that is this server.
+  struct Share {
+    std::shared_ptr<const relay::PoolPlan> pool;
+    std::vector<bool> is_own;
+    bool has(std::string_view key) const;
+  };
+
+  StrayFinder(std::shared_ptr<const relay::BackendPlan> backend, const Plan& now, const Plan& after,
+              const cluster::ClusterMap& map);
+  bool is(const relay::BackendPlan& other) const;
+  Share share_in(const relay::ServingPlan& plan) const;
+
+  std::shared_ptr<const relay::BackendPlan> server_;
+  std::string address_;
+  Share now_;
+  Share after_;
+  std::string objection_;
+  std::set<uint32_t> other_databases_;
+  std::set<std::string, std::less<>> other_run_ids_;
+};
+
+}  // namespace quorate::process
