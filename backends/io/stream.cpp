@@ -45,6 +45,15 @@ void Stream::on_connect(uv_connect_t* request, int status) {
   if (stream.listener_ != nullptr) stream.listener_->on_connected(stream, status);
 }
 
+std::string Stream::peer_ip() const {
+  sockaddr_storage storage{};
+  auto* address = reinterpret_cast<sockaddr*>(&storage);
+  int size = sizeof storage;
+  char text[INET6_ADDRSTRLEN] = {};
+  if (!is_tcp() || uv_tcp_getpeername(&handle_.tcp, address, &size) != 0) return {};
+  return uv_ip_name(address, text, sizeof text) == 0 ? text : "";
+}
+
 void Stream::tune(unsigned keepalive_seconds) {
   if (!is_tcp()) return;
   uv_tcp_nodelay(&handle_.tcp, 1);

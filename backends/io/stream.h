@@ -59,6 +59,9 @@ class Stream {
   void set_listener(Listener& listener) { listener_ = &listener; }
   bool is_tcp() const { return handle_.stream.type == UV_TCP; }
 
+  /// The numeric address of the other end; empty if it has none (a unix socket).
+  std::string peer_ip() const;
+
   int connect_tcp(const sockaddr* address);
   void connect_pipe(const std::string& path);
   /// No Nagle; keep-alive after `keepalive_seconds` of silence, 0: none.

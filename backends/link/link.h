@@ -85,7 +85,7 @@ class Link : public Channel {
     since_ = now;
     database_ = 0;
     client_id_ = 0;
-    progress_ = {};
+    progress_ = heard_ = {};
   }
   /// The socket is connected: `greeting` leaves first, and `replies` answers are the handshake's.
   void on_connected(base::ChunkPool& pool, std::string_view greeting, uint32_t replies);
@@ -201,6 +201,18 @@ class Link : public Channel {
   void note_progress(base::Instant now) { progress_ = now; }
   void mark_partly_delivered() { partly_delivered_ = true; }
 
+  /// When the server last sent anything on this connection, or reading was resumed.
+  base::Instant heard() const { return heard_; }
+  void note_heard(base::Instant now) { heard_ = now; }
+  /// Since when the server owes a reply and has sent nothing. kNever if it owes none, or if the
+  /// link is not read; in the future while a command may still block.
+  base::Instant silent_since() const {
+    if (pendings_.empty() || !wants_reading) return base::kNever;
+    return std::max(pendings_.front().arrival, heard_);
+  }
+  /// Returns true if a request was answered on this connection.
+  bool has_answered() const { return answered_ != 0; }
+
   /// Redis: the database the last queued request selected; kOpenDatabase until it is known whether
   /// the server has it.
   uint16_t database() const { return database_; }
@@ -241,6 +253,7 @@ class Link : public Channel {
   uint64_t client_id_ = 0;
   base::Instant since_{};
   base::Instant progress_{};
+  base::Instant heard_{};
   base::Instant not_before_{};
 
   RequestQueue requests_;

@@ -13,6 +13,7 @@
 // Pure: opening a link means putting it on the list that open_requests() returns.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <deque>
 #include <memory>
@@ -21,17 +22,21 @@
 
 #include "backends/link/counters.h"
 #include "backends/link/link.h"
+#include "backends/link/renewal.h"
 #include "consensus/base/random.h"
 
 namespace quorate::link {
+
+/// A backend is probed when it owes a reply and has sent nothing for so long.
+inline constexpr base::Duration kLateReply = std::chrono::milliseconds(100);
 
 struct UpstreamRules {
   uint32_t connections = 1;
   uint32_t side_connections = 32;
   uint32_t pinned_connections = 1024;
   base::Duration connect_timeout{};
-  base::Duration busy_timeout{};  ///< how long a backend may be silent; never zero
-  base::Duration request_timeout{};
+  base::Duration busy_timeout{};     ///< how long a backend may be silent; never zero
+  base::Duration request_timeout{};  ///< zero: none
   base::Duration backoff{};
   base::Duration backoff_max{};
   bool preconnect = true;
@@ -41,6 +46,10 @@ struct UpstreamRules {
     const bool is_sooner =
         request_timeout > base::Duration::zero() && request_timeout < busy_timeout;
     return is_sooner ? request_timeout : busy_timeout;
+  }
+  /// How long a command waits for a backend that does nothing for it. Never zero.
+  base::Duration wait_limit() const {
+    return request_timeout > base::Duration::zero() ? request_timeout : busy_timeout;
   }
 };
 
@@ -53,23 +62,31 @@ struct DeferredAsk {
 class Upstream {
  public:
   Upstream(uint32_t number, uint32_t pool, std::string label, const UpstreamRules& rules)
-      : number_(number),
-        pool_(pool),
-        label_(std::move(label)),
-        rules_(rules),
-        backoff_(rules.backoff) {}
+      : number_(number), pool_(pool), label_(std::move(label)), backoff_(rules.backoff) {
+    set_rules(rules);
+  }
 
   uint32_t number() const { return number_; }
   uint32_t pool() const { return pool_; }
   const std::string& label() const { return label_; }
   const UpstreamRules& rules() const { return rules_; }
-  void set_rules(const UpstreamRules& rules) { rules_ = rules; }
+  void set_rules(const UpstreamRules& rules) {
+    rules_ = rules;
+    first_check_ = std::min(kLateReply, rules.wait_limit());
+  }
+  /// So long after a request's arrival its link is first checked for silence and time-outs.
+  base::Duration first_check() const { return first_check_; }
 
   /// Down, ejected or removed: commands fail at once.
   bool available() const { return (obstacles_ & (kDown | kEjected | kRemoved)) == 0; }
   /// It can be connected to, as far as is known, but is to get no commands.
   bool merely_ejected() const { return (obstacles_ & (kDown | kEjected | kRemoved)) == kEjected; }
   bool down() const { return (obstacles_ & kDown) != 0; }
+  /// The backend is down until a new connection is ready; the first attempt is due at `retry`.
+  void set_down(base::Instant retry) {
+    set(kDown, true);
+    retry_at_ = retry;
+  }
   bool ejected() const { return (obstacles_ & kEjected) != 0; }
   /// When it comes back, what failed before is not held against it.
   void set_ejected(bool ejected) {
@@ -126,6 +143,12 @@ class Upstream {
   void on_failure(Link& link, base::Instant now, base::Random& random);
   /// A request was not answered in time.
   void on_timeout() { ++counters.failures_in_a_row; }
+  /// Returns true at most once in kLateReply.
+  bool may_report_lateness(base::Instant now) {
+    if (now < next_lateness_report_) return false;
+    next_lateness_report_ = now + kLateReply;
+    return true;
+  }
   void on_ready();
   void on_answer() {
     if (counters.failures_in_a_row != 0) [[unlikely]]
@@ -163,6 +186,7 @@ class Upstream {
   void on_pinned_opened() { --pinned_opening_; }
 
   BackendCounters counters;
+  Renewal renewal;
   std::string server_version;  ///< learned in a handshake; empty: not yet
   std::string last_refusal;    ///< why the last handshake was refused
 
@@ -201,6 +225,7 @@ class Upstream {
   const uint32_t pool_;
   const std::string label_;
   UpstreamRules rules_;
+  base::Duration first_check_{};
 
   std::array<FlavorLinks, 2> flavors_;
   std::vector<std::unique_ptr<Link>> retiring_;
@@ -209,6 +234,7 @@ class Upstream {
   uint8_t obstacles_ = 0;
   base::Duration backoff_;
   base::Instant retry_at_{};
+  base::Instant next_lateness_report_{};
 
   std::vector<uint16_t> databases_;  // proven to exist; 0 always does
   std::deque<base::SlabId> side_waiters_;

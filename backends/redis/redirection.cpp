@@ -63,4 +63,22 @@ bool is_servers_word(std::string_view reply, std::optional<uint16_t> slot) {
   return std::ranges::find(kWords, error) != kWords.end();
 }
 
+bool has_replica_error(std::string_view replies) {
+  constexpr auto kErrors = std::to_array<std::string_view>({
+      "-READONLY ",
+      "-MASTERDOWN ",
+      "-UNBLOCKED force ",
+      "-EXECABORT Transaction discarded because of: READONLY ",
+      "-EXECABORT Transaction discarded because of: MASTERDOWN ",
+  });
+  for (size_t at = replies.find('-'); at != std::string_view::npos;
+       at = replies.find('-', at + 1)) {
+    const auto begins_here = [&](std::string_view error) {
+      return replies.substr(at).starts_with(error);
+    };
+    if (std::ranges::any_of(kErrors, begins_here)) return true;
+  }
+  return false;
+}
+
 }  // namespace quorate::redis

@@ -31,4 +31,8 @@ Redirection redirection_of(std::string_view reply);
 /// `slot`: of its keys, if it has any.
 bool is_servers_word(std::string_view reply, std::optional<uint16_t> slot);
 
+/// Returns true if `replies` contain an error by which a server says that it is a replica, also
+/// inside the error of a script or the reply of EXEC. A value may look the same: this is a hint.
+bool has_replica_error(std::string_view replies);
+
 }  // namespace quorate::redis

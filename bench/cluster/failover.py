@@ -1,9 +1,9 @@
 """From kill -9 of a server until each of 20 clients writes without an error again: through sidecars of
 quorate (three voters, seventeen observers), and with Redis Sentinel, run about, on the same machine.
 
-quorate at its default times: a backend is gone when a majority of voters saw two probes in a row fail,
-200 ms apart, or at once when its connections break. "Equally short" for Sentinel is therefore
-down-after-milliseconds 400; and 100 is what quorate needs here when a server is killed.
+quorate at its default times: a backend is gone when it has refused connections for 200 ms (so that a quick
+restart ejects nothing) and a majority of voters then saw two probes in a row fail. Sentinel runs with
+down-after-milliseconds 100 and 400, one on each side of that.
 """
 import threading
 import time

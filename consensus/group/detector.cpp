@@ -49,7 +49,13 @@ void Detector::order(BackendSerial serial, Watch& watch, Instant now) {
 
 void Detector::on_result(const ProbeResult& result, Instant now) {
   const auto found = under_way_.find(result.probe);
-  if (found == under_way_.end()) return;  // it came after its deadline, or is of no interest
+  if (found == under_way_.end()) {  // it came after its deadline, or is of no interest
+    // An undecided result is late only if this process was held up: the backend has not failed.
+    for (auto& [serial, late] : watches_) {
+      if (result.undecided && late.expired == result.probe) late.failures = 0;
+    }
+    return;
+  }
   Watch& watch = watches_.at(found->second);
   under_way_.erase(found);
   finish(watch, result, now);
@@ -57,10 +63,14 @@ void Detector::on_result(const ProbeResult& result, Instant now) {
 }
 
 void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
-  watch.probe = 0;
+  watch.probe = watch.expired = 0;
+  watch.next = std::max(watch.next, now);
+  if (result.undecided) {
+    watch.failures = 0;
+    return;
+  }
   watch.probed = true;
   watch.seen = now;
-  watch.next = std::max(watch.next, now);
   if (result.answered) {
     watch.failures = 0;
     watch.answers = std::min(watch.answers, UINT32_MAX - 1) + 1;
@@ -94,8 +104,10 @@ void Detector::on_time(Instant now) {
   next_ = base::kNever;
   for (auto& [serial, watch] : watches_) {
     if (watch.probe != 0 && now >= watch.deadline) {
-      under_way_.erase(watch.probe);
+      const uint64_t expired = watch.probe;
+      under_way_.erase(expired);
       finish(watch, {.answered = false, .failure = "no answer in time"}, now);
+      watch.expired = expired;
     }
     if (watch.probe == 0 && now >= watch.next) order(serial, watch, now);
     next_ = std::min(next_, watch.probe != 0 ? watch.deadline : watch.next);

@@ -1,9 +1,10 @@
 // Detector: what one voter sees of the backends. It says when to probe which, and counts answers
 // and failures in a row. What follows from that is the Jury's business, on the leader.
 //
-// A probe that is not answered by its deadline has failed, whoever may still be waiting for it. A
-// backend at which traffic fails is probed at once, but at most four times as often as usual: a
-// report of traffic is no evidence, it only makes evidence come sooner. Pure.
+// A probe that is not answered by its deadline has failed, unless the prober calls it undecided
+// (the backend may be busy, or restarting): that is no evidence for either side. A backend at which
+// traffic fails is probed at once, but at most four times as often as usual: a report of traffic is
+// no evidence, it only makes evidence come sooner. Pure.
 #pragma once
 
 #include <map>
@@ -44,10 +45,11 @@ class Detector {
   struct Watch {
     cluster::DetectionRules rules;
     std::string address;
-    Instant next{};      ///< when to probe
-    Instant ordered{};   ///< the last one
-    uint64_t probe = 0;  ///< under way; 0: none
-    Instant deadline{};  ///< its
+    Instant next{};        ///< when to probe
+    Instant ordered{};     ///< the last one
+    uint64_t probe = 0;    ///< under way; 0: none
+    Instant deadline{};    ///< its
+    uint64_t expired = 0;  ///< the last probe that ended, if its deadline ended it
     bool probed = false;
     uint32_t failures = 0;
     uint32_t answers = 0;

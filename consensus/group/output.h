@@ -80,6 +80,7 @@ struct ProbeOrder {
 struct ProbeResult {
   uint64_t probe = 0;  ///< the order's
   bool answered = false;
+  bool undecided = false;  ///< not answered, but no failure yet: the backend may only be busy
   Duration latency{};
   std::string run_id;   ///< of the process that answered; empty: not told
   std::string failure;  ///< why not, for logs

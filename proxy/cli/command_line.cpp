@@ -192,7 +192,7 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
         option, [&change, key](unsigned value) { change.figures[key] = value; }, what);
   };
   time("--probe-interval", "probe_interval_ms", "between two probes of a voter: \"200ms\"");
-  time("--probe-timeout", "probe_timeout_ms", "for the answer to one: \"250ms\"");
+  time("--probe-timeout", "probe_timeout_ms", "for one to connect: \"250ms\"");
   figure("--probe-failures", "probe_failures",
          "so many in a row, seen by a majority, eject a backend; 0: never");
   figure("--readmit-after", "readmit_after", "so many answers in a row bring it back");

@@ -421,10 +421,6 @@ void PoolCheck::check_replication() {
     refuse("close_on_failure", std::string("close_on_failure with ") + mode +
                                    "; the other replicas go on, and errors say the rest");
   }
-  if (sound({"request_timeout"}) && pool_.request_timeout == 0s) {
-    refuse("request_timeout", "request_timeout: 0s with " + mode +
-                                  "; a command must end though replicas do not answer");
-  }
   if (sound({"backends"})) check_replicated_backends();
 }
 

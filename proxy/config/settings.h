@@ -115,7 +115,7 @@ struct PoolSettings {
 
   Duration connect_timeout = 500ms;
   Duration busy_timeout = 5s;       ///< how long a backend may be silent; never zero
-  Duration request_timeout = 2s;    ///< zero: wait for ever
+  Duration request_timeout{0};      ///< zero: none
   Duration keepalive = 60s;         ///< zero: none; otherwise whole seconds
   Duration client_idle_timeout{0};  ///< zero: never
 
@@ -129,7 +129,7 @@ struct PoolSettings {
   uint32_t eject_after = 3;  ///< zero: never
   OnEject on_eject = OnEject::kKeep;
   Duration probe_interval = 1s;
-  Duration probe_timeout = 500ms;
+  Duration probe_timeout = 200ms;
   uint32_t readmit_after = 2;
   uint32_t min_up = 1;  ///< zero only with OnEject::kKeep
 

@@ -107,9 +107,8 @@ class PoolWriter {
   void timeout() {
     const uint32_t limit = pool_.timeout.value_or(0);
     if (limit == 0) {  // which is no time-out there, as if it were not set
-      remark(
-          {"No timeout there: a command waits for ever for a server that hangs. Here too, but to",
-           "connect a backend has connect_timeout = \"500ms\", unless set."});
+      remark({"No timeout there: a command waits for ever for a server that hangs. Here it fails",
+              "when the server has answered nothing for busy_timeout = \"5s\", unless set."});
       set("request_timeout", toml_string("0s"));
       return;
     }
@@ -154,7 +153,9 @@ class PoolWriter {
         {"auto_eject_hosts: true takes a failing server off the ring, and puts it back after",
          "server_retry_timeout without asking it. Here it is back when readmit_after = 2 probes in",
          "a row were answered, one each probe_interval = \"1s\"; and the last backend is never",
-         "ejected (min_up = 1). server_failure_limit is eject_after."});
+         "ejected (min_up = 1). server_failure_limit is eject_after, but only probes count:",
+         "a closed connection or a late reply moves no keys. A server that hangs is ejected after",
+         "busy_timeout = \"5s\", unless set."});
     if (pool_.server_retry_timeout) {
       comment("server_retry_timeout: " + std::to_string(*pool_.server_retry_timeout) +
               " has no equivalent.");

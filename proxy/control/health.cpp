@@ -4,6 +4,16 @@
 
 namespace quorate::control {
 
+namespace {
+
+/// So many failed probes follow each other quickly, so that the end of a restart is seen at once.
+constexpr uint32_t kQuickProbes = 40;
+/// A backend that is silent from the start delays the proxy's readiness by this, not by
+/// busy_timeout.
+constexpr base::Duration kFirstAnswerWait = std::chrono::seconds(1);
+
+}  // namespace
+
 void Health::set_pool(cluster::PoolId pool_id, const HealthRules& rules,
                       const std::vector<cluster::BackendId>& backends) {
   Pool& pool = pools_[pool_id];
@@ -32,6 +42,19 @@ bool Health::answers(cluster::BackendId id) const {
   return backend != backends_.end() && backend->second.answers > 0;
 }
 
+bool Health::fails(cluster::BackendId id) const {
+  const auto backend = backends_.find(id);
+  return backend != backends_.end() && backend->second.failures > 0;
+}
+
+bool Health::in_doubt(cluster::BackendId id) const {
+  const auto found = backends_.find(id);
+  if (found == backends_.end()) return false;
+  const Backend& backend = found->second;
+  if (backend.failures > 0) return backend.failures < kQuickProbes;
+  return backend.answers == 1 && ejected_.contains(id);
+}
+
 bool Health::steady(cluster::BackendId id) const {
   const auto backend = backends_.find(id);
   if (backend == backends_.end()) return false;
@@ -55,10 +78,9 @@ void Health::on_probe(cluster::BackendId id, bool answered) {
   }
 }
 
-void Health::on_traffic(cluster::BackendId id, uint32_t failures_in_a_row) {
+void Health::on_undecided(cluster::BackendId id, base::Duration outage) {
   const auto found = backends_.find(id);
-  if (found == backends_.end()) return;
-  consider_ejecting(id, failures_in_a_row);
+  if (found != backends_.end() && outage >= kFirstAnswerWait) found->second.probed = true;
 }
 
 void Health::consider_ejecting(cluster::BackendId id, uint32_t failures) {

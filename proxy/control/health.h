@@ -1,10 +1,9 @@
-// Health: which backends are ejected. Evidence goes in (probes, what workers' traffic saw),
-// verdicts come out. Pure; one for the process, on the control thread.
+// Health: which backends are ejected. Results of probes go in, verdicts come out. Pure; one for the
+// process, on the control thread.
 //
-// A backend is ejected after `eject_after` failures in a row, seen by the prober or by one worker,
+// A backend is ejected after `eject_after` probes in a row have failed (outage.h says which count),
 // unless fewer than `min_up` of its pool would be left. It is used again after `readmit_after`
-// probes in a row were answered, and by nothing else: a worker's luck on an old connection is no
-// evidence.
+// probes in a row were answered. What workers see is no evidence: it only makes probes come sooner.
 #pragma once
 
 #include <cstdint>
@@ -38,12 +37,16 @@ class Health {
                 const std::vector<cluster::BackendId>& backends);
 
   void on_probe(cluster::BackendId backend, bool answered);
-  /// A worker's connections and requests failed so many times in a row.
-  void on_traffic(cluster::BackendId backend, uint32_t failures_in_a_row);
+  /// A probe was neither answered nor has it failed; the backend is silent for `outage` by now.
+  void on_undecided(cluster::BackendId backend, base::Duration outage);
 
   const std::set<cluster::BackendId>& ejected() const { return ejected_; }
   bool was_probed(cluster::BackendId backend) const;
   bool answers(cluster::BackendId backend) const;  ///< the last probe was answered
+  bool fails(cluster::BackendId backend) const;    ///< the last probe has failed
+  /// Returns true if the next probe should not wait for its interval: the backend has just begun
+  /// to fail, or to answer again.
+  bool in_doubt(cluster::BackendId backend) const;
   /// As many probes in a row were answered as it takes to be used again.
   bool steady(cluster::BackendId backend) const;
   /// The ejection was not carried out: the next failure asks for it again.

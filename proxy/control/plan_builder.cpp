@@ -123,9 +123,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     // Whatever the file says: who takes it for another pool would write past its replicas.
     pool.replicated = true;
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
-    if (pool.request_timeout == base::Duration::zero()) {
-      pool.request_timeout = config::PoolSettings().request_timeout;
-    }
+    // A replicated command must end though replicas do not answer.
+    if (pool.request_timeout == base::Duration::zero()) pool.request_timeout = pool.busy_timeout;
   }
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
   for (const auto& [serial, backend] : map.backends) {

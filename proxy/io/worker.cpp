@@ -223,6 +223,10 @@ void Worker::avoid_peer(cluster::SessionId session) {
   mailbox_.post([this, session] { relay_.on_peer_absent(session, now()); });
 }
 
+void Worker::take_backend_news(cluster::BackendId backend, relay::BackendNews news) {
+  mailbox_.post([this, backend, news] { relay_.on_backend_news(backend, news, now()); });
+}
+
 void Worker::report(std::function<void(control::WorkerReport)> answer) {
   mailbox_.post([this, answer = std::move(answer)] {
     control::WorkerReport report;

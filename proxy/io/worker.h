@@ -66,6 +66,7 @@ class Worker {
   void lose_peer(cluster::SessionId session);
   /// Nothing can be forwarded to that process now.
   void avoid_peer(cluster::SessionId session);
+  void take_backend_news(cluster::BackendId backend, relay::BackendNews news);
   void join();
 
  private:

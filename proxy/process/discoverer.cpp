@@ -149,7 +149,8 @@ void Discoverer::ask(Pool& pool, const control::ServerAddress& address) {
   asker.replies.clear();
   asker.partial.clear();
   ++asker.round;
-  const base::Duration patience = pool.settings.probe_timeout;
+  const base::Duration patience =
+      std::max(pool.settings.probe_timeout, pool.settings.connect_timeout);
   uv_update_time(loop_);
   uv_timer_start(
       &asker.timer,

@@ -16,6 +16,22 @@ namespace {
 
 /// So often in a row a server is asked who it is, if it never says.
 constexpr uint32_t kAsksForIdentity = 3;
+/// From the beginning of one round to that of a hurried one.
+constexpr base::Duration kHurriedInterval = std::chrono::milliseconds(50);
+/// A connection may take so many rounds to be made, so that a slow name server is no outage for
+/// ever.
+constexpr int kRoundsToConnect = 5;
+/// The connection to a backend that has failed is replaced when it is silent for so long.
+constexpr base::Duration kFailedSilence = std::chrono::seconds(1);
+/// After so many failed rounds without a successful knock, open connections are given up.
+constexpr uint64_t kFailuresUntilUnreachable = 2;
+
+/// Returns true if these first bytes of a connection say that the server has its maximum of
+/// clients. Such a server works. (memcached says it as text in the binary protocol, too.)
+bool says_it_is_full(std::string_view bytes) {
+  return bytes.starts_with("-ERR max number of clients") ||
+         bytes.starts_with("ERROR Too many open connections");
+}
 
 }  // namespace
 
@@ -39,6 +55,15 @@ struct Prober::Probe {
   bool asks_who = false;
   uint32_t unanswered = 0;  // how often in a row it did not say who it is
 
+  control::Outage outage;
+  bool has_missed = false;             // a round or a connection, since the last answer
+  base::Instant asked = base::kNever;  // when the question that is still open was sent
+  enum class Knock : uint8_t { kNotTried, kTried, kAccepted } knock = Knock::kNotTried;
+
+  bool reconnects = false;  // in the next round
+  bool seeks_replacement = false;
+  std::string left_run_id;  // of the living process whose connection was given up for that
+
   Probe(Prober& owner, ProbeTarget to)
       : prober(&owner),
         target(std::move(to)),
@@ -51,15 +76,28 @@ struct Prober::Probe {
   link::Link& link() { return speaks_binary ? binary : first; }
 };
 
-Prober::Prober(uv_loop_t* loop, io::ReadBuffer& buffer, uint64_t seed, OnResult on_result)
-    : loop_(loop), dialer_(loop, *this, buffer), random_(seed), on_result_(std::move(on_result)) {}
+Prober::Prober(uv_loop_t* loop, io::ReadBuffer& buffer, uint64_t seed, OnResult on_result,
+               OnNews on_news)
+    : loop_(loop),
+      dialer_(loop, *this, buffer),
+      random_(seed),
+      on_result_(std::move(on_result)),
+      on_news_(std::move(on_news)) {}
 
 Prober::~Prober() { ASSERT(probes_.empty()); }
 
 void Prober::schedule(Probe& probe, base::Duration wait, void (*then)(uv_timer_t*)) {
-  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(wait).count();
+  // libuv counts whole milliseconds and may call up to one too early.
+  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(wait).count() + 1;
   uv_update_time(probe.prober->loop_);
   uv_timer_start(&probe.timer, then, static_cast<uint64_t>(std::max<int64_t>(ms, 0)), 0);
+}
+
+void Prober::schedule_round(Probe& probe, base::Duration wait) {
+  schedule(probe, wait, [](uv_timer_t* timer) {
+    auto& due = *static_cast<Probe*>(timer->data);
+    due.prober->begin_round(due);
+  });
 }
 
 void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
@@ -67,7 +105,16 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
   for (const ProbeTarget& target : targets) {
     const auto existing = probes_.find(target.backend->id);
     if (existing != probes_.end()) {
-      existing->second->target = target;
+      Probe& known = *existing->second;
+      // Another proxy has found another process there. Without a new connection the two would
+      // contradict each other for ever.
+      const std::string& agreed = target.backend->run_id;
+      if (agreed != known.target.backend->run_id && !agreed.starts_with(known.run_id)) {
+        known.reconnects = true;
+      }
+      const base::Duration ordered_timeout = known.target.timeout;
+      known.target = target;
+      if (known.order != 0) known.target.timeout = ordered_timeout;
       kept.insert(*existing);
       probes_.erase(existing);
       continue;
@@ -78,10 +125,7 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
     kept[target.backend->id] = probe;
     if (target.interval == base::Duration::zero()) continue;
     // The first round at once; later ones spread by their own first answer's time.
-    schedule(*probe, base::Duration::zero(), [](uv_timer_t* timer) {
-      auto& due = *static_cast<Probe*>(timer->data);
-      due.prober->begin_round(due);
-    });
+    schedule_round(*probe, base::Duration::zero());
   }
   for (auto& [id, probe] : probes_) {
     if (probe->stream != nullptr) probe->stream->close();
@@ -96,10 +140,24 @@ void Prober::ask(cluster::BackendId id, uint64_t order, base::Duration timeout) 
   const auto found = probes_.find(id);
   if (found == probes_.end()) return;
   Probe& probe = *found->second;
-  end_round(probe, "no answer in time");
+  if (probe.in_round) on_round_expired(probe);
   probe.order = order;
   probe.target.timeout = timeout;
   begin_round(probe);
+}
+
+void Prober::hurry(cluster::BackendId id) {
+  const auto found = probes_.find(id);
+  if (found == probes_.end()) return;
+  Probe& probe = *found->second;
+  if (probe.in_round || probe.target.interval == base::Duration::zero()) return;
+  const base::Instant due = probe.began + std::min(kHurriedInterval, probe.target.interval);
+  schedule_round(probe, due - io::monotonic_now());
+}
+
+void Prober::look_for_replacement(cluster::BackendId id) {
+  const auto found = probes_.find(id);
+  if (found != probes_.end()) found->second->reconnects = found->second->seeks_replacement = true;
 }
 
 void Prober::close() {
@@ -113,20 +171,58 @@ void Prober::begin_round(Probe& probe) {
   probe.began = io::monotonic_now();
   schedule(probe, probe.target.timeout, [](uv_timer_t* timer) {
     auto& late = *static_cast<Probe*>(timer->data);
-    late.prober->end_round(late, "no answer in time");
+    late.prober->on_round_expired(late);
   });
-  if (probe.stream != nullptr) {
-    probe.link().requests().append(chunks_,
-                                   probe.target.protocol == cluster::Protocol::kRedis
-                                       ? std::string(redis::kProbe)
-                                       : memcached::greeting(probe.link().flavor(), {}).bytes);
-    probe.link().push({.kind = link::PendingKind::kInternal});
-    return send(probe);
+  if (probe.asked != base::kNever) {
+    if (probe.knock != Probe::Knock::kAccepted) knock(probe);
+    return;
   }
-  probe.link().open(io::monotonic_now(), probe.round);
+  if (std::exchange(probe.reconnects, false)) {
+    if (probe.left_run_id.empty()) probe.left_run_id = probe.run_id;
+    disconnect(probe);
+  }
+  probe.stream != nullptr ? ping(probe) : dial(probe);
+}
+
+void Prober::on_round_expired(Probe& probe) {
+  if (probe.stream == nullptr || probe.knock == Probe::Knock::kTried) {
+    return miss(probe, control::Symptom::kUnreachable, "no answer to a new connection in time");
+  }
+  miss(probe, control::Symptom::kSilent, "no answer in time");
+}
+
+void Prober::ping(Probe& probe) {
+  probe.asked = io::monotonic_now();
+  probe.link().requests().append(chunks_,
+                                 probe.target.protocol == cluster::Protocol::kRedis
+                                     ? std::string(redis::kProbe)
+                                     : memcached::greeting(probe.link().flavor(), {}).bytes);
+  probe.link().push({.kind = link::PendingKind::kInternal});
+  send(probe);
+}
+
+/// Goes to the address of the open connection: the name may lead elsewhere by now, or be slow.
+void Prober::knock(Probe& probe) {
+  probe.knock = Probe::Knock::kTried;
+  const relay::BackendPlan& backend = *probe.target.backend;
+  const auto done = [this, id = backend.id, asked = probe.asked](io::Stream* stream,
+                                                                 const std::string& why) {
+    // A lack of descriptors here says nothing about the server.
+    const bool may_live = stream != nullptr || why.ends_with(uv_strerror(UV_EMFILE));
+    if (stream != nullptr) stream->close();
+    const auto found = probes_.find(id);
+    if (may_live && found != probes_.end() && found->second->asked == asked) {
+      found->second->knock = Probe::Knock::kAccepted;
+    }
+  };
+  dialer_.dial({.host = probe.stream->peer_ip(), .port = backend.port, .path = backend.path},
+               probe.target.timeout * kRoundsToConnect, done);
+}
+
+void Prober::dial(Probe& probe) {
   const relay::BackendPlan& backend = *probe.target.backend;
   dialer_.dial({.host = backend.host, .port = backend.port, .path = backend.path},
-               probe.target.timeout,
+               probe.target.timeout * kRoundsToConnect,
                [this, id = backend.id, round = probe.round](io::Stream* stream, std::string why) {
                  on_dialed(id, round, stream, std::move(why));
                });
@@ -134,14 +230,19 @@ void Prober::begin_round(Probe& probe) {
 
 void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why) {
   const auto found = probes_.find(id);
-  if (found == probes_.end() || found->second->round != round || !found->second->in_round) {
+  if (found == probes_.end() || found->second->stream != nullptr) {
     if (stream != nullptr) stream->close();
     return;
   }
   Probe& probe = *found->second;
-  if (stream == nullptr) return end_round(probe, std::move(why));
+  if (stream == nullptr) {
+    if (probe.round == round) refuse(probe, std::move(why));
+    return;
+  }
   probe.stream = stream;
-  forget_connection(probe);
+  probe.asked = io::monotonic_now();
+  probe.knock = Probe::Knock::kAccepted;
+  probe.link().open(probe.asked, round);
   stream->owner = &probe;
   stream->tune(0);
   const relay::BackendPlan& backend = *probe.target.backend;
@@ -163,14 +264,19 @@ void Prober::send(Probe& probe) {
   });
   const uv_buf_t buffer = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
   const ssize_t written = probe.stream->is_writing() ? 0 : probe.stream->try_write(&buffer, 1);
+  if (written < 0) return;  // closed by the server: reading brings its last words, then the end
   // A few bytes that a socket does not take are as bad as no answer.
-  if (written != static_cast<ssize_t>(bytes.size())) return end_round(probe, "cannot write");
+  if (written != static_cast<ssize_t>(bytes.size())) return refuse(probe, "cannot write");
   probe.link().on_sent(chunks_, bytes.size());
 }
 
 void Prober::on_read(io::Stream& stream, const char* bytes, size_t count) {
   auto& probe = *static_cast<Probe*>(stream.owner);
   link::Link& link = probe.link();
+  if (link.state() == link::LinkState::kHandshake && says_it_is_full({bytes, count})) {
+    disconnect(probe);
+    return succeed(probe);
+  }
   const uint64_t opening = link.opening();
   link.begin_bytes(link.carry.put_before(bytes), bytes + count);
   link::ReplyPiece piece;
@@ -178,7 +284,7 @@ void Prober::on_read(io::Stream& stream, const char* bytes, size_t count) {
     const auto result = link.next_piece(piece);
     if (result == link::ReadResult::kMore) break;
     if (result == link::ReadResult::kBroken || !piece.whole()) {
-      return end_round(probe, "does not speak the pool's protocol");
+      return refuse(probe, "does not speak the pool's protocol");
     }
     judge(probe, piece.view());
     if (probe.stream != &stream || link.opening() != opening) return;
@@ -192,29 +298,35 @@ void Prober::judge(Probe& probe, std::string_view reply) {
   if (link.state() == link::LinkState::kHandshake) {
     const auto verdict = redis ? redis::judge_greeting_reply(link.flavor(), reply)
                                : memcached::judge_greeting_reply(link.flavor(), reply);
-    if (!verdict.refusal.empty()) return end_round(probe, verdict.refusal);
+    if (verdict.refusal.starts_with("BUSY ")) {
+      disconnect(probe);
+      return miss(probe, control::Symptom::kSilent, verdict.refusal);
+    }
+    if (!verdict.refusal.empty()) return refuse(probe, verdict.refusal);
     if (!verdict.server_version.empty()) probe.server_version = verdict.server_version;
     link.greeting_answered();
     if (link.greeting_replies_left() != 0) return;
     link.become_ready();
-    if (!redis) return end_round(probe, {});
+    if (!redis) return succeed(probe);
+    probe.outage.on_progress(io::monotonic_now());
     // HELLO is answered while data is still loading; PING says whether commands are.
-    link.requests().append(chunks_, redis::kProbe);
-    link.push({.kind = link::PendingKind::kInternal});
-    return send(probe);
+    return ping(probe);
   }
-  if (link.pendings().empty()) return end_round(probe, "an answer that was not asked for");
+  if (link.pendings().empty()) return refuse(probe, "an answer that was not asked for");
   link.pop();
   if (std::exchange(probe.asks_who, false)) {  // asked before any PING that may wait, too
-    probe.run_id = redis::read_identity(reply).run_id;
-    probe.unanswered = 0;
-    return;
+    return on_identity(probe, redis::read_identity(reply).run_id);
   }
-  if (redis && !reply.starts_with("+PONG")) {
-    return end_round(probe, std::string(reply.substr(0, reply.find("\r\n"))));
+  // A user that may not say PING has got an answer all the same.
+  if (redis && !reply.starts_with("+PONG") && !reply.starts_with("-NOPERM ")) {
+    std::string error(reply.substr(0, reply.find("\r\n")));
+    if (!error.starts_with("-BUSY ")) return refuse(probe, std::move(error));
+    probe.asked = base::kNever;
+    probe.knock = Probe::Knock::kNotTried;
+    return miss(probe, control::Symptom::kSilent, std::move(error));
   }
   if (redis && probe.run_id.empty()) ask_who(probe);
-  end_round(probe, {});
+  succeed(probe);
 }
 
 /// No part of any round: whoever does not answer it, or closes, is none the worse for it.
@@ -226,53 +338,94 @@ void Prober::ask_who(Probe& probe) {
   send(probe);
 }
 
-void Prober::forget_connection(Probe& probe) {
+void Prober::on_identity(Probe& probe, std::string run_id) {
+  probe.run_id = std::move(run_id);
+  probe.unanswered = 0;
+  if (probe.reconnects || !std::exchange(probe.seeks_replacement, false)) return;
+  const std::string left = std::exchange(probe.left_run_id, {});
+  if (!left.empty() && !probe.run_id.empty() && left != probe.run_id) {
+    on_news_(probe.target.backend->id, relay::BackendNews::kReplaced);
+  }
+}
+
+void Prober::disconnect(Probe& probe) {
+  if (probe.stream != nullptr) probe.stream->close();
+  probe.stream = nullptr;
+  const bool wants_login = probe.target.protocol != cluster::Protocol::kRedis &&
+                           !probe.target.backend->password.empty() &&
+                           probe.link().state() == link::LinkState::kHandshake;
+  probe.link().close(chunks_);
+  if (wants_login) probe.speaks_binary = !probe.speaks_binary;
+  probe.asked = base::kNever;
+  probe.knock = Probe::Knock::kNotTried;
   probe.run_id.clear();
   if (std::exchange(probe.asks_who, false)) ++probe.unanswered;
 }
 
 void Prober::on_end(io::Stream& stream, int status) {
   auto& probe = *static_cast<Probe*>(stream.owner);
-  const std::string why =
-      status == UV_EOF ? "closed by the server" : std::string(uv_strerror(status));
-  if (probe.in_round) return end_round(probe, why);
   // Between two rounds: the next one connects anew, and finds out.
-  stream.close();
-  probe.stream = nullptr;
-  probe.link().close(chunks_);
-  forget_connection(probe);
+  probe.has_missed = true;
+  hurry(probe.target.backend->id);
+  refuse(probe, status == UV_EOF ? "closed by the server" : uv_strerror(status));
+}
+
+void Prober::succeed(Probe& probe) {
+  probe.asked = base::kNever;
+  probe.knock = Probe::Knock::kNotTried;
+  probe.outage.on_answer();
+  if (std::exchange(probe.has_missed, false)) {
+    on_news_(probe.target.backend->id, relay::BackendNews::kAnswers);
+  }
+  if (probe.in_round) end_round(probe, {});
+}
+
+void Prober::refuse(Probe& probe, std::string why) {
+  disconnect(probe);
+  miss(probe, control::Symptom::kRefused, std::move(why));
+}
+
+void Prober::miss(Probe& probe, control::Symptom symptom, std::string why) {
+  if (!probe.in_round) return;
+  probe.has_missed = true;
+  const base::Instant now = io::monotonic_now();
+  const ProbeTarget& target = probe.target;
+  // A voter's failure is one of several that a majority must see. Alone, one may move keys.
+  const base::Duration grace = target.timeout * (probe.order != 0 ? 1 : 2);
+  const bool failed =
+      probe.outage.on_symptom(symptom, probe.began, now, {grace, target.busy_timeout});
+  if (probe.knock == Probe::Knock::kTried) {
+    if (probe.outage.failures() >= kFailuresUntilUnreachable) {
+      disconnect(probe);
+      on_news_(target.backend->id, relay::BackendNews::kUnreachable);
+    }
+  } else if (probe.asked != base::kNever) {
+    const bool is_stuck = failed ? now - probe.asked >= kFailedSilence
+                                 : probe.outage.length(now) >= target.busy_timeout;
+    if (is_stuck) disconnect(probe);
+  }
+  end_round(probe, std::move(why));
 }
 
 void Prober::end_round(Probe& probe, std::string failure) {
-  if (!probe.in_round) return;
   probe.in_round = false;
-  if (!failure.empty()) {
-    if (probe.stream != nullptr) probe.stream->close();
-    probe.stream = nullptr;
-    const bool wants_login = probe.target.protocol != cluster::Protocol::kRedis &&
-                             !probe.target.backend->password.empty() &&
-                             probe.link().state() == link::LinkState::kHandshake;
-    probe.link().close(chunks_);
-    if (wants_login) probe.speaks_binary = !probe.speaks_binary;
-    forget_connection(probe);
-  }
   // A little jitter, so that many proxies do not ask at the same instant.
   const int64_t interval = probe.target.interval.count();
   uv_timer_stop(&probe.timer);
-  if (interval > 0)
-    schedule(probe, base::Duration{interval - random_.between(0, interval / 10)},
-             [](uv_timer_t* timer) {
-               auto& due = *static_cast<Probe*>(timer->data);
-               due.prober->begin_round(due);
-             });
+  if (interval > 0) {
+    schedule_round(probe, base::Duration{interval - random_.between(0, interval / 10)});
+  }
+  const base::Instant now = io::monotonic_now();
   const bool answered = failure.empty();
   on_result_({.backend = probe.target.backend->id,
               .order = std::exchange(probe.order, 0),
               .answered = answered,
+              .undecided = !answered && probe.outage.failures() == 0,
               .failure = std::move(failure),
               .server_version = probe.server_version,
               .run_id = answered ? probe.run_id : std::string(),
-              .latency = io::monotonic_now() - probe.began});
+              .latency = now - probe.began,
+              .outage = probe.outage.length(now)});
 }
 
 }  // namespace quorate::process

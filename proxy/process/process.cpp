@@ -244,8 +244,9 @@ bool Process::start_membership() {
       .after_forwards = [this] { forwarding_.deliver_incoming(); },
       .on_member_lost = [this](raft::MemberId member) { forwarding_.on_member_lost(member); },
       .on_stopped = [this](const std::string&) { tell_facts(); }};
-  prober_.emplace(&loop_, buffer_, random_seed(),
-                  [this](const ProbeResult& result) { on_probe(result); });
+  prober_.emplace(
+      &loop_, buffer_, random_seed(), [this](const ProbeResult& result) { on_probe(result); },
+      [this](cluster::BackendId id, relay::BackendNews news) { tell_workers(id, news); });
   discoverer_.emplace(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); });
   discoverer_->set_pools(settings_);
   if (!settings_.cluster.data_dir.empty()) {

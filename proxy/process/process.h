@@ -102,6 +102,8 @@ class Process final : private admin::Operations {
   void note_identity(const ProbeResult& result);
   void on_found(const std::string& pool);
   void on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events);
+  void probe_soon(cluster::BackendId id);
+  void tell_workers(cluster::BackendId id, relay::BackendNews news);
   void apply_health();
   void eject(cluster::BackendId id);
   void readmit(cluster::BackendId id);

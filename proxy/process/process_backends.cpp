@@ -109,7 +109,8 @@ void Process::update_targets() {
                            .interval = ordered && pool.discovery == config::Discovery::kNone
                                            ? base::Duration::zero()
                                            : pool.probe_interval,
-                           .timeout = pool.probe_timeout});
+                           .timeout = pool.probe_timeout,
+                           .busy_timeout = pool.busy_timeout});
       }
       health_.set_pool(plan->id, health_rules(pool, alone_ != nullptr), backends);
     }
@@ -136,7 +137,8 @@ void Process::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
     targets.push_back({.backend = std::move(backend),
                        .protocol = pool.rules.protocol,
                        .interval = base::Duration::zero(),
-                       .timeout = base::Duration::zero()});
+                       .timeout = base::Duration::zero(),
+                       .busy_timeout = config::PoolSettings().busy_timeout});
   }
 }
 
@@ -176,7 +178,8 @@ std::string Process::pool_of(cluster::BackendId id) const {
 void Process::on_probe_order(const group::ProbeOrder& order) {
   const auto known = backend_of(order.backend);
   const cluster::BackendId id = known ? *known : kForeignBackend | cluster::number(order.backend);
-  prober_->ask(id, order.probe, order.deadline - io::monotonic_now());
+  // The result has to be there before the deadline, also if it is "undecided".
+  prober_->ask(id, order.probe, (order.deadline - io::monotonic_now()) * 4 / 5);
 }
 
 /// The process behind a backend, for the map. Of what keeps replicas, Admission says who is there.
@@ -202,24 +205,45 @@ void Process::on_probe(const ProbeResult& result) {
         result.backend >= kForeignBackend && result.failure.find("NOAUTH") != std::string::npos;
     membership_->on_probe({.probe = result.order,
                            .answered = result.answered || refused_only,
+                           .undecided = result.undecided && !refused_only,
                            .latency = result.latency,
                            .run_id = run_id_for_map(result),
                            .failure = result.failure});
   }
+  if (result.undecided) {
+    health_.on_undecided(result.backend, result.outage);
+    return probe_soon(result.backend);
+  }
   if (result.backend >= kForeignBackend) return;
   if (alone_ != nullptr) note_identity(result);
-  const bool first = !health_.was_probed(result.backend);
-  const bool answered_before = health_.answers(result.backend);
+  const bool failed_before = health_.fails(result.backend);
   health_.on_probe(result.backend, result.answered);
-  if (!result.answered && (first || answered_before)) {
+  if (!result.answered && !failed_before) {
     io::log_warn("probe failed", {{"pool", pool_of(result.backend)},
                                   {"backend", label_of(result.backend)},
                                   {"why", result.failure}});
-  } else if (result.answered && !first && !answered_before) {
+  } else if (result.answered && failed_before) {
     io::log_info("probe answered",
                  {{"pool", pool_of(result.backend)}, {"backend", label_of(result.backend)}});
   }
   apply_health();
+  if (health_.in_doubt(result.backend)) probe_soon(result.backend);
+}
+
+void Process::probe_soon(cluster::BackendId id) {
+  if (phase_ == Phase::kStopping) return;
+  prober_->hurry(id);
+  if (membership_ != nullptr && membership_->orders_probes())
+    membership_->on_traffic(serial_of(id), 1);
+}
+
+void Process::tell_workers(cluster::BackendId id, relay::BackendNews news) {
+  if (phase_ == Phase::kStopping || id >= kForeignBackend) return;
+  if (news == relay::BackendNews::kReplaced) {
+    io::log_info("backend is another server now",
+                 {{"pool", pool_of(id)}, {"backend", label_of(id)}});
+  }
+  for (auto& worker : workers_) worker->take_backend_news(id, news);
 }
 
 void Process::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events) {
@@ -239,24 +263,27 @@ void Process::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent
         io::log_info("connection lost",
                      {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
         break;
+      case relay::LinkEvent::Kind::kReadonly:
+        io::log_warn("backend is read-only, connecting again",
+                     {{"pool", pool}, {"backend", label}});
+        tell_workers(event.upstream, relay::BackendNews::kReadonly);
+        prober_->look_for_replacement(event.upstream);
+        break;
+      case relay::LinkEvent::Kind::kLate:
       case relay::LinkEvent::Kind::kFailed:
       case relay::LinkEvent::Kind::kMoved: break;
     }
     const bool follows = event.upstream < plan_->backends.size() &&
                          plan_->backends[event.upstream] != nullptr &&
                          plan_->pools[plan_->backends[event.upstream]->pool]->follows_servers;
+    if (event.kind != relay::LinkEvent::Kind::kMoved) prober_->hurry(event.upstream);
+    if (event.kind == relay::LinkEvent::Kind::kUp) continue;
     if (follows) {
-      if (event.kind != relay::LinkEvent::Kind::kUp) discoverer_->hint(pool);
-      continue;
-    }
-    if (event.failures_in_a_row == 0 || event.upstream >= plan_->backends.size()) continue;
-    if (alone_ != nullptr) {
-      health_.on_traffic(event.upstream, event.failures_in_a_row);
-    } else if (plan_->backends[event.upstream] != nullptr) {
-      membership_->on_traffic(plan_->backends[event.upstream]->serial, event.failures_in_a_row);
+      if (event.kind != relay::LinkEvent::Kind::kLate) discoverer_->hint(pool);
+    } else if (const auto serial = serial_of(event.upstream); serial != cluster::BackendSerial{}) {
+      membership_->on_traffic(serial, std::max(event.failures_in_a_row, 1U));
     }
   }
-  apply_health();
 }
 
 /// Without a group, Health's verdicts are proposed to the map, which has the last word: the floor

@@ -1,6 +1,7 @@
 // The relay's plan, its time, and what all of it shares. Clients: relay_sessions.cpp; the way of
 // their requests: relay_requests.cpp; backends and their replies: relay_links.cpp; what gets no
-// reply: relay_losses.cpp; what a server redirects: relay_redirect.cpp.
+// reply: relay_losses.cpp; what a server redirects: relay_redirect.cpp; backends that are silent,
+// gone or no primary any more: relay_health.cpp.
 #include "proxy/relay/relay.h"
 
 #include <algorithm>
@@ -144,12 +145,10 @@ void Relay::remove_upstream(link::Upstream& upstream) {
       upstream.retire(*link);
     } else if (!link->is_lent() || !link->pendings().back().is_blocking) {
       continue;  // being opened, it retires when it is ready; lent, it goes when it is given back
-    } else if (upstream.rules().request_timeout == base::Duration::zero()) {
-      drop_link(*link, LinkLoss::kUnwanted);
     } else {
       // Nobody writes there any more, and a primary that was replaced may not say so itself.
       link->pendings().back().arrival = std::min(link->pendings().back().arrival, now_);
-      note_deadline(now_ + upstream.rules().request_timeout);
+      note_deadline(now_ + upstream.rules().wait_limit());
     }
   }
 }
@@ -223,6 +222,7 @@ void Relay::on_time(base::Instant now) {
     });
     for (link::Link* link : links) expire_link(*upstream, *link);
     reclaim_lent(*upstream, links);
+    for (const link::Link* link : links) watch_silence(*upstream, *link);
     upstream->forget_closed();
     expire_deferred(*upstream);
     expire_side_waiters(*upstream);

@@ -23,6 +23,7 @@
 
 #include "backends/link/upstream.h"
 #include "consensus/base/random.h"
+#include "proxy/relay/backend_news.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/forward.h"
 #include "proxy/relay/invalidations.h"
@@ -90,11 +91,13 @@ inline constexpr uint32_t kDatabaseQuestion = 1002;
 /// Something an operator would want to read in the log.
 struct LinkEvent {
   enum class Kind : uint8_t {
-    kDown,    ///< the last connection is gone, or none could be made
-    kUp,      ///< connected again
-    kLost,    ///< a connection that served was lost
-    kFailed,  ///< another failure while it is down, or a time-out
-    kMoved,   ///< it redirects commands, or is no primary (any more)
+    kDown,      ///< the last connection is gone, or none could be made
+    kUp,        ///< connected again
+    kLost,      ///< a connection that served was lost
+    kFailed,    ///< another failure while it is down, or a time-out
+    kMoved,     ///< it redirects commands, or is no primary (any more)
+    kLate,      ///< it owes a reply and has sent nothing for link::kLateReply
+    kReadonly,  ///< a plain backend says that it is a replica: its connections are made anew
   };
   uint32_t upstream;
   Kind kind;
@@ -124,7 +127,7 @@ class Relay {
   void on_client_end(Session& session, base::Instant now);
   void on_client_sent(Session& session, size_t count, base::Instant now);
   /// The socket is gone. So is the session, unless commands that were read are to be carried out:
-  /// then it goes on without `io`, wanting to be closed, for request_timeout at most,
+  /// then it goes on without `io`, wanting to be closed, for request_timeout or kLongestLeave,
   /// and of at most limits::kLeavers clients.
   void on_client_closed(Session& session, base::Instant now);
   /// In place of closing a session without `io`: nobody reads what it was to be sent.
@@ -135,6 +138,7 @@ class Relay {
   void on_link_bytes(link::Link& link, const char* begin, const char* end, base::Instant now);
   void on_link_sent(link::Link& link, size_t count, base::Instant now);
   void on_link_closed(link::Link& link, LinkLoss loss, base::Instant now);
+  void on_backend_news(cluster::BackendId id, BackendNews news, base::Instant now);
 
   // --- other workers and proxies (forward.h) ---
   void on_forwards(std::vector<Forward> forwards, base::Instant now);
@@ -540,6 +544,15 @@ class Relay {
   void wake_pin_waiters(link::Upstream& upstream);
   void refuse_waiters(link::Upstream& upstream);
 
+  // Health (relay_health.cpp).
+  void watch_silence(link::Upstream& upstream, const link::Link& link);
+  bool skips_replica(const link::Link& link);
+  void reconnect_now(link::Upstream& upstream);
+  void abandon_links(link::Upstream& upstream);
+  void look_for_readonly(link::Link& link, std::string_view replies);
+  bool renew_links(link::Upstream& upstream);
+  void close_stale_links(link::Upstream& upstream);
+
   // Replies.
   void read_link(link::Link& link, const char* begin, const char* end);
   bool lists_raw_keys(const link::Link& link);
@@ -691,9 +704,8 @@ class Relay {
   link::Upstream& upstream = upstream_of(link);
   ++upstream.counters.in_flight;
   // A blocking command that is asked of another backend may wait for ever there, too.
-  if (link.pendings().size() == 1 && upstream.rules().request_timeout > base::Duration::zero() &&
-      arrival != base::kNever) {
-    note_deadline(arrival + upstream.rules().request_timeout);
+  if (link.pendings().size() == 1 && arrival != base::kNever) {
+    note_deadline(arrival + upstream.first_check());
   }
 }
 

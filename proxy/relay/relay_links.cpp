@@ -74,6 +74,7 @@ void Relay::on_link_connected(Link& link, base::Instant now) {
   const auto greeting = is_versioned(link) ? Replication::greeting(credentials)
                                            : greeting_for(link.flavor(), credentials);
   link.on_connected(chunks_, greeting.bytes, greeting.replies);
+  note_deadline(link.since() + upstream_of(link).rules().busy_timeout);
   attend(link);
 }
 
@@ -118,6 +119,9 @@ void Relay::on_link_bytes(Link& link, const char* begin, const char* end, base::
   now_ = now;
   upstreams_[link.upstream()]->counters.reply_bytes +=
       static_cast<size_t>(end - begin) - link.carry.size();
+  link.note_heard(now_);
+  if (link.kind() == link::LinkKind::kPinned) [[unlikely]]  // EXEC has errors inside its reply
+    look_for_readonly(link, {begin, static_cast<size_t>(end - begin)});
   may_borrow_ = true;
   read_link(link, begin, end);
   may_borrow_ = false;
@@ -152,9 +156,12 @@ void Relay::read_link(Link& link, const char* begin, const char* end) {
       }
       continue;
     }
-    if (link.follows() && *piece.bytes == '-' && redirect(link, piece)) [[unlikely]] {
-      if (link.opening() != opening || link.state() == LinkState::kClosed) return;
-      continue;
+    if (*piece.bytes == '-') [[unlikely]] {
+      if (link.follows() && redirect(link, piece)) {
+        if (link.opening() != opening || link.state() == LinkState::kClosed) return;
+        continue;
+      }
+      if (piece.whole()) look_for_readonly(link, piece.view());
     }
     if (!held_.empty() && link.follows() && overtakes(link, piece)) [[unlikely]] {
       if (link.opening() != opening || link.state() == LinkState::kClosed) return;
@@ -391,8 +398,8 @@ void Relay::update_flow(Session& session, Link& lent) {
     if (waits_for_client(lent)) note_deadline(deadline_of(lent.pendings().front(), lent));
     return;
   }
-  const base::Duration limit = upstream_of(lent).rules().request_timeout;
-  if (limit > base::Duration::zero()) note_deadline(now_ + limit);
+  lent.note_heard(now_);
+  note_deadline(now_ + upstream_of(lent).first_check());
   if (!lent.carry.empty()) {
     resumable_links_.push_back(&lent);
     unsettled_ = true;
@@ -403,7 +410,13 @@ void Relay::update_flow(Session& session, Link& lent) {
 // take it the server is not to blame. Others' requests behind it wait with it, though not for ever.
 base::Instant Relay::deadline_of(const Pending& pending, const Link& link) const {
   const base::Duration patience = std::chrono::seconds(limits::kSlowReaderSeconds);
-  base::Duration limit = upstream_of(link).rules().request_timeout;
+  const link::UpstreamRules& rules = upstream_of(link).rules();
+  base::Duration limit = rules.wait_limit();
+  // Without a request_timeout a command waits as long as its connection brings replies.
+  if (rules.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
+      link.wants_reading) {
+    return std::max(pending.arrival, link.heard()) + limit;
+  }
   if (!link.is_lent()) {
     return std::clamp(link.progress(), pending.arrival, pending.arrival + patience) + limit;
   }
@@ -504,6 +517,7 @@ void Relay::release_if_idle(Session& session, Link& lent) {
     return;
   }
   if (session.monitor != nullptr && lent.expects_lines()) return;
+  if (upstream.renewal.is_stale(lent.opening())) return drop_link(lent, LinkLoss::kUnwanted);
   if (&lent == session.pin) {
     session.set_pin(nullptr);
   } else {
@@ -685,7 +699,7 @@ Link* Relay::versioned_link(Upstream& upstream) {
     if (now_ < link.not_before()) return nullptr;
     open_link(link);
   }
-  return link.has_room() ? &link : nullptr;
+  return link.has_room() && !skips_replica(link) ? &link : nullptr;
 }
 
 void Relay::send_versioned(Link& link, std::string_view bytes, base::SlabId question,

@@ -39,11 +39,12 @@ void Relay::drop_link(Link& link, LinkLoss loss) {
     link.set_not_before(now_ + upstream.rules().backoff_max);
   } else if (!wanted) {
     ++(served ? upstream.counters.connections_lost : upstream.counters.connect_failures);
-    if (!served || now_ - link.since() < kYoungLink) {
-      upstream.on_failure(link, now_, random_);
-    } else {
-      ++upstream.counters.failures_in_a_row;
-    }
+    // Healthy servers close connections, too (idle time-outs, CLIENT KILL). A pause is needed only
+    // if the next connection may end as quickly.
+    const base::Duration age = now_ - link.since();
+    const bool was_useful =
+        loss == LinkLoss::kClosed && (link.has_answered() || age >= upstream.rules().backoff);
+    if (!served || (age < kYoungLink && !was_useful)) upstream.on_failure(link, now_, random_);
     const auto kind = upstream.down() && !was_down ? LinkEvent::Kind::kDown
                       : served                     ? LinkEvent::Kind::kLost
                                                    : LinkEvent::Kind::kFailed;
@@ -299,17 +300,19 @@ void Relay::end_request(Upstream& upstream, const Pending& pending, RequestEnd e
 void Relay::expire_link(Upstream& upstream, Link& link) {
   const auto& rules = upstream.rules();
   auto& pendings = link.pendings();
-  const bool limited = rules.request_timeout > base::Duration::zero();
   if (link.state() == LinkState::kConnecting || link.state() == LinkState::kHandshake) {
-    base::Instant deadline = link.since() + rules.connect_timeout;
-    if (limited && !pendings.empty() && pendings.front().arrival != base::kNever) {
-      deadline = std::min(deadline, pendings.front().arrival + rules.request_timeout);
+    // A busy server's host accepts the connection, and the greeting waits as a command does.
+    base::Instant deadline = link.state() == LinkState::kConnecting
+                                 ? link.since() + rules.connect_timeout
+                                 : std::max(link.since(), link.heard()) + rules.busy_timeout;
+    if (!pendings.empty() && pendings.front().arrival != base::kNever) {
+      deadline = std::min(deadline, deadline_of(pendings.front(), link));
     }
     if (deadline <= now_) return drop_link(link, LinkLoss::kTimedOut);
     return note_deadline(deadline);
   }
-  if (!limited) return;
   if (waits_for_client(link)) {
+    if (rules.request_timeout == base::Duration::zero()) return;  // reclaim_lent() has a limit
     const base::Instant deadline = deadline_of(pendings.front(), link);
     if (deadline <= now_)
       return drop_link(link, LinkLoss::kUnwanted);  // no failure of the server's

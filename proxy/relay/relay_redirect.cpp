@@ -4,7 +4,7 @@
 //   MOVED, ASK       the request goes on to the server that was named, behind what its client asked
 //                    there; the control thread is told to look again at who has which slot
 //   TRYAGAIN, CLUSTERDOWN, READONLY; MOVED to a server nobody knows; MOVED a second time
-//                    the request is held and asked again, until it was for request_timeout, or
+//                    the request is held and asked again, until it was for wait_limit(), or
 //                    the server has carried out what its client had sent behind it
 //
 // All of them were certainly not executed, so writes may be repeated. (What a script returns may
@@ -40,8 +40,6 @@ constexpr std::string_view kMovedAway =
     "-TRYAGAIN the key's slot has moved to another node: try again\r\n";
 constexpr std::string_view kAsking = "*1\r\n$6\r\nASKING\r\n";
 constexpr std::chrono::milliseconds kPause{20};
-/// Where request_timeout sets no limit.
-constexpr std::chrono::seconds kLongest{30};
 /// Since when a request is held is kept in these, in 16 bits: never 0, and not for longer than
 /// this.
 constexpr std::chrono::milliseconds kTick{16};
@@ -179,8 +177,7 @@ bool Relay::send_again(Session& session, Upstream& upstream, Pending pending,
 }
 
 void Relay::hold_request(Session& session, HeldRequest held) {
-  const base::Duration timeout = upstreams_[held.upstream]->rules().request_timeout;
-  const base::Duration limit = timeout > base::Duration::zero() ? timeout : kLongest;
+  const base::Duration limit = upstreams_[held.upstream]->rules().wait_limit();
   const size_t size = held.bytes.size();
   const uint16_t tick = tick_of(now_);
   if (held.pending.opcode == 0) held.pending.opcode = tick;  // since when

@@ -357,7 +357,7 @@ void Subscriptions::send(Upstream& upstream, Feed& feed,
   relay_.append_fragment(upstream.feed(), bytes_);
   if (feed.asked == feed.answered) {
     feed.oldest = relay_.now();
-    relay_.wake_in(upstream.rules().request_timeout);
+    relay_.wake_in(upstream.rules().wait_limit());
   }
   ++feed.asked;
 }
@@ -371,8 +371,8 @@ void Subscriptions::on_time(Upstream& upstream) {
     return relay_.wake_in(link.not_before() - relay_.now());
   }
   const Feed& feed = feed_of(upstream);
-  const base::Duration timeout = upstream.rules().request_timeout;
-  if (feed.asked == feed.answered || timeout == base::Duration::zero()) return;
+  const base::Duration timeout = upstream.rules().wait_limit();
+  if (feed.asked == feed.answered) return;
   if (feed.oldest + timeout <= relay_.now()) return relay_.drop_stuck(link);
   relay_.wake_in(feed.oldest + timeout - relay_.now());
 }

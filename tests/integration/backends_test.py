@@ -146,7 +146,7 @@ class Backends(harness.Test):
         self.addCleanup(silent.close)
         server = self.redis()
         proxy = self.quorate({"p": {"backends": [silent.address, server.address], "eject_after": 0,
-                                    "connect_timeout": "150ms", "request_timeout": "1h", **QUICK}})
+                                    "busy_timeout": "1s", "request_timeout": "1h", **QUICK}})
         (mine,), (other,) = self.keys_by_owner(proxy, [silent, server], 1)
         client, neighbour = self.client(proxy), self.client(proxy)
         client.send("SET", mine, "v")
@@ -190,7 +190,7 @@ class Backends(harness.Test):
 
     def test_ejected_ones_fail_at_once_and_come_back_after_probes(self):
         proxy, servers = self.redis_pool(2, eject_after=3, readmit_after=2, request_timeout="1h",
-                                         **QUICK)
+                                         busy_timeout="1s", **QUICK)
         (mine,), (other,) = self.keys_by_owner(proxy, servers, 1)
         client = self.client(proxy)
         servers[0].freeze()
@@ -204,7 +204,8 @@ class Backends(harness.Test):
         self.assertEqual(len(proxy.events("backend readmitted")), 1)
 
     def test_a_script_without_end_is_killed_though_its_server_was_ejected(self):
-        proxy, servers = self.redis_pool(3, eject_after=2, request_timeout="1h", **QUICK)
+        proxy, servers = self.redis_pool(3, eject_after=2, request_timeout="1h", busy_timeout="1s",
+                                         **QUICK)
         mine = self.keys_by_owner(proxy, servers, 1)[0][0]
         with Resp(servers[0].address) as direct:
             direct.ask("CONFIG", "SET", "busy-reply-threshold", "500")

@@ -263,7 +263,7 @@ class ManyBackends(harness.Test):
             self.assertEqual(self.proxy.reload().returncode, 0)
         change("backends =", 'request_timeout = "1s"\nbackends =')
         self.ends_with(change, self.servers[0], self.queues[0])
-        change('request_timeout = "1s"', 'request_timeout = "0s"')  # none
+        change('request_timeout = "1s"', 'busy_timeout = "1s"')
         self.ends_with(change, self.servers[1], self.queues[1])
 
     def ends_with(self, change, server, queue):

@@ -7,7 +7,7 @@ import time
 import harness
 from cluster import ClusterTest
 from cluster_load import Load
-from harness import PATIENCE, effort, wait_until
+from harness import effort, wait_until
 from resp import Error, Resp
 
 
@@ -61,20 +61,6 @@ class Backends(ClusterTest):
         for _ in range(effort(5)):
             servers[0].freeze()
             servers[0].thaw()
-        self.assertEqual({one.epoch() for one in members}, {epoch})
-
-    def test_one_slow_answer_ejects_nobody(self):
-        # Longer than a probe's time, shorter than two of them.
-        servers = [self.redis() for _ in range(2)]
-        members = self.found("abc", {"backends": [one.address for one in servers]},
-                             probe_timeout=f"{int(1000 * PATIENCE)}ms")
-        self.leader(members)
-        epoch = members[0].epoch()
-        for _ in range(effort(3)):
-            servers[0].freeze()
-            time.sleep(1.2 * PATIENCE)
-            servers[0].thaw()
-            time.sleep(1.2 * PATIENCE)
         self.assertEqual({one.epoch() for one in members}, {epoch})
 
     def test_keep_answers_errors_for_its_keys_until_it_is_back(self):

@@ -87,6 +87,8 @@ bool Stage::understand(std::string_view line) {
     loop_->flush();
   } else if (who == "drain") {
     loop_->drain();
+  } else if (who == "news") {
+    return tell_news(line);
   } else if (who == "show") {
     show();
   } else {
@@ -281,6 +283,19 @@ bool Stage::act(std::string_view who, std::string_view what) {
   } else {
     return false;
   }
+  return true;
+}
+
+bool Stage::tell_news(std::string_view text) {
+  const std::map<std::string_view, relay::BackendNews> names{
+      {"answers", relay::BackendNews::kAnswers},
+      {"unreachable", relay::BackendNews::kUnreachable},
+      {"readonly", relay::BackendNews::kReadonly},
+      {"replaced", relay::BackendNews::kReplaced}};
+  const std::string_view backend = next_word(text);
+  if (backend.size() != 1 || !names.contains(text)) return false;
+  loop_->relay().on_backend_news(static_cast<cluster::BackendId>(backend[0] - 'A'), names.at(text),
+                                 loop_->now());
   return true;
 }
 

@@ -11,6 +11,7 @@
 //   A~< message x hello           if the first is about (un)subscribing
 //   1 ends · breaks · takes 100 · takes nothing · takes all        A likewise
 //   A refuses · hangs · accepts · is silent    what becomes of its next connections
+//   news A answers · unreachable · readonly · replaced    from the control thread (BackendNews)
 //   time 500ms
 //   together … apart              the events between them happen in one turn of the loop
 //   drain
@@ -55,6 +56,7 @@ class Stage {
   bool set_option(std::string_view name, std::string_view value);
   bool speak(std::string_view who, std::string_view text, bool raw);
   bool act(std::string_view who, std::string_view what);
+  bool tell_news(std::string_view text);
   void let_pass(base::Duration duration);
   void show();
   void pump();

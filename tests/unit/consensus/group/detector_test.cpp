@@ -57,6 +57,20 @@ TEST_CASE("a probe without an answer fails at its deadline, and a late answer ch
   CHECK(watcher.sight().failures == 1);
 }
 
+TEST_CASE("an undecided probe is no evidence, also if it is told late") {
+  Watcher watcher;
+  watcher.answer(watcher.next(), true);
+  const uint64_t prompt = watcher.next().probe;
+  watcher.detector.on_result({.probe = prompt, .undecided = true}, watcher.now);
+  CHECK(watcher.sight().failures == 0);
+  CHECK(watcher.sight().answers == 1);
+  CHECK(watcher.sight().age == 200ms);
+  const uint64_t late = watcher.next().probe;
+  watcher.next();
+  watcher.detector.on_result({.probe = late, .undecided = true}, watcher.now);
+  CHECK(watcher.sight().failures == 0);
+}
+
 TEST_CASE("traffic that fails brings the next probe forward, but not again and again") {
   Watcher watcher;
   watcher.answer(watcher.next(), true);

@@ -27,11 +27,14 @@ struct Scene {
     backend->id = 7;
     backend->path = redis.socket();
     uv_loop_init(&loop);
-    prober.emplace(&loop, buffer, 1, [this](const ProbeResult& one) { results.push_back(one); });
+    prober.emplace(
+        &loop, buffer, 1, [this](const ProbeResult& one) { results.push_back(one); },
+        [](cluster::BackendId, relay::BackendNews) {});
     prober->set_targets({{.backend = backend,
                           .protocol = cluster::Protocol::kRedis,
                           .interval = {},
-                          .timeout = {}}});
+                          .timeout = {},
+                          .busy_timeout = 1h}});
   }
   Scene(const Scene&) = delete;
   Scene& operator=(const Scene&) = delete;
@@ -50,7 +53,7 @@ struct Scene {
 
 }  // namespace
 
-TEST_CASE("a probe that is ordered anew is not answered by the one before it") {
+TEST_CASE("a new order ends the round before it, and a frozen server has not failed by that") {
   Scene scene;
   scene.ask(1);
   scene.run_until(1);
@@ -63,6 +66,7 @@ TEST_CASE("a probe that is ordered anew is not answered by the one before it") {
   scene.ask(3);
   REQUIRE(scene.results.size() == 2);
   CHECK(!scene.results[1].answered);
+  CHECK(scene.results[1].undecided);
   CHECK(scene.results[1].order == 2);
   scene.redis.thaw();
   scene.run_until(3);

@@ -1,0 +1,32 @@
+// Renewal: when the connections to a backend were last made anew because it said that it is a
+// replica. A backend may really be a replica, and a script can imitate the error, so renewals are
+// at least a second apart. Pure; each Upstream has one.
+#pragma once
+
+#include <cstdint>
+
+#include "consensus/base/time.h"
+
+namespace quorate::link {
+
+class Renewal {
+ public:
+  /// Returns false if the last renewal is too recent. Otherwise all connections up to
+  /// `last_opening` (see Link::opening()) are stale from now on.
+  bool begin(uint64_t last_opening, base::Instant now) {
+    if (now < not_before_) return false;
+    not_before_ = now + kPause;
+    last_stale_ = last_opening;
+    return true;
+  }
+  /// Returns true if the connection is older than the last renewal.
+  bool is_stale(uint64_t opening) const { return opening <= last_stale_; }
+
+ private:
+  static constexpr base::Duration kPause = std::chrono::seconds(1);
+
+  base::Instant not_before_{};
+  uint64_t last_stale_ = 0;
+};
+
+}  // namespace quorate::link
