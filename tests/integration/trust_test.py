@@ -28,6 +28,13 @@ def open_session(nonce, member=0, coordinator=False):
                   struct.pack("<BI", coordinator, 0))
 
 
+def forged_forward(name, key):
+    """A transaction of one command, for session 1, with the highest term that a slot can have."""
+    header = struct.pack("<IIIIHQQI", 0, 0, 1, 1, 0, 1, (1 << 48) - 1, 99)
+    words = b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in (b"N2", name, key))
+    return header + struct.pack("<BBHIIIB", 1, 4, 0, 2, 0, 0, 0) + words
+
+
 def refused(member, reason):
     return member.proxy.metric("quorate_peer_refused_total", reason=reason)
 
@@ -130,17 +137,23 @@ class Observers(QuorumTest):
         voter = self.voter(backends=[self.redis().address for _ in range(3)], consistency="quorum")
         observer = self.join("o", [voter], self.pool, **RESTRICTED)
         wait_until(lambda: self.serves(observer), "the pool to serve")
-        # A transaction that claims "SYNC" as its key, with the highest term that a slot can have.
-        flush = struct.pack("<BBHIIIB", 1, 4, 0, 2, 0, 0, 0)
-        flush += b"$2\r\nN2\r\n$8\r\nFLUSHALL\r\n$4\r\nSYNC\r\n"
-        header = struct.pack("<IIIIHQQI", 0, 0, 1, 1, 0, 1, (1 << 48) - 1, 1)
         with Peer(voter.peer, OBSERVER_SECRET, restricted=True) as peer:
-            peer.send(FORWARD, header + flush)
+            peer.send(FORWARD, forged_forward(b"FLUSHALL", b"SYNC"))
             self.assertIn(b"-NOPERM", peer.receive(FORWARD_REPLY))
         with Resp(observer.proxy.address()) as client:
             self.assertEqual(client.ask("GET", "~o0"), b"x")
             self.assertEqual(client.ask_all([("MULTI",), ("INCR", "SYNC"), ("EXEC",)])[-1], [1])
             self.assertEqual(client.ask("EVAL", "return redis.call('INCR', KEYS[1])", 1, "SYNC"), 2)
+
+
+class SlotTerms(QuorumTest):
+    def test_a_forward_with_an_absurd_term_leaves_its_slot_in_service(self):
+        (voter,), _ = self.quorum(proxies="a")
+        with Peer(voter.peer, SECRET) as peer:
+            peer.send(FORWARD, forged_forward(b"INCR", b"k"))
+            peer.receive(FORWARD_REPLY)
+        with Resp(voter.proxy.address()) as client:
+            self.assertEqual(client.ask("INCR", "k"), 2)
 
 
 class Listener(FakeRedis):
