@@ -57,6 +57,15 @@ void Coordinator::State::note_seen(uint16_t slot, base::Term term) {
   }
 }
 
+/// A term of a configuration that this proxy does not know only says where commands go. If it were
+/// kept and wrong, it would stop the slot for ever.
+void Coordinator::State::note_seen_by_peer(uint16_t slot, base::Term term) {
+  if (term.configuration() <= table_->slot(slot).configuration) return note_seen(slot, term);
+  const cluster::SessionId session{term.session};
+  const bool is_other = session != self_ && table_->find_session(session) != nullptr;
+  if (is_other && slots_[slot].stage == Slot::Stage::kNotOurs) slots_[slot].owner = session;
+}
+
 void Coordinator::State::route(Operation& operation) {
   begin_step(operation, Stage::kRouting);
   const uint16_t slot = operation.key->slot;
@@ -122,7 +131,7 @@ void Coordinator::State::on_forward(GuestId id, const redis::ReplicatedCommand& 
     output.guests_ended.push_back({id, End::kFailed, refused});
     return;
   }
-  note_seen(slot, seen);
+  note_seen_by_peer(slot, seen);
   // The asker knows of the fence what is known here, and comes here nevertheless: whoever has set
   // the fence does not have the slot any more, and the group has recorded this one.
   if (table_->slot(slot).owner == self_ && seen == slots_[slot].seen && !is_leaving_) {
@@ -157,7 +166,7 @@ void Coordinator::State::on_forward_reply(ForwardId id, End end, std::string_vie
   }
   switch (end) {
     case End::kNotOwner:
-      if (const auto seen = base::parse_term(reply)) note_seen(slot, *seen);
+      if (const auto seen = base::parse_term(reply)) note_seen_by_peer(slot, *seen);
       if (slots_[slot].owner == operation.forwarded_to) slots_[slot].owner = {};
       // Both believe that the other one has it, as the group's record and a fence crossed.
       if (cluster::SessionId{slots_[slot].seen.session} == self_ && is_ours(slot) && !is_leaving_) {

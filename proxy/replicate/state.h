@@ -206,6 +206,7 @@ class Coordinator::State {
   /// Who is to take the slot if `lost` cannot be reached.
   cluster::SessionId candidate_of(uint16_t slot, cluster::SessionId lost);
   void note_seen(uint16_t slot, base::Term term);
+  void note_seen_by_peer(uint16_t slot, base::Term term);
 
   // ---- Slots (owning.cpp).
   void own(Operation& operation);
