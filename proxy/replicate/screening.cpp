@@ -38,6 +38,9 @@ bool Coordinator::State::is_credible(const Question& question, const acceptor::A
   using Kind = acceptor::AnswerKind;
   const About about = question.about;
   if (about == About::kFence || about == About::kPurge || about == About::kScan) return true;
+  if (answer.kind == Kind::kOtherConfiguration && mutated(Mutation::kReaderIgnoresConfiguration)) {
+    return true;
+  }
   if (answer.floor != base::Term{} && !is_credible_fence(question, answer.floor)) return false;
   if (mutated(Mutation::kBelieveAnyVersion)) return true;
   const Slot& state = slots_[question.slot];
@@ -101,9 +104,7 @@ void Coordinator::State::check_installed(const Question& question, const accepto
 }
 
 bool Coordinator::State::is_credible_fence(const Question& question, base::Term fence) {
-  if (mutated(Mutation::kBelieveAnyFence) || mutated(Mutation::kReaderIgnoresConfiguration)) {
-    return true;
-  }
+  if (mutated(Mutation::kBelieveAnyFence)) return true;
   const uint16_t slot = question.slot;
   const Slot& state = slots_[slot];
   if (fence <= std::max(state.seen, state.term)) return true;
