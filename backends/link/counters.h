@@ -35,11 +35,12 @@ struct BackendCounters {
   uint64_t replies = 0;   ///< answered in time
   uint64_t request_bytes = 0;
   uint64_t reply_bytes = 0;
-  uint64_t unavailable = 0;  ///< refused: certainly not executed
-  uint64_t unknown = 0;      ///< writes sent and not answered
-  uint64_t timed_out = 0;    ///< reads not answered in time
-  uint64_t retried = 0;      ///< reads asked a second time
-  uint64_t connects = 0;     ///< connections that became ready
+  uint64_t unavailable = 0;       ///< refused: certainly not executed
+  uint64_t unknown = 0;           ///< writes sent and not answered
+  uint64_t timed_out = 0;         ///< reads not answered in time
+  uint64_t retried = 0;           ///< reads asked a second time
+  uint64_t connects = 0;          ///< connections that became ready
+  uint64_t reply_mismatches = 0;  ///< times that replies did not match their requests
   uint64_t connect_failures = 0;
   uint64_t connections_lost = 0;
   uint64_t failures_in_a_row = 0;  ///< now: connections, time-outs; an answer resets it

@@ -17,12 +17,24 @@ void Link::close(base::ChunkPool& pool) {
   requests_.reset(pool);
   greeting_.clear(pool);
   pendings_.clear();
+  popped_ = 0;
+  fences = {};
   carry.release();
   answered_ = 0;
   scanned_ = 0;
   in_large_ = partly_delivered_ = expects_lines_ = false;
   wants_reading = true;
   wants_close = false;
+}
+
+std::string_view Link::copy_front_request(base::ChunkPool& pool, std::string& room) {
+  const Pending& front = pendings_.front();
+  // An upload that was answered before its end leaves no offset behind.
+  if (front.is_upload || answered_ < requests_.kept() || answered_ > front.end) return {};
+  requests_.release(pool, front_begin());  // the next requests then lie in the first chunk
+  room.resize(static_cast<size_t>(front.end - answered_));
+  requests_.copy_out(answered_, room.size(), room.data());
+  return room;
 }
 
 Link::Scan Link::scan(const char* begin, const char* end) {
@@ -40,7 +52,7 @@ Link::Scan Link::scan(const char* begin, const char* end) {
               static_cast<size_t>(binary_.body_left())};
     }
   }
-  if (expects_lines_ && state_ == LinkState::kReady) [[unlikely]]
+  if (expects_lines_ && state_ == LinkState::kReady && fences.in_flight.empty()) [[unlikely]]
     return scan_line(begin, end);
   const auto progress = resp_.feed(begin, end);
   return {progress.consumed, progress.done, progress.broken,

@@ -21,6 +21,7 @@
 #include <string_view>
 
 #include "backends/link/channel.h"
+#include "backends/link/fence_state.h"
 #include "backends/link/pending.h"
 #include "backends/link/request_queue.h"
 #include "backends/wire/memcached_binary.h"
@@ -47,8 +48,9 @@ enum class LinkState : uint8_t { kClosed, kConnecting, kHandshake, kReady, kReti
 struct ReplyPiece {
   const char* bytes = nullptr;
   size_t size = 0;
-  bool first = false;  ///< begins the reply
-  bool last = false;   ///< ends it
+  bool first = false;     ///< begins the reply
+  bool last = false;      ///< ends it
+  bool is_plain = false;  ///< it is whole, and holds at most one value
 
   bool whole() const { return first && last; }
   std::string_view view() const { return {bytes, size}; }
@@ -70,6 +72,7 @@ class Link : public Channel {
 
   uint32_t upstream() const { return upstream_; }
   Flavor flavor() const { return flavor_; }
+  bool speaks_resp() const { return flavor_ == Flavor::kResp2 || flavor_ == Flavor::kResp3; }
   LinkKind kind() const { return kind_; }
   bool is_lent() const { return kind_ >= LinkKind::kSide; }
   bool is_feed() const { return kind_ == LinkKind::kFeed; }
@@ -136,7 +139,22 @@ class Link : public Channel {
   void pop() {
     answered_ = pendings_.front().end;
     pendings_.pop_front();
+    ++popped_;
     partly_delivered_ = false;
+  }
+  /// The same for the first fence in flight.
+  void pop_fence() {
+    answered_ = fences.in_flight.front().end;
+    fences.in_flight.pop_front();
+  }
+  /// How many Pendings this connection has had, and how many of them are answered. Both wrap.
+  uint32_t pushed() const { return popped_ + pendings_.size(); }
+  uint32_t popped() const { return popped_; }
+  /// Returns the bytes of the front's request, empty if they are not kept. They are copied to
+  /// `room` if they do not lie in one piece.
+  std::string_view front_request(base::ChunkPool& pool, std::string& room) {
+    const std::string_view bytes = requests_.in_first_chunk(answered_, pendings_.front().end);
+    return !bytes.empty() ? bytes : copy_front_request(pool, room);
   }
 
   /// Bytes that may be written now, piece by piece.
@@ -166,16 +184,29 @@ class Link : public Channel {
     end_ = end;
   }
   ReadResult next_piece(ReplyPiece& piece) {
-    if (scanned_ == 0 && cursor_ != end_ && speaks_resp() && !in_large_) [[likely]] {
-      const size_t size = wire::whole_plain_reply(cursor_, end_);
+    if (scanned_ == 0 && cursor_ != end_ && !in_large_) [[likely]] {
+      size_t size = 0;
+      if (speaks_resp()) {
+        size = wire::whole_plain_reply(cursor_, end_);
+      } else if (flavor_ == Flavor::kMemcachedText) {
+        size = wire::whole_plain_text_reply(cursor_, end_);
+      }
       if (size != 0) [[likely]] {
-        piece = {.bytes = cursor_, .size = size, .first = true, .last = true};
+        piece = {.bytes = cursor_, .size = size, .first = true, .last = true, .is_plain = true};
         cursor_ += size;
         is_push_ = false;
         return ReadResult::kPiece;
       }
     }
     return scan_piece(piece);
+  }
+  /// The bytes that next_piece() has not given out yet.
+  std::string_view unread() const { return {cursor_, static_cast<size_t>(end_ - cursor_)}; }
+  /// Replaces them; a reply begins at the first of `bytes`. REQUIRES: not in_large_reply().
+  void read_from(std::string_view bytes) {
+    begin_bytes(bytes.data(), bytes.data() + bytes.size());
+    reset_scanner();
+    scanned_ = 0;
   }
   /// Keeps what next_piece() left, and lets go of the requests that were answered.
   void end_bytes(base::ChunkPool& pool) {
@@ -223,6 +254,7 @@ class Link : public Channel {
   void set_client_id(uint64_t id) { client_id_ = id; }
 
   base::SlabId owner{};  ///< of a lent link: the session that has it, or nobody
+  FenceState fences;
 
  private:
   struct Scan {
@@ -231,11 +263,11 @@ class Link : public Channel {
     bool broken;
     size_t missing;  // of the bulk, block or body that is not complete
   };
-  bool speaks_resp() const { return flavor_ == Flavor::kResp2 || flavor_ == Flavor::kResp3; }
   ReadResult scan_piece(ReplyPiece& piece);
   Scan scan(const char* begin, const char* end);
   static Scan scan_line(const char* begin, const char* end);
   void reset_scanner();
+  std::string_view copy_front_request(base::ChunkPool& pool, std::string& room);
   size_t announced_by(const char* first_line, size_t seen_and_missing) const;
 
   const uint32_t upstream_;
@@ -249,6 +281,7 @@ class Link : public Channel {
   bool expects_lines_ = false;
   uint16_t database_ = 0;
   uint32_t greeting_replies_left_ = 0;
+  uint32_t popped_ = 0;
   uint64_t opening_ = 0;
   uint64_t client_id_ = 0;
   base::Instant since_{};

@@ -22,7 +22,9 @@ enum class PendingKind : uint8_t {
 struct Pending {
   base::SlabId owner{};
   uint32_t slot = 0;
-  uint32_t detail = 0;  ///< redis: the database it runs in; else the dialect's business
+  /// Redis: the database it runs in. memcached binary: the client's opaque. memcached text: the
+  /// letter of a meta flag that quorate has added, or 0.
+  uint32_t detail = 0;
   base::Instant arrival{};
   uint64_t end = 0;  ///< offset behind its last byte in the connection's requests
   PendingKind kind = PendingKind::kDiscard;
@@ -35,6 +37,8 @@ struct Pending {
   /// The server may let it wait until `arrival`, for ever if that is kNever; then only the time
   /// limit begins. No measure of the server's speed.
   bool is_blocking : 1 = false;
+  bool needs_fences : 1 = false;  ///< its form is unknown: it is fenced again if it is sent again
+  uint8_t wrong_types = 0;        ///< redis: wire::ReplyTypes that its reply never has
 };
 static_assert(sizeof(Pending) == 40);
 

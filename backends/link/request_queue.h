@@ -66,6 +66,17 @@ class RequestQueue {
                            static_cast<size_t>(end - begin), target);
   }
 
+  /// The same for `count` bytes from `begin` on.
+  void copy_out(uint64_t begin, size_t count, char* target) const {
+    chain_.copy_out(static_cast<size_t>(begin - kept_), count, target);
+  }
+  /// Returns the bytes [begin, end); nothing if they do not all lie in the first chunk.
+  std::string_view in_first_chunk(uint64_t begin, uint64_t end) const {
+    const base::Chunk* first = chain_.head();
+    if (first == nullptr || begin < kept_ || begin > end || end - kept_ > first->size()) return {};
+    return {first->data() + first->begin + (begin - kept_), static_cast<size_t>(end - begin)};
+  }
+
   /// A new connection: offsets begin at 0, nothing is queued.
   void reset(base::ChunkPool& pool) {
     chain_.clear(pool);

@@ -305,6 +305,10 @@ BinaryReplyHeader read_binary_reply_header(const char* bytes) {
   return header;
 }
 
+void set_opaque(char* header, uint32_t opaque) {
+  std::memcpy(header + kOpaqueAt, &opaque, sizeof(opaque));
+}
+
 bool hides_reply(BinaryOpcode opcode, BinaryStatusCode status) {
   switch (opcode) {
     case Opcode::kGetQ:

@@ -153,6 +153,9 @@ inline void set_reply_opcode(char* header, BinaryOpcode opcode) {
   header[1] = static_cast<char>(opcode);
 }
 
+/// Writes `opaque`, byte for byte, into the request or reply that begins at `header`.
+void set_opaque(char* header, uint32_t opaque);
+
 /// True if the client is not to see this reply, because its opcode was a quiet one: the misses of
 /// the GET family, the successes of the others.
 bool hides_reply(BinaryOpcode opcode, BinaryStatusCode status);

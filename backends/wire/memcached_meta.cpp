@@ -185,6 +185,7 @@ Flags read_flags(size_t first, TextRequest& request) {
     if (!error.empty() && (letter != 'F' || flags.error.empty())) flags.error = error;
     if (kind == FlagKind::kMode && error.empty()) flags.mode = flag[1];
   }
+  request.has_foreign_flag = flags.foreign;
   request.quiet = flags.has('q');
   request.as_is &= !request.quiet;
   return flags;

@@ -68,7 +68,39 @@ bool begins(std::string_view line, const char (&beginning)[kSize]) {
   return line.size() >= kSize - 1 && are(line.data(), beginning);
 }
 
+/// "VALUE <key> <flags> <bytes>[ <cas>]", all of it here and nothing odd: read without looking for
+/// the line's end first. False: look closer.
+[[gnu::always_inline]] inline bool read_plain_value_line(const char*& p, const char* end,
+                                                         int64_t& data_size) {
+  if (end - p < 8 || !are(p, "VALUE ")) return false;
+  const char* key = p + 6;
+  const char* at = find_blank(p, key, end);
+  if (at == key || end - at < 4 || *at != ' ') return false;
+  uint64_t ignored = 0;
+  uint64_t size = 0;
+  if (!read_digits(++at, end, ignored) || at == end || *at != ' ') return false;
+  const char* digits = ++at;
+  if (!read_digits(at, end, size) || size > INT32_MAX) return false;
+  if (*digits == '0' && at - digits > 1) return false;
+  if (at < end && *at == ' ' && !read_digits(++at, end, ignored)) return false;
+  if (end - at < 2 || !are(at, "\r\n")) return false;
+  p = at + 2;
+  data_size = static_cast<int64_t>(size) + 2;
+  return true;
+}
+
 }  // namespace
+
+size_t whole_plain_text_reply(const char* begin, const char* end) {
+  if (end - begin >= 8 && are(begin, "STORED\r\n")) return 8;
+  const char* p = begin;
+  int64_t data_size = 0;  // with its CR LF
+  if (read_plain_value_line(p, end, data_size)) {
+    if (end - p < data_size || !are(p + data_size - 2, "\r\n")) return 0;
+    p += data_size;
+  }
+  return end - p >= 5 && are(p, "END\r\n") ? static_cast<size_t>(p + 5 - begin) : 0;
+}
 
 TextReplyKind classify_text_reply(std::string_view line) {
   if (line.size() < 3) return TextReplyKind::kOther;
@@ -128,26 +160,6 @@ TextReplyScanner::Step TextReplyScanner::read_line(std::string_view line) {
   }
 }
 
-/// "VALUE <key> <flags> <bytes>[ <cas>]", all of it here and nothing odd: read without looking for
-/// the line's end first. False: look closer.
-bool TextReplyScanner::read_plain_value_line(const char*& p, const char* end) {
-  if (end - p < 8 || !are(p, "VALUE ")) return false;
-  const char* key = p + 6;
-  const char* at = find_blank(p, key, end);
-  if (at == key || end - at < 4 || *at != ' ') return false;
-  uint64_t ignored = 0;
-  uint64_t size = 0;
-  if (!read_digits(++at, end, ignored) || at == end || *at != ' ') return false;
-  const char* digits = ++at;
-  if (!read_digits(at, end, size) || size > INT32_MAX) return false;
-  if (*digits == '0' && at - digits > 1) return false;
-  if (at < end && *at == ' ' && !read_digits(++at, end, ignored)) return false;
-  if (end - at < 2 || !are(at, "\r\n")) return false;
-  p = at + 2;
-  data_left_ = static_cast<int64_t>(size) + 2;
-  return true;
-}
-
 bool TextReplyScanner::read_data(const char*& p, const char* end) {
   const int64_t part = std::min<int64_t>(std::max<int64_t>(data_left_ - 2, 0), end - p);
   p += part;
@@ -174,7 +186,7 @@ TextReplyScanner::Progress TextReplyScanner::feed(const char* begin, const char*
       }
     }
     const bool lists_values = first_ || kind_ == TextReplyKind::kValues;
-    if (lists_values && read_plain_value_line(p, end)) {
+    if (lists_values && read_plain_value_line(p, end, data_left_)) {
       first_ = false;
       kind_ = TextReplyKind::kValues;
       continue;

@@ -37,6 +37,10 @@ enum class TextReplyKind : uint8_t {
   kOther,  ///< STORED, NOT_FOUND, TOUCHED, a number, VERSION …
 };
 
+/// Returns the size of the reply at `begin` if it is here whole and is STORED, END or a single hit:
+/// by far the most common. Returns 0 for any other, which a TextReplyScanner looks at.
+size_t whole_plain_text_reply(const char* begin, const char* end);
+
 class TextReplyScanner {
  public:
   struct Progress {
@@ -61,7 +65,6 @@ class TextReplyScanner {
   Step read_line(std::string_view line);
   /// Negative: the length was none.
   Step expect_data(int64_t size);
-  bool read_plain_value_line(const char*& p, const char* end);
   /// Takes data from [p, end). False: its end is not where the length says.
   bool read_data(const char*& p, const char* end);
 

@@ -113,7 +113,7 @@ std::string_view name_of(TextVerb verb) {
 }
 
 void reset(TextRequest& request) {
-  request.as_is = false;
+  request.as_is = request.has_foreign_flag = false;
   request.noreply = request.quiet = request.key_is_base64 = request.has_exptime = false;
   request.swallows = request.echoes = request.closes = false;
   request.answer = {};

@@ -73,7 +73,8 @@ struct TextRequest {
   bool noreply = false;  ///< the client wants no reply whatever happens
   bool quiet = false;    ///< meta `q`: no reply when it is the expected one
   bool key_is_base64 = false;
-  bool has_exptime = false;  ///< flush_all only: `exptime` was given
+  bool has_foreign_flag = false;  ///< meta only: a flag that memcached 1.6.18 does not know
+  bool has_exptime = false;       ///< flush_all only: `exptime` was given
 
   // kAnswered
   bool swallows = false;  ///< value_size + 2 bytes follow, to be dropped through a TextDataScanner

@@ -69,6 +69,7 @@ void add(link::BackendCounters& sum, const link::BackendCounters& more) {
   sum.connects += more.connects;
   sum.connect_failures += more.connect_failures;
   sum.connections_lost += more.connections_lost;
+  sum.reply_mismatches += more.reply_mismatches;
   sum.in_flight += more.in_flight;
   sum.connected += more.connected;
   for (size_t i = 0; i < sum.latency.buckets.size(); ++i) {
@@ -348,6 +349,8 @@ std::string render_metrics(const relay::ServingPlan& plan, const std::vector<Wor
               &Backend::connect_failures);
   per_backend("quorate_backend_connections_lost_total", "counter",
               "Connections lost after they were ready.", &Backend::connections_lost);
+  per_backend("quorate_backend_reply_mismatches_total", "counter",
+              "Times that replies did not match their requests.", &Backend::reply_mismatches);
   page.family("quorate_backend_latency_seconds", "histogram",
               "From a command's arrival to its reply.");
   each_backend(

@@ -252,6 +252,13 @@ void Process::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent
     const std::string label = label_of(event.upstream);
     const std::string pool = pool_of(event.upstream);
     switch (event.kind) {
+      case relay::LinkEvent::Kind::kMismatch:
+        io::log_warn("replies out of step", {{"pool", pool},
+                                             {"backend", label},
+                                             {"why", event.mismatch},
+                                             {"clients_closed", event.closed_clients},
+                                             {"worker", worker}});
+        continue;  // this says nothing about the backend's health
       case relay::LinkEvent::Kind::kDown:
         io::log_warn("backend down",
                      {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});

@@ -33,10 +33,11 @@ Join& Broadcast::open(Session& session, JoinKind kind, bool is_write, bool is_si
   return join;
 }
 
-void Broadcast::send(Session& session, Join& join, std::string_view bytes) {
+void Broadcast::send(Session& session, Join& join, std::string_view bytes, bool needs_fences) {
   for (uint32_t i = 0; i < recipients_.size(); ++i) {
     link::Link* link = recipients_[i].link;
     if (link == nullptr) continue;
+    const ReplyGuard::Fenced fenced(relay_.guard(), *link, needs_fences);
     relay_.append_fragment(*link, bytes);
     relay_.forward_fragment(session, *link, join, i, join.is_write);
   }

@@ -25,7 +25,7 @@ class Broadcast {
 
   /// REQUIRES: pick() said kLink.
   Join& open(Session& session, JoinKind kind, bool is_write, bool is_silent);
-  void send(Session& session, Join& join, std::string_view bytes);
+  void send(Session& session, Join& join, std::string_view bytes, bool needs_fences);
 
  private:
   struct Recipient {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "backends/wire/memcached_login.h"
+#include "backends/wire/memcached_match.h"
 #include "consensus/base/text.h"
 #include "proxy/relay/broadcast.h"
 #include "proxy/relay/stats_sum.h"
@@ -26,6 +27,10 @@ bool only_reads(BinaryOpcode loud) {
     case BinaryOpcode::kStat: return true;
     default: return false;
   }
+}
+
+bool has_odd_topic(const wire::BinaryRequest& request) {
+  return request.loud == BinaryOpcode::kStat && !wire::is_plain_stats_topic(request.key);
 }
 
 BinaryStatusCode status_of(std::string_view reply) {
@@ -168,15 +173,17 @@ bool MemcachedBinaryDialect::dispatch(Session& session, const char* frame) {
 
 Relay::RequestTraits MemcachedBinaryDialect::traits() const {
   return {.is_write = !only_reads(request_.loud),
-          .shape = request_.quiet ? kReopcode : kAsIs,
+          .shape = kReopcode,
           .opcode = static_cast<uint16_t>(request_.opcode),
           .detail = request_.opaque};
 }
 
 std::string_view MemcachedBinaryDialect::forwarded_form(const char* frame) {
-  if (request_.as_is) return {frame, request_.size};
+  const bool has_key = !request_.key.empty() && request_.loud != BinaryOpcode::kStat;
+  if (request_.as_is && !has_key) return {frame, request_.size};
   text_.clear();
   wire::append_loud(request_, text_);
+  if (has_key) wire::set_opaque(text_.data(), ++last_opaque_);
   text_.append(frame + request_.value_offset, request_.size - request_.value_offset);
   return text_;
 }
@@ -190,6 +197,7 @@ bool MemcachedBinaryDialect::to_one(Session& session, link::Upstream& upstream, 
     case Relay::Pick::kLink: break;
   }
   const std::string_view bytes = forwarded_form(frame);
+  const ReplyGuard::Fenced fenced(relay_.guard(), *link, has_odd_topic(request_));
   relay_.forward(session, *link, bytes.data(), bytes.size(), traits());
   return true;
 }
@@ -208,7 +216,7 @@ bool MemcachedBinaryDialect::to_all(Session& session, JoinKind kind, const char*
   join.opcode = static_cast<uint16_t>(request_.opcode);
   join.opaque = request_.opaque;
   join.memory.keys = request_.key;
-  broadcast.send(session, join, forwarded_form(frame));
+  broadcast.send(session, join, forwarded_form(frame), has_odd_topic(request_));
   return true;
 }
 
@@ -225,6 +233,7 @@ bool MemcachedBinaryDialect::shape(const link::Pending& pending, char* bytes, si
   const auto opcode = static_cast<BinaryOpcode>(pending.opcode);
   if (wire::hides_reply(opcode, wire::read_binary_reply_header(bytes).status)) return false;
   wire::set_reply_opcode(bytes, opcode);
+  wire::set_opaque(bytes, pending.detail);
   return true;
 }
 

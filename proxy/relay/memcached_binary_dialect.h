@@ -1,5 +1,7 @@
 // MemcachedBinaryDialect: what memcached's binary requests mean to the relay. Quiet ones travel in
-// their loud form; replies get the client's opcode back, or are hidden.
+// their loud form; replies get the client's opcode back, or are hidden. Requests with a key travel
+// with an opaque of quorate's own, as clients often use the same one; replies get the client's
+// back.
 #pragma once
 
 #include <string>
@@ -29,7 +31,7 @@ class MemcachedBinaryDialect final : public Dialect {
   void forget(Session&) override {}
 
  private:
-  static constexpr uint8_t kReopcode = kOwnShapes;  // Pending::opcode is the client's
+  static constexpr uint8_t kReopcode = kOwnShapes;  // Pending::opcode and detail are the client's
 
   size_t begin_large(Session& session);
   size_t answer(Session& session);
@@ -47,6 +49,7 @@ class MemcachedBinaryDialect final : public Dialect {
   Relay& relay_;
   wire::BinaryRequest request_;
   std::string text_;
+  uint32_t last_opaque_ = 0;
 };
 
 }  // namespace quorate::relay

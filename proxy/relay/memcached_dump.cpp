@@ -14,7 +14,7 @@
 //
 // "stats cachedump" lists keys as they are, and one that came in base64 or by the binary protocol
 // may hold line ends: what looks like the end of its list may be none. So its connections are used
-// once.
+// once. The same holds for mgdump, which encodes only keys that came in base64.
 #include "backends/wire/memcached_reply.h"
 #include "proxy/relay/memcached_text_dialect.h"
 
@@ -38,7 +38,7 @@ bool MemcachedTextDialect::begin_dump(Session& session) {
   auto dump = std::make_unique<session::Dump>();
   wire::append_canonical(request_, dump->request);
   dump->upstreams.assign(members.begin(), members.end());
-  dump->is_raw = is_raw;
+  dump->is_raw = is_raw || request_.words[0] == "mgdump";
   session.dump = std::move(dump);
   relay_.begin_dump(session);
   go_on(session);

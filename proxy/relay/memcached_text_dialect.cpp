@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "backends/wire/memcached_login.h"
+#include "backends/wire/memcached_match.h"
 #include "backends/wire/memcached_reply.h"
+#include "consensus/base/text.h"
 #include "proxy/relay/broadcast.h"
 #include "proxy/relay/stats_sum.h"
 
@@ -31,6 +33,22 @@ std::string_view telling_reply(const std::vector<std::string_view>& replies) {
   const auto other =
       std::ranges::find_if(replies, [](std::string_view reply) { return reply != kOk; });
   return other != replies.end() ? *other : kOk;
+}
+
+/// Returns the letter of the flag that lets the reply to a meta command be told from others; 0 if
+/// none is needed or possible.
+char flag_to_add(const wire::TextRequest& request) {
+  if (request.verb != TextVerb::kMetaGet && request.verb != TextVerb::kMetaArithmetic) return 0;
+  const auto has = [&request](char letter) {
+    return std::any_of(request.words.begin() + 1, request.words.end(),
+                       [letter](std::string_view word) { return word.starts_with(letter); });
+  };
+  const bool has_room =
+      request.words.size() + 2 < limits::kMemcachedMetaFlags &&
+      request.line_size + limits::kMemcachedOpaqueBytes < limits::kMemcachedLineBytes;
+  if (!has_room || has('k')) return 0;
+  if (!request.key_is_base64) return 'k';
+  return has('O') ? '\0' : 'O';  // such a key may come back with line ends in it
 }
 
 }  // namespace
@@ -199,6 +217,10 @@ bool MemcachedTextDialect::dispatch(Session& session, const char* frame) {
     case TextVerb::kAdmin:
       if (may_operate(session)) return to_all(session, JoinKind::kTextFirst, frame);
       return request_.noreply || say(session, wire::admin_refusal(request_));
+    case TextVerb::kMetaGet:
+    case TextVerb::kMetaSet:
+    case TextVerb::kMetaDelete:
+    case TextVerb::kMetaArithmetic: return send_meta(session, frame);
     case TextVerb::kMetaNoop: return say(session, "MN");
     case TextVerb::kUnknown: return say(session, "ERROR");
     default: return to_owner(session, frame);
@@ -242,7 +264,7 @@ std::string_view MemcachedTextDialect::forwarded_form(const char* frame) {
 }
 
 bool MemcachedTextDialect::to_owner(Session& session, const char* frame) {
-  return to_one(session, relay_.upstream_for(relay_.pool(session.pool), request_.key()), frame);
+  return to_one(session, relay_.upstream_for_one(relay_.pool(session.pool), request_.key()), frame);
 }
 
 bool MemcachedTextDialect::to_any(Session& session, const char* frame) {
@@ -262,9 +284,57 @@ bool MemcachedTextDialect::to_one(Session& session, link::Upstream& upstream, co
   return true;
 }
 
+// A meta reply names neither key nor opaque unless the request asks for one. So the commands that
+// return data do ask; the ReplyGuard compares the flag and removes it. A command with an unknown
+// flag gets a lent connection, as a value could pass for the reply to a text fence.
+bool MemcachedTextDialect::send_meta(Session& session, const char* frame) {
+  link::Upstream& upstream = relay_.upstream_for(relay_.pool(session.pool), request_.key());
+  link::Link* link = nullptr;
+  const auto use = request_.has_foreign_flag ? Relay::Use::kLarge : Relay::Use::kAny;
+  switch (relay_.pick_link(session, upstream, use, link)) {
+    case Relay::Pick::kWait: return false;
+    case Relay::Pick::kUnavailable: return refuse(session, upstream, false);
+    case Relay::Pick::kLink: break;
+  }
+  if (request_.has_foreign_flag) link->fences.ran_unknown = true;
+  Relay::RequestTraits checked = traits();
+  const char flag = flag_to_add(request_);
+  std::string_view bytes;
+  if (flag == 0) {
+    bytes = forwarded_form(frame);
+  } else {
+    text_.clear();
+    wire::append_canonical(request_, text_);
+    text_.replace(text_.size() - 2, 2, {' ', flag});
+    if (flag == 'O') base::append_number(text_, ++last_opaque_);
+    bytes = text_.append("\r\n");
+    checked.detail = static_cast<unsigned char>(flag);
+  }
+  relay_.forward(session, *link, bytes.data(), bytes.size(), checked);
+  return true;
+}
+
+/// Returns true if the command at hand, which goes to all backends, has words that are passed on
+/// unchecked, or a reply that shows keys as they are.
+bool MemcachedTextDialect::needs_fences() const {
+  if (request_.verb != TextVerb::kStats) return request_.verb == TextVerb::kAdmin;
+  std::string topic;
+  for (const std::string_view word : request_.words)
+    topic.append(topic.empty() ? "" : " ").append(word);
+  return !wire::is_plain_stats_topic(topic);
+}
+
 bool MemcachedTextDialect::to_all(Session& session, JoinKind kind, const char* frame) {
   const auto& members = relay_.pool(session.pool).plan->members;
-  if (members.size() == 1) return to_any(session, frame);
+  const bool is_fenced = needs_fences();
+  if (is_fenced && session.side != nullptr) {  // a lent connection would not hold the reply
+    session.wait = Wait::kAnswered;
+    return false;
+  }
+  if (members.size() == 1) {
+    if (!is_fenced) return to_any(session, frame);
+    kind = JoinKind::kTextFirst;  // the reply passes as it is
+  }
   Broadcast broadcast(relay_);
   switch (broadcast.pick(session, may_write())) {
     case Relay::Pick::kWait: return false;
@@ -273,7 +343,7 @@ bool MemcachedTextDialect::to_all(Session& session, JoinKind kind, const char* f
   }
   Join& join = broadcast.open(session, kind, may_write(), request_.noreply);
   if (!request_.words.empty()) join.memory.keys = request_.words[0];
-  broadcast.send(session, join, forwarded_form(frame));
+  broadcast.send(session, join, forwarded_form(frame), is_fenced);
   return true;
 }
 

@@ -50,6 +50,8 @@ class MemcachedTextDialect final : public Dialect {
   bool to_any(Session& session, const char* frame);
   bool to_one(Session& session, link::Upstream& upstream, const char* frame);
   bool to_all(Session& session, JoinKind kind, const char* frame);
+  bool send_meta(Session& session, const char* frame);
+  bool needs_fences() const;
   bool begin_dump(Session& session);
   bool retrieve(Session& session, std::string_view head, const std::vector<std::string_view>& keys);
   std::string_view forwarded_form(const char* frame);
@@ -65,6 +67,7 @@ class MemcachedTextDialect final : public Dialect {
   Relay& relay_;
   wire::TextRequest request_;
   std::string text_;
+  uint32_t last_opaque_ = 0;  // that send_meta() has added
 
   // retrieve(): one line to one backend; a backend may get several.
   struct Part {

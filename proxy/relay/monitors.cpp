@@ -14,9 +14,11 @@ using session::Monitor;
 namespace {
 
 /// What proxies say of their own, all the time: how connections begin, which database is meant
-/// (each line says it, too), whether a command is known, and the probes (redis::kProbe).
+/// (each line says it, too), whether a command is known, the probes (redis::kProbe), and the fences
+/// (link::Fence).
 constexpr std::string_view kOwnWords[] = {
-    "\"HELLO\"", "\"AUTH\"", "\"SELECT\"", "\"COMMAND\" \"INFO\"", "\"Ping\"",
+    "\"HELLO\"",           "\"AUTH\"", "\"SELECT\"", "\"COMMAND\" \"INFO\"", "\"Ping\"",
+    "\"ECHO\" \"QUORATE-",
 };
 
 bool is_of_proxies(std::string_view line) {

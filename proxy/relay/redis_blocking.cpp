@@ -157,6 +157,7 @@ bool RedisDialect::block_on_one(Session& session, const CommandSpec& spec, link:
   const base::Instant until = patience_with(raw);
   const bool is_write =
       !spec.flags.has(wire::CommandFlag::kReadonly) && spec.id != RedisCommand::kWait;
+  if (!form_of(spec).is_known) session.pin->fences.ran_unknown = true;
   relay_.forward_blocking(session, raw, {.is_write = is_write, .detail = session.database}, until);
   if (session.has_left) stop_waiting(session);
   return true;

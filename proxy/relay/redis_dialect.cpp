@@ -117,8 +117,13 @@ bool RedisDialect::send_for(Session& session, const CommandSpec& spec, link::Ups
     forward_config_get(session, *link, raw);
     return true;
   }
+  const wire::CommandForm form = form_of(spec);
+  const ReplyGuard::Fenced fenced(relay_.guard(), *link, !form.is_known);
   relay_.forward(session, *link, raw.data(), raw.size(),
-                 {.is_write = may_write(spec), .shape = shape, .detail = session.database});
+                 {.is_write = may_write(spec),
+                  .shape = shape,
+                  .detail = session.database,
+                  .wrong_types = form.wrong_types});
   return true;
 }
 
@@ -140,15 +145,17 @@ void RedisDialect::forward_config_get(Session& session, link::Link& link, std::s
   if (is_ordinary) [[likely]] {
     const CommandSpec& spec = *lookup.spec;
     const uint8_t key = wire::lone_key_of(spec.id);
-    if (key != 0) [[likely]] {
+    const wire::CommandForm form = form_of(spec);
+    if (key != 0 && form.is_known) [[likely]] {
       link::Upstream& upstream =
-          relay_.upstream_for(relay_.pool(session.pool), request_.arguments[key]);
+          relay_.upstream_for_one(relay_.pool(session.pool), request_.arguments[key]);
       link::Link* link = upstream.plain_link(session.flavor, session.id.place);
       if (link != nullptr && link->has_room() && link->database() == session.database) [[likely]] {
         session.last_command = static_cast<uint16_t>(spec.id);
-        relay_.forward(
-            session, *link, raw.data(), raw.size(),
-            {.is_write = !spec.flags.has(CommandFlag::kReadonly), .detail = session.database});
+        relay_.forward(session, *link, raw.data(), raw.size(),
+                       {.is_write = !spec.flags.has(CommandFlag::kReadonly),
+                        .detail = session.database,
+                        .wrong_types = form.wrong_types});
         return true;
       }
     }
@@ -619,7 +626,7 @@ bool RedisDialect::publish(Session& session, const CommandSpec& spec, std::strin
   join.opcode = static_cast<uint16_t>(spec.id);
   join.memory.keys = channel;
   relay_.append_fragment(*link, raw);
-  relay_.forward_fragment(session, *link, join, 0, true);
+  relay_.forward_fragment(session, *link, join, 0, true, form_of(spec).wrong_types);
   return true;
 }
 
@@ -648,9 +655,12 @@ bool RedisDialect::to_all(Session& session, const CommandSpec& spec, wire::Reply
       case Relay::Pick::kLink: break;
     }
   }
+  const wire::CommandForm form = form_of(spec);
   if (parts_.size() == 1) {
-    relay_.forward(session, *parts_[0].link, raw.data(), raw.size(),
-                   {.is_write = may_write(spec), .detail = session.database});
+    const ReplyGuard::Fenced fenced(relay_.guard(), *parts_[0].link, !form.is_known);
+    relay_.forward(
+        session, *parts_[0].link, raw.data(), raw.size(),
+        {.is_write = may_write(spec), .detail = session.database, .wrong_types = form.wrong_types});
     return true;
   }
   Join& join =
@@ -661,8 +671,9 @@ bool RedisDialect::to_all(Session& session, const CommandSpec& spec, wire::Reply
     join.opaque = static_cast<uint32_t>(relay_.random().below(parts_.size()));
   }
   for (uint32_t i = 0; i < parts_.size(); ++i) {
+    const ReplyGuard::Fenced fenced(relay_.guard(), *parts_[i].link, !form.is_known);
     relay_.append_fragment(*parts_[i].link, raw);
-    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write);
+    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write, form.wrong_types);
   }
   return true;
 }
@@ -750,7 +761,8 @@ bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route 
     join.memory.order.assign(owners_.begin(), owners_.end());
   }
   for (uint32_t i = 0; i < parts_.size(); ++i) {
-    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write);
+    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
+                            form_of(spec).wrong_types);
   }
   return true;
 }
@@ -777,7 +789,8 @@ bool RedisDialect::send_by_slot(Session& session, const CommandSpec& spec, wire:
   }
   for (uint32_t i = 0; i < parts_.size(); ++i) {
     relay_.append_fragment(*parts_[i].link, texts[i]);
-    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write);
+    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
+                            form_of(spec).wrong_types);
   }
   return true;
 }

@@ -15,6 +15,7 @@
 
 #include "backends/redis/replicated_command.h"
 #include "backends/wire/command_reply.h"
+#include "backends/wire/known_forms.h"
 #include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/route_class.h"
@@ -144,6 +145,10 @@ class RedisDialect final : public Dialect {
                                  std::string_view raw);
   bool dispatch_permitted(Session& session, const wire::CommandSpec& spec, std::string_view raw);
   bool dispatch_inline(Session& session);
+  /// What is known of the command at hand, with its options.
+  wire::CommandForm form_of(const wire::CommandSpec& spec) const {
+    return wire::form_of(spec.id, request_.arguments);
+  }
   bool route(Session& session, const wire::CommandSpec& spec, std::string_view raw);
   bool may_replicate(const Session& session, const wire::CommandSpec& spec) const;
   bool is_held_up(const Session& session, const wire::CommandSpec& spec) const;

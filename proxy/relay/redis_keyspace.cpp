@@ -76,8 +76,10 @@ bool RedisDialect::scan(Session& session, const CommandSpec& spec, std::string_v
   text_.clear();
   wire::append_command(text_, arguments);
   Join& join = relay_.open_join(session, JoinKind::kScan, 1, false);
+  const wire::CommandForm form = form_of(spec);
+  const ReplyGuard::Fenced fenced(relay_.guard(), *link, !form.is_known);
   relay_.append_fragment(*link, text_);
-  relay_.forward_fragment(session, *link, join, 0, false);
+  relay_.forward_fragment(session, *link, join, 0, false, form.wrong_types);
   return true;
 }
 

@@ -344,6 +344,7 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
   } else {
     relay_.forward(session, *session.pin, raw.data(), raw.size(), {.detail = session.database});
   }
+  if (!form_of(spec).is_known) session.pin->fences.ran_unknown = true;
   ++transaction.queue_length;
   return true;
 }
@@ -369,6 +370,7 @@ bool RedisDialect::begin_there(Session& session, link::Upstream& upstream) {
   for (const std::string& command : transaction.queued) {
     relay_.forward_quietly(session, *session.pin, command, session.database);
   }
+  if (!transaction.queued.empty()) session.pin->fences.ran_unknown = true;  // scripts, mostly
   transaction.queued.clear();
   return true;
 }

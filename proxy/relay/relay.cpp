@@ -34,6 +34,7 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
     : worker_(worker),
       facts_(facts),
       random_(seed),
+      guard_(*this, ~seed),
       redis_(std::make_unique<RedisDialect>(*this)),
       memcached_text_(std::make_unique<MemcachedTextDialect>(*this)),
       memcached_binary_(std::make_unique<MemcachedBinaryDialect>(*this)),
@@ -235,6 +236,7 @@ void Relay::on_time(base::Instant now) {
       }
     }
   }
+  guard_.on_time();
   sweep_idle_sessions();
   check_paused_readers();
   forget_late_leavers();

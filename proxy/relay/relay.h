@@ -33,6 +33,7 @@
 #include "proxy/relay/monitors.h"
 #include "proxy/relay/notice.h"
 #include "proxy/relay/process_facts.h"
+#include "proxy/relay/reply_guard.h"
 #include "proxy/relay/serving_plan.h"
 #include "proxy/relay/subscriptions.h"
 #include "proxy/replicate/output.h"
@@ -98,12 +99,16 @@ struct LinkEvent {
     kMoved,     ///< it redirects commands, or is no primary (any more)
     kLate,      ///< it owes a reply and has sent nothing for link::kLateReply
     kReadonly,  ///< a plain backend says that it is a replica: its connections are made anew
+    kMismatch,  ///< its replies did not match their requests
   };
   uint32_t upstream;
   Kind kind;
   LinkLoss loss;
   uint32_t failures_in_a_row;  ///< of this worker with this backend
   std::string refusal;         ///< what the server said, if it refused the greeting
+
+  std::string_view mismatch{};  ///< kMismatch: what was noticed; a constant
+  uint32_t closed_clients = 0;  ///< kMismatch
 };
 
 class Relay {
@@ -218,10 +223,16 @@ class Relay {
   base::WallTime wall_time() const { return wall_time_; }
   base::Random& random() { return random_; }
   Logins& logins() { return logins_; }
+  ReplyGuard& guard() { return guard_; }
 
   [[gnu::always_inline]] link::Upstream& upstream_for(PoolRuntime& pool, std::string_view key) {
     const PoolPlan& plan = *pool.plan;
     return *upstreams_[plan.members[plan.placement.owner(key, random_)]];
+  }
+  /// The same for the only key of a command, which is not hashed if the pool has one backend.
+  [[gnu::always_inline]] link::Upstream& upstream_for_one(PoolRuntime& pool, std::string_view key) {
+    const auto& members = pool.plan->members;
+    return members.size() == 1 ? *upstreams_[members.front()] : upstream_for(pool, key);
   }
   /// The first available backend from the session's own place on; the first if none is.
   link::Upstream& any_upstream(PoolRuntime& pool, const Session& session);
@@ -294,6 +305,7 @@ class Relay {
     uint16_t opcode = 0;
     uint32_t detail = 0;
     bool is_upload = false;
+    wire::ReplyTypes wrong_types = 0;
   };
   /// Sends the bytes and opens the slot that their reply will fill.
   void forward(Session& session, link::Link& link, const char* bytes, size_t count,
@@ -337,7 +349,7 @@ class Relay {
   /// Bytes of a request whose reply will be a part of a join's, to be completed by
   void append_fragment(link::Link& link, std::string_view bytes);
   void forward_fragment(Session& session, link::Link& link, Join& join, uint32_t fragment,
-                        bool is_write);
+                        bool is_write, wire::ReplyTypes wrong_types = 0);
   /// The relay's own question on behalf of `session`, which waits: dialect gets the answer.
   void ask(Session& session, link::Link& link, std::string_view bytes, uint32_t question);
   /// SELECTs `database` on the link to find out whether the backend has it.
@@ -443,6 +455,8 @@ class Relay {
   bool is_paused(const PoolRuntime& pool) const { return any_pause_ && now_ < pool.paused_until; }
 
  private:
+  friend class ReplyGuard;
+
   // A piece this large is worth borrowing from the read buffer instead of copying it.
   static constexpr size_t kThroughBytes = 8 * limits::kKiB;
   // After a large reply a session prefers a side link until so many small ones have come.
@@ -570,6 +584,7 @@ class Relay {
   bool is_hidden(Session& session, link::Pending& pending, const link::ReplyPiece& piece);
   bool ask_again_aside(link::Link& link, const link::Pending& pending, Session& session);
   void finish_pending(link::Link& link);
+  void finish_pending_inline(link::Link& link);
   void hold_joined(Session* session, Join& join, Fragment& fragment, std::string_view bytes);
   void finish_join(Join& join);
 
@@ -622,6 +637,7 @@ class Relay {
   base::Instant next_idle_sweep_ = base::kNever;
   base::Instant next_pause_check_ = base::kNever;
   base::Random random_;
+  ReplyGuard guard_;
   bool draining_ = false;
   bool any_pause_ = false;   // a CLIENT PAUSE may have to be ended
   bool may_borrow_ = false;  // the bytes at hand live until the io layer has taken through_
@@ -733,6 +749,8 @@ class Relay {
   pending.is_write = traits.is_write;
   pending.is_retry = pending.is_timed_out = pending.is_blocking = false;
   pending.is_upload = traits.is_upload;
+  pending.needs_fences = false;
+  pending.wrong_types = traits.wrong_types;
   count_pending(link, now_);
   ++upstream_of(link).counters.requests;
   ++pool(session.pool).counters.commands;
@@ -743,8 +761,8 @@ class Relay {
                                                   const char* bytes, size_t count,
                                                   RequestTraits traits) {
   append_request(link, bytes, count);
-  upstream_of(link).counters.request_bytes += count;
   open_request(session, link, traits);
+  upstream_of(link).counters.request_bytes += count;
 }
 
 [[gnu::always_inline]] inline void Relay::after_fill(Session& session, size_t count, bool last) {

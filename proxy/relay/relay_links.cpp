@@ -48,6 +48,7 @@ void Relay::requeue(Link& link, const std::vector<Pending>& again, base::ByteCha
   open_link(link);
   for (Pending pending : again) {
     if (is_redis(link.flavor())) select_database(link, static_cast<uint16_t>(pending.detail));
+    const ReplyGuard::Fenced fenced(guard_, link, pending.needs_fences);
     base::ByteChain one;
     const size_t length = static_cast<size_t>(pending.end);
     bytes.append_range_to(chunks_, 0, length, one);
@@ -81,6 +82,7 @@ void Relay::on_link_connected(Link& link, base::Instant now) {
 void Relay::on_link_sent(Link& link, size_t count, base::Instant now) {
   now_ = now;
   link.on_sent(chunks_, count);
+  guard_.on_sent(link);
   Upstream& upstream = *upstreams_[link.upstream()];
   if (!upstream.queue_waiters().empty() && link.requests().unsent() <= limits::kOutputHighWater / 2)
       [[unlikely]] {
@@ -134,9 +136,11 @@ void Relay::read_link(Link& link, const char* begin, const char* end) {
   const uint64_t opening = link.opening();
   ReplyPiece piece;
   while (link.wants_reading) {
-    const auto result = link.next_piece(piece);
+    const auto result =
+        link.fences.in_flight.empty() ? link.next_piece(piece) : guard_.next_piece(link, piece);
     if (result == link::ReadResult::kMore) break;
     if (result == link::ReadResult::kBroken) {
+      if (link.opening() != opening) return;  // the guard has closed it, and it is opened anew
       return drop_link(link, lists_raw_keys(link) ? LinkLoss::kUnwanted : LinkLoss::kProtocol);
     }
     if (link.state() == LinkState::kHandshake) [[unlikely]] {
@@ -152,10 +156,12 @@ void Relay::read_link(Link& link, const char* begin, const char* end) {
       if (link.is_feed()) {
         subscriptions_->on_piece(link, piece);
       } else if (!link.is_lent() || !monitors_->on_line(link, piece)) {
-        return drop_link(link, LinkLoss::kProtocol);
+        return guard_.close_out_of_step(link, "a reply that nobody waits for");
       }
       continue;
     }
+    if (!guard_.accepts(link, piece)) [[unlikely]]
+      return guard_.close_out_of_step(link, "a reply with the wrong type, key or opaque");
     if (*piece.bytes == '-') [[unlikely]] {
       if (link.follows() && redirect(link, piece)) {
         if (link.opening() != opening || link.state() == LinkState::kClosed) return;
@@ -167,7 +173,13 @@ void Relay::read_link(Link& link, const char* begin, const char* end) {
       if (link.opening() != opening || link.state() == LinkState::kClosed) return;
       continue;
     }
-    deliver(link, piece);
+    if (piece.is_plain && link.pendings().front().kind == PendingKind::kReply) [[likely]] {
+      // The same as deliver(), without its three calls.
+      deliver_to_session(link, link.pendings().front(), piece);
+      if (link.state() != LinkState::kClosed) finish_pending_inline(link);
+    } else {
+      deliver(link, piece);
+    }
     if (link.opening() != opening || link.state() == LinkState::kClosed) [[unlikely]]
       return;
   }
@@ -184,9 +196,11 @@ void Relay::read_link(Link& link, const char* begin, const char* end) {
   }
 }
 
-// A key may look like anything: that is no fault of the server's.
+// A key may look like anything, and so may the reply to a command of an unknown form: that is no
+// fault of the server's.
 bool Relay::lists_raw_keys(const Link& link) {
   if (!link.is_lent()) return false;
+  if (link.fences.may_get_anything()) return true;
   const Session* session = find_live(link.owner);
   return session != nullptr && session->dump != nullptr && session->dump->is_raw;
 }
@@ -245,12 +259,14 @@ void Relay::deliver(Link& link, const ReplyPiece& piece) {
   if (piece.last && link.state() != LinkState::kClosed) finish_pending(link);
 }
 
-void Relay::deliver_to_session(Link& link, Pending& pending, const ReplyPiece& piece) {
+[[gnu::always_inline]] inline void Relay::deliver_to_session(Link& link, Pending& pending,
+                                                             const ReplyPiece& piece) {
   Session* session = find_live(pending.owner);
   if (session == nullptr) [[unlikely]] {
     pending.kind = PendingKind::kDiscard;
     return;
   }
+  ReplyGuard::note_answered(link, pending.owner);
   if (!piece.whole()) [[unlikely]]
     return deliver_large(link, pending, *session, piece);
   if (session->bulky > 0) [[unlikely]] {
@@ -285,7 +301,9 @@ bool Relay::is_hidden(Session& session, Pending& pending, const ReplyPiece& piec
   return !seen;
 }
 
-void Relay::finish_pending(Link& link) {
+void Relay::finish_pending(Link& link) { finish_pending_inline(link); }
+
+[[gnu::always_inline]] inline void Relay::finish_pending_inline(Link& link) {
   Upstream& upstream = upstream_of(link);
   const Pending& pending = link.pendings().front();
   if (!pending.is_timed_out && !pending.is_blocking) [[likely]] {
@@ -483,6 +501,7 @@ void Relay::serve_side_waiters(Upstream& upstream) {
       if (is_redis(side->flavor())) {
         select_database(*side, static_cast<uint16_t>(ask.pending.detail));
       }
+      if (ask.pending.needs_fences) side->fences.ran_unknown = true;
       side->requests().append(chunks_, ask.bytes);
       ask.pending.arrival = now_;
       push_pending(*side, ask.pending);
@@ -528,6 +547,7 @@ void Relay::release_if_idle(Session& session, Link& lent) {
     attend(lent);
     if (!lent.carry.empty()) resumable_links_.push_back(&lent);
   }
+  guard_.on_given_back(lent);
   upstream.give_back(lent);
   serve_side_waiters(upstream);
   if (!upstream.pin_waiters().empty()) [[unlikely]]
@@ -542,6 +562,7 @@ void Relay::deliver_to_join(Link& link, Pending& pending, const ReplyPiece& piec
     pending.kind = PendingKind::kDiscard;
     return;
   }
+  if (find_live(join->session) != nullptr) ReplyGuard::note_answered(link, join->session);
   Fragment& fragment = join->fragments()[pending.slot];
   if (fragment.end == FragmentEnd::kOpen) {
     Session* session = find_live(join->session);
@@ -610,6 +631,7 @@ void Relay::deliver_to_question(Link& link, Pending& pending, const ReplyPiece& 
   const std::string_view said =
       piece.whole() ? piece.view() : "-ERR the backend's answer about this command is too long\r\n";
   Session* session = find_live(pending.owner);
+  if (session != nullptr) ReplyGuard::note_answered(link, session->id);
   if (pending.slot == kTrackingQuestion) {
     if (session != nullptr) {
       invalidations_->on_answer(*session, upstream_of(link), pending, said);
@@ -679,7 +701,10 @@ void Relay::select_database(Link& link, uint16_t database) {
   const BackendPlan& backend = *backends_[link.upstream()];
   redis::append_select(text, database == 0 ? backend.database : database);
   append_request(link, text.data(), text.size());
-  push_pending(link, {.detail = database, .arrival = now_, .kind = PendingKind::kDiscard});
+  push_pending(link, {.detail = database,
+                      .arrival = now_,
+                      .kind = PendingKind::kDiscard,
+                      .wrong_types = static_cast<wire::ReplyTypes>(~wire::kStatusReply)});
   link.set_database(database);
 }
 

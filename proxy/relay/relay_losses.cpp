@@ -184,6 +184,7 @@ void Relay::end_requests(Link& link, bool may_retry, std::vector<Pending>& again
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
+    begin = link.fences.skip(begin);
     const uint64_t first = std::exchange(begin, std::min(pending.end, requests.end()));
     if (pending.kind == PendingKind::kDiscard) continue;
     const bool sent = pending.end <= requests.sent();

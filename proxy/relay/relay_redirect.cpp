@@ -100,6 +100,7 @@ bool Relay::redirect(Link& link, const ReplyPiece& piece) {
   }
   Session* session = session_of(pending);
   if (session == nullptr) return false;
+  ReplyGuard::note_answered(link, session->id);
   base::ByteChain bytes;
   link.requests().copy_range(chunks_, link.front_begin(), pending.end, bytes);
   const std::string answer(names_server(to) ? kMovedAway : piece.view());
@@ -158,6 +159,7 @@ bool Relay::send_again(Session& session, Upstream& upstream, Pending pending,
   }
   pending.is_retry = true;
   select_database(*link, static_cast<uint16_t>(pending.detail));
+  const ReplyGuard::Fenced fenced(guard_, *link, pending.needs_fences);
   if (asking) {
     append_request(*link, kAsking.data(), kAsking.size());
     push_pending(*link, {.detail = link->database(), .arrival = now_});

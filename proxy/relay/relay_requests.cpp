@@ -330,13 +330,14 @@ void Relay::copy_request(link::Link& link, const link::Pending& pending, std::st
 }
 
 void Relay::forward_again(link::Link& link, link::Pending pending, std::string_view bytes) {
+  const ReplyGuard::Fenced fenced(guard_, link, pending.needs_fences);
   append_request(link, bytes.data(), bytes.size());
   pending.is_retry = true;
   push_pending(link, pending);
 }
 
 void Relay::forward_fragment(Session& session, link::Link& link, Join& join, uint32_t fragment,
-                             bool is_write) {
+                             bool is_write, wire::ReplyTypes wrong_types) {
   if (is_write) {  // a part that is lost may have been executed
     session.last_write_slot = join.slot;
     session.has_written = true;
@@ -346,7 +347,8 @@ void Relay::forward_fragment(Session& session, link::Link& link, Join& join, uin
                       .detail = session.database,
                       .arrival = now_,
                       .kind = link::PendingKind::kFragment,
-                      .is_write = is_write});
+                      .is_write = is_write,
+                      .wrong_types = wrong_types});
   ++upstreams_[link.upstream()]->counters.requests;
   join.fragments()[fragment].upstream = link.upstream();
   attend(link);

@@ -215,6 +215,7 @@ void Relay::begin_upload(Session& session, link::Link& link, std::string_view by
   link.requests().release_sent(chunks_);
   append_request(link, bytes.data(), bytes.size());
   traits.is_upload = true;
+  link.fences.ran_unknown = true;  // its options are still to come
   open_request(session, link, traits);
   // Not complete: until it is, whatever was sent of it is certainly not executed.
   link.pendings().back().end = UINT64_MAX;

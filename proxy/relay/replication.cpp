@@ -5,6 +5,9 @@
 #include <utility>
 
 #include "backends/redis/identity.h"
+#include "backends/wire/known_forms.h"
+#include "backends/wire/resp_request.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/release.h"
 #include "proxy/relay/process_facts.h"
@@ -33,12 +36,30 @@ namespace {
 
 size_t left_of(size_t room, size_t taken) { return room - std::min(room, taken); }
 
+/// The first reply of a batch waits for the last, so a slow server must not get long batches.
+constexpr size_t kLettersPerFence = 64;
 constexpr size_t kWokenAtOnce = 256;  ///< sessions; the others stay in line
 
 base::SlabId slab_id(uint64_t number) {
   return {static_cast<uint32_t>(number), static_cast<uint32_t>(number >> 32)};
 }
 uint64_t number_of(base::SlabId id) { return uint64_t{id.generation} << 32 | id.place; }
+
+/// Returns true if a client's command of an unknown form goes to the server as it is. Only reads
+/// do: writes run inside the acceptor's scripts.
+bool has_unknown_form(const acceptor::Request& request) {
+  const auto* read = std::get_if<acceptor::Read>(&request.what);
+  if (read == nullptr || read->form != acceptor::ReadForm::kCommand) return false;
+  std::string bytes;
+  wire::append_array(bytes, read->argument_count);
+  bytes.append(read->arguments);
+  wire::Request framed;
+  const auto status = wire::frame_request(bytes.data(), bytes.data() + bytes.size(), {}, framed);
+  if (status != wire::RequestStatus::kComplete) return true;
+  const auto lookup = wire::look_up_command(framed.arguments);
+  return lookup.error != wire::CommandError::kNone ||
+         !wire::form_of(lookup.spec->id, framed.arguments).is_known;
+}
 
 /// How an end travels: one byte, then the reply.
 std::string text_of(End end, std::string_view reply) {
@@ -627,7 +648,8 @@ void Replication::ask(PoolReplicas& pool, cluster::BackendSerial backend,
   acceptor::encode(request, parcel.bytes);
   question.expected = acceptor::expected_of(request);
   question.replies_left = question.expected.replies;
-  parcel.letters.push_back({question.id, question.expected.replies, parcel.bytes.size() - begin});
+  parcel.letters.push_back({question.id, question.expected.replies, parcel.bytes.size() - begin,
+                            has_unknown_form(request)});
 }
 
 void Replication::close_puts(PoolReplicas& pool, Parcel& parcel) {
@@ -648,14 +670,23 @@ void Replication::send(PoolReplicas& pool) {
     if (parcel.letters.empty()) continue;
     link::Link* link = link_to(pool, parcel.backend);
     std::string_view rest = parcel.bytes;
+    if (link != nullptr) relay_.guard().add_fence(*link, link::FencePurpose::kCheck);
+    size_t in_batch = 0;
+    const auto end_batch = [&] {
+      in_batch = 0;
+      relay_.guard().add_fence(*link, link::FencePurpose::kBatch);
+    };
     for (const Parcel::Letter& letter : parcel.letters) {
       if (link != nullptr && link->has_room()) {
+        if (letter.is_alone) end_batch();
         relay_.send_versioned(*link, rest.substr(0, letter.size), letter.question, letter.replies);
+        if (letter.is_alone || ++in_batch == kLettersPerFence) end_batch();
       } else {
         lost_.push_back(letter.question);
       }
       rest.remove_prefix(letter.size);
     }
+    if (link != nullptr) end_batch();
     parcel.letters.clear();
     parcel.bytes.clear();
     if (parcel.bytes.capacity() > replicate::limits::kWarmBytes) base::release(parcel.bytes);

@@ -147,6 +147,7 @@ class Replication {
       base::SlabId question{};
       uint32_t replies = 1;
       size_t size = 0;
+      bool is_alone = false;  ///< has fences of its own: a wrong reply fails no other letter
     };
     cluster::BackendSerial backend{};
     std::optional<bool> has_room;  ///< in this turn, before the first of these

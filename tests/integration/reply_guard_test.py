@@ -180,9 +180,12 @@ class PlainCommands(Guarded):
 
 
 class ReplicatedPools(Guarded, ClusterTest):
+    workers = 1
+
     def test_miscounted_reads_shift_nothing(self):
         servers = [self.miscounting(Redis) for _ in range(3)]
-        pool = {"backends": [server.address for server in servers], "consistency": "quorum", "replicas": 3}
+        pool = {"backends": [server.address for server in servers], "consistency": "quorum", "replicas": 3,
+                "request_timeout": "60s", "connect_timeout": "10s"}
         self.proxy, self.protocol = self.found("a", pool)[0].proxy, Redis
         client = self.client()
         for key in ("victim0", "victim1", "victim2", "k"):

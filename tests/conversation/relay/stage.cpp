@@ -137,6 +137,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.password = value;
   else if (name == "follows")
     settings_.follows_servers = settings_.by_slot = value == "yes";
+  else if (name == "fences")
+    shows_fences_ = value == "shown";
   else if (name == "epoch")
     settings_.epoch = number();
   else if (name == "users")
@@ -234,10 +236,20 @@ bool Stage::speak(std::string_view who, std::string_view text, bool raw) {
         bytes += encode_message(part);
         continue;
       }
+      if (!is_client && part.starts_with("FENCE ")) {
+        const auto& fences = socket->link->fences.in_flight;
+        const auto index = static_cast<uint32_t>(size_of(part.substr(6)) - 1);
+        if (index >= fences.size()) return false;
+        bytes += reply_to(fences[index], loop_->relay().upstream(socket->backend)->server_version);
+        continue;
+      }
       if (part.starts_with("bin ")) part.remove_prefix(4);
       bytes += is_client || flavor == Flavor::kMemcachedBinary ? encode_request(flavor, part)
                                                                : unescape(part) + "\r\n";
     }
+  }
+  if (!is_client && socket->link->state() != link::LinkState::kHandshake) {
+    bytes = fences_[socket->number].mix_into(socket->link->flavor(), bytes);
   }
   if (piece == SIZE_MAX) {
     socket->to_relay += bytes;
@@ -318,6 +330,7 @@ void Stage::pump() {
     loop_->flush();
     answer_dials();
     answer_greetings();
+    answer_fences();
     busy = false;
     std::vector<Socket*> readable;
     loop_->for_each_socket([&](Socket& socket) {
@@ -404,6 +417,20 @@ void Stage::answer_greetings() {
   });
 }
 
+void Stage::answer_fences() {
+  if (shows_fences_) return;
+  // The fence behind a client of a lent link is sent at once, so that no case has to wait for it.
+  loop_->for_each_socket([&](Socket& socket) {
+    if (socket.link != nullptr && socket.link->unsent() > 0) loop_->relay().attend(*socket.link);
+  });
+  loop_->flush();
+  loop_->for_each_socket([&](Socket& socket) {
+    if (socket.link == nullptr) return;
+    fences_[socket.number].take_from(socket,
+                                     loop_->relay().upstream(socket.backend)->server_version);
+  });
+}
+
 // Backends in the order of their names, then clients.
 void Stage::collect() {
   std::vector<Socket*> sockets;
@@ -459,6 +486,7 @@ void Stage::show() {
                               {"unknown", c.unknown},
                               {"timed_out", c.timed_out},
                               {"retried", c.retried},
+                              {"mismatches", c.reply_mismatches},
                               {"connects", c.connects},
                               {"connect_failures", c.connect_failures},
                               {"connections_lost", c.connections_lost},

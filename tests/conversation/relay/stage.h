@@ -9,6 +9,7 @@
 //   A< $1\r\nx | +OK              backend A's connection answers; A/3<, A<< likewise
 //   A~< subscribe x 1             its feed says: an array of these words, the last one a number
 //   A~< message x hello           if the first is about (un)subscribing
+//   A< +OK | FENCE 1              with fences=shown: the right reply to the first fence in flight
 //   1 ends · breaks · takes 100 · takes nothing · takes all        A likewise
 //   A refuses · hangs · accepts · is silent    what becomes of its next connections
 //   news A answers · unreachable · readonly · replaced    from the control thread (BackendNews)
@@ -20,7 +21,7 @@
 // A backend's connections are called A; those of RESP3 A3, of the binary protocol Ab; side links
 // A+1, A+2 …; a second main one A:2. One that was replaced and still serves is A'. A pinned one is
 // A*1, the feed A~. Greetings are answered on their own (CLIENT ID: 100 and more), unless a backend
-// "is silent".
+// "is silent". So are fences, which are not shown, unless the pool says fences=shown.
 #pragma once
 
 #include <map>
@@ -29,6 +30,7 @@
 #include <string_view>
 #include <vector>
 
+#include "tests/conversation/relay/fence_answers.h"
 #include "tests/conversation/relay/notation.h"
 #include "tests/simulation/relay/plans.h"
 #include "tests/simulation/relay/relay_loop.h"
@@ -62,6 +64,7 @@ class Stage {
   void pump();
   void answer_dials();
   void answer_greetings();
+  void answer_fences();
   void collect();
   void say(std::string line) { said_.push_back(std::move(line)); }
   simulation::Socket* client(uint64_t number);
@@ -75,9 +78,11 @@ class Stage {
   std::unique_ptr<simulation::RelayLoop> loop_;
   std::map<uint64_t, uint64_t> clients_;  // the script's number -> the socket's
   std::map<uint64_t, Seen> seen_;         // by the socket's number
+  std::map<uint64_t, FenceAnswers> fences_;
   std::map<char, Welcome> welcomes_;
   std::vector<simulation::Dial> waiting_;
   bool together_ = false;
+  bool shows_fences_ = false;
   std::vector<std::string> said_;
 };
 

@@ -1,0 +1,213 @@
+#include "proxy/relay/reply_guard.h"
+
+#include <utility>
+
+#include "backends/wire/memcached_match.h"
+#include "consensus/base/release.h"
+#include "proxy/relay/relay.h"
+
+namespace quorate::relay {
+
+using link::Fence;
+using link::FenceForm;
+using link::FencePurpose;
+using link::Link;
+
+namespace {
+
+/// Timers fire late, and 100 ms are promised.
+constexpr std::chrono::milliseconds kFenceInterval{90};
+/// A client can provoke a mismatch that closes nobody with every command; the log gets fewer.
+constexpr std::chrono::seconds kMismatchLogInterval{1};
+
+bool has_unfenced_requests(const Link& link) { return link.pushed() != link.fences.last_position; }
+
+}  // namespace
+
+// --- sending fences ---
+
+FenceForm ReplyGuard::form_for(const Link& link, FencePurpose purpose) const {
+  if (link.speaks_resp()) {
+    return relay_.upstream_of(link).refuses_echo ? FenceForm::kUnknownCommand : FenceForm::kEcho;
+  }
+  if (link.flavor() == link::Flavor::kMemcachedBinary) return FenceForm::kNoop;
+  return purpose == FencePurpose::kCommand ? FenceForm::kManyVersions : FenceForm::kVersion;
+}
+
+Fence& ReplyGuard::queue_fence(Link& link, FencePurpose purpose, FenceForm form) {
+  if (relay_.through_.link == &link) relay_.settle_through();
+  Fence& fence = link.fences.in_flight.push_back(
+      {.begin = link.requests().end(), .position = link.pushed(), .purpose = purpose});
+  fence.choose(form, random_.next());
+  scratch_.clear();
+  fence.append_request(scratch_);
+  link.requests().append(relay_.chunks(), scratch_);
+  fence.end = link.requests().end();
+  link.fences.last_position = fence.position;
+  return fence;
+}
+
+void ReplyGuard::add_fence(Link& link, FencePurpose purpose) {
+  if (!has_unfenced_requests(link)) return;
+  if (purpose == FencePurpose::kCommand) link.pendings().back().needs_fences = true;
+  if (link.is_lent()) {
+    link.fences.ran_unknown = true;
+    return;
+  }
+  const uint32_t requests = link.pushed() - link.fences.last_position;
+  Fence& fence = queue_fence(link, purpose, form_for(link, purpose));
+  if (purpose != FencePurpose::kCheck) fence.held = requests;
+  relay_.attend(link);
+}
+
+void ReplyGuard::on_given_back(Link& lent) {
+  if (!has_unfenced_requests(lent)) return;
+  Fence& fence =
+      queue_fence(lent, FencePurpose::kHandover, form_for(lent, FencePurpose::kHandover));
+  fence.client = lent.owner;
+  fence.follows_unknown = std::exchange(lent.fences.ran_unknown, false);
+  if (fence.follows_unknown) return relay_.attend(lent);
+  start_interval();
+}
+
+void ReplyGuard::start_interval_for(const Link& link) {
+  if (link.kind() == link::LinkKind::kMain && has_unfenced_requests(link)) start_interval();
+}
+
+void ReplyGuard::start_interval() {
+  if (std::exchange(is_timed_, true)) return;
+  due_ = relay_.now() + kFenceInterval;
+  relay_.wake_at(due_);
+}
+
+void ReplyGuard::on_time() {
+  if (!is_timed_) return;
+  if (relay_.now() < due_) return relay_.wake_at(due_);
+  is_timed_ = false;
+  base::release(released_);
+  for (const auto& upstream : relay_.upstreams_) {
+    if (upstream == nullptr) continue;
+    upstream->for_each_link([this](Link& link) {
+      if (link.state() < link::LinkState::kReady) return;
+      if (link.kind() == link::LinkKind::kMain) add_fence(link, FencePurpose::kCheck);
+      if (link.unsent() > 0) relay_.attend(link);
+    });
+  }
+}
+
+// --- checking replies ---
+
+link::ReadResult ReplyGuard::next_piece(Link& link, link::ReplyPiece& piece) {
+  while (!link.fences.in_flight.empty() && link.state() != link::LinkState::kHandshake) {
+    const Fence& fence = link.fences.in_flight.front();
+    const uint32_t replies_before = fence.position - link.popped();
+    Outcome outcome = Outcome::kClosed;
+    if (fence.held != 0 && fence.held == replies_before && !link.in_large_reply()) {
+      outcome = hold(link);
+    } else {
+      const link::ReadResult result = link.next_piece(piece);
+      if (result != link::ReadResult::kPiece || link.piece_is_push()) return result;
+      if (replies_before == 0) {
+        outcome = on_fence_reply(link, piece);
+      } else if (link.speaks_resp() && piece.whole() && fence.is_answered_by(piece.view())) {
+        close_out_of_step(link, "a reply is missing");  // for memcached accepts() finds this
+      } else {
+        return result;
+      }
+    }
+    if (outcome == Outcome::kWait) return link::ReadResult::kMore;
+    if (outcome == Outcome::kClosed) return link::ReadResult::kBroken;
+  }
+  return link.next_piece(piece);
+}
+
+/// `piece` stands where the reply to the first fence should.
+ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiece& piece) {
+  Fence& fence = link.fences.in_flight.front();
+  if (piece.whole() && fence.is_answered_by(piece.view())) {
+    link.fences.answered.clear();
+    if (--fence.replies_left == 0) link.pop_fence();
+    return Outcome::kGoOn;
+  }
+  const auto refusal =
+      piece.whole() ? link::fence_refusal(piece.view()) : link::FenceRefusal::kNone;
+  if (refusal != link::FenceRefusal::kNone) {
+    if (refusal == link::FenceRefusal::kForGood) relay_.upstream_of(link).refuses_echo = true;
+    if (fence.follows_unknown) {  // the last client may have made this error itself
+      relay_.give_up(link);
+      return Outcome::kClosed;
+    }
+    link.pop_fence();  // it proves nothing: the answered clients stay noted
+    return Outcome::kGoOn;
+  }
+  if (fence.purpose == FencePurpose::kHandover && !link.pendings().empty()) {
+    // The link has its next client already, whose replies come behind the fence's.
+    const base::SlabId client = std::exchange(fence.client, {});
+    if (client != base::SlabId{})
+      report(link, "a reply that nobody waits for", close_client(client));
+    return Outcome::kGoOn;
+  }
+  close_out_of_step(link, "a wrong reply to a fence");
+  return Outcome::kClosed;
+}
+
+bool ReplyGuard::accepts_memcached(Link& link, link::ReplyPiece& piece) {
+  const std::string_view request = link.front_request(relay_.chunks(), scratch_);
+  // Only a lent link gives up the bytes of its requests, for an upload.
+  if (link.flavor() == link::Flavor::kMemcachedBinary) {
+    return request.empty() || wire::binary_reply_matches(request, piece.view());
+  }
+  const bool matches =
+      request.empty() || (piece.is_plain ? wire::plain_text_reply_matches(request, piece.view())
+                                         : wire::text_reply_matches(request, piece.view()));
+  if (!matches) return false;
+  const auto added_flag = static_cast<char>(link.pendings().front().detail);
+  if (added_flag != 0) {
+    // The bytes are the worker's own buffer, or a carry: nobody else reads them.
+    const size_t removed =
+        wire::remove_meta_flag(const_cast<char*>(piece.bytes), piece.size, added_flag);
+    piece.bytes += removed;
+    piece.size -= removed;
+  }
+  return true;
+}
+
+// --- after a mismatch ---
+
+void ReplyGuard::close_out_of_step(Link& link, std::string_view why) {
+  uint32_t closed = 0;
+  link.fences.answered.for_each([&](base::SlabId client) { closed += close_client(client); });
+  if (link.is_lent()) {
+    const auto& fences = link.fences.in_flight;
+    closed += close_client(fences.empty() ? link.owner : fences.front().client);
+  }
+  report(link, why, closed);
+  // A client may have provoked this, and must not be able to take the backend from the others.
+  // A server that talks before any request is at fault, and gets a pause before the next attempt.
+  relay_.drop_link(link, link.requests().end() == 0 ? LinkLoss::kProtocol : LinkLoss::kUnwanted);
+}
+
+/// Returns how many clients were closed: 0 if this one is gone already.
+uint32_t ReplyGuard::close_client(base::SlabId id) {
+  Session* session = relay_.find_live(id);
+  if (session == nullptr) return 0;
+  relay_.kill(*session);
+  return 1;
+}
+
+void ReplyGuard::report(const Link& link, std::string_view why, uint32_t closed_clients) {
+  link::Upstream& upstream = relay_.upstream_of(link);
+  ++upstream.counters.reply_mismatches;
+  if (closed_clients == 0 && relay_.now() < upstream.next_mismatch_log) return;
+  if (relay_.events().size() >= Relay::kKeptEvents) return;
+  upstream.next_mismatch_log = relay_.now() + kMismatchLogInterval;
+  LinkEvent event{};
+  event.upstream = link.upstream();
+  event.kind = LinkEvent::Kind::kMismatch;
+  event.loss = LinkLoss::kUnwanted;
+  event.mismatch = why;
+  event.closed_clients = closed_clients;
+  relay_.events().push_back(std::move(event));
+}
+
+}  // namespace quorate::relay
