@@ -18,6 +18,12 @@ foreach(program ${programs})
     ENVIRONMENT "${environment}" LABELS integration TIMEOUT ${time_limit})
 endforeach()
 
+# Preloaded into proxies and servers by quorum_locks_test.py, which finds it beside the program.
+add_library(wrong_clock MODULE wrong_clock.cpp)
+set_target_properties(wrong_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
+  COMPILE_OPTIONS "" LINK_OPTIONS "")
+add_dependencies(quorate wrong_clock)
+
 # Parts of the program alone, against real servers that each of these starts for itself.
 add_subdirectory(redis_commands)
 add_subdirectory(placement)
