@@ -246,6 +246,10 @@ std::optional<std::string> ReplicatedCommand::add_command(const wire::CommandSpe
   if (auto error = error_of_streams(spec.id, args)) return error;
   switch (spec.id) {
     case RedisCommand::kSet:
+      for (const char* newer : {"IFEQ", "IFNE", "IFDEQ", "IFDNE"}) {
+        if (!has_option(args, 3, newer)) continue;
+        return refusal_text(spec, ReplicationClass::kUnsupported, pool) + " with " + newer;
+      }
       if (!is_blind_set(args)) replication = ReplicationClass::kDelta;
       break;
     case RedisCommand::kDel:

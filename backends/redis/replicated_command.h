@@ -46,6 +46,10 @@ bool is_classified(const wire::CommandSpec& spec);
 std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replication,
                          std::string_view pool);
 
+/// Returns the same error for a command that Redis has added since 7.0, and nothing for any other
+/// name. No server is asked, because the servers of a pool may be of different releases.
+std::optional<std::string> refusal_of_newer(std::string_view name, std::string_view pool);
+
 /// The newest state of a key that its owner knows.
 struct BaseState {
   base::Version version;  ///< zero: never written

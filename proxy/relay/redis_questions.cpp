@@ -1,6 +1,7 @@
 // What backends are asked for the sake of a client's command: which command a name is, where its
 // keys are, whether a database exists, what a function does. The session waits, and its command is
 // dispatched again once there is an answer.
+#include "backends/redis/replicated_command.h"
 #include "backends/wire/command_error.h"
 #include "backends/wire/function_list.h"
 #include "backends/wire/resp_write.h"
@@ -87,7 +88,13 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
     session.closing = true;
     return true;
   }
-  if (session.replicated) return refuse_unknown(session);
+  const std::string_view pool = relay_.pool(session.pool).plan->name;
+  if (session.replicated) {
+    if (const auto refusal = redis::refusal_of_newer(request_.name(), pool)) {
+      abort_transaction(session);
+      return refuse(session, *refusal);
+    }
+  }
   const LearnedName known = learned(session);
   switch (known.verdict) {
     case LearnedName::Verdict::kAsking: return false;
@@ -106,6 +113,10 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
        spec->flags.has(wire::CommandFlag::kNoscript) ||
        spec->categories.has(wire::AclCategory::kConnection))) {
     return refuse_unknown(session);
+  }
+  if (session.replicated) {
+    abort_transaction(session);
+    return refuse(session, redis::refusal_text(*spec, redis::ReplicationClass::kUnsupported, pool));
   }
   if (spec->subcommand_count != 0 && arguments.size() > 1) {
     spec = wire::find_subcommand(*spec, arguments[1]);
