@@ -62,7 +62,8 @@ struct Meta {
 
 // ---- Recorded replies. A write that is asked twice is answered kDuplicate, and its reply comes
 // from the meta, if it was a number, nil, or a string of at most kMaxRecordedReply bytes: ":7",
-// "+OK", "$text" or "_". expand_reply() makes RESP of it.
+// "+OK", "$text" or "_". expand_reply() makes RESP of it. A script may record more
+// before that: script_effects.h.
 
 inline constexpr size_t kMaxRecordedReply = 128;
 /// Appends the RESP3 reply that `recorded` stands for. REQUIRES: it is not empty.
@@ -135,10 +136,11 @@ struct Delta {
   ReplyFrom reply = ReplyFrom::kCommand;
   /// kCommand: the command with its name, one bulk each ("$3\r\nGET\r\n…"). kTransaction: for each
   /// command a bulk letter_of(ReplyFrom) + how many arguments, as in "N3", then these; K for N if
-  /// the client is told the key besides. kScript: the body, then ARGV.
+  /// the client is told the key besides; P for a PUBLISH, which is not run. kScript: the body,
+  /// KEYS, then ARGV.
   std::string_view arguments;
   uint32_t argument_count = 0;  ///< bulks in `arguments`; at most kMaxArguments
-  uint32_t shown_keys = 0;      ///< kScript: how often it finds the key in KEYS
+  uint32_t shown_keys = 0;      ///< kScript: how many KEYS there are
   /// kError if what is there takes more bytes of the server's memory, about. 0: it may.
   uint64_t largest_base = 0;
 };

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/redis/script_effects.h"
 #include "backends/redis/waiting_command.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
@@ -19,6 +20,8 @@ namespace {
 
 /// Of a queued command's head, beside those of acceptor::ReplyFrom: BLPOP, as LPOP.
 constexpr char kNamesItsKey = 'K';
+/// Before the version in what WATCH tells of an absent key.
+constexpr std::string_view kAbsent = "absent ";
 constexpr std::string_view kTooMany =
     "ERR too many arguments for a pool that keeps replicas: at most 7900";
 
@@ -308,15 +311,31 @@ void ReplicatedCommand::begin_transaction() {
   kind_ = Kind::kTransaction;
   class_ = ReplicationClass::kState;
   id_ = RedisCommand::kExec;
+  script_key_ = kNoKey;
 }
 
-std::optional<base::Version> ReplicatedCommand::watched_version(std::string_view reply) {
+void ReplicatedCommand::set_watched(std::string_view name, const Watched& seen) {
+  if (touches_no_key()) script_key_ = name;
+  watched_ = seen;
+}
+
+std::optional<Watched> ReplicatedCommand::watched_version(std::string_view reply) {
   if (!reply.starts_with('+') || !reply.ends_with("\r\n")) return std::nullopt;
-  return base::parse_version(reply.substr(1, reply.size() - 3));
+  reply = reply.substr(1, reply.size() - 3);
+  const bool was_absent = reply.starts_with(kAbsent);
+  const auto version = base::parse_version(reply.substr(was_absent ? kAbsent.size() : 0));
+  if (!version) return std::nullopt;
+  return Watched{*version, was_absent};
 }
 
 std::optional<std::string> ReplicatedCommand::add_to_transaction(
     const wire::CommandSpec& spec, std::span<const std::string_view> args, std::string_view pool) {
+  if (spec.id == RedisCommand::kPublish || spec.id == RedisCommand::kSpublish) {
+    if (parts_.size() + args.size() >= acceptor::kMaxArguments) return std::string(kTooMany);
+    add_part("P3");
+    for (const std::string_view arg : args) add_part(arg);
+    return std::nullopt;
+  }
   const size_t bytes = bytes_.size();
   const size_t parts = parts_.size();
   const uint32_t first_key = key_part_;
@@ -329,7 +348,7 @@ std::optional<std::string> ReplicatedCommand::add_to_transaction(
   ReplicationClass replication{};
   auto refusal = add_command(spec, args, pool, replication, true);
   if (refusal) return undo(std::move(*refusal));
-  if (parts == 0) return std::nullopt;
+  if (first_key == 0) return std::nullopt;
   if (part(key_part_) != part(first_key)) {
     return undo("CROSSSLOT a transaction in pool '" + std::string(pool) +
                 "', whose consistency is \"quorum\", is about one key");
@@ -343,27 +362,27 @@ std::optional<std::string> ReplicatedCommand::assign_script(std::string_view bod
                                                             std::span<const std::string_view> args,
                                                             bool read_only, std::string_view pool) {
   clear();
-  const bool one = !keys.empty() && std::ranges::all_of(keys, [&](std::string_view key) {
-    return key == keys.front();
-  });
+  const auto one = key_of_script(body, keys, args);
   if (!one) {
     return "CROSSSLOT a script in pool '" + std::string(pool) +
            "', whose consistency is \"quorum\", is about exactly one key";
   }
-  if (args.size() + 1 > acceptor::kMaxArguments) return std::string(kTooMany);
+  if (keys.size() + args.size() + 1 > acceptor::kMaxArguments) return std::string(kTooMany);
   if (auto refusal = take_shebang(body, read_only)) return refusal;
   kind_ = Kind::kScript;
   class_ = ReplicationClass::kState;
   id_ = read_only ? RedisCommand::kEvalRo : RedisCommand::kEval;
   shown_keys_ = static_cast<uint32_t>(keys.size());
-  script_key_ = keys.front();
+  script_key_ = *one;
   add_part(body);
+  for (const std::string_view name : keys) add_part(name);
   for (const std::string_view arg : args) add_part(arg);
   return std::nullopt;
 }
 
 std::string_view ReplicatedCommand::key() const {
-  return kind_ == Kind::kScript ? std::string_view(script_key_) : part(key_part_);
+  return kind_ == Kind::kScript || touches_no_key() ? std::string_view(script_key_)
+                                                    : part(key_part_);
 }
 
 // --- as bytes ---
@@ -376,11 +395,11 @@ void ReplicatedCommand::encode(std::string& out) const {
   put(out, shown_keys_);
   put(out, static_cast<uint32_t>(script_key_.size()));
   out.append(script_key_);
-  put(out, static_cast<uint8_t>(watched_ ? 1 : 0));
+  put(out, static_cast<uint8_t>(!watched_ ? 0 : watched_->was_absent ? 2 : 1));
   if (watched_) {
-    put(out, watched_->term.number);
-    put(out, watched_->term.session);
-    put(out, watched_->counter);
+    put(out, watched_->version.term.number);
+    put(out, watched_->version.term.session);
+    put(out, watched_->version.counter);
   }
   out.append(bytes_);
 }
@@ -410,7 +429,7 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
         !take(bytes, version.counter)) {
       return fail();
     }
-    watched_ = version;
+    watched_ = Watched{version, watched == 2};
   }
   if (kind > static_cast<uint8_t>(Kind::kScript) || id >= wire::kRedisCommandCount ||
       replication > static_cast<uint8_t>(ReplicationClass::kState)) {
@@ -423,7 +442,9 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
     if (!take_bulk(bytes, bulk) || parts_.size() >= acceptor::kMaxArguments) return fail();
     add_part(bulk);
   }
-  if (parts_.empty() || key_part_ >= parts_.size()) return fail();
+  if (touches_no_key())
+    return (id_ == RedisCommand::kExec && class_ == ReplicationClass::kState) || fail();
+  if (key_part_ >= parts_.size() || shown_keys_ >= parts_.size()) return fail();
   if (kind_ != Kind::kCommand) return true;
   const auto& spec = wire::redis_command_table()[id];
   const bool fits = parts_.size() > key_part_ && spec.accepts_count(parts_.size());
@@ -458,8 +479,8 @@ void ReplicatedCommand::finish_read(const acceptor::Meta& meta, std::string_view
     case RedisCommand::kTouch: return wire::append_integer(out, meta.present() ? 1 : 0);
     case RedisCommand::kType: return wire::append_simple(out, name_of(meta.type));
     case RedisCommand::kWatch:
-      // One that is not there has no version of its own: forgetting it is no change.
-      return wire::append_simple(out, to_string(meta.present() ? meta.version : base::Version{}));
+      return wire::append_simple(
+          out, std::string(meta.present() ? "" : kAbsent) + to_string(meta.version));
     case RedisCommand::kTtl: return time((std::max<int64_t>(expires - now_ms, 0) + 500) / 1000);
     case RedisCommand::kPttl: return time(std::max<int64_t>(expires - now_ms, 0));
     case RedisCommand::kExpiretime: return time(base::saturating_add<int64_t>(expires, 500) / 1000);

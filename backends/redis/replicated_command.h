@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "backends/redis/acceptor.h"
+#include "backends/redis/watched.h"
 #include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_downgrade.h"
 
@@ -55,6 +56,8 @@ struct BaseState {
   base::Version version;  ///< zero: never written
   acceptor::Type type = acceptor::Type::kNone;
   int64_t expires_at_ms = 0;
+  base::Version gc_floor{};    ///< if `version` is zero: a tombstone up to here may be forgotten
+  bool stayed_absent = false;  ///< the owner knows that nobody has made the key since WATCH
 
   bool present() const { return type != acceptor::Type::kNone; }
 };
@@ -88,6 +91,10 @@ struct Plan {
   std::string payload;
   /// RESP3. kReply, kFull, Shape::kFixed
   std::string reply;
+  /// To be published once the plan has succeeded (script_effects.h).
+  std::string messages;
+  /// The key may exist in the middle of the change, even if it does not at the end.
+  bool may_make_key = false;
 };
 
 class ReplicatedCommand {
@@ -102,13 +109,13 @@ class ReplicatedCommand {
   /// MULTI … EXEC on one key: begin, add each, and say what WATCH saw of the key, if it was
   /// watched: what finish_read() of WATCH has told, see watched_version().
   void begin_transaction();
-  void set_watched(const base::Version& version) { watched_ = version; }
-  /// nullopt: not a reply of WATCH, but an error. Zero: the key was not there.
-  static std::optional<base::Version> watched_version(std::string_view reply);
+  void set_watched(std::string_view name, const Watched& seen);
+  /// nullopt: not a reply of WATCH, but an error.
+  static std::optional<Watched> watched_version(std::string_view reply);
   std::optional<std::string> add_to_transaction(const wire::CommandSpec& spec,
                                                 std::span<const std::string_view> args,
                                                 std::string_view pool);
-  /// EVAL with exactly one distinct key; for EVALSHA the caller knows the body.
+  /// EVAL on one key (key_of_script()); for EVALSHA the caller knows the body.
   std::optional<std::string> assign_script(std::string_view body,
                                            std::span<const std::string_view> keys,
                                            std::span<const std::string_view> args, bool read_only,
@@ -122,13 +129,15 @@ class ReplicatedCommand {
   bool is_allowed_to_clients() const;
 
   void clear();
-  bool empty() const { return bytes_.empty(); }
+  bool empty() const { return bytes_.empty() && !watched_; }
+  /// Returns true for a transaction that is empty, or only publishes.
+  bool touches_no_key() const { return kind_ == Kind::kTransaction && key_part_ == 0; }
   Kind kind() const { return kind_; }
   ReplicationClass replication() const { return class_; }
   bool is_read() const { return class_ == ReplicationClass::kRead; }
   wire::RedisCommand id() const { return id_; }
   std::string_view key() const;
-  std::optional<base::Version> watched() const { return watched_; }
+  std::optional<Watched> watched() const { return watched_; }
   /// Bytes it holds, for bounds of queues.
   size_t size() const { return bytes_.size(); }
 
@@ -194,6 +203,7 @@ class ReplicatedCommand {
                 Plan& out) const;
   void plan_getex(const BaseState& base, std::string_view read_reply, int64_t now_ms,
                   Plan& out) const;
+  void plan_transaction(Plan& out) const;
   void plan_pop(const BaseState& base, Plan& out) const;
   void plan_expire(const BaseState& base, int64_t now_ms, Plan& out) const;
   void plan_getset(const BaseState& base, std::string_view read_reply, Plan& out) const;
@@ -204,9 +214,9 @@ class ReplicatedCommand {
   ReplicationClass class_ = ReplicationClass::kUnsupported;
   wire::RedisCommand id_ = wire::RedisCommand::kUnknown;
   uint32_t key_part_ = 0;
-  uint32_t shown_keys_ = 0;  // kScript: how often it names its one key
-  std::string script_key_;   // kScript: which is none of its arguments
-  std::optional<base::Version> watched_;
+  uint32_t shown_keys_ = 0;  // kScript: how many KEYS follow the body
+  std::string script_key_;   // the key of kScript, and if touches_no_key()
+  std::optional<Watched> watched_;
   std::string bytes_;        // bulks: the arguments, one behind the other
   std::vector<Part> parts_;  // of bytes_
 };

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "backends/redis/replicated_command.h"
+#include "backends/redis/script_effects.h"
 #include "backends/redis/waiting_command.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -86,6 +87,13 @@ void append_invalid_expire(std::string& out, std::string_view name) {
   out.append("' command\r\n");
 }
 
+bool has_changed(const BaseState& base, const Watched& watched) {
+  if (base.present() == watched.was_absent) return true;
+  if (base.present()) return base.version != watched.version;
+  const base::Version deleted = base.version.is_zero() ? base.gc_floor : base.version;
+  return deleted > watched.version && !base.stayed_absent;
+}
+
 }  // namespace
 
 bool ReplicatedCommand::needs_base() const { return class_ != ReplicationClass::kBlind; }
@@ -100,6 +108,8 @@ void ReplicatedCommand::plan(const BaseState& base, std::string_view read_reply,
   out.argument_count = 0;
   out.shown_keys = 0;
   out.reply.clear();
+  out.messages.clear();
+  out.may_make_key = false;
   out.expires_at_ms = base.present() ? base.expires_at_ms : 0;
   if (kind_ == Kind::kCommand) {
     switch (id_) {
@@ -149,13 +159,12 @@ void ReplicatedCommand::plan(const BaseState& base, std::string_view read_reply,
       default: break;
     }
   }
-  const auto current = base.present() ? base.version : base::Version{};
-  if (watched_ && *watched_ != current) return answer(out, "_\r\n");
+  if (watched_ && has_changed(base, *watched_)) return answer(out, "_\r\n");
   out.kind = class_ == ReplicationClass::kState ? Plan::Kind::kState : Plan::Kind::kDelta;
   out.arguments = bytes_;
   out.argument_count = static_cast<uint32_t>(parts_.size());
   switch (kind_) {
-    case Kind::kTransaction: out.body = acceptor::Body::kTransaction; break;
+    case Kind::kTransaction: plan_transaction(out); break;
     case Kind::kScript:
       out.body = id_ == RedisCommand::kEvalRo ? acceptor::Body::kReader : acceptor::Body::kScript;
       out.shown_keys = shown_keys_;
@@ -165,6 +174,28 @@ void ReplicatedCommand::plan(const BaseState& base, std::string_view read_reply,
       if (is_waiting_pop(id_)) plan_pop(base, out);
       break;
   }
+}
+
+void ReplicatedCommand::plan_transaction(Plan& out) const {
+  out.body = acceptor::Body::kTransaction;
+  size_t messages = 0;
+  bool has_grown = false;
+  for (size_t at = 0; at < parts_.size();) {
+    const Queued queued = next_queued(at);
+    if (queued.id == RedisCommand::kPublish || queued.id == RedisCommand::kSpublish) {
+      ++messages;
+      for (const std::string_view word : queued.arguments) wire::append_bulk(out.messages, word);
+    } else if (queued.id != RedisCommand::kUnknown) {
+      // A command that can make a key is one that a full server refuses. A later one may delete it.
+      const auto flags = wire::redis_command_table()[static_cast<size_t>(queued.id)].flags;
+      out.may_make_key |= has_grown && flags.has(wire::CommandFlag::kWrite);
+      has_grown |= flags.has(wire::CommandFlag::kDenyoom);
+    }
+  }
+  if (!touches_no_key()) return;
+  out.kind = Plan::Kind::kReply;
+  wire::append_array(out.reply, messages);
+  for (; messages > 0; --messages) wire::append_integer(out.reply, 0);
 }
 
 void ReplicatedCommand::plan_pop(const BaseState& base, Plan& out) const {
@@ -377,13 +408,14 @@ bool ReplicatedCommand::finish_write(const Plan& plan, const acceptor::Answer& a
     out.append(plan.reply);
     return true;
   }
-  if (!answered.meta.reply.empty()) {
+  const std::string_view recorded = effects_of(answered.meta.reply).reply;
+  if (!recorded.empty()) {
     if (!names_its_key(id_)) {
-      acceptor::expand_reply(answered.meta.reply, out);
+      acceptor::expand_reply(recorded, out);
       return true;
     }
     std::string element;
-    acceptor::expand_reply(answered.meta.reply, element);
+    acceptor::expand_reply(recorded, element);
     append_with_key(key(), element, out);
     return true;
   }

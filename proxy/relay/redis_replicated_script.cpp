@@ -76,8 +76,8 @@ bool RedisDialect::watch_replicated(Session& session, const CommandSpec& spec) {
   const auto& arguments = request_.arguments;
   if (names_reserved_key(spec)) return refuse(session, kReservedKey);
   Transaction* transaction = session.transaction.get();
-  const bool watches = transaction != nullptr && !transaction->watched_key.empty();
-  const std::string_view key = watches ? std::string_view(transaction->watched_key) : arguments[1];
+  const bool watches = transaction != nullptr && transaction->watched_key;
+  const std::string_view key = watches ? std::string_view(*transaction->watched_key) : arguments[1];
   for (size_t i = 1; i < arguments.size(); ++i) {
     if (arguments[i] == key) continue;
     return refuse(session, another_key(relay_.pool(session.pool).plan->name));
@@ -98,8 +98,8 @@ bool RedisDialect::enqueue_replicated(Session& session, const CommandSpec& spec)
   if (names_reserved_key(spec)) return refuse_in_transaction(session, kReservedKey);
   const auto refusal = queued.add_to_transaction(spec, request_.arguments, pool.plan->name);
   if (refusal) return refuse_in_transaction(session, *refusal);
-  const std::string& watched = session.transaction->watched_key;
-  if (!watched.empty() && queued.key() != watched) {
+  const auto& watched = session.transaction->watched_key;
+  if (watched && !queued.touches_no_key() && queued.key() != *watched) {
     return refuse_in_transaction(session, another_key(pool.plan->name));
   }
   if (queued.size() > pool.plan->max_split) {
@@ -116,7 +116,7 @@ bool RedisDialect::exec_replicated(Session& session) {
     session.transaction.reset();
     return refuse(session, "EXECABORT Transaction discarded because of previous errors.");
   }
-  if (transaction.replicated->empty()) {
+  if (transaction.replicated->empty() && !transaction.watched_key) {
     session.transaction.reset();
     relay_.reply(session, "*0\r\n");
     return true;
@@ -128,7 +128,9 @@ bool RedisDialect::exec_replicated(Session& session) {
     relay_.reply(session, text_);
     return true;
   }
-  if (!transaction.watched_key.empty()) transaction.replicated->set_watched(transaction.watched);
+  if (transaction.watched_key) {
+    transaction.replicated->set_watched(*transaction.watched_key, transaction.watched);
+  }
   if (!relay_.replication().submit(session, *transaction.replicated)) return false;
   session.transaction.reset();
   return true;

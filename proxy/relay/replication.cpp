@@ -11,6 +11,7 @@
 #include "consensus/base/assert.h"
 #include "consensus/base/release.h"
 #include "proxy/relay/process_facts.h"
+#include "proxy/relay/publications.h"
 #include "proxy/relay/relay.h"
 #include "proxy/replicate/limits.h"
 
@@ -20,11 +21,12 @@ namespace acceptor = redis::acceptor;
 using replicate::End;
 
 struct Replication::PoolReplicas {
-  PoolReplicas(cluster::PoolId pool_id, const replicate::Options& options)
-      : id(pool_id), coordinator(options) {}
+  PoolReplicas(Relay& relay, cluster::PoolId pool_id, const replicate::Options& options)
+      : id(pool_id), coordinator(options), publications(relay, pool_id) {}
 
   const cluster::PoolId id;
   replicate::Coordinator coordinator;
+  Publications publications;
   std::shared_ptr<const cluster::ReplicaTable> table;
   /// The process's numbers of the group's backends.
   std::map<cluster::BackendSerial, cluster::BackendId> backends;
@@ -82,12 +84,13 @@ void Replication::adopt() {
     auto& replicas = pools_[pool->id];
     if (replicas == nullptr) {
       replicas = std::make_unique<PoolReplicas>(
-          pool->id, replicate::Options{.worker = relay_.worker(),
-                                       .workers = relay_.facts().workers,
-                                       .request_timeout = pool->request_timeout,
-                                       .seed = relay_.random().next(),
-                                       .pool = pool->replica_table->pool(),
-                                       .sweep_rate = pool->sweep_rate});
+          relay_, pool->id,
+          replicate::Options{.worker = relay_.worker(),
+                             .workers = relay_.facts().workers,
+                             .request_timeout = pool->request_timeout,
+                             .seed = relay_.random().next(),
+                             .pool = pool->replica_table->pool(),
+                             .sweep_rate = pool->sweep_rate});
     }
     replicate::Coordinator& coordinator = coordinator_of(*replicas);
     replicas->backends.clear();
@@ -121,6 +124,7 @@ void Replication::on_time() {
   wake_sleepers();
   for (const auto& pool : pools_) {
     if (pool == nullptr) continue;
+    pool->publications.send();
     if (pool->coordinator.next_deadline() <= relay_.now()) {
       pool->coordinator.note_in_touch(relay_.facts().in_touch);
       coordinator_of(*pool).on_time(now());
@@ -569,6 +573,7 @@ void Replication::pump() {
     if (pool == nullptr || !std::exchange(pool->touched, false)) continue;
     carry_out(*pool);
     send(*pool);
+    pool->publications.send();
     relay_.wake_at(pool->coordinator.next_deadline());
   }
   for (const base::SlabId question : std::exchange(lost_, {})) on_lost(question, true);
@@ -601,6 +606,7 @@ void Replication::carry_out(PoolReplicas& pool) {
   for (const auto& one : output.wishes) {
     relay_.wishes().push_back({.pool = pool.table->pool(), .wish = one});
   }
+  for (const std::string& messages : output.published) pool.publications.add(messages);
   pool.coordinator.carried_out();
 }
 

@@ -314,9 +314,9 @@ void Coordinator::State::carried_out() {
   for (const uint32_t index : ended_operations_) {
     Operation& operation = *operations_[index];
     operation.stage = Stage::kFree;
-    for (std::string* text :
-         {&operation.state.payload, &operation.read_reply, &operation.reply,
-          &operation.plan.payload, &operation.plan.arguments, &operation.plan.reply}) {
+    for (std::string* text : {&operation.state.payload, &operation.read_reply, &operation.reply,
+                              &operation.plan.payload, &operation.plan.arguments,
+                              &operation.plan.reply, &operation.plan.messages}) {
       if (text->capacity() > limits::kWarmBytes) base::release(*text);
     }
     if (operation.command.size() > limits::kWarmBytes) base::release(operation.command);

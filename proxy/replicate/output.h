@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -77,10 +78,12 @@ struct Output {
   std::vector<Forwarded> forwarded;
   std::vector<GuestEnded> guests_ended;
   std::vector<Wish> wishes;
+  /// Messages of changes that have been chosen, for redis::take_message(). Each comes once.
+  std::vector<std::string> published;
 
   bool empty() const {
     return asked.empty() && ended.empty() && forwarded.empty() && guests_ended.empty() &&
-           wishes.empty();
+           wishes.empty() && published.empty();
   }
   void clear() {
     asked.clear();
@@ -88,6 +91,7 @@ struct Output {
     forwarded.clear();
     guests_ended.clear();
     wishes.clear();
+    published.clear();
   }
 };
 

@@ -12,6 +12,7 @@
 #include <bit>
 #include <tuple>
 
+#include "backends/redis/script_effects.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
 #include "proxy/replicate/state.h"
@@ -231,6 +232,11 @@ void Coordinator::State::on_proposal_answer(Operation& operation, uint8_t place,
 void Coordinator::State::accepted(Operation& operation, uint8_t place,
                                   const acceptor::Answer& answer) {
   operation.votes[place].kind = Vote::Kind::kAccepted;
+  if (runs_on_one(operation) && operation.plan.body == acceptor::Body::kScript) {
+    const redis::ScriptEffects effects = redis::effects_of(answer.meta.reply);
+    if (!effects.messages.empty()) operation.plan.messages = effects.messages;
+    operation.plan.may_make_key |= effects.made_key;
+  }
   // A member that was sent the whole state says nothing of it.
   if (operation.proposal != Proposal::kState && answer.meta.version == operation.version) {
     operation.result = {operation.version, answer.meta.type, answer.meta.expires_at_ms};
@@ -448,6 +454,7 @@ void Coordinator::State::give_up(Operation& operation) {
 void Coordinator::State::chosen(Operation& operation) {
   Key& key = *operation.key;
   operation.result.version = operation.version;
+  if (operation.result.present()) absent_keys_.note_made(key.hash);
   if (!is_over(operation)) {
     key.base = operation.result;
     key.known_term = operation.term;
@@ -473,6 +480,8 @@ void Coordinator::State::chosen(Operation& operation) {
     return make_plan(operation);
   }
   ++counters.writes;
+  if (operation.plan.may_make_key) absent_keys_.note_made(key.hash);
+  if (!operation.plan.messages.empty()) output.published.push_back(operation.plan.messages);
   if (!is_over(operation)) {
     const auto reached = static_cast<PlaceMask>(
         votes_of(operation, Vote::Kind::kAccepted) | votes_of(operation, Vote::Kind::kLagging) |

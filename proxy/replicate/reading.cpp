@@ -176,6 +176,10 @@ void Coordinator::State::conclude_direct(Operation& operation, uint8_t place, Pl
   // Expiry is a state of its own, and its owner's to write: this proxy's clock decides nothing.
   const bool is_present = vote.type != acceptor::Type::kNone;
   if (is_present && expired(vote.expires_at_ms)) return not_conclusive(operation);
+  // Only the owner can give a version to an absent key (redis::Watched).
+  if (!is_present && operation.command.id() == wire::RedisCommand::kWatch) {
+    return not_conclusive(operation);
+  }
   // What a command says of a key that is not there, the server knows best.
   const bool is_told = is_present || operation.command.read_form() == acceptor::ReadForm::kCommand;
   if (is_told && ((agreeing & 1u << operation.full_place) == 0 || !operation.has_read_reply)) {

@@ -25,6 +25,7 @@
 #include "consensus/base/assert.h"
 #include "consensus/base/random.h"
 #include "consensus/base/ring_buffer.h"
+#include "proxy/replicate/absent_keys.h"
 #include "proxy/replicate/coordinator.h"
 #include "proxy/replicate/key_table.h"
 #include "proxy/replicate/limits.h"
@@ -392,6 +393,7 @@ class Coordinator::State {
 
   KeyTable keys_{limits::kKnownKeys};
   std::vector<Key*> keys_to_look_at_;
+  AbsentKeys absent_keys_;
 
   base::RingBuffer<Timer> client_deadlines_;
   base::RingBuffer<Timer> guest_deadlines_;

@@ -130,6 +130,10 @@ void Coordinator::State::conclude_touch(Operation& operation, uint8_t place, Pla
   ++counters.first_touches;
   if (!operation.command.is_read() || is_present) {
     key.base = {vote.version, vote.type, vote.expires_at_ms};
+    for (uint8_t i = 0; i < operation.set.count; ++i) {
+      if ((agreeing & 1u << i) == 0) continue;
+      key.base.gc_floor = std::max(key.base.gc_floor, operation.votes[i].gc_floor);
+    }
     key.is_known = true;
     key.known_term = operation.term;
   }
@@ -147,9 +151,14 @@ void Coordinator::State::conclude_touch(Operation& operation, uint8_t place, Pla
   }
   if (lacks_value) return touch(operation, place);
   if (!operation.command.is_read()) return make_plan(operation);
+  base::Version version = vote.version;
+  if (!is_present && operation.command.id() == wire::RedisCommand::kWatch) {
+    version = {operation.term, counter_};
+    absent_keys_.note_absent(key.hash, version);
+  }
   operation.reply.clear();
   operation.command.finish_read(
-      {vote.version, vote.type, vote.expires_at_ms, {}},
+      {version, vote.type, vote.expires_at_ms, {}},
       has_value ? std::string_view(operation.read_reply) : std::string_view(), now_ms(),
       operation.reply);
   if (!operation.is_answered) succeed(operation);
@@ -189,7 +198,11 @@ void Coordinator::State::make_plan(Operation& operation) {
   Key& key = *operation.key;
   const bool is_known =
       key.is_known && (key.known_term == operation.term || mutated(Mutation::kKeepCache));
-  const redis::BaseState base = is_known ? key.base : redis::BaseState{};
+  redis::BaseState base = is_known ? key.base : redis::BaseState{};
+  if (const auto watched = operation.command.watched()) {
+    base.stayed_absent = watched->version.term == operation.term &&
+                         absent_keys_.is_absent_since(key.hash, watched->version);
+  }
   const bool needs_base = operation.command.needs_base();
   if (needs_base && base.present() && expired(base.expires_at_ms)) {
     operation.is_plan_made = false;
@@ -206,6 +219,7 @@ void Coordinator::State::make_plan(Operation& operation) {
         operation.is_plan_made = false;
         return touch(operation, -1);
       }
+      if (!operation.plan.messages.empty()) output.published.push_back(operation.plan.messages);
       operation.reply.assign(operation.plan.reply);
       if (!operation.is_answered) succeed(operation);
       return finish(operation);

@@ -17,6 +17,7 @@
 #include "backends/link/channel.h"
 #include "backends/link/link.h"
 #include "backends/redis/replicated_command.h"
+#include "backends/redis/watched.h"
 #include "backends/wire/acl.h"
 #include "backends/wire/memcached_text.h"
 #include "backends/wire/resp_request.h"
@@ -61,8 +62,8 @@ struct Transaction {
   bool watch_lost = false;  ///< that connection is gone: as if a watched key had changed
   std::unique_ptr<redis::ReplicatedCommand> replicated;  ///< what is queued, in such a pool
   // WATCH in such a pool: of one key.
-  std::string watched_key;
-  base::Version watched;              ///< its version; zero: it was not there
+  std::optional<std::string> watched_key;
+  redis::Watched watched;
   std::optional<base::SlabId> watch;  ///< the operation that looks at it, until that has ended
   /// An element of EXEC's reply that the proxy makes itself, or changes.
   struct Own {

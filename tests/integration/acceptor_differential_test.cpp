@@ -527,6 +527,7 @@ class Comparison {
       wire::append_bulk(asked.arguments, head);
       asked.arguments += one.arguments;
       count_ += before + 1;
+      if (random_.chance_ppm(100'000)) add(asked, {"P3", "PUBLISH", "channel", "message"});
     }
     asked.request.what = delta;
   }

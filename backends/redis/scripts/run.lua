@@ -1,6 +1,7 @@
 -- ARGV: …, T:S, C, base, expiry, size, how many KEYS a script is shown, kind (T transaction, S
 -- script, R script that may not write); then for T of each command how it replies (as in delta; K
--- as N) and how many arguments it has, as in "N3", and these; for S and R its body and its ARGV.
+-- as N; P is a PUBLISH, which the owner does) and how many arguments it has, as in "N3", and these;
+-- for S and R its body, its KEYS and its ARGV.
 -- What runs may ask for and change the expiry, so for that long the key has a native one.
 local key = KEYS[3]
 local native
@@ -30,7 +31,7 @@ if ARGV[9] == 'T' then
     local how = string.sub(ARGV[i], 1, 1)
     local last = i + tonumber(string.sub(ARGV[i], 2))
     redis.setresp((how == 'N' or how == 'K') and 3 or 2)
-    local reply = redis.pcall(unpack(ARGV, i + 1, last))
+    local reply = how == 'P' and 0 or redis.pcall(unpack(ARGV, i + 1, last))
     if type(reply) == 'table' and reply.err then
       if is_nack(reply.err) then
         redis.setresp(2)
@@ -70,17 +71,44 @@ local reading = ' bitcount bitfield_ro bitpos exists expiretime geodist geohash 
   'smembers smismember srandmember sscan strlen substr touch ttl type xlen xpending xrange ' ..
   'xrevrange zcard zcount zlexcount zmscore zrandmember zrange zrangebylex zrangebyscore zrank ' ..
   'zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore '
+local names, has_key, has_others = {}, false, false
+for i = 1, tonumber(ARGV[8]) do
+  names[i] = ARGV[10 + i]
+  if names[i] == key then has_key = true else has_others = true end
+end
+-- Other KEYS may only be channels. If one turns out to be a key, the script is undone.
+local before = has_others and real.call('DUMP', key)
+local must_undo, has_existed = false, false
+-- Messages go to the owner, which publishes them once the change is chosen (script_effects.h).
+local bulks, room = {}, 8 * 2 ^ 20
+local function keep_message(...)
+  if select('#', ...) ~= 3 then return 'ERR Wrong number of args calling Redis command from script' end
+  local text = ''
+  for i = 1, 3 do
+    local word = select(i, ...)
+    if type(word) == 'number' then word = string.format('%.17g', word) end
+    if type(word) ~= 'string' then
+      return 'ERR Lua redis lib command arguments must be strings or integers'
+    end
+    text = text .. '$' .. #word .. '\r\n' .. word .. '\r\n'
+  end
+  if #text > room then return 'ERR a script on a replicated pool may publish at most 8 MiB' end
+  room = room - #text
+  bulks[#bulks + 1] = text
+end
 local function confined(call)
   return function(name, ...)
     local keys = {...}
     local command = ' ' .. string.lower(tostring(name)) .. ' '
     -- With STORE they would write to a key of any name; the read-only ones refuse it.
     if string.find(' georadius georadiusbymember ', command, 1, true) then name = name .. '_RO' end
-    local allowed = string.find(one_key, command, 1, true) and keys[1] == key
+    local allowed = string.find(one_key, command, 1, true) and has_key and keys[1] == key
     if allowed and string.find(' del unlink exists touch ', command, 1, true) then
       for i = 2, #keys do allowed = allowed and keys[i] == key end
     end
-    if not allowed and not string.find(' time echo ping ', command, 1, true) then
+    local publishes = command == ' publish ' or command == ' spublish '
+    if not allowed and not publishes and not string.find(' time echo ping ', command, 1, true) then
+      must_undo = has_others
       local text = 'ERR a script on a replicated pool may not call this, or not on another key:' ..
         command
       if call == real.call then error({err = text}) end
@@ -91,6 +119,12 @@ local function confined(call)
       if call == real.call then error({err = text}) end
       return {err = text}
     end
+    if publishes then
+      local text = keep_message(name, ...)
+      if text and call == real.call then error({err = text}) end
+      return text and {err = text} or 0
+    end
+    if kind == '-' and not has_existed then has_existed = real.call('EXISTS', key) == 1 end
     return call(name, ...)
   end
 end
@@ -101,12 +135,10 @@ if not body then
   return {'ERR', 'ERR Error compiling script (new function): ' .. problem}
 end
 local arguments = {}
-for i = 11, #ARGV do arguments[#arguments + 1] = ARGV[i] end
+for i = 11 + #names, #ARGV do arguments[#arguments + 1] = ARGV[i] end
 local offered = {}
 for name, value in pairs(redis) do offered[name] = value end
 offered.call, offered.pcall = confined(real.call), confined(real.pcall)
-local names = {}
-for i = 1, tonumber(ARGV[8]) do names[i] = key end
 local function run() return body(offered, names, arguments) end
 -- Not pcall, which makes a text of every error: whether it was one decides how it is told.
 local fine, reply = xpcall(run, function(why)
@@ -114,5 +146,18 @@ local fine, reply = xpcall(run, function(why)
   return {err = 'ERR ' .. tostring(why)}
 end)  -- what it wrote before stays, as it would on a server alone
 real.setresp(2)
-local text = commit(end_expiry(), recorded(reply))
+if must_undo then
+  real.call('UNLINK', key)
+  if before then real.call('RESTORE', key, '0', before) end
+  return {'ERR', 'CROSSSLOT a script in a pool whose consistency is "quorum" is about exactly one ' ..
+    'key: its other KEYS may only be channels'}
+end
+local record, messages = recorded(reply), table.concat(bulks)
+local made_key = has_existed and real.call('EXISTS', key) == 0
+if made_key or #messages > 0 then
+  record = (made_key and '!1' or '!0') .. #messages .. ':' .. messages .. record
+end
+-- Every read gets the meta, so a long record is only told, and not stored.
+if #messages > 1024 then return {'OK', commit(end_expiry(), '') .. record, reply} end
+local text = commit(end_expiry(), record)
 return {'OK', text, reply}

@@ -240,7 +240,7 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
         const auto count = base::parse_integer<size_t>(args[i].substr(1));
         ASSERT(count);
         const auto command = std::span(args).subspan(i + 1, *count);
-        const std::string reply = run_command(data_, command);
+        const std::string reply = args[i][0] == 'P' ? ":0\r\n" : run_command(data_, command);
         if (!data_.contains(key) || is(command[0], "set")) expires_at_ms = 0;
         const bool integer = args[i][0] == 'V' || args[i][0] == 'F';
         if (reply[0] == '_') {

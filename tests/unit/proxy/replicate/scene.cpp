@@ -94,6 +94,24 @@ uint64_t Scene::submit_script(uint32_t proxy, const std::string& key) {
   return submit(proxy, command);
 }
 
+uint64_t Scene::submit_transaction(uint32_t proxy,
+                                   const std::vector<std::vector<std::string>>& commands,
+                                   const std::string& watched) {
+  redis::ReplicatedCommand command;
+  command.begin_transaction();
+  for (const auto& words : commands) {
+    const std::vector<std::string_view> views(words.begin(), words.end());
+    const auto refused = command.add_to_transaction(*wire::look_up_command(views).spec, views, "p");
+    ASSERT(!refused);
+  }
+  if (!watched.empty()) {
+    const auto seen = redis::ReplicatedCommand::watched_version(watched.substr(3) + "\r\n");
+    ASSERT(seen);
+    command.set_watched("{k}", *seen);
+  }
+  return submit(proxy, command);
+}
+
 uint64_t Scene::submit(uint32_t index, const redis::ReplicatedCommand& command) {
   Proxy& proxy = proxies_[index];
   const uint64_t id = next_operation_++;
@@ -255,6 +273,7 @@ void Scene::carry_out(uint32_t index) {
     told.push_back({found->second, ended.end, std::string(ended.reply)});
     guests_.erase(found);
   }
+  publications_ += output.published.size();
   wishes_.insert(wishes_.end(), output.wishes.begin(), output.wishes.end());
   proxy.coordinator->carried_out();
   for (const Told& one : told) {

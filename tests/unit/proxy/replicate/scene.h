@@ -46,6 +46,9 @@ class Scene {
   uint64_t submit(uint32_t proxy, const std::vector<std::string>& words);
   /// A client's script on this key.
   uint64_t submit_script(uint32_t proxy, const std::string& key);
+  /// MULTI … EXEC. `watched`: the end of WATCH {k}, or empty.
+  uint64_t submit_transaction(uint32_t proxy, const std::vector<std::vector<std::string>>& commands,
+                              const std::string& watched = {});
   /// Ended: "ok …", "failed …" or "unknown …" with the reply; under way: "".
   std::string end_of(uint64_t id) const;
   /// submit(), and its end, if it comes without that time passes.
@@ -106,6 +109,8 @@ class Scene {
   }
   uint32_t owned_slots(uint32_t proxy) const { return proxies_[proxy].coordinator->owned_slots(); }
   replicate::Alarms alarms(uint32_t proxy) const { return proxies_[proxy].coordinator->alarms(); }
+  /// How many changes have had their messages published.
+  size_t publications() const { return publications_; }
   uint16_t slot() const { return slot_; }
   /// What a proxy has wished of this kind, ever.
   size_t wishes(replicate::Output::Wish::Kind kind) const;
@@ -176,6 +181,7 @@ class Scene {
   std::map<uint64_t, Guest> guests_;
   std::vector<replicate::Output::Wish> wishes_;
   uint64_t next_operation_ = 1;
+  size_t publications_ = 0;
   uint64_t next_guest_ = 1;
   base::Instant now_{};
   uint16_t slot_ = 0;

@@ -1,0 +1,42 @@
+// What a client's script does in a replicated pool besides changing its one key: it may publish.
+//
+// The server that runs the script publishes nothing (scripts/run.lua). It puts the messages before
+// the recorded reply in the key's meta, so that the owner gets them also if it has to ask twice:
+//
+//   "!" made:('0'|'1') size ":" messages reply      messages: three bulks each, `size` bytes in all
+//
+// Pure. The bytes come from a server and are validated.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string_view>
+
+namespace quorate::redis {
+
+/// Stands in for the key of a script or transaction that only publishes. It never holds a value.
+inline constexpr std::string_view kNoKey = "~q:none";
+
+/// Returns the one key that a script may touch; its other KEYS can only be channels. Returns
+/// nothing if KEYS are not exactly one key, and neither `body` nor `args` mention PUBLISH.
+std::optional<std::string_view> key_of_script(std::string_view body,
+                                              std::span<const std::string_view> keys,
+                                              std::span<const std::string_view> args);
+
+struct ScriptEffects {
+  bool made_key = false;      ///< the key was absent before and after, but existed in between
+  std::string_view messages;  ///< see take_message()
+  std::string_view reply;     ///< the recorded reply; empty if there is none
+};
+/// Splits acceptor::Meta::reply. Returns neither effects nor a reply if it is malformed.
+ScriptEffects effects_of(std::string_view recorded);
+
+struct ChannelMessage {
+  std::string_view command;  ///< PUBLISH or SPUBLISH, in any case
+  std::string_view channel;
+  std::string_view payload;
+};
+/// Takes three bulks from the front. Returns nothing at the end, or if they are no message.
+std::optional<ChannelMessage> take_message(std::string_view& messages);
+
+}  // namespace quorate::redis

@@ -1,0 +1,49 @@
+// AbsentKeys: since which version a watched key has been absent, as the owner of its slot saw it.
+//
+// The servers know only an upper bound of a key's last change: its tombstone or, once that is
+// forgotten, the floor of the slot. That bound is safe for WATCH, but it also rises when other keys
+// are deleted, or when a command finds nothing to do. This table prevents such needless aborts.
+//
+// It is a cache of a fixed size, and a key may displace another one. An entry counts only within
+// its term, because the owner has seen every write of that term.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "consensus/base/version.h"
+
+namespace quorate::replicate {
+
+class AbsentKeys {
+ public:
+  /// The key with this hash is absent at the version `now`.
+  void note_absent(uint64_t hash, const base::Version& now) {
+    entries_.resize(kEntries);
+    if (!is_absent_since(hash, now)) entries_[hash % kEntries] = {hash, now};
+  }
+
+  /// A write has made the key.
+  void note_made(uint64_t hash) {
+    if (!entries_.empty() && entries_[hash % kEntries].hash == hash) entries_[hash % kEntries] = {};
+  }
+
+  /// Returns false if the key may have existed after `version`. REQUIRES: that version is of the
+  /// slot's current term.
+  bool is_absent_since(uint64_t hash, const base::Version& version) const {
+    if (entries_.empty()) return false;
+    const Entry& entry = entries_[hash % kEntries];
+    return entry.hash == hash && entry.since.term == version.term && entry.since <= version;
+  }
+
+ private:
+  static constexpr size_t kEntries = 32'749;  // a prime, as the hashes of one worker share bits
+  struct Entry {
+    uint64_t hash = 0;
+    base::Version since;
+  };
+  std::vector<Entry> entries_;  // empty until a key is watched
+};
+
+}  // namespace quorate::replicate
