@@ -380,6 +380,12 @@ std::optional<std::string> ReplicatedCommand::assign_script(std::string_view bod
   return std::nullopt;
 }
 
+void ReplicatedCommand::replace_last_argument(std::string_view argument) {
+  parts_.pop_back();
+  bytes_.resize(size_t{parts_.back().begin} + parts_.back().size + 2);
+  add_part(argument);
+}
+
 std::string_view ReplicatedCommand::key() const {
   return kind_ == Kind::kScript || touches_no_key() ? std::string_view(script_key_)
                                                     : part(key_part_);

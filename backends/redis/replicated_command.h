@@ -120,6 +120,8 @@ class ReplicatedCommand {
                                            std::span<const std::string_view> keys,
                                            std::span<const std::string_view> args, bool read_only,
                                            std::string_view pool);
+  /// REQUIRES: a script with ARGV.
+  void replace_last_argument(std::string_view argument);
 
   /// As bytes for a forward, and back. false: they are not a command's.
   void encode(std::string& out) const;

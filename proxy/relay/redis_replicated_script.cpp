@@ -182,11 +182,17 @@ bool RedisDialect::eval_replicated(Session& session, const CommandSpec& spec) {
   const std::span<const std::string_view> rest = std::span(arguments).subspan(3);
   const size_t keys = static_cast<size_t>(*count);
   const bool read_only = spec.id == RedisCommand::kEvalRo || spec.id == RedisCommand::kEvalshaRo;
-  const auto refusal = replicated_.assign_script(by_name ? std::string_view(*body) : arguments[1],
-                                                 rest.first(keys), rest.subspan(keys), read_only,
-                                                 relay_.pool(session.pool).plan->name);
+  const std::string_view source = by_name ? std::string_view(*body) : arguments[1];
+  const std::string_view pool = relay_.pool(session.pool).plan->name;
+  const bool has_latch = !read_only && redis::LatchedScript::has_latch(rest.first(keys));
+  auto latched = has_latch ? std::make_unique<redis::LatchedScript>() : nullptr;
+  const auto refusal = has_latch
+                           ? latched->assign(source, rest.first(keys), rest.subspan(keys), pool)
+                           : replicated_.assign_script(source, rest.first(keys), rest.subspan(keys),
+                                                       read_only, pool);
   if (refusal) return refuse(session, *refusal);
   if (!by_name) show_script(session, arguments[1]);
+  if (has_latch) return relay_.replication().submit(session, std::move(latched));
   return submit_replicated(session);
 }
 

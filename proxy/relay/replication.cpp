@@ -166,6 +166,29 @@ bool Replication::submit(session::Session& session, const redis::ReplicatedComma
   return true;
 }
 
+bool Replication::submit(session::Session& session, std::unique_ptr<redis::LatchedScript> script) {
+  if (!has_room(session)) return false;
+  Operation& operation = operations_.emplace(session.pool);
+  operation.owner = session.id;
+  operation.slot = relay_.open_slot(session, operation.is_silent);
+  operation.resp3 = session.flavor == link::Flavor::kResp3;
+  operation.latched = std::move(script);
+  begin(operation, operation.latched->command());
+  if (session.slots.in_flight() != 0) session.wait = session::Wait::kAnswered;
+  return true;
+}
+
+void Replication::submit_next_steps() {
+  for (const base::SlabId id : std::exchange(next_steps_, {})) {
+    Operation& operation = *operations_.find(id);
+    if (is_full(operation.pool)) {
+      next_steps_.push_back(id);
+    } else {
+      begin(operation, operation.latched->command());
+    }
+  }
+}
+
 bool Replication::watch(session::Session& session, const redis::ReplicatedCommand& command) {
   if (!has_room(session)) return false;
   Operation& operation = operations_.emplace(session.pool);
@@ -295,6 +318,12 @@ void Replication::begin(Operation& operation, const redis::ReplicatedCommand& co
 void Replication::finish(base::SlabId id, std::string_view reply) {
   const Operation* operation = operations_.find(id);
   if (operation == nullptr) return;
+  std::optional<std::string> last_reply;
+  if (operation->latched != nullptr) {
+    last_reply = operation->latched->on_reply(reply);
+    if (!last_reply) return next_steps_.push_back(id);
+    reply = *last_reply;
+  }
   if (operation->is_watch) reply = watched(*operation, reply);
   const bool got_nothing = reply == "_\r\n";
   reply_.clear();
@@ -577,6 +606,7 @@ void Replication::pump() {
     relay_.wake_at(pool->coordinator.next_deadline());
   }
   for (const base::SlabId question : std::exchange(lost_, {})) on_lost(question, true);
+  submit_next_steps();
   submit_waiting_parts();
   // All, if nothing is under way that would bring us here again.
   const size_t room = left_of(limits::kReplicatedOperations, operations_.size());

@@ -24,6 +24,7 @@
 #include "backends/link/greeting.h"
 #include "backends/link/link.h"
 #include "backends/redis/acceptor.h"
+#include "backends/redis/latched_script.h"
 #include "backends/redis/replicated_command.h"
 #include "backends/wire/resp_downgrade.h"
 #include "consensus/base/slab.h"
@@ -50,6 +51,8 @@ class Replication {
   bool has_room(session::Session& session);
   /// Ends in the next slot of the session. False: it has to wait (session.wait).
   bool submit(session::Session& session, const redis::ReplicatedCommand& command);
+  /// The same. The session's next command waits until the script has ended.
+  bool submit(session::Session& session, std::unique_ptr<redis::LatchedScript> script);
   /// WATCH: what it sees of the key goes to the session's transaction, "+OK" to its next slot.
   bool watch(session::Session& session, const redis::ReplicatedCommand& command);
   /// Ends in RedisDialect::on_tried(). False: there is no room for it now.
@@ -117,6 +120,7 @@ class Replication {
     wire::ReplyShape shape{};
     std::vector<wire::ReplyShape> queued_shapes{};  ///< of a transaction
     std::string wakes{};                            ///< the key, if somebody waits for it
+    std::unique_ptr<redis::LatchedScript> latched{};
   };
   /// A command of many keys, until each of them is submitted.
   struct Parts {
@@ -188,6 +192,7 @@ class Replication {
   bool submit_some_parts(size_t count);
   size_t room_for_parts() const;
   void submit_waiting_parts();
+  void submit_next_steps();
   void wake_some(std::deque<base::SlabId>& waiters, size_t count);
   void finish(base::SlabId operation, std::string_view reply);
   void wake(std::string_view key);
@@ -229,6 +234,7 @@ class Replication {
   std::deque<base::SlabId> waiters_;       // sessions that wait until there is room
   std::deque<base::SlabId> long_waiters_;  // sessions whose long command may not begin yet
   std::deque<Parts> waiting_parts_;        // of a session each
+  std::vector<base::SlabId> next_steps_;   // operations whose LatchedScript has a next command
   size_t parts_under_way_ = 0;
   // Sessions whose blocked command goes on later: by time, and by each key they wait for; each of
   // them once for a key.

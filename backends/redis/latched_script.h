@@ -1,0 +1,46 @@
+// LatchedScript: the unlock script of newer Redisson releases, in a replicated pool.
+//
+// Its last key is a latch, "redisson_unlock_latch:{lock}:request". The script reads the latch first
+// and stores its result there, so that an unlock that is sent again does not count twice. A
+// replicated pool changes one key at a time, so this takes three operations:
+//
+//   GET latch ─► the script, on the lock alone ─► SET latch, if the script has asked for that
+//
+// They are not one change: if the proxy ends before the third, a repeated unlock runs again.
+// Pure. The relay submits command() until on_reply() returns the reply for the client.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "backends/redis/replicated_command.h"
+
+namespace quorate::redis {
+
+class LatchedScript {
+ public:
+  static bool has_latch(std::span<const std::string_view> keys);
+  /// Returns the error for the client, without '-', if the script is refused. REQUIRES:
+  /// has_latch().
+  std::optional<std::string> assign(std::string_view body, std::span<const std::string_view> keys,
+                                    std::span<const std::string_view> args, std::string_view pool);
+
+  const ReplicatedCommand& command() const { return step_ == Step::kRun ? script_ : on_latch_; }
+  /// Takes the reply to command(). Returns the client's reply, or nothing if there is a next
+  /// command. Both are RESP3.
+  std::optional<std::string> on_reply(std::string_view reply);
+
+ private:
+  enum class Step : uint8_t { kGet, kRun, kSet };
+
+  Step step_ = Step::kGet;
+  std::string latch_;
+  ReplicatedCommand on_latch_;
+  ReplicatedCommand script_;
+  std::string reply_;  // of the script
+};
+
+}  // namespace quorate::redis
