@@ -143,6 +143,8 @@ struct Delta {
   uint32_t shown_keys = 0;      ///< kScript: how many KEYS there are
   /// kError if what is there takes more bytes of the server's memory, about. 0: it may.
   uint64_t largest_base = 0;
+  /// The cluster's time, since the epoch. Transactions and scripts see it, not the server's.
+  int64_t now_us = 0;
 };
 /// How scripts are told.
 char letter_of(ReplyFrom reply);

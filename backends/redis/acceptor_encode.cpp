@@ -142,7 +142,7 @@ class Encoder {
   void operator()(const Delta& it) {
     ASSERT(it.argument_count <= kMaxArguments);
     const bool runs = it.body != Body::kNothing && it.body != Body::kCommand;
-    about_key(runs ? Script::kRun : Script::kDelta, (runs ? 7 : 6) + it.argument_count);
+    about_key(runs ? Script::kRun : Script::kDelta, (runs ? 8 : 6) + it.argument_count);
     add_version(it.version);
     add(VersionText(it.base));
     add(Digits(it.expires_at_ms));
@@ -157,6 +157,7 @@ class Encoder {
       add({&letter, 1});
     }
     out_.append(it.arguments);
+    if (runs) add(Digits(it.now_us));
   }
   void operator()(const Read& it) {
     switch (it.form) {

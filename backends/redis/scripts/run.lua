@@ -8,9 +8,9 @@ local native
 if ARGV[6] ~= '0' and kind ~= '-' then
   -- The first write, so that it is refused if there is no memory: what follows would not be.
   redis.call('SET', KEYS[2], meta)
-  local clock = redis.call('TIME')
-  local soonest = tonumber(clock[1]) * 1000 + math.floor(tonumber(clock[2]) / 1000) + 1
-  native = math.min(math.max(tonumber(ARGV[6]), soonest), 2 ^ 53 - 1)  -- exact, as it is compared
+  local soonest = math.floor(server_us() / 1000) + 1
+  native = math.max(moved(tonumber(ARGV[6]), ahead_ms), soonest)
+  native = math.min(native, 2 ^ 53 - 1)  -- exact, as it is compared
   redis.call('PEXPIREAT', key, string.format('%.0f', native))
 end
 local function is_nack(text)
@@ -22,7 +22,7 @@ local function end_expiry()
   if at < 0 then return '0' end
   redis.call('PERSIST', key)
   if at == native then return ARGV[6] end
-  return string.format('%.0f', at)
+  return digits(math.min(moved(at, -ahead_ms), 2 ^ 63 - 1024))  -- Lua would round beyond 64 bits
 end
 
 if ARGV[9] == 'T' then
@@ -31,7 +31,7 @@ if ARGV[9] == 'T' then
     local how = string.sub(ARGV[i], 1, 1)
     local last = i + tonumber(string.sub(ARGV[i], 2))
     redis.setresp((how == 'N' or how == 'K') and 3 or 2)
-    local reply = how == 'P' and 0 or redis.pcall(unpack(ARGV, i + 1, last))
+    local reply = how == 'P' and 0 or in_cluster_time(redis.pcall, unpack(ARGV, i + 1, last))
     if type(reply) == 'table' and reply.err then
       if is_nack(reply.err) then
         redis.setresp(2)
@@ -125,7 +125,7 @@ local function confined(call)
       return text and {err = text} or 0
     end
     if kind == '-' and not has_existed then has_existed = real.call('EXISTS', key) == 1 end
-    return call(name, ...)
+    return in_cluster_time(call, name, ...)
   end
 end
 local body, problem = loadstring('local redis,KEYS,ARGV,_G,load,loadstring=... ' .. ARGV[10],
