@@ -6,7 +6,7 @@
 //   read: read_form(), finish_read()
 //   write: needs_base(), plan(): what to propose on a base state, or what to answer without
 //
-// Pure. Time is the owner's wall clock, told by the caller: relative expiry becomes absolute here,
+// Pure. Time is the cluster's clock, told by the caller: relative expiry becomes absolute here,
 // once. A command is self-contained bytes, so that the same is planned wherever it is forwarded to.
 #pragma once
 

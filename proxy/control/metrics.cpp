@@ -121,6 +121,9 @@ void render_process(Page& page, const ProcessUsage& usage, std::string_view vers
   page.sample({}, usage.cpu_seconds);
   page.family("process_start_time_seconds", "gauge", "Start time since the Unix epoch.");
   page.sample({}, usage.start_time_seconds);
+  page.family("quorate_clock_skew_seconds", "gauge",
+              "How far this machine's clock is ahead of the cluster's time.");
+  page.sample({}, usage.clock_skew_seconds);
   page.family("process_resident_memory_bytes", "gauge", "Resident memory size.");
   page.sample({}, usage.resident_bytes);
   page.family("process_open_fds", "gauge", "Open file descriptors.");

@@ -15,6 +15,7 @@ namespace quorate::control {
 struct ProcessUsage {
   double cpu_seconds = 0;
   double start_time_seconds = 0;
+  double clock_skew_seconds = 0;
   uint64_t resident_bytes = 0;
   uint64_t open_descriptors = 0;
   uint64_t max_descriptors = 0;

@@ -21,6 +21,8 @@
 
 namespace quorate::member {
 
+class Timekeeper;
+
 /// What follows the first bytes of a long forward, or of a long reply to one.
 using Pieces = std::vector<std::string>;
 
@@ -36,6 +38,8 @@ struct Upcalls {
   std::function<void(raft::MemberId member)> on_member_lost;
   /// The member cannot go on; the proxy serves with the last map.
   std::function<void(const std::string& why)> on_stopped;
+  /// Outlives the membership; nullptr for a proxy that is alone.
+  Timekeeper* timekeeper = nullptr;
 };
 
 /// How this proxy stands to its group now.

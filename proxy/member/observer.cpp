@@ -59,6 +59,7 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
     if (upcalls_.on_member_lost) upcalls_.on_member_lost(member);
   };
   port.after = [this] { pump(); };
+  port.timekeeper = upcalls_.timekeeper;
   port_.emplace(loop, buffer, std::move(local), random_number(), std::move(port));
   uv_timer_init(loop_, timer_);
   timer_->data = this;

@@ -13,6 +13,7 @@
 #include "proxy/config/address.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
+#include "proxy/member/timekeeper.h"
 
 namespace quorate::member {
 
@@ -59,6 +60,7 @@ struct PeerPort::Link {
   std::optional<peer::Connection> connection;
   bool known = false;     ///< it has been told that it is established
   bool observer = false;  ///< kIncoming: its first message was an observer's
+  base::Instant ask_time_at{};
   std::string question;
   std::function<void(std::string, std::string)> done;
 };
@@ -226,7 +228,10 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
   const uint64_t id = link.id;
   link.connection->on_bytes({bytes, count}, io::monotonic_now());
   const bool is_new = link.connection->established() && !std::exchange(link.known, true);
-  if (is_new) on_established(link);
+  if (is_new) {
+    ask_time(link, io::monotonic_now());  // first, so that the time is known before a slot is owned
+    on_established(link);
+  }
   const Taken taken = take_frames(id);
   if (taken.forwards && upcalls_.after_forwards) upcalls_.after_forwards();
   Link* still = find(id);
@@ -272,7 +277,9 @@ PeerPort::Taken PeerPort::take_frames(uint64_t id) {
     if (!frame) break;
     const bool is_forward =
         frame->kind == peer::FrameKind::kForward || frame->kind == peer::FrameKind::kForwardReply;
-    (is_forward ? taken.forwards : taken.others) = true;
+    const bool is_time =
+        frame->kind == peer::FrameKind::kAskTime || frame->kind == peer::FrameKind::kTime;
+    if (!is_time) (is_forward ? taken.forwards : taken.others) = true;
     if (!dispatch(*link, *frame)) {
       if (Link* still = find(id)) expel(*still, "message", "sent what cannot be");
       break;
@@ -305,6 +312,27 @@ void PeerPort::on_established(Link& link) {
     case Purpose::kQuestion: send(link, peer::FrameKind::kRequest, link.question); return;
     case Purpose::kIncoming: return;
   }
+}
+
+void PeerPort::ask_time(Link& link, base::Instant now) {
+  if (now < link.ask_time_at || link.purpose == Purpose::kQuestion || !link.connection) return;
+  const peer::Connection& connection = *link.connection;
+  if (!connection.established() || raft::number(connection.remote().member) == 0) return;
+  link.ask_time_at = now + Timekeeper::kInterval;
+  const std::string question = Timekeeper::question();
+  if (connection.has_room(question.size())) send(link, peer::FrameKind::kAskTime, question);
+}
+
+/// Returns false if the frame is malformed, or tells the time of somebody who is no member.
+bool PeerPort::on_time_frame(Link& link, const peer::Frame& frame) {
+  if (upcalls_.timekeeper == nullptr || !link.connection) return true;
+  if (frame.kind == peer::FrameKind::kTime) {
+    const raft::MemberId from = link.connection->remote().member;
+    return raft::number(from) != 0 && upcalls_.timekeeper->on_answer(from, frame.payload);
+  }
+  const std::string time = upcalls_.timekeeper->answer(frame.payload);
+  if (link.connection->has_room(time.size())) send(link, peer::FrameKind::kTime, time);
+  return true;
 }
 
 bool PeerPort::dispatch(Link& link, peer::Frame& frame) {
@@ -344,6 +372,8 @@ bool PeerPort::dispatch(Link& link, peer::Frame& frame) {
       if (Link* still = find(id)) lose(*still, "answered");
       return true;
     }
+    case peer::FrameKind::kAskTime:
+    case peer::FrameKind::kTime: return on_time_frame(link, frame);
     default: return false;
   }
 }
@@ -585,6 +615,7 @@ void PeerPort::sweep() {
 void PeerPort::tick() {
   const base::Instant now = io::monotonic_now();
   for (auto& [id, link] : links_) {
+    ask_time(*link, now);
     if (link->connection) link->connection->on_time(now);
   }
   flush();

@@ -59,6 +59,7 @@ class PeerPort final : private io::Stream::Listener {
     /// One read's forwards and replies to them have been told: there may be many.
     std::function<void()> after_forwards;
     std::function<void()> after;  ///< something else of the above has been called
+    Timekeeper* timekeeper = nullptr;
   };
 
   PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, uint64_t seed,
@@ -127,6 +128,8 @@ class PeerPort final : private io::Stream::Listener {
   Taken take_frames(uint64_t id);
   bool dispatch(Link& link, peer::Frame& frame);
   void on_established(Link& link);
+  void ask_time(Link& link, base::Instant now);
+  bool on_time_frame(Link& link, const peer::Frame& frame);
   void answer(uint64_t id, const std::string& text);
   peer::SendResult send(Link& link, peer::FrameKind kind, std::string_view bytes);
   Link* link_to(raft::MemberId member);

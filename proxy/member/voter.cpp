@@ -250,6 +250,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
     answer_question(link, text, std::move(answer));
   };
   upcalls.after = [this] { pump(); };
+  upcalls.timekeeper = upcalls_.timekeeper;
   return upcalls;
 }
 

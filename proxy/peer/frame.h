@@ -28,6 +28,8 @@ enum class FrameKind : uint8_t {
   kForward = 20,       ///< commands of a replicated pool, for the owner of their slots
   kForwardReply = 21,  ///< how such commands ended; on the connection they came on
   kPiece = 22,         ///< of one of these two (pieces.h)
+  kAskTime = 23,       ///< to a member (proxy/member/timekeeper.h)
+  kTime = 24,          ///< its answer
 };
 
 inline constexpr size_t kFrameHeaderBytes = 5;

@@ -229,6 +229,10 @@ std::vector<cluster::DefinePool> Process::seeds() const {
 }
 
 bool Process::start_membership() {
+  if (settings_.cluster.grouped()) {
+    timekeeper_ = std::make_unique<member::Timekeeper>(
+        settings_.cluster.role != config::MemberRole::kObserver, facts_.cluster_offset_us);
+  }
   const member::Upcalls upcalls{
       .on_map =
           [this](std::shared_ptr<const cluster::ClusterMap> map) { on_agreed(std::move(map)); },
@@ -243,7 +247,8 @@ bool Process::start_membership() {
           },
       .after_forwards = [this] { forwarding_.deliver_incoming(); },
       .on_member_lost = [this](raft::MemberId member) { forwarding_.on_member_lost(member); },
-      .on_stopped = [this](const std::string&) { tell_facts(); }};
+      .on_stopped = [this](const std::string&) { tell_facts(); },
+      .timekeeper = timekeeper_.get()};
   prober_.emplace(
       &loop_, buffer_, random_seed(), [this](const ProbeResult& result) { on_probe(result); },
       [this](cluster::BackendId id, relay::BackendNews news) { tell_workers(id, news); });

@@ -31,6 +31,7 @@
 #include "proxy/member/alone.h"
 #include "proxy/member/last_map.h"
 #include "proxy/member/membership.h"
+#include "proxy/member/timekeeper.h"
 #include "proxy/process/admission.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/forwarding.h"
@@ -140,6 +141,7 @@ class Process final : private admin::Operations {
   const RunOptions options_;
   config::Settings settings_;
   relay::ProcessFacts facts_;
+  std::unique_ptr<member::Timekeeper> timekeeper_;  // in a cluster
   control::PlanBuilder builder_;
   control::Health health_;
   std::shared_ptr<const relay::ServingPlan> plan_;

@@ -145,6 +145,7 @@ void Process::metrics(std::function<void(std::string)> answer) {
   gather([this, answer = std::move(answer)](const std::vector<control::WorkerReport>& reports) {
     control::ProcessUsage usage = read_process_usage();
     usage.start_time_seconds = static_cast<double>(facts_.started.count()) / 1e6;
+    if (timekeeper_ != nullptr) usage.clock_skew_seconds = timekeeper_->skew_seconds();
     const member::Standing now = standing();
     const control::GroupReport group{.role = now.role,
                                      .leads = now.leads,

@@ -403,6 +403,11 @@ void Process::on_tick() {
                                            {"last_client", report.client},
                                            {"last_user", report.user}});
   }
+  if (timekeeper_ != nullptr) {
+    // The map of a new cluster may not have all founders yet.
+    const size_t members = std::max(map_->members.size(), settings_.cluster.bootstrap.size());
+    timekeeper_->on_tick(standing().in_touch ? members : 0);
+  }
   if (phase_ != Phase::kStopping) grant_wishes();
   if (admission_ && phase_ == Phase::kServing) {
     const base::Instant now = io::monotonic_now();

@@ -37,6 +37,8 @@ struct ProcessFacts {
   int64_t process_id = 0;
   uint32_t workers = 1;
   base::WallTime started{};
+  /// The cluster's time minus the monotonic clock (peer/cluster_clock.h); 0 outside a cluster.
+  std::atomic<int64_t> cluster_offset_us{0};
 
   /// Replaced whole by the control thread; never nullptr.
   std::atomic<std::shared_ptr<const GroupFacts>> group{std::make_shared<const GroupFacts>()};

@@ -9,6 +9,7 @@
 #include "consensus/base/text.h"
 #include "proxy/relay/process_facts.h"
 #include "proxy/relay/redis_dialect.h"
+#include "proxy/relay/replication.h"
 
 namespace quorate::relay {
 
@@ -57,7 +58,8 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
       session.closing = true;
       return true;
     case RedisCommand::kTime: {
-      const int64_t now = relay_.wall_time().count();
+      const int64_t now =
+          (session.replicated ? relay_.replication().now().wall : relay_.wall_time()).count();
       wire::append_array(text_, 2);
       wire::append_bulk(text_, std::to_string(now / 1'000'000));
       wire::append_bulk(text_, std::to_string(now % 1'000'000));

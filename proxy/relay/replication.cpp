@@ -803,6 +803,11 @@ uint32_t Replication::owned_slots(cluster::PoolId pool) const {
   return pools_[pool]->coordinator.owned_slots();
 }
 
-replicate::Now Replication::now() const { return {relay_.now(), relay_.wall_time()}; }
+replicate::Now Replication::now() const {
+  const base::WallTime offset(relay_.facts().cluster_offset_us.load(std::memory_order_relaxed));
+  if (offset == base::WallTime::zero()) return {relay_.now(), relay_.wall_time()};
+  return {relay_.now(),
+          std::chrono::duration_cast<base::WallTime>(relay_.now().time_since_epoch()) + offset};
+}
 
 }  // namespace quorate::relay

@@ -46,6 +46,8 @@ class Replication {
   /// The relay has a new plan.
   void adopt();
   void on_time();
+  /// Its `wall` is the cluster's time, by which keys expire.
+  replicate::Now now() const;
 
   /// Whether the session may submit an operation; if not, it waits (session.wait).
   bool has_room(session::Session& session);
@@ -216,7 +218,6 @@ class Replication {
   std::vector<replicate::RequestId> take_list();
   void give_back(std::vector<replicate::RequestId> list);
   void forward(PoolReplicas& pool, const replicate::Output::Forwarded& forwarded);
-  replicate::Now now() const;
   void touched(PoolReplicas& pool);
 
   Relay& relay_;
