@@ -1,11 +1,14 @@
 // Checks a command that an untrusted proxy has forwarded. The sender states the command's name,
 // class and key beside its words. The words are taken once more, as a client's are, and must agree.
 #include "backends/redis/replicated_command.h"
+#include "backends/redis/script_effects.h"
 
 namespace quorate::redis {
 
 bool ReplicatedCommand::is_allowed_to_clients() const {
-  if (key().starts_with(acceptor::kReservedPrefix)) return false;
+  const bool has_no_key =
+      key() == kNoKey && (touches_no_key() || (kind_ == Kind::kScript && shown_keys_ == 0));
+  if (key().starts_with(acceptor::kReservedPrefix) && !has_no_key) return false;
   switch (kind_) {
     case Kind::kCommand: return is_allowed_command();
     case Kind::kTransaction: return is_allowed_transaction();
@@ -39,10 +42,13 @@ bool ReplicatedCommand::is_allowed_transaction() const {
     if (queued.id == wire::RedisCommand::kUnknown) return false;
     // The server cuts the words by this head, so it must mean there what it means here.
     const char how = queued.names_its_key ? head.front() : acceptor::letter_of(queued.reply_from);
-    if (head != how + std::to_string(queued.arguments.size())) return false;
+    const bool publishes =
+        queued.id == wire::RedisCommand::kPublish || queued.id == wire::RedisCommand::kSpublish;
+    if (head != (publishes ? 'P' : how) + std::to_string(queued.arguments.size())) return false;
     const wire::CommandSpec& spec = *wire::look_up_command(queued.arguments).spec;
     if (again.add_to_transaction(spec, queued.arguments, {})) return false;
   }
+  if (watched_ && touches_no_key()) again.set_watched(key(), *watched_);
   return again.id_ == id_ && again.class_ == class_ && again.key() == key();
 }
 

@@ -144,6 +144,9 @@ class Observers(QuorumTest):
             self.assertEqual(client.ask("GET", "~o0"), b"x")
             self.assertEqual(client.ask_all([("MULTI",), ("INCR", "SYNC"), ("EXEC",)])[-1], [1])
             self.assertEqual(client.ask("EVAL", "return redis.call('INCR', KEYS[1])", 1, "SYNC"), 2)
+            self.assertEqual(client.ask("EVAL", "return redis.call('PUBLISH', 'c', 'm')", 0), 0)
+            for queued, replies in (([], []), ([("PUBLISH", "c", "m"), ("INCR", "w")], [0, 1])):
+                self.assertEqual(client.ask_all([("WATCH", "w"), ("MULTI",), *queued, ("EXEC",)])[-1], replies)
 
 
 class SlotTerms(QuorumTest):

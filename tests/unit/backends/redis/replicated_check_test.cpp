@@ -32,6 +32,8 @@ TEST_CASE("a forwarded command must be one that a client could have sent") {
     CHECK_FALSE(passes_check(queued, {"APPEND", "k", "other"}, "APPEND", "RENAME"));
     CHECK_FALSE(passes_check(queued, {"DEL", "xq:f:1"}, "xq:", "~q:"));
   }
+  CHECK(passes_check(true, {"PUBLISH", "c", "m"}));
+  CHECK_FALSE(passes_check(true, {"PUBLISH", "c", "m"}, "P3", "N3"));
   CHECK_FALSE(passes_check(false, {"LLEN", "k"}, "LLEN", "LPOP"));
   CHECK_FALSE(passes_check(true, {"RPUSH", "k", "v", "N1", "FLUSHALL"}, "N5", "N3"));
 }
