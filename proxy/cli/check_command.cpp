@@ -73,8 +73,7 @@ std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
     const config::PoolSettings& pool = *seed.pool;
     const auto add = [&](const control::ServerAddress& address, RedisRole role) {
       if (!known.emplace(pool.name, address.text()).second) return;
-      config::BackendSettings backend = pool.backends.front();
-      backend.address = {.host = address.host, .port = address.port};
+      const auto backend = discovered_backend(pool, {.host = address.host, .port = address.port});
       const bool is_cluster = pool.discovery == config::Discovery::kCluster;
       visits.push_back({&pool, backend, is_cluster ? RedisRole::kClusterNode : role, {}});
     };

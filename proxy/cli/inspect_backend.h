@@ -25,6 +25,9 @@ struct Inspection {
 /// What a pool needs a Redis server to be.
 enum class RedisRole : uint8_t { kPrimary, kReplica, kClusterNode, kSentinel };
 
+/// Returns the login and database that a pool with discovery uses for the server at `address`.
+config::BackendSettings discovered_backend(const config::PoolSettings& pool,
+                                           const config::Address& address);
 /// Looks at a sentinel or cluster node in the `backends` of a pool with discovery.
 Inspection inspect_seed(const config::PoolSettings& pool, const config::Address& address);
 /// `timeout` bounds the connect and each answer.

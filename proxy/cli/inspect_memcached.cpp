@@ -108,8 +108,13 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
     return inspection;
   }
   if (backend.user.empty()) return inspect_text(socket.value());
-  return wants_text_login(backend.address, timeout) ? inspect_with_text_login(backend, timeout)
-                                                    : inspect_binary(socket.value(), backend);
+  Inspection inspection = inspect_binary(socket.value(), backend);
+  // A server with an auth file is silent: it waits for the end of a line.
+  if (inspection.problem.ends_with(no_answer_within(timeout)) &&
+      wants_text_login(backend.address, timeout)) {
+    return inspect_with_text_login(backend, timeout);
+  }
+  return inspection;
 }
 
 }  // namespace quorate::cli

@@ -3,6 +3,7 @@
 
 #include "proxy/cli/inspect_backend.h"
 #include "proxy/cli/server_connection.h"
+#include "proxy/config/login.h"
 #include "proxy/control/discovery.h"
 
 namespace quorate::cli {
@@ -24,10 +25,19 @@ control::DiscoveryAnswer ask_sentinel(ServerConnection& sentinel, const std::str
 
 }  // namespace
 
+config::BackendSettings discovered_backend(const config::PoolSettings& pool,
+                                           const config::Address& address) {
+  const config::Login login = config::login_for(pool, address);
+  config::BackendSettings backend = pool.backends.front();
+  backend.address = address;
+  backend.user = login.user;
+  backend.password = login.password;
+  return backend;
+}
+
 Inspection inspect_seed(const config::PoolSettings& pool, const config::Address& address) {
   const bool is_cluster = pool.discovery == config::Discovery::kCluster;
-  config::BackendSettings seed = pool.backends.front();
-  seed.address = address;
+  config::BackendSettings seed = discovered_backend(pool, address);
   if (!is_cluster) {
     seed.user = pool.sentinel_user;
     seed.password = pool.sentinel_password;

@@ -35,12 +35,13 @@ class CheckOnline(harness.Test):
                             f"sentinel monitor main {HOST} {primary.port} 1\nsentinel auth-pass main data\n")
         harness.Server(self, ["redis-server", config, "--sentinel"], sentinel).start()
 
-        def check(password, name):
+        def check(password, name, **more):
             return self.check({"address": sentinel, "password": password, "db": 2},
-                              discovery="sentinel", sentinel_name=name, sentinel_password="watch")
+                              discovery="sentinel", sentinel_name=name, sentinel_password="watch", **more)
 
         self.assertEqual(check("data", "main"), {sentinel: "ok", primary.address: "ok"})
         self.assertIn("WRONGPASS", check("wrong", "main")[primary.address])
+        self.assertIn("NOAUTH", check("data", "main", password_hosts=["10.0.0.0/8"])[primary.address])
         self.assertIn("No such master", check("data", "other")[sentinel])
         self.assertIn("is a sentinel", self.check({"address": sentinel, "password": "watch"})[sentinel])
 
@@ -48,7 +49,8 @@ class CheckOnline(harness.Test):
         address = self.memcached("-Y", self.write("users", "app:secret\n")).address
         for password, state in [("secret", "^ok$"), ("wrong", "^CLIENT_ERROR")]:
             server = {"address": address, "user": "app", "password": password}
-            self.assertRegex(self.check(server, protocol="memcached")[address], state)
+            states = self.check(server, protocol="memcached", connect_timeout="2s")
+            self.assertRegex(states[address], state)
 
 
 if __name__ == "__main__":
