@@ -147,13 +147,13 @@ class Pipelines(ClusterTest):
 
     def test_a_quorum_pool(self):
         pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
-                "request_timeout": "60s", "busy_timeout": "60s"}
+                "listen": "unix:" + self.path("proxy"), "request_timeout": "60s", "busy_timeout": "60s"}
         proxy = self.found("a", pool)[0].proxy
         client = self.client(proxy)
         wait_until(lambda: all(client.ask("SET", f"k{i}", 0) == b"OK" for i in range(10)), "slots")
         self.play_mixes(proxy, Redis)
         self.play(proxy, of_keys(Redis.set, MB))
-        self.play(proxy, joined(of_keys(Redis.get, MB) * 10))
+        self.play(proxy, joined(of_keys(Redis.get, MB) * 10) + of_keys(Redis.set, MB, 2))
 
     def test_ten_thousand_gets_of_a_megabyte_are_held_as_commands(self):
         for backends, value in ((1, MB), (3, MB), (3, MB * 2), (3, MB[:60_000])):
