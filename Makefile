@@ -89,6 +89,11 @@ SOAK_REPLICATE_SEEDS ?= 1000000
 SOAK_SCRIPTED_SEEDS ?= 100000
 SOAK_OPERATIONS ?= 60000000
 SOAK_FROM ?= 1000000
+# For each of the two sanitizer builds.
+SOAK_HOSTILE_SECONDS ?= 1800
+HOSTILE := QUORATE_PATIENCE=6 QUORATE_HOSTILE_SECONDS=$(SOAK_HOSTILE_SECONDS) \
+  TSAN_OPTIONS=suppressions=$(CURDIR)/tests/integration/tsan.supp \
+  /usr/bin/python3 -B tests/integration/hostile_test.py
 
 #: make sim SEED=n one simulated world of the Raft group; VERBOSE=1 tells everything that happens
 sim: build/build.ninja
@@ -146,8 +151,9 @@ mutations: build/build.ninja
 #:                 believes of a backend against a real one, 300,000 times for each script;
 #:                 real processes: for two minutes fifty observers that follow, five voters whose
 #:                 leaders die and are cut off; for ten minutes a quorum pool whose servers and proxies
-#:                 die, freeze, are replaced; and the faults of versioned writes
-soak: build/build.ninja
+#:                 die, freeze, are replaced; the faults of versioned writes; and for an hour hostile
+#:                 clients and servers beside victims, under ASan, UBSan and TSan
+soak: deps-test build/build.ninja
 	@cmake --build build --target raft_simulation group_simulation replicate_simulation \
 	  replicate_mutations acceptor_differential_test quorate > /dev/null
 	@tests/simulation/raft/compilers.sh build 500
@@ -160,6 +166,10 @@ soak: build/build.ninja
 	@QUORATE=build/quorate /usr/bin/python3 -B tests/integration/cluster_soak.py
 	@QUORATE=build/quorate /usr/bin/python3 -B tests/integration/quorum_soak.py
 	@build/replicate_mutations
+	@for preset in asan tsan; do \
+	  cmake --preset $$preset > /dev/null && cmake --build build-$$preset --target quorate > /dev/null && \
+	  QUORATE=build-$$preset/quorate $(HOSTILE) || exit 1; \
+	done
 
 #: make format     put the sources in the house's format
 format:
