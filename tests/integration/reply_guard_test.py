@@ -79,6 +79,15 @@ class RealServers(Guarded):
         self.assert_unharmed(victims)
         self.assertEqual(self.proxy.metric(MISMATCHES), 0)
 
+    def test_an_item_stored_in_base64_is_read_by_its_plain_key(self):
+        server = self.memcached()
+        self.serve(Meta, server)
+        client, direct = self.client(), self.enterContext(Client(server.address, Meta))
+        client.say(b"ms YQ== 1 b\r\n1\r\n")
+        for request in (b"mg a\r\n", b"mg a v O1\r\n", b"mg a k s\r\n"):
+            self.assertEqual(client.say(request), direct.say(request))
+        self.assertRegex(client.say(b"me a\r\n"), b"^ME ")
+
     def test_the_double_reply_of_redis_8_8_shifts_nothing(self):
         port = str(free_port())
         command = [harness.newer_redis("8.8"), "--bind", HOST, "--port", port, "--save", "", "--dir", self.folder]
