@@ -50,15 +50,24 @@ bool hits_match(std::string_view keys, std::string_view reply) {
   return true;
 }
 
+std::string from_base64(std::string_view text) {
+  std::string decoded(text.size(), '\0');
+  decoded.resize(decode_base64(text, decoded.data()));
+  return decoded;
+}
+
+/// A key that was sent as it is comes back in base64 if the item was stored so.
+bool is_same_key(std::string_view shown, std::string_view key) {
+  return shown == key || from_base64(shown) == key;
+}
+
 /// A key that was sent in base64 may come back decoded, blanks included.
 bool shows_key(std::string_view line, std::string_view letter, std::string_view key) {
-  std::string decoded(key.size(), '\0');
-  decoded.resize(decode_base64(key, decoded.data()));
   const std::string padded = std::string(" ").append(line).append(" ");
   const auto shows = [&](std::string_view form) {
     return padded.find(std::string(" ").append(letter).append(form).append(" ")) != padded.npos;
   };
-  return shows(key) || shows(decoded);
+  return shows(key) || shows(from_base64(key));
 }
 
 bool meta_kind_matches(char verb, bool wants_value, TextReplyKind kind) {
@@ -83,11 +92,11 @@ bool meta_matches(char verb, std::string_view words, TextReplyKind kind, std::st
   // Servers differ in whether they return flags with a miss.
   if (line.empty()) return true;
   const bool is_base64 = !flag_among(words, 'b').empty();
-  if (verb == 'e') return is_base64 ? shows_key(line, "", key) : pop_word(line) == key;
+  if (verb == 'e') return is_base64 ? shows_key(line, "", key) : is_same_key(pop_word(line), key);
   const bool wants_key = !flag_among(words, 'k').empty();
   if (wants_key && is_base64) return shows_key(line, "k", key);
   const std::string_view shown = flag_among(line, 'k');
-  if (shown.empty() ? wants_key : !wants_key || shown.substr(1) != key) return false;
+  if (shown.empty() ? wants_key : !wants_key || !is_same_key(shown.substr(1), key)) return false;
   return flag_among(line, 'O') == flag_among(words, 'O');
 }
 
@@ -135,7 +144,11 @@ size_t remove_meta_flag(char* reply, size_t size, char letter) {
   if (pop_word(line).size() != 2) return 0;  // an error
   const std::string_view flag = flag_among(line, letter);
   if (flag.empty()) return 0;
-  const size_t removed = 1 + flag.size();
+  // The flag b follows a key in base64.
+  const bool has_b =
+      letter == 'k' &&
+      line.substr(static_cast<size_t>(flag.data() - line.data()) + flag.size()).starts_with(" b");
+  const size_t removed = 1 + flag.size() + (has_b ? 2 : 0);
   std::memmove(reply + removed, reply, static_cast<size_t>(flag.data() - 1 - reply));
   return removed;
 }
