@@ -36,7 +36,8 @@ link::Greeting greeting(link::Flavor flavor, const link::Credentials& credential
       append_request(result.bytes, BinaryOpcode::kSaslAuth, "PLAIN", secret);
     } else {
       secret.append(credentials.user).append(" ").append(credentials.password);
-      result.bytes.append("set quorate 0 0 ").append(std::to_string(secret.size()));
+      // A server that wants no login stores this as an item. So the item has expired already.
+      result.bytes.append("set quorate 0 -1 ").append(std::to_string(secret.size()));
       result.bytes.append("\r\n").append(secret).append("\r\n");
     }
     ++result.replies;

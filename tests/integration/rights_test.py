@@ -136,6 +136,13 @@ class Passwords(harness.Test, Clients):
                         self.assertFalse(b"hunter2" in reply, (count, protocol, names))
                         self.assertTrue(b"$6\r\n******\r\n" in reply, (count, protocol, names))
 
+    def test_a_memcached_that_wants_no_login_does_not_keep_the_password(self):
+        backend = {"address": self.memcached().address, "user": "u", "password": "hunter2"}
+        proxy = self.quorate({"p": {"protocol": "memcached", "backends": [backend]}})
+        with harness.connect(proxy.address()) as connection:
+            connection.sendall(b"get quorate\r\n")
+            self.assertEqual(connection.recv(100), b"END\r\n")
+
     def test_a_name_with_a_zero_byte_is_no_command(self):
         # A server compares names up to the zero byte, once the hash of the whole name fits.
         proxy, _ = self.redis_pool(1)
