@@ -46,6 +46,7 @@ void World::begin_move() {
   cluster::SlotMembers to = pool().member_sets[run.members];
   std::vector<cluster::BackendSerial> others;
   for (const auto& [serial, backend] : map_.backends) {
+    if (is_damaged(number(serial) - 1)) continue;  // it cannot be filled before it is emptied
     if (!to.contains(serial) && backend.incarnation) others.push_back(serial);
   }
   if (others.empty()) return;
