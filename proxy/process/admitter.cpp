@@ -99,9 +99,14 @@ void Admitter::send(Visit& visit, std::string_view bytes) {
     return true;
   });
   const uv_buf_t buffer = uv_buf_init(unsent.data(), static_cast<unsigned>(unsent.size()));
-  const ssize_t written = visit.stream->try_write(&buffer, 1);
-  // Some kilobytes that a fresh socket does not take are as bad as no answer.
-  if (written != static_cast<ssize_t>(unsent.size())) return end(visit, "cannot write");
+  const ssize_t written = visit.stream->is_writing() ? -1 : visit.stream->try_write(&buffer, 1);
+  if (written < 0) return end(visit, "cannot write");
+  // The scripts may not fit into a new socket at once.
+  const uv_buf_t rest =
+      uv_buf_init(buffer.base + written, static_cast<unsigned>(buffer.len - written));
+  if (rest.len != 0 && visit.stream->start_write(&rest, 1, true) != 0) {
+    return end(visit, "cannot write");
+  }
   visit.link.on_sent(chunks_, unsent.size());
 }
 
