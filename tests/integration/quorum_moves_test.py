@@ -1,6 +1,8 @@
 """Backends of a quorum pool come, go, lose their memory and are replaced, under load: slots move with
 their keys, clients notice nothing, and afterwards every replica has the same."""
 
+import itertools
+
 import harness
 from harness import effort, wait_until
 from links import Links
@@ -239,22 +241,30 @@ class Moves(MovesTest):
             self.assertIsNone(client.ask("GET", keys[0]))
             self.wait_until_settled(members)
 
-    def test_servers_that_all_evicted_keys_are_not_emptied(self):
-        members, servers = self.quorum()
-        keys = [f"key {i}" for i in range(1000)]
+    def test_servers_that_all_evicted_keys_are_not_emptied_and_what_none_has_whole_is_lost(self):
+        members, servers = self.quorum(proxies="a")
+        proxy = members[0].proxy
+        # A key's name says what each server evicts of it: nothing, the value, the meta, or both.
+        keys = ["".join(one) for one in itertools.product("-vmb", repeat=3)]
         with Resp(members[0].proxy.address()) as client:
-            # Large, so that each server evicts a few keys only, and no two the same one.
             for key in keys:
-                self.assertEqual(client.ask("SET", key, "x" * 20_000), b"OK")
+                self.assertEqual(client.ask("SET", key, "x"), b"OK")
+                self.assertEqual(client.ask("HSET", key + "h", "f", "x"), 1)
             self.wait_until_the_same(servers)
-            for server in servers:
+            proxy.freeze()  # so that no sweep mends one server before the next one evicts
+            for number, server in enumerate(servers):
                 with Resp(server.address) as direct:
-                    def info(name, direct=direct):
-                        return int(direct.ask("INFO").split(b"\r\n%s:" % name)[1].split(b"\r\n")[0])
-                    direct.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-random",
-                               "maxmemory", info(b"used_memory") - 10_000)
-                    wait_until(lambda: info(b"evicted_keys") > 0, "a key to be evicted")
+                    for key in keys + [key + "h" for key in keys]:
+                        if key[number] in "vb":
+                            direct.ask("EXPIRE", key, 100_000)
+                        if key[number] in "mb":
+                            direct.ask("EXPIRE", META + key.encode(), 100_000)
+                    direct.ask("CONFIG", "SET", "maxmemory-policy", "volatile-random", "maxmemory", 1)
+                    wait_until(lambda direct=direct: b",expires=0," in direct.ask("INFO", "keyspace"),
+                               "these to be evicted")
                     direct.ask("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 0)
+                    direct.ask("CLIENT", "KILL", "TYPE", "normal")  # a new connection notices
+            proxy.thaw()
             wait_until(lambda: all(one["state"] == "joining" for one in
                                    self.replication(members[0])[1].values()),
                        "none to count any more", 30)
@@ -263,10 +273,19 @@ class Moves(MovesTest):
                     direct.ask("CONFIG", "RESETSTAT")
             wait_until(lambda: all("only copy" in self.replication(members[0])[1][one.address]
                                    .get("objection", "") for one in servers), "them to be spared", 30)
-            self.ok(members[1].cli("pool", "recover", "--yes"))
+            self.ok(members[0].cli("pool", "recover", "--yes"))
             wait_until(lambda: client.ask("SET", "new", "x") == b"OK", "the pool to serve")
-            self.assertGreater(client.ask("EXISTS", *keys), 900)
             self.wait_until_settled(members)
+            for key in keys:
+                left = b"x" if "-" in key else None
+                self.assertEqual((client.ask("GET", key), client.ask("HGET", key + "h", "f")),
+                                 (left, left), key)
+                self.assertEqual(client.ask("APPEND", key, "y"), 2 if left else 1, key)
+        lost = [key for key in keys if "-" not in key and "v" in key]  # a meta tells of these
+        for key in lost:
+            wait_until(lambda key=key: f'newest value" pool=p key={key}\n' in proxy.log(),
+                       f"{key} to be named")
+        self.assertEqual(proxy.metric("quorate_replication_lost_keys_total"), 2 * len(lost))
 
     def test_when_all_lost_their_power_what_they_had_stored_counts_if_one_says_so(self):
         members, servers = self.quorum(options=("--appendonly", "yes", "--appendfsync", "always",
