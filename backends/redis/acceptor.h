@@ -278,7 +278,7 @@ struct Answer {
   /// RESP3. kOk of Delta: the command's reply, if it is not in meta.reply (finish_write() knows);
   /// of Read: the value's (kString: a bulk or nil) or the command's, which may be its error; of
   /// Scan: see ScannedKeys; of Part: bulks, a member or field before its score or value. kError,
-  /// kNack, kForeign: a line without its '-' and CR LF.
+  /// kNack, kForeign: a line without its '-' and CR LF. kBroken: the same, if it was an error.
   std::string_view reply;
   std::string_view state;   ///< kOk of DumpAt, by `form`
   std::string_view cursor;  ///< kOk of Scan and Part; "0": it was the last part

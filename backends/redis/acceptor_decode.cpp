@@ -54,7 +54,10 @@ Answer nacked(Nack nack, std::string_view error) {
 /// An error of the server itself. One that is not known might mean anything.
 Answer refused(std::string_view error) {
   const Nack nack = nack_of(error);
-  return nack == Nack::kNone ? broken() : nacked(nack, error);
+  if (nack != Nack::kNone) return nacked(nack, error);
+  Answer answer = broken();
+  answer.reply = error;
+  return answer;
 }
 
 /// A command's error: the same on every server, unless it says that this one cannot.

@@ -32,6 +32,17 @@ bool is_able(const ClusterMap& map, const SlotMembers& members) {
   return is_majority(static_cast<size_t>(able), members);
 }
 
+/// Returns false if a backend that the slots move to cannot be filled now. The move would not end.
+bool can_fill(const ClusterMap& map, const Pool& pool, const SlotRun& run,
+              const Reconfiguration::Answers& answers) {
+  return std::ranges::all_of(
+      pool.member_sets[run.next].all(), [&](const SlotMembers::Place& place) {
+        return place.backend == BackendSerial{} ||
+               pool.member_sets[run.members].contains(place.backend) ||
+               (takes_keys(backend_of(map, place.backend)) && answers(place.backend));
+      });
+}
+
 bool are_the_same(const SlotMembers& members, const std::vector<BackendSerial>& wanted) {
   if (members.count != wanted.size()) return false;
   return std::ranges::all_of(wanted,
@@ -129,7 +140,8 @@ std::vector<Change> Reconfiguration::next(const ClusterMap& map, const Pool& poo
     if (run.phase == SlotPhase::kJoint) {
       // What has lost its old members cannot be copied, and is not waited for.
       if (!is_able(map, pool.member_sets[run.members])) continue;
-      const bool can_go_on = is_able(map, pool.member_sets[run.next]);
+      const bool can_go_on =
+          is_able(map, pool.member_sets[run.next]) && can_fill(map, pool, run, answers);
       if (!can_go_on && run.only_onward) continue;
       moving += run.count;
       moving_of[run.owner] += run.count;

@@ -5,7 +5,8 @@
 //   kStable, elsewhere ── BeginMove, proposed here ──► kJoint ── EndMove, its owner's wish ──►
 //   there
 //                                                        └── EndMove back, proposed here: too few
-//                                                            of the new members are left
+//                                                            of the new members are left, or one
+//                                                            that is to be filled is gone
 //
 // Does not know whether a slot's keys have been copied: its owner does, and wishes for EndMove
 // (proxy/replicate). Not thread-safe; pure.

@@ -19,8 +19,10 @@ Members turned(const SlotMembers& from, uint16_t slot,
   for (uint8_t i = 0; i < from.count; ++i) {
     const SlotMembers::Place& place = from.places[(i + slot) % from.count];
     const auto found = std::ranges::find(backends, place.backend, &ReplicaBackend::serial);
+    members.places[i].may_return = place.former != BackendSerial{};
     if (place.backend == BackendSerial{} || found == backends.end()) continue;
-    members.places[i] = {static_cast<BackendIndex>(found - backends.begin()), place.joined};
+    members.places[i].backend = static_cast<BackendIndex>(found - backends.begin());
+    members.places[i].joined = place.joined;
   }
   return members;
 }

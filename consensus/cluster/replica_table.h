@@ -29,7 +29,8 @@ inline constexpr BackendIndex kNobody = UINT16_MAX;
 struct Members {
   struct Place {
     BackendIndex backend = kNobody;
-    uint32_t joined = 0;  ///< the slot's configuration when it became a member: Install says so
+    bool may_return = false;  ///< kNobody: a former member may come back with what it had stored
+    uint32_t joined = 0;      ///< the slot's configuration when it became a member: Install says so
 
     bool operator==(const Place&) const = default;
   };

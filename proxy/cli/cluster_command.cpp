@@ -58,13 +58,24 @@ void add_backends(Table& table, const Json& pool) {
   for (const Json& backend : pool.at("backends")) {
     table.add({at(pool, "name"), at(backend, "name"), at(backend, "address"),
                backend_state(backend), at(backend, "weight"), at(backend, "zone"),
-               at(pool, "epoch"), at(backend, "connections"), slots_of(backend)});
+               at(pool, "epoch"), at(backend, "connections"), slots_of(backend),
+               at(backend, "version")});
   }
 }
 
 Table backend_table() {
-  return Table(
-      {"POOL", "NAME", "ADDRESS", "STATE", "WEIGHT", "ZONE", "EPOCH", "CONNECTIONS", "SLOTS"});
+  return Table({"POOL", "NAME", "ADDRESS", "STATE", "WEIGHT", "ZONE", "EPOCH", "CONNECTIONS",
+                "SLOTS", "VERSION"});
+}
+
+/// Of replicated pools: versions that differ, and copies that fail.
+void write_replica_warnings(const Json& status, std::ostream& err) {
+  for (const Json& pool : status.at("pools")) {
+    if (!pool.contains("replication")) continue;
+    for (const Json& line : pool.at("replication").value("warnings", Json::array())) {
+      err << "warning: " << shown(line) << "\n";
+    }
+  }
 }
 
 /// Of replicated pools: how their slots stand. Nothing if there are none.
@@ -177,6 +188,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   out << "\n";
   backends.write(options.form, out);
   write_replication(status, options.form, out);
+  write_replica_warnings(status, err);
   if (cluster.contains("differences")) {
     for (const Json& line : cluster.at("differences")) err << "warning: " << shown(line) << "\n";
   }
@@ -201,6 +213,7 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
     }
   }
   write(table, rows, options.form, out);
+  write_replica_warnings(answer.body, err);
   return quorum_of(answer.body, err);
 }
 

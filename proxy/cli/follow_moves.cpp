@@ -38,6 +38,10 @@ const Json* pool_of(const Json& status, const std::string& name) {
 /// Backends that will not be given keys, and why, each said once.
 void tell_objections(const Json& pool, std::set<std::string>& said, std::ostream& err) {
   for (const Json& backend : pool.at("backends")) {
+    const std::string failure = backend.value("copy_failure", "");
+    if (!failure.empty() && said.insert(backend.value("address", "")).second) {
+      err << "\ncopies fail at " << backend.value("address", "") << ": " << failure << "\n";
+    }
     const std::string why = backend.value("objection", "");
     if (why.empty()) continue;
     const std::string line =

@@ -73,6 +73,9 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
       if (const auto* damage = control::find_damage(page.reports, plan.serial)) {
         json["damage"] = damage_text(*damage);
       }
+      if (const std::string failure = page.replicas.failure_at(plan.serial); !failure.empty()) {
+        json["copy_failure"] = failure;
+      }
       const auto objection = page.objections.find(plan.serial);
       if (objection != page.objections.end() && !objection->second.empty()) {
         json["objection"] = objection->second;
@@ -89,7 +92,8 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
       if (one.id != plan.id) continue;
       connections += one.counters.connected;
       requests += one.counters.requests;
-      if (!one.server_version.empty()) json["version"] = one.server_version;
+      const bool is_current = one.counters.connected > 0 || !json.contains("version");
+      if (is_current && !one.server_version.empty()) json["version"] = one.server_version;
       if (!one.last_refusal.empty()) json["last_refusal"] = one.last_refusal;
     }
   }
@@ -104,6 +108,7 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
   Json json;
   json["consistency"] = to_string(pool.rules.consistency);
   json["replicas"] = pool.rules.replicas;
+  json["warnings"] = page.replicas.warnings(page.map, pool);
   json["slots"] = {{"total", cluster::kSlots},      {"in_place", motion.slots.in_place},
                    {"moving", motion.slots.moving}, {"waiting", motion.slots.waiting},
                    {"held", motion.slots.held},     {"frozen", motion.slots.frozen},

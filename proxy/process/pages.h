@@ -11,6 +11,7 @@
 #include "proxy/control/report.h"
 #include "proxy/member/membership.h"
 #include "proxy/process/operator_command.h"
+#include "proxy/process/replica_watch.h"
 #include "proxy/relay/process_facts.h"
 #include "proxy/relay/serving_plan.h"
 
@@ -23,6 +24,7 @@ struct StatusPage {
   const cluster::ClusterMap& map;
   member::Standing standing;
   const control::Health& health;
+  const ReplicaWatch& replicas;
   const std::vector<control::WorkerReport>& reports;
   std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< of replicated pools
   std::map<cluster::BackendSerial, std::string> objections;    ///< why they hold no replicas

@@ -39,6 +39,7 @@
 #include "proxy/process/operator_command.h"
 #include "proxy/process/prober.h"
 #include "proxy/process/replica_alarms.h"
+#include "proxy/process/replica_watch.h"
 #include "proxy/process/stray_job.h"
 
 namespace quorate::process {
@@ -112,6 +113,7 @@ class Process final : private admin::Operations {
   void grant_wishes();
   void on_tick();
   void tell_facts();
+  void watch_replicas(base::Instant now);
   std::vector<cluster::DefinePool> seeds() const;
   void carry_out(Steps steps);
   void later(uint64_t milliseconds, std::function<void()> what);
@@ -162,6 +164,7 @@ class Process final : private admin::Operations {
   std::optional<Admission> admission_;  ///< if a pool keeps replicas
   ReplicaAlarms replica_alarms_;
   Mover mover_;
+  ReplicaWatch replica_watch_;
   StrayJob stray_job_;
   cluster::Reconfiguration reconfiguration_;  ///< for what the pages say
   std::optional<Discoverer> discoverer_;

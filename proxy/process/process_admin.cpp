@@ -77,6 +77,9 @@ admin::Readiness Process::readiness() {
     if (agreed == nullptr) continue;  // its servers find themselves
     const auto motion = all_motions.find(agreed->serial);
     if (motion == all_motions.end()) continue;
+    for (const std::string& warning : replica_watch_.warnings(*map_, *agreed)) {
+      result.lines.push_back("[!]" + warning);
+    }
     // Nothing at all is served before the first backends are admitted; what is lost later, this
     // proxy cannot help.
     const bool serves = motion->second.unserved < cluster::kSlots;
@@ -168,6 +171,7 @@ void Process::status(std::function<void(std::string)> answer) {
                     .map = *map_,
                     .standing = standing(),
                     .health = health_,
+                    .replicas = replica_watch_,
                     .reports = reports,
                     .motions = motions(),
                     .objections = {},

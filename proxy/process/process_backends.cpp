@@ -409,6 +409,7 @@ void Process::on_tick() {
     timekeeper_->on_tick(standing().in_touch ? members : 0);
   }
   if (phase_ != Phase::kStopping) grant_wishes();
+  if (phase_ == Phase::kServing) watch_replicas(io::monotonic_now());
   if (admission_ && phase_ == Phase::kServing) {
     const base::Instant now = io::monotonic_now();
     admission_->on_tick(*membership_, plan_, now);

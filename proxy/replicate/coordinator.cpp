@@ -129,7 +129,7 @@ Operation& Coordinator::State::make(Origin origin, uint64_t external,
   operation.term = {};
   operation.command = command;
   operation.reply.clear();
-  operation.rounds = 0;
+  operation.rounds = operation.failed_copies = 0;
   operation.in_sync = 0;
   ++under_way(origin);
   return operation;
@@ -563,7 +563,9 @@ void Coordinator::State::use_answer(const Question& question, const acceptor::An
 
 void Coordinator::State::on_request_lost(RequestId id, bool certainly_not_sent) {
   Question question;
-  if (take(id, question)) on_no_answer(question, certainly_not_sent);
+  if (!take(id, question)) return;
+  if (question.is_copy && !certainly_not_sent) note_error(question, {});
+  on_no_answer(question, certainly_not_sent);
 }
 
 void Coordinator::State::on_no_answer(const Question& question, bool certainly_not_sent) {

@@ -53,6 +53,7 @@ void Coordinator::State::raise_floors() {
       question.backend = set.places[i].serial;
       if (is_joint) {  // a slot without keys has not been asked for anything under its term
         question.about = Question::About::kFence;
+        question.is_before_floor = true;
         output.asked.push_back({add(question),
                                 set.places[i].serial,
                                 {target, acceptor::Install{mine.term, set.places[i].joined}}});
@@ -86,7 +87,7 @@ void Coordinator::State::on_floor_answer(const Question& question, const accepto
     ReplicaSet set;
     set.assign(*table_, question.slot);
     if (table_->slot(question.slot).phase == cluster::SlotPhase::kJoint) {
-      mine.has_moved = set.is_majority(mine.floored);
+      mine.has_moved = set.is_majority(mine.floored) && (newcomers_of(set) & ~mine.floored) == 0;
     }
   }
   sweep_.at = std::min(sweep_.at, now_.instant);
@@ -152,6 +153,7 @@ void Coordinator::State::on_forget_answer(const Question& question,
 
 void Coordinator::State::end_pass() {
   ++counters.sweeps;
+  forget_mended_failures();
   sweep_.stage = Sweep::Stage::kResting;
   const base::Duration rest = (now_.instant - sweep_.began) * limits::kSweepRest;
   sweep_.rests_until = now_.instant + std::min(rest, limits::kLongestSweepPause);

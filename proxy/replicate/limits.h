@@ -82,6 +82,8 @@ inline constexpr uint32_t kSettledKeys = 1'000'000;
 inline constexpr uint32_t kTombstones = 65'536;
 /// States of one key that differ are written again so often in one pass.
 inline constexpr uint8_t kSweepRounds = 6;
+/// A key is left to the next pass after servers have answered so many errors about it.
+inline constexpr uint8_t kFailedCopies = 2;
 /// A member that fails so often in a row is left out of the pass.
 inline constexpr uint8_t kScanFailures = 3;
 /// A member that has not said what it has of a key after so long is not waited for.

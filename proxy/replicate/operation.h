@@ -14,6 +14,7 @@
 #include <array>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "backends/redis/replicated_command.h"
 #include "consensus/base/time.h"
@@ -96,8 +97,16 @@ struct StateCopy {
   int64_t expires_at_ms = 0;
   std::string recorded;
   std::string payload;
-  uint64_t elements = 0;  ///< kParts: it has so many, and they stay where they are
-  uint64_t memory = 0;    ///< kParts: it takes so many bytes, about
+  uint64_t elements = 0;      ///< kParts: it has so many, and they stay where they are
+  uint64_t memory = 0;        ///< kParts: it takes so many bytes, about
+  std::string_view obstacle;  ///< kDump: why the oldest member cannot read it; static, or empty
+};
+
+/// What an operation has found out about torn copies of its key, under one term (salvaging.cpp).
+struct Damage {
+  PlaceMask torn = 0;         ///< members that have answered TORN to a proposal
+  bool is_suspected = false;  ///< the key is settled, even if the metas agree
+  bool is_loss = false;       ///< the proposal gives up the newest value
 };
 
 struct Operation {
@@ -149,7 +158,9 @@ struct Operation {
   redis::ReplicatedCommand command;
   redis::Plan plan;
   StateCopy state;
-  redis::BaseState result;  ///< of the proposed version
+  Damage damage;
+  uint8_t failed_copies = 0;  ///< kSweep: errors that servers have answered
+  redis::BaseState result;    ///< of the proposed version
   std::string read_reply;
   std::string refusal;  ///< without its '-'
   std::string reply;

@@ -14,6 +14,7 @@
 #include "backends/redis/replicated_command.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/replica_table.h"
+#include "proxy/replicate/copy_problems.h"
 
 namespace quorate::replicate {
 
@@ -65,7 +66,7 @@ struct Output {
       kRecordOwner,         ///< `owner` has taken the slot already, or is to: SetSlotOwner
       kGiveAway,            ///< this session stops; `owner` is to have it: SetSlotOwner
       kRaiseConfiguration,  ///< bumps are used up: RaiseSlotConfiguration
-      kEndMove,             ///< a majority of the slot's new members have all of it: EndMove
+      kEndMove,             ///< the slot's new members have all of it: EndMove
     };
     Kind kind{};
     uint16_t slot = 0;
@@ -119,6 +120,8 @@ struct Counters {
   uint64_t sweeps = 0;          ///< passes over slots that came to their end
   uint64_t keys_looked_at = 0;  ///< by these
   uint64_t keys_mended = 0;     ///< of these, written again as a member had something else
+  uint64_t failed_copies = 0;   ///< errors that servers answered when a key was to be mended
+  uint64_t lost_keys = 0;       ///< no member had a whole copy of their newest value
   uint64_t forgotten = 0;       ///< tombstones dropped, of a key one for each member
   uint64_t purged = 0;          ///< keys dropped where they do not belong any more
 };
@@ -145,6 +148,7 @@ struct SweepProgress {
   uint32_t slots_joint = 0;    ///< of these, on their way to new members
   uint32_t slots_moved = 0;    ///< of those, the new members have all; the group is to say so
   bool is_under_way = false;
+  CopyReport copies;
 };
 
 }  // namespace quorate::replicate

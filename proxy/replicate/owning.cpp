@@ -261,6 +261,7 @@ void Coordinator::State::lose(uint16_t slot) {
   if (state.stage == Slot::Stage::kOwned) ++counters.depositions;
   if (state.stage == Slot::Stage::kInstalling) std::erase(installing_, slot);
   state.stage = Slot::Stage::kNotOurs;
+  problems_.forget_slot(slot);
   state.attempts = 0;
   const cluster::SessionId by{state.seen.session};
   if (state.seen > state.term && by != self_ && table_->find_session(by) != nullptr) {

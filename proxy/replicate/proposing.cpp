@@ -9,7 +9,6 @@
 //   STALE, nacks      certainly not accepted there; if a majority is full, or cannot save what it
 //                     has, the client is told what they say
 #include <algorithm>
-#include <bit>
 #include <tuple>
 
 #include "backends/redis/script_effects.h"
@@ -116,9 +115,8 @@ int Coordinator::State::runner_of(const Operation& operation) {
   const uint32_t first = rotation_++;
   for (uint8_t i = 0; i < set.count; ++i) {
     const auto place = static_cast<uint8_t>((first + i) % set.count);
-    const auto release = releases_.find(set.places[place].serial);
     const std::tuple rank(is_avoided(set.places[place]), (operation.declined & 1u << place) != 0,
-                          release == releases_.end() ? UINT32_MAX : release->second);
+                          release_of(set.places[place]));
     if (runner >= 0 && rank >= best) continue;
     runner = place;
     best = rank;
@@ -201,6 +199,9 @@ void Coordinator::State::on_proposal_answer(Operation& operation, uint8_t place,
         const bool was_staged = (operation.staged & 1u << place) != 0;
         operation.staged = static_cast<PlaceMask>(operation.staged & ~(1u << place));
         vote.kind = was_staged ? Vote::Kind::kRefused : Vote::Kind::kLagging;
+        if (answer->kind == acceptor::AnswerKind::kTorn && !was_staged) {
+          operation.damage.torn = static_cast<PlaceMask>(operation.damage.torn | 1u << place);
+        }
         break;
       }
       case acceptor::AnswerKind::kOld:
@@ -310,17 +311,17 @@ void Coordinator::State::judge_proposal(Operation& operation) {
 // two run it by the same version.
 bool Coordinator::State::run_elsewhere(Operation& operation) {
   if (!certainly_nowhere(operation)) return false;
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    if ((operation.run_on & 1u << i) != 0) continue;
-    operation.run_on = static_cast<PlaceMask>(operation.run_on | 1u << i);
-    send_proposal(operation, i);
-    return true;
-  }
-  return false;
+  const auto others = static_cast<PlaceMask>(operation.set.all() & ~operation.run_on);
+  if (others == 0) return false;
+  // The oldest first: a newer minority must not write what the majority cannot hold.
+  const uint8_t next = oldest_of(operation.set, others);
+  operation.run_on = static_cast<PlaceMask>(operation.run_on | 1u << next);
+  send_proposal(operation, next);
+  return true;
 }
 
 void Coordinator::State::fetch(Operation& operation, PlaceMask from) {
-  const auto place = static_cast<uint8_t>(std::countr_zero(from));
+  const uint8_t place = source_of(operation, from);
   operation.is_fetching = true;
   operation.fetched_from = static_cast<PlaceMask>(operation.fetched_from | 1u << place);
   // What one runs for all has its own bound (kLargestState), and a client waits for the others.
@@ -343,12 +344,16 @@ void Coordinator::State::on_fetch_answer(Operation& operation, uint8_t place,
     state.payload.assign(answer->state);
     state.elements = answer->elements;
     state.memory = answer->memory;
+    fit_state_to_members(operation, place);
     operation.is_state_known = true;
     operation.fetched_from = static_cast<PlaceMask>(operation.fetched_from & ~(1u << place));
   }
   switch (operation.stage) {
     case Stage::kRepairing:
       if (!has_it) {
+        const auto others = static_cast<PlaceMask>(votes_of(operation, Vote::Kind::kAccepted) &
+                                                   ~operation.fetched_from);
+        if (others != 0) return fetch(operation, others);
         note_missed(operation.key->slot, votes_of(operation, Vote::Kind::kLagging));
         return finish(operation);
       }
@@ -434,6 +439,8 @@ void Coordinator::State::retry_proposal(Operation& operation) {
 }
 
 void Coordinator::State::restart(Operation& operation) {
+  const bool is_wanted = !operation.is_answered || operation.origin == Origin::kSweep;
+  if (operation.damage.torn != 0 && is_wanted) return touch_torn(operation);
   operation.key->is_known = false;
   if (operation.is_answered) return finish(operation);
   operation.has_reply = false;
@@ -453,6 +460,7 @@ void Coordinator::State::give_up(Operation& operation) {
 }
 
 void Coordinator::State::chosen(Operation& operation) {
+  end_damage(operation);
   Key& key = *operation.key;
   operation.result.version = operation.version;
   if (operation.result.present()) absent_keys_.note_made(key.hash);
@@ -535,6 +543,7 @@ void Coordinator::State::judge_repair(Operation& operation) {
   if (lagging == 0 || is_left_to_sweep || operation.attempts == UINT8_MAX) {
     note_missed(operation.key->slot,
                 static_cast<PlaceMask>(lagging | votes_of(operation, Vote::Kind::kRefused) |
+                                       votes_of(operation, Vote::Kind::kErrored) |
                                        votes_of(operation, Vote::Kind::kUnsent) |
                                        votes_of(operation, Vote::Kind::kMissing)));
     return end_repair(operation);

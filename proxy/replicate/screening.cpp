@@ -24,7 +24,11 @@ void Coordinator::State::on_answer(RequestId id, const acceptor::Answer& answer)
   if (answer.kind == acceptor::AnswerKind::kBroken) {
     // Only the fence can break an install. Other scripts also fail by what clients send.
     if (question.about == Question::About::kInstall) accuse(question, "its fence cannot be read");
+    if (question.is_copy || !answer.reply.empty()) note_error(question, answer.reply);
     return on_no_answer(question, false);
+  }
+  if (answer.kind == acceptor::AnswerKind::kError || answer.kind == acceptor::AnswerKind::kNack) {
+    note_error(question, answer.reply);
   }
   if (!silent_.empty()) std::erase(silent_, question.backend);
   if (is_credible(question, answer)) return use_answer(question, answer);

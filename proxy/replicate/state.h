@@ -9,6 +9,8 @@
 //   touching.cpp     owner: majority reads, settling
 //   proposing.cpp    owner: writes
 //   copying.cpp      owner: large states, to members that lag
+//   filling.cpp      owner: members of other versions; copies that fail
+//   salvaging.cpp    owner: keys of which a server has lost a half
 //   sweeping.cpp     owner: passes over all keys of its slots
 //   forgetting.cpp   owner: their floors
 //
@@ -20,6 +22,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "consensus/base/assert.h"
@@ -111,7 +114,9 @@ class Coordinator::State {
     };
     About about = About::kFree;
     uint8_t place = 0;
-    bool is_proposal = false;  ///< kVote: an answer that comes too late still says who lags
+    bool is_proposal = false;      ///< kVote: an answer that comes too late still says who lags
+    bool is_copy = false;          ///< it carries a state, or a part of one
+    bool is_before_floor = false;  ///< kFence: a floor follows, and fails if this does
     uint16_t slot = 0;
     uint32_t generation = 0;
     uint32_t step = 0;
@@ -304,6 +309,30 @@ class Coordinator::State {
   void drop_staged(PlaceMask members);
   void end_copy();
 
+  // ---- Owner: members of other versions; copies that fail (filling.cpp).
+  /// Returns UINT32_MAX if it is not known.
+  uint32_t release_of(const ReplicaSet::Place& place) const;
+  /// Returns the place with the oldest server. REQUIRES: `places` is not empty.
+  uint8_t oldest_of(const ReplicaSet& set, PlaceMask places) const;
+  uint8_t source_of(const Operation& operation, PlaceMask holders) const;
+  /// Rewrites the dump that came from `source`, if a member is older.
+  void fit_state_to_members(Operation& operation, uint8_t source) const;
+  /// A server has answered `question` with `error`, perhaps late. Empty: its connection has ended.
+  void note_error(const Question& question, std::string_view error);
+  void forget_mended_failures();
+  /// Returns the places that must have every key before the slot has moved.
+  PlaceMask newcomers_of(const ReplicaSet& set) const;
+
+  // ---- Owner: torn keys (salvaging.cpp).
+  /// Returns true if every member is asked whether its value exists: by a sweep of a moving slot.
+  static bool checks_values(const Operation& operation);
+  void on_torn_read(Operation& operation, uint8_t place);
+  void touch_torn(Operation& operation);
+  /// Returns true if the key is to be settled on the votes, of which the torn ones are now blank.
+  bool pass_over_torn(Operation& operation);
+  void wait_for_whole_copy(Operation& operation, PlaceMask torn);
+  void end_damage(Operation& operation);
+
   // ---- Sweeps (sweeping.cpp): the keys of slots that this worker owns, looked at one by one.
   /// A pass over all slots, some time after `at`.
   void want_pass(base::Instant at);
@@ -386,6 +415,7 @@ class Coordinator::State {
   std::deque<OperationRef> copies_;  // that wait for their turn
   uint32_t copies_given_up_ = 0;     // since one has arrived
   Sweep sweep_;
+  CopyProblems problems_;
   redis::ReplicatedCommand look_;  // at a key
 
   std::vector<Question> questions_;
@@ -423,6 +453,7 @@ void Coordinator::State::ask(Operation& operation, uint8_t place, What&& what,
   question.step = is_of_copy ? static_cast<uint32_t>(copy_.number) : operation.step;
   question.operation = operation.ref();
   question.backend = to.serial;
+  question.is_copy = is_of_copy || std::is_same_v<std::decay_t<What>, acceptor::Full>;
   question.is_proposal = operation.stage == Stage::kProposing;
   const RequestId id = add(question);
   output.asked.push_back(

@@ -74,6 +74,7 @@ bool Coordinator::State::in_pass(uint16_t slot) const {
 SweepProgress Coordinator::State::sweep_progress() const {
   SweepProgress progress;
   progress.is_under_way = sweep_.stage != Sweep::Stage::kResting;
+  progress.copies = problems_.report();
   if (table_ == nullptr) return progress;
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
     const Slot& state = slots_[slot];
@@ -331,10 +332,14 @@ void Coordinator::State::judge_look(Operation& operation) {
   const PlaceMask in_sync = agreeing_with(operation, place, false);
   const Vote& vote = operation.votes[place];
   const bool has_expired = vote.type != acceptor::Type::kNone && expired(vote.expires_at_ms);
-  const bool is_settled = (read & ~in_sync) == 0 && operation.set.is_majority(in_sync);
+  const bool is_settled = (read & ~in_sync) == 0 && operation.set.is_majority(in_sync) &&
+                          !operation.damage.is_suspected;
   if (is_settled && !has_expired) return conclude_look(operation, place, in_sync);
-  if (++operation.rounds > limits::kSweepRounds) {
-    if (operation.set.is_majority(in_sync)) operation.in_sync = in_sync;
+  if (++operation.rounds > limits::kSweepRounds ||
+      operation.failed_copies >= limits::kFailedCopies) {
+    if (operation.set.is_majority(in_sync) && !operation.damage.is_suspected) {
+      operation.in_sync = in_sync;
+    }
     return finish(operation);
   }
   if (is_settled) return propose_deleted(operation, Purpose::kExpire);

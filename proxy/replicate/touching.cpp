@@ -16,6 +16,7 @@ void Coordinator::State::advance(Operation& operation) {
   operation.is_plan_made = false;
   operation.has_touched = false;
   operation.attempts = 0;
+  operation.damage = {};
   if (operation.command.is_read()) return touch(operation, -1);
   const Key& key = *operation.key;
   const bool is_known =
@@ -52,7 +53,11 @@ void Coordinator::State::ask_touch(Operation& operation, uint8_t place) {
   read.configuration = operation.set.configuration;
   read.term = operation.term;
   if (mutated(Mutation::kFirstTouchWithoutTerm)) read.term = {};
-  if ((operation.value_from & 1u << place) != 0) {
+  if (checks_values(operation)) {
+    read.form = acceptor::ReadForm::kCommand;
+    read.arguments = operation.command.arguments();
+    read.argument_count = operation.command.argument_count();
+  } else if ((operation.value_from & 1u << place) != 0) {
     if (operation.command.is_read()) {
       read.form = operation.command.read_form();
       if (read.form == acceptor::ReadForm::kCommand) {
@@ -76,6 +81,7 @@ void Coordinator::State::on_touch_answer(Operation& operation, uint8_t place,
   if (answer != nullptr) {
     switch (answer->kind) {
       case acceptor::AnswerKind::kOk: record_read(operation, place, *answer); break;
+      case acceptor::AnswerKind::kTorn: return on_torn_read(operation, place);
       case acceptor::AnswerKind::kStale:
       case acceptor::AnswerKind::kOtherConfiguration:
         if (on_stale(operation, place, answer->floor)) return;
@@ -106,7 +112,7 @@ void Coordinator::State::judge_touch(Operation& operation) {
     return conclude_touch(operation, place, operation.set.all());
   }
   const bool exactly = !operation.command.is_read();
-  if (find_agreement(operation, exactly, place, agreeing)) {
+  if (!operation.damage.is_suspected && find_agreement(operation, exactly, place, agreeing)) {
     return conclude_touch(operation, place, agreeing);
   }
   if (awaits_witness(operation)) return;
@@ -175,6 +181,7 @@ bool Coordinator::State::awaits_witness(const Operation& operation) const {
 }
 
 void Coordinator::State::settle(Operation& operation) {
+  if (operation.damage.torn != 0 && !pass_over_torn(operation)) return;
   const Newest newest = newest_of(operation);
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     if ((newest.refuted & 1u << i) == 0) continue;

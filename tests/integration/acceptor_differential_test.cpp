@@ -371,7 +371,7 @@ class Comparison {
   }
   void draw_read(Asked& asked) {
     const std::string_view key = asked.key;
-    switch (random_.below(9)) {
+    switch (random_.below(10)) {
       case 0: return add(asked, {"GET", key});
       case 1: return add(asked, {"STRLEN", key});
       case 2: return add(asked, {"LLEN", key});
@@ -380,6 +380,7 @@ class Comparison {
       case 5: asked.unordered = true; return add(asked, {"HGETALL", key});
       case 6: asked.unordered = true; return add(asked, {"SMEMBERS", key});
       case 7: return add(asked, {"SISMEMBER", key, "7"});
+      case 8: return add(asked, {"EXISTS", key});
       default: return add(asked, {"SCARD", key});
     }
   }

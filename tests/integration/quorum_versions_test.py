@@ -125,7 +125,7 @@ class Versions(VersionsTest):
         change(0, "7.0")  # it dies before its turn, and only newer servers can fill it
         self.wait_until_told(members, "[!]pool p: server versions differ: ",
                              f"{servers[0].address} runs 7.0.", f"{servers[1].address} runs 7.4.")
-        self.assertRegex(self.ok(members[0].cli("backend", "list")), rf"{servers[1].address}.* 7\.4\.")
+        self.assertRegex(self.ok(members[0].cli("backend", "list")), rf"{servers[1].address}.*\s7\.4\.")
         change(0, "7.4")
         for number in range(3):
             change(number, "8.8")

@@ -17,7 +17,8 @@ local state
 if kind == 's' then
   state = redis.pcall('GET', KEYS[3])
 else
-  state = redis.call('DUMP', KEYS[3])
+  state = redis.pcall('DUMP', KEYS[3])
+  if type(state) == 'table' then return {'ERR', state.err} end
 end
 if type(state) ~= 'string' then return {'TORN', current} end
 return {'OK', kind == 's' and 'S' or 'R', meta, state}

@@ -9,12 +9,13 @@ if kind == 'l' then
   local from = tonumber(ARGV[4])
   local last = string.format('%.0f', from + tonumber(ARGV[5]) - 1)
   local elements = redis.pcall('LRANGE', KEYS[3], ARGV[4], last)
-  if elements.err then return {'TORN', current} end
+  if elements.err then return {'ERR', elements.err} end
   from = from + #elements
   if from >= redis.call('LLEN', KEYS[3]) then from = 0 end
   return {'OK', string.format('%.0f', from), elements}
 end
 local scans = {e = 'SSCAN', z = 'ZSCAN', h = 'HSCAN'}
 local part = scans[kind] and redis.pcall(scans[kind], KEYS[3], ARGV[4], 'COUNT', ARGV[5])
-if not part or part.err then return {'TORN', current} end
+if not part then return {'TORN', current} end
+if part.err then return {'ERR', part.err} end
 return {'OK', part[1], part[2]}

@@ -73,6 +73,8 @@ class Interpreter {
                equal_ignoring_case(name, "scard") || equal_ignoring_case(name, "sismember") ||
                equal_ignoring_case(name, "smembers")) {
       run_set(name);
+    } else if (equal_ignoring_case(name, "exists")) {
+      integer(static_cast<int64_t>(data_.count(key_)));
     } else if (equal_ignoring_case(name, "del")) {
       integer(static_cast<int64_t>(data_.erase(key_)));
     } else {

@@ -381,6 +381,18 @@ TEST_CASE("slots go back if too few of their new members are left") {
   done(map, back.front());
 }
 
+TEST_CASE("slots go back if the backend that is being filled is silent, or is to leave") {
+  ClusterMap map = map_of(3);
+  const BackendSerial d = add(map, "d");
+  admit(map, "d", 4);
+  done(map, next(map).at(0));
+  const auto all_but_d = [d](BackendSerial one) { return one != d; };
+  CHECK(std::get<EndMove>(next(map, kMovingSlots, all_but_d).at(0)).back);
+  done(map, DrainBackend{d});
+  done(map, next(map).at(0));
+  CHECK(motion(map).slots == SlotCounts{.in_place = kSlots});
+}
+
 TEST_CASE("another weight moves slots, and nothing else") {
   ClusterMap map = map_of(4);
   const BackendSerial d = named(map, "d");

@@ -109,6 +109,9 @@ class Scene {
   }
   uint32_t owned_slots(uint32_t proxy) const { return proxies_[proxy].coordinator->owned_slots(); }
   replicate::Alarms alarms(uint32_t proxy) const { return proxies_[proxy].coordinator->alarms(); }
+  replicate::CopyReport copies(uint32_t proxy) const {
+    return proxies_[proxy].coordinator->sweep_progress().copies;
+  }
   /// How many changes have had their messages published.
   size_t publications() const { return publications_; }
   uint16_t slot() const { return slot_; }

@@ -109,7 +109,7 @@ TEST_CASE("replicate: a floor is above nothing that is under way") {
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("replicate: a slot has moved once a majority of its new members has its keys") {
+TEST_CASE("replicate: a slot has moved once its new members have its keys") {
   Scene scene(1, 5);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 3, 4});

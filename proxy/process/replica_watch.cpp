@@ -1,0 +1,135 @@
+#include "proxy/process/replica_watch.h"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+
+#include "consensus/base/little_endian.h"
+#include "proxy/relay/forward.h"
+#include "proxy/replicate/copy_problems.h"
+
+namespace quorate::process {
+
+namespace {
+
+constexpr base::Duration kReportPause = std::chrono::seconds(1);
+/// A failure that nobody has repeated during so many reports is over.
+constexpr uint32_t kFailureReports = 3;
+constexpr base::Duration kFailureLogPause = std::chrono::minutes(1);
+constexpr size_t kVersionBytes = 32;
+/// A note is the header, the backend's serial, and a text of at most so many bytes.
+constexpr size_t kNoteTextBytes = 2048;
+constexpr size_t kNoteTextOffset = relay::kForwardHeaderBytes + sizeof(uint32_t);
+
+std::string note_of(cluster::BackendSerial backend, const std::string& failure) {
+  std::string note(kNoteTextOffset, '\0');
+  base::store_u32(note.data() + relay::kForwardHeaderBytes, cluster::number(backend));
+  return note + failure;
+}
+
+}  // namespace
+
+bool ReplicaWatch::wants_reports(base::Instant now) {
+  if (now < next_reports_) return false;
+  next_reports_ = base::kNever;
+  return true;
+}
+
+ReplicaWatch::News ReplicaWatch::on_reports(const std::vector<control::WorkerReport>& reports,
+                                            const relay::ServingPlan& plan,
+                                            const cluster::ClusterMap& map, base::Instant now) {
+  next_reports_ = now + kReportPause;
+  News news;
+  std::map<cluster::BackendSerial, std::string> failures;
+  for (const control::WorkerReport& report : reports) {
+    read_versions(report, plan);
+    for (const control::WorkerReport::Pool& pool : report.pools) {
+      if (pool.id >= plan.pools.size() || plan.pools[pool.id] == nullptr) continue;
+      failures.insert(pool.sweep.copies.failures.begin(), pool.sweep.copies.failures.end());
+      read_losses(report.worker, pool, plan.pools[pool.id]->name, news);
+    }
+  }
+  for (const auto& [backend, failure] : failures) {
+    servers_[backend].failure = failure;
+    servers_[backend].reports_left = kFailureReports;
+    news.notes.push_back(note_of(backend, failure));
+  }
+  std::erase_if(servers_, [&](const auto& one) { return !map.backends.contains(one.first); });
+  for (auto& [backend, server] : servers_) {
+    if (server.reports_left > 0) {
+      --server.reports_left;
+    } else {
+      server.failure.clear();
+      server.next_log = {};
+    }
+    if (server.failure.empty() || now < server.next_log) continue;
+    server.next_log = now + kFailureLogPause;
+    news.failing.push_back(backend);
+  }
+  return news;
+}
+
+void ReplicaWatch::read_versions(const control::WorkerReport& report,
+                                 const relay::ServingPlan& plan) {
+  for (const control::WorkerReport::Backend& backend : report.backends) {
+    // A worker without a connection may remember the process before a restart.
+    if (backend.counters.connected == 0 || backend.server_version.empty()) continue;
+    if (backend.id >= plan.backends.size() || plan.backends[backend.id] == nullptr) continue;
+    servers_[plan.backends[backend.id]->serial].version =
+        replicate::printable(backend.server_version, kVersionBytes);
+  }
+}
+
+void ReplicaWatch::read_losses(uint32_t worker, const control::WorkerReport::Pool& pool,
+                               const std::string& name, News& news) {
+  const uint64_t total = pool.replication.lost_keys;
+  const uint64_t logged = std::exchange(logged_losses_[{worker, pool.id}], total);
+  if (total <= logged) return;
+  const std::vector<std::string>& keys = pool.sweep.copies.lost_keys;
+  const uint64_t named = std::min<uint64_t>(total - logged, keys.size());
+  news.losses.push_back({.pool = name,
+                         .keys = {keys.end() - static_cast<ptrdiff_t>(named), keys.end()},
+                         .unnamed = total - logged - named});
+}
+
+bool ReplicaWatch::take_note(std::string_view bytes, const cluster::ClusterMap& map) {
+  if (bytes.size() < kNoteTextOffset) return false;
+  if (bytes.find_first_not_of('\0') < relay::kForwardHeaderBytes) return false;
+  const cluster::BackendSerial backend{base::load_u32(bytes.data() + relay::kForwardHeaderBytes)};
+  if (!map.backends.contains(backend)) return true;
+  servers_[backend].failure = replicate::printable(bytes.substr(kNoteTextOffset), kNoteTextBytes);
+  servers_[backend].reports_left = kFailureReports;
+  return true;
+}
+
+std::string ReplicaWatch::failure_at(cluster::BackendSerial backend) const {
+  const auto found = servers_.find(backend);
+  return found == servers_.end() ? std::string() : found->second.failure;
+}
+
+std::vector<std::string> ReplicaWatch::warnings(const cluster::ClusterMap& map,
+                                                const cluster::Pool& pool) const {
+  const std::string prefix = "pool " + pool.rules.name + ": ";
+  std::vector<std::string> lines;
+  std::set<std::string_view> versions;
+  std::string listed;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool.serial || backend.state == cluster::BackendState::kRemoved) continue;
+    const auto found = servers_.find(serial);
+    if (found == servers_.end()) continue;
+    const Server& server = found->second;
+    if (!server.failure.empty()) {
+      lines.push_back(prefix);
+      lines.back().append("copies fail at ").append(backend.rules.address);
+      lines.back().append(": ").append(server.failure);
+    }
+    if (server.version.empty()) continue;
+    versions.insert(server.version);
+    if (!listed.empty()) listed += ", ";
+    listed.append(backend.rules.address).append(" runs ").append(server.version);
+  }
+  if (versions.size() > 1) lines.push_back(prefix + "server versions differ: " + listed);
+  return lines;
+}
+
+}  // namespace quorate::process
