@@ -183,7 +183,7 @@ class Link : public Channel {
     cursor_ = begin;
     end_ = end;
   }
-  ReadResult next_piece(ReplyPiece& piece) {
+  [[gnu::always_inline]] ReadResult next_piece(ReplyPiece& piece) {
     if (scanned_ == 0 && cursor_ != end_ && !in_large_) [[likely]] {
       size_t size = 0;
       if (speaks_resp()) {

@@ -52,7 +52,8 @@ CommandForm form_with_options(RedisCommand command, std::span<const std::string_
 
 /// Returns what is known of a call outside MULTI. `args` include the name.
 /// REQUIRES: the command accepts this number of arguments.
-inline CommandForm form_of(RedisCommand command, std::span<const std::string_view> args) {
+[[gnu::always_inline]] inline CommandForm form_of(RedisCommand command,
+                                                  std::span<const std::string_view> args) {
   const PlainForm& plain = kPlainForms[static_cast<size_t>(command)];
   if (args.size() <= plain.most_arguments) [[likely]]
     return {.is_known = true, .wrong_types = plain.wrong_types};

@@ -18,14 +18,17 @@ bool text_reply_matches(std::string_view request, std::string_view reply);
 /// The same, but faster for get and set. REQUIRES: `reply` holds at most one value.
 [[gnu::always_inline]] inline bool plain_text_reply_matches(std::string_view request,
                                                             std::string_view reply) {
-  if (request.starts_with("get ")) {
+  // memcmp of a constant size is a load and a comparison; starts_with() may stay a call.
+  const bool has_verb = request.size() > 6;
+  if (has_verb && std::memcmp(request.data(), "get ", 4) == 0) {
     const size_t key = request.size() - 6;  // without "get " and CR LF
-    if (reply == "END\r\n") return true;
-    if (reply.size() > key + 6 && reply.starts_with("VALUE ") && reply[key + 6] == ' ' &&
-        std::memcmp(request.data() + 4, reply.data() + 6, key) == 0) {
+    if (reply.size() == 5 && std::memcmp(reply.data(), "END\r", 4) == 0) return true;
+    if (reply.size() > key + 6 && std::memcmp(reply.data(), "VALUE ", 6) == 0 &&
+        reply[key + 6] == ' ' && std::memcmp(request.data() + 4, reply.data() + 6, key) == 0) {
       return true;
     }
-  } else if (request.starts_with("set ") && reply == "STORED\r\n") {
+  } else if (has_verb && std::memcmp(request.data(), "set ", 4) == 0 && reply.size() == 8 &&
+             std::memcmp(reply.data(), "STORED\r\n", 8) == 0) {
     return true;
   }
   return text_reply_matches(request, reply);
