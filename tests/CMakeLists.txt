@@ -1,6 +1,9 @@
 # What decides, tested alone (unit, conversation, simulation), and the program between real servers and
 # real clients (integration). tests/fuzz and the Raft group's mutations are built on request only.
 
+# Line numbers are enough for optimized tests; full debug information takes long to compile.
+add_compile_options($<$<CONFIG:RelWithDebInfo>:-g1>)
+
 # Tests are linked without LTO: the sources they test are built once, with both kinds of object.
 function(quorate_test_program name)
   add_executable(${name} ${ARGN})
