@@ -131,6 +131,19 @@ class DeadOrSilent(HealthTest):
         self.assertEqual([one.read() for one in (sleeper, *clients)], [b"OK"] * 5)
         self.assert_none_ejected(*proxies)
 
+    def test_a_long_script_leaves_no_client_in_the_wrong_database(self):
+        server = self.redis("--busy-reply-threshold", "10")
+        proxy, key = self.pool_of([server], eject_after=0)
+        client, direct = self.client(proxy.address()), self.client(server.address)
+        client.ask_all([["SELECT", 1], ["SET", key, "one"]])
+        self.client(proxy.address()).ask("SET", key, "zero")
+        self.client(server.address).send("EVAL", "while true do end", 0)
+        wait_until(lambda: isinstance(direct.ask("PING"), Error), "the script to run")
+        self.assertIsInstance(client.ask("GET", key), Error)
+        self.assertEqual(client.ask("SCRIPT", "KILL"), b"OK")
+        wait_until(lambda: direct.ask("PING") == b"PONG", "the script to end")
+        self.assertEqual(client.ask("GET", key), b"one")
+
     def test_a_cluster_ejects_a_server_that_is_silent_for_busy_timeout(self):
         servers = [self.redis(), self.redis()]
         members = self.found("abc", {"backends": [one.address for one in servers],
@@ -194,6 +207,23 @@ class Failover(HealthTest):
                 self.assertIn(b"messages may have been missed", subscriber.read())
                 wait_until(lambda: direct.ask("CLIENT", "LIST").count(b"\n") == 1,
                            "all workers and the prober to leave the old primary")
+
+    def test_a_value_that_looks_like_readonly_ends_no_transaction(self):
+        proxy, key = self.pool_of([self.redis()])
+        client = self.client(proxy.address())
+        for repeats in (1, 100_000):
+            value = b"\r\n-READONLY You can't write\r\n" * repeats
+            client.ask("SET", key, value)
+            client.ask("WATCH", key)
+            self.assertTrue(client.ask("GET", key) == value)
+            self.assertEqual(client.ask_all([["MULTI"], ["DEL", key], ["EXEC"]])[-1], [1])
+
+    def test_readonly_is_found_behind_a_value_in_the_reply_of_exec(self):
+        proxy, key = self.pool_of([self.redis("--replicaof", HOST, str(free_port()))])
+        self.client(proxy.address()).ask_all([
+            ["MULTI"], ["GET", key], ["EVAL", "return 'value'", 1, key],
+            ["EVAL", "return redis.call('del', KEYS[1])", 1, key], ["EXEC"]])
+        wait_until(lambda: proxy.events("backend is read-only, connecting again"), "the log line")
 
     def test_a_real_replica_keeps_its_subscribers(self):
         replica = self.redis("--replicaof", HOST, str(free_port()))

@@ -177,6 +177,26 @@ class Pipelines(ClusterTest):
         wait_until(lambda: proxy.metric("quorate_backend_replies_total") >= 3210, "all replies")
         self.read_all(client, gets)
 
+    def test_large_replies_arrive_in_the_middle_of_an_upload(self):
+        proxy, servers = self.redis_pool(2, 1, max_client_output="16MiB", **PATIENT)
+        (absent,), (large,) = self.keys_by_owner(proxy, servers, 1)
+        self.client(proxy).ask("SET", large, MB)
+        client, upload = self.client(proxy), encode("SISMEMBER", absent, bytes(140_000))
+        client.ask_all([["GET", absent]] * 2000)
+        requests = proxy.metric("quorate_backend_requests_total")
+        for server in servers:
+            server.freeze()
+        # The first upload holds the side connection, so the second one begins at once.
+        client.send_raw(upload + encode("GET", large) * 12 + upload[:-100])
+        wait_until(lambda: proxy.metric("quorate_backend_requests_total") >= requests + 14,
+                   "the second upload to begin")
+        for server in servers:
+            server.thaw()
+        wait_until(lambda: proxy.metric("quorate_backend_reply_bytes_total") > 12 * len(MB),
+                   "the large replies")
+        client.send_raw(upload[-100:])
+        self.assertTrue([client.read() for _ in range(14)] == [0] + [MB] * 12 + [0])
+
     def test_the_first_split_commands_of_a_connection_have_large_replies(self):
         proxy = self.pool(Redis, 3, max_client_output="8MiB")
         value = MB[:100_000]
