@@ -71,12 +71,18 @@ bool has_replica_error(std::string_view replies) {
       "-EXECABORT Transaction discarded because of: READONLY ",
       "-EXECABORT Transaction discarded because of: MASTERDOWN ",
   });
-  for (size_t at = replies.find('-'); at != std::string_view::npos;
-       at = replies.find('-', at + 1)) {
-    const auto begins_here = [&](std::string_view error) {
-      return replies.substr(at).starts_with(error);
+  while (!replies.empty()) {
+    const std::string_view line = replies.substr(0, replies.find("\r\n"));
+    const auto is_in_line = [line](std::string_view error) {
+      return line.find(error) != std::string_view::npos;
     };
-    if (std::ranges::any_of(kErrors, begins_here)) return true;
+    if (line.starts_with('-') && std::ranges::any_of(kErrors, is_in_line)) return true;
+    size_t size = line.size() + 2;
+    if (line.starts_with('$') || line.starts_with('=')) {
+      if (const auto value = base::parse_integer<uint32_t>(line.substr(1)))
+        size += size_t{*value} + 2;
+    }
+    replies.remove_prefix(std::min(replies.size(), size));
   }
   return false;
 }

@@ -32,7 +32,8 @@ Redirection redirection_of(std::string_view reply);
 bool is_servers_word(std::string_view reply, std::optional<uint16_t> slot);
 
 /// Returns true if `replies` contain an error by which a server says that it is a replica, also
-/// inside the error of a script or the reply of EXEC. A value may look the same: this is a hint.
+/// inside the error of a script or the reply of EXEC. Values are skipped, so `replies` must begin
+/// where a reply begins. A script can imitate the error: this is a hint.
 bool has_replica_error(std::string_view replies);
 
 }  // namespace quorate::redis

@@ -104,6 +104,7 @@ void Relay::abandon_links(Upstream& upstream) {
 /// Called before the reply is delivered, so that the client's next command finds a new connection.
 void Relay::look_for_readonly(Link& link, std::string_view replies) {
   if (link.pendings().empty() || link.state() != LinkState::kReady) return;
+  if (link.in_large_reply()) return;  // the bytes may begin in the middle of a value
   const PoolPlan& plan = *pool_of(link).plan;
   const bool is_plain =
       plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers && !plan.replicated;
