@@ -113,6 +113,8 @@ bool Relay::postpone(link::Link& link, const link::Pending& pending, Session& se
   if (session.is_blocked() || session.wait == Wait::kQuestion || session.wait == Wait::kLogin) {
     return false;
   }
+  // The session would wait for the reply to an upload whose rest it does not read any more.
+  if (session.large != nullptr && session.large->link != nullptr) return false;
   session::PostponedReads::Read read{
       .pending = pending, .upstream = link.upstream(), .flavor = link.flavor(), .request = {}};
   copy_request(link, pending, read.request);
