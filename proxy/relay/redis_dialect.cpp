@@ -646,7 +646,9 @@ bool RedisDialect::to_all(Session& session, const CommandSpec& spec, wire::Reply
   const link::Upstream* urgent = kills ? choose_where_to_kill(session) : nullptr;
   for (size_t i = 0; i < parts_.size(); ++i) {
     const auto use = parts_[i].upstream == urgent ? Relay::Use::kUrgent : Relay::Use::kShared;
-    switch (pick_for_database(session, *parts_[i].upstream, use, parts_[i].link)) {
+    // A kill needs no database, and a server that runs a long script refuses SELECT.
+    switch (kills ? relay_.pick_link(session, *parts_[i].upstream, use, parts_[i].link)
+                  : pick_for_database(session, *parts_[i].upstream, use, parts_[i].link)) {
       case Relay::Pick::kWait: return false;
       case Relay::Pick::kUnavailable:
         if (!kills || parts_.size() == 1) return refuse_pick(session, *parts_[i].upstream);

@@ -34,6 +34,15 @@ link::GreetingVerdict judge_greeting(link::Flavor flavor, std::string_view reply
                           : memcached::judge_greeting_reply(flavor, reply);
 }
 
+constexpr auto kWrongForSelect = static_cast<wire::ReplyTypes>(~wire::kStatusReply);
+
+/// Returns true if a server that runs a long script refuses the SELECT of select_database(). The
+/// commands behind it would use another database when the script has ended.
+bool is_refused_select(const Pending& pending, const ReplyPiece& piece) {
+  return pending.owner == base::SlabId{} && pending.wrong_types == kWrongForSelect &&
+         piece.view().starts_with("-BUSY ");
+}
+
 }  // namespace
 
 void Relay::open_link(Link& link) {
@@ -163,6 +172,9 @@ void Relay::read_link(Link& link, const char* begin, const char* end) {
     if (!guard_.accepts(link, piece)) [[unlikely]]
       return guard_.close_out_of_step(link, "a reply with the wrong type, key or opaque");
     if (*piece.bytes == '-') [[unlikely]] {
+      if (is_refused_select(link.pendings().front(), piece)) {
+        return drop_link(link, LinkLoss::kUnwanted);
+      }
       if (link.follows() && redirect(link, piece)) {
         if (link.opening() != opening || link.state() == LinkState::kClosed) return;
         continue;
@@ -704,7 +716,7 @@ void Relay::select_database(Link& link, uint16_t database) {
   push_pending(link, {.detail = database,
                       .arrival = now_,
                       .kind = PendingKind::kDiscard,
-                      .wrong_types = static_cast<wire::ReplyTypes>(~wire::kStatusReply)});
+                      .wrong_types = kWrongForSelect});
   link.set_database(database);
 }
 
