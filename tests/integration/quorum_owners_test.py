@@ -181,5 +181,33 @@ class OneBadServer(OwnersTest):
         self.assertEqual([self.client.ask("GET", "k") for _ in range(30)], [b"v"] * 30)
 
 
+class SlowWitness(OwnersTest):
+    def test_a_false_floor_deletes_no_value_while_a_slow_server_is_passed_over(self):
+        (member,), (bad, _, slow) = self.quorum(proxies="a", busy_timeout="120s")
+        with Resp(member.proxy.address()) as client:
+            self.wait_for_owners([member])
+            slot, term = self.write_key(client, slow, "k")
+        member.end()
+        member.start()  # the next owner cannot know how far this one has counted
+        wait_until(lambda: self.serves(member), "the pool to serve", 30)
+        self.wait_for_owners([member])
+        client, reader = (self.enterContext(Resp(member.proxy.address())) for _ in range(2))
+
+        def is_passed_over():
+            sent = self.replication(member)[1][slow.address]["requests"]
+            client.ask("SET", "{k}other", 1)
+            return self.replication(member)[1][slow.address]["requests"] == sent
+
+        slow.freeze()
+        wait_until(is_passed_over, "the slow server to get no more requests")
+        with Resp(bad.address) as direct:
+            direct.ask_all([("HSET", FENCE, f"g{slot}", f"{term}:999999999"), ("DEL", "k", "~q:m:k")])
+        reader.send("GET", "k")
+        for _ in range(50):  # more round trips than a deletion needs
+            client.ask("INCR", "{k}other")
+        slow.thaw()
+        self.assertEqual(reader.read(), b"v")
+
+
 if __name__ == "__main__":
     harness.main()

@@ -255,6 +255,29 @@ class ScriptsWithReplicas(quorum_test.QuorumTest, Clients):
         self.assertTrue(is_denied(split.ask("EVAL", script, "1", "app:k", "del")))
         self.assertEqual(split.ask("EVAL_RO", script, "1", "read:k", "exists"), 0)
 
+    def test_a_script_cannot_get_past_the_wrappers(self):
+        (member,), _ = self.quorum(proxies="a", users=USERS)
+        default = self.client(member.proxy.address())
+        split, odd = (self.client(member.proxy.address(), user) for user in ("split", "odd"))
+        latched = (3, "app:k", "app:channel", "app:redisson_unlock_latch:1")
+        delete = ".call('del', 'app:k')"
+        false_name = ("setmetatable({}, {__tostring = function() return 'georadius' end,"
+                      " __concat = function() return 'del' end})")
+        for client, script, keys in (
+                (split, f"(...){delete}", (1, "app:k")),
+                (split, f"(...)(){delete}", (1, "app:k")),
+                (split, f"end)() local _ = (function() redis{delete}", latched),
+                (odd, f"redis.call({false_name}, KEYS[1], 'app:k')", (1, "1"))):
+            with self.subTest(script):
+                default.ask("SET", "app:k", "v")
+                self.assertIsInstance(client.ask("EVAL", script, *keys), Error)
+                self.assertEqual(default.ask("GET", "app:k"), b"v")
+        self.assertEqual(split.ask("EVAL", "redis.call('set', KEYS[3], 7) return 1", *latched), 1)
+        self.assertEqual(default.ask("GET", latched[3]), b"7")
+        # Some servers have these globals, and each leads to the real `redis` table.
+        hidden = "return server == redis and not (getfenv or setfenv or debug) and 1"
+        self.assertEqual(odd.ask("EVAL", hidden, 1, "1"), 1)
+
 
 class OperatorCommands(harness.Test, Clients):
     def test_only_a_permitted_user_stops_a_pool_or_a_backend(self):
