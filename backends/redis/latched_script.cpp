@@ -9,10 +9,11 @@ namespace quorate::redis {
 
 namespace {
 
-// Around the client's script, on its first line. The last two of ARGV are the latch and its value
+// Before the client's script, on its first line. The last two of ARGV are the latch and its value
 // ('' for none). The reply is the arguments of SET behind the key, then the script's own reply.
+// No text follows the script, so it cannot end a block early and leave its user's guard behind.
 constexpr std::string_view kBeforeLatched =
-    "local held, stored, outer = table.remove(ARGV), {}, redis.call "
+    "do local held, stored, outer = table.remove(ARGV), {}, redis.call "
     "local latch = table.remove(ARGV) "
     "KEYS[#KEYS + 1] = latch "
     "redis.call = function(...) "
@@ -24,8 +25,8 @@ constexpr std::string_view kBeforeLatched =
     "  for i = 3, #words do stored[i - 2] = tostring(words[i]) end "
     "  return {ok = 'OK'} "
     "end "
-    "local reply = (function(held, stored, outer, latch) ";
-constexpr std::string_view kAfterLatched = "\nend)() return {stored, reply}";
+    "redis.wrap_reply = function(reply) return {{unpack(stored)}, reply} end "
+    "end ";
 
 }  // namespace
 
@@ -40,7 +41,7 @@ std::optional<std::string> LatchedScript::assign(std::string_view body,
   latch_ = keys.back();
   std::vector<std::string_view> arguments(args.begin(), args.end());
   arguments.insert(arguments.end(), {keys.back(), std::string_view()});
-  const std::string wrapped = std::string(kBeforeLatched).append(body).append(kAfterLatched);
+  const std::string wrapped = std::string(kBeforeLatched).append(body);
   auto refusal =
       script_.assign_script(wrapped, keys.first(keys.size() - 1), arguments, false, pool);
   if (refusal) return refusal;

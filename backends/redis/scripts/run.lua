@@ -99,7 +99,8 @@ end
 local function confined(call)
   return function(name, ...)
     local keys = {...}
-    local command = ' ' .. string.lower(tostring(name)) .. ' '
+    -- Not tostring(): by a metatable, a script could show one name here and another to the server.
+    local command = ' ' .. (type(name) == 'string' and string.lower(name) or '?') .. ' '
     -- With STORE they would write to a key of any name; the read-only ones refuse it.
     if string.find(' georadius georadiusbymember ', command, 1, true) then name = name .. '_RO' end
     local allowed = string.find(one_key, command, 1, true) and has_key and keys[1] == key
@@ -128,8 +129,9 @@ local function confined(call)
     return in_cluster_time(call, name, ...)
   end
 end
-local body, problem = loadstring('local redis,KEYS,ARGV,_G,load,loadstring=... ' .. ARGV[10],
-                                 '@user_script')
+-- These locals hide every global that leads to the real table. Valkey calls that table `server`.
+local hiding = 'local redis,server,KEYS,ARGV,_G,load,loadstring,getfenv,setfenv,debug=(...)(); '
+local body, problem = loadstring(hiding .. ARGV[10], '@user_script')
 if not body then
   if native then redis.call('PERSIST', key) end
   return {'ERR', 'ERR Error compiling script (new function): ' .. problem}
@@ -139,7 +141,18 @@ for i = 11 + #names, #ARGV do arguments[#arguments + 1] = ARGV[i] end
 local offered = {}
 for name, value in pairs(redis) do offered[name] = value end
 offered.call, offered.pcall = confined(real.call), confined(real.pcall)
-local function run() return body(offered, names, arguments) end
+-- The script can call this, too, as `...`. It then gets nothing: a user's guard hides `offered`.
+local is_handed_over = false
+local function hand_over()
+  if is_handed_over then return end
+  is_handed_over = true
+  return offered, offered, names, arguments
+end
+local function run()
+  local result = body(hand_over)
+  if offered.wrap_reply then return offered.wrap_reply(result) end  -- latched_script.cpp
+  return result
+end
 -- Not pcall, which makes a text of every error: whether it was one decides how it is told.
 local fine, reply = xpcall(run, function(why)
   if type(why) == 'table' and why.err then return {err = why.err} end
