@@ -490,7 +490,7 @@ bool Coordinator::State::seems_lost(uint16_t slot) const {
   set.assign(*table_, slot);
   unsigned heard = 0;
   for (uint8_t i = 0; i < set.count; ++i) {
-    if (std::ranges::find(silent_, set.places[i].serial) == silent_.end()) heard |= 1u << i;
+    if (!silent_.contains(set.places[i].serial)) heard |= 1u << i;
   }
   return !set.is_majority(static_cast<PlaceMask>(heard));
 }
@@ -573,9 +573,7 @@ void Coordinator::State::on_no_answer(const Question& question, bool certainly_n
   for (size_t i = 0; i < backends.size() && i < avoided_until_.size(); ++i) {
     if (backends[i].serial == question.backend) {
       avoided_until_[i] = now_.instant + limits::kAvoidDelay;
-      if (std::ranges::find(silent_, question.backend) == silent_.end()) {
-        silent_.push_back(question.backend);
-      }
+      silent_.try_emplace(question.backend, now_.instant);
     }
   }
   switch (question.about) {

@@ -35,8 +35,8 @@ void Coordinator::State::adopt(std::shared_ptr<const cluster::ReplicaTable> tabl
   const std::shared_ptr<const cluster::ReplicaTable> before = std::move(table_);
   table_ = std::move(table);
   avoided_until_.assign(table_->backends().size(), base::Instant{});
-  std::erase_if(silent_, [this](cluster::BackendSerial serial) {
-    return std::ranges::find(table_->backends(), serial, &cluster::ReplicaBackend::serial) ==
+  std::erase_if(silent_, [this](const auto& one) {
+    return std::ranges::find(table_->backends(), one.first, &cluster::ReplicaBackend::serial) ==
            table_->backends().end();
   });
   std::erase_if(releases_, [this](const auto& one) {

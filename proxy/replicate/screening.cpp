@@ -30,7 +30,7 @@ void Coordinator::State::on_answer(RequestId id, const acceptor::Answer& answer)
   if (answer.kind == acceptor::AnswerKind::kError || answer.kind == acceptor::AnswerKind::kNack) {
     note_error(question, answer.reply);
   }
-  if (!silent_.empty()) std::erase(silent_, question.backend);
+  if (!silent_.empty()) silent_.erase(question.backend);
   if (is_credible(question, answer)) return use_answer(question, answer);
   acceptor::Answer refusal;
   refusal.kind = acceptor::AnswerKind::kNoFence;

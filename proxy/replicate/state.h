@@ -432,8 +432,8 @@ class Coordinator::State {
   base::RingBuffer<Timer> pauses_;  // of what an owner that is there had no room for
   base::RingBuffer<Timer> looks_;
 
-  std::vector<base::Instant> avoided_until_;    // by BackendIndex
-  std::vector<cluster::BackendSerial> silent_;  // whose last request was lost
+  std::vector<base::Instant> avoided_until_;                // by BackendIndex
+  std::map<cluster::BackendSerial, base::Instant> silent_;  // all requests were lost since then
   std::map<cluster::BackendSerial, uint32_t> releases_;
   std::vector<Unreachable> unreachable_;
   std::vector<Unreachable> crowded_;  // large commands found no room on the way there

@@ -115,7 +115,11 @@ void Coordinator::State::judge_touch(Operation& operation) {
   if (!operation.damage.is_suspected && find_agreement(operation, exactly, place, agreeing)) {
     return conclude_touch(operation, place, agreeing);
   }
-  if (awaits_witness(operation)) return;
+  if (awaits_witness(operation)) {
+    if (outstanding_of(operation) != 0) return;
+    operation.is_retry_armed = false;  // it may have been set for the hedge
+    return retry_later(operation);
+  }
   if (outstanding_of(operation) == 0 || !operation.is_patient) return settle(operation);
   if (!operation.is_retry_armed) {
     operation.is_retry_armed = true;  // once in this step
@@ -173,9 +177,16 @@ void Coordinator::State::conclude_touch(Operation& operation, uint8_t place, Pla
 
 bool Coordinator::State::awaits_witness(const Operation& operation) const {
   for (uint8_t i = 0; i < operation.set.count; ++i) {
-    const bool is_silent =
-        std::ranges::find(silent_, operation.set.places[i].serial) != silent_.end();
-    if (operation.votes[i].is_outstanding && !is_silent) return newest_of(operation).is_disputed;
+    const Vote& vote = operation.votes[i];
+    if (!vote.is_outstanding && vote.kind != Vote::Kind::kUnsent) continue;
+    // Requests are also lost while a server is only slow, or its connection is made again.
+    const cluster::BackendSerial serial = operation.set.places[i].serial;
+    const cluster::ReplicaBackend* backend = table_->find_backend(serial);
+    const auto silent = silent_.find(serial);
+    const bool is_gone = silent != silent_.end() &&
+                         (now_.instant - silent->second >= options_.request_timeout ||
+                          backend == nullptr || backend->state == cluster::BackendState::kEjected);
+    if (!is_gone) return newest_of(operation).is_disputed;
   }
   return false;
 }
