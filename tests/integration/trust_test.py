@@ -140,6 +140,10 @@ class Observers(QuorumTest):
         with Peer(voter.peer, OBSERVER_SECRET, restricted=True) as peer:
             peer.send(FORWARD, forged_forward(b"FLUSHALL", b"SYNC"))
             self.assertIn(b"-NOPERM", peer.receive(FORWARD_REPLY))
+            peer.send(FORWARD, bytes(38) + struct.pack("<I", 1) + b"a false note of a failed copy")
+            peer.send(FORWARD, forged_forward(b"FLUSHALL", b"SYNC"))
+            peer.receive(FORWARD_REPLY)
+            self.assertNotIn("a false note", voter.get("/readyz?verbose")[1])
         with Resp(observer.proxy.address()) as client:
             self.assertEqual(client.ask("GET", "~o0"), b"x")
             self.assertEqual(client.ask_all([("MULTI",), ("INCR", "SYNC"), ("EXEC",)])[-1], [1])
