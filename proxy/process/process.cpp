@@ -239,7 +239,8 @@ bool Process::start_membership() {
       .on_probe_order = [this](const group::ProbeOrder& order) { on_probe_order(order); },
       .on_forward =
           [this](uint64_t way_back, std::string_view bytes, member::Pieces more) {
-            if (replica_watch_.take_note(bytes, *map_)) return true;
+            const bool is_trusted = !membership_->is_restricted(way_back);
+            if (is_trusted && replica_watch_.take_note(bytes, *map_)) return true;
             return forwarding_.on_request(way_back, bytes, std::move(more));
           },
       .on_forward_reply =
