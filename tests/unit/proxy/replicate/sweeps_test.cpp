@@ -50,6 +50,9 @@ TEST_CASE("replicate: a delete is not forgotten where no floor stands for it") {
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kNone);
   scene.cut(0, 1);
   scene.flow(0, 2);
+  // A floor stands against a value, so the owner first waits for the server that has just gone.
+  scene.submit(0, {"get", "{k}"});
+  scene.pass(1s);
   CHECK(scene.call(0, {"get", "{k}"}) == "ok _");
 }
 
