@@ -139,10 +139,26 @@ class DeadOrSilent(HealthTest):
         self.client(proxy.address()).ask("SET", key, "zero")
         self.client(server.address).send("EVAL", "while true do end", 0)
         wait_until(lambda: isinstance(direct.ask("PING"), Error), "the script to run")
+        self.assertIn(b"BUSY", client.ask("PING"))
         self.assertIsInstance(client.ask("GET", key), Error)
         self.assertEqual(client.ask("SCRIPT", "KILL"), b"OK")
         wait_until(lambda: direct.ask("PING") == b"PONG", "the script to end")
         self.assertEqual(client.ask("GET", key), b"one")
+
+    def test_large_writes_are_told_that_a_script_runs(self):
+        server = self.redis("--busy-reply-threshold", "10")
+        proxy, key = self.pool_of([server], eject_after=0, side_connections=1, busy_timeout="1h")
+        clients = [self.client(proxy.address()) for _ in range(4)]
+        direct = self.client(server.address)
+        self.client(server.address).send("EVAL", "while true do end", 0)
+        wait_until(lambda: isinstance(direct.ask("PING"), Error), "the script to run")
+        replies = []
+        for _ in range(20):
+            for client in clients:
+                client.send("SET", key, "x" * 70_000)
+            replies += [client.read() for client in clients]
+        # The first refused fence of each worker may still cost a connection.
+        self.assertLessEqual(sum(not reply.startswith(b"BUSY") for reply in replies), 2, replies)
 
     def test_a_cluster_ejects_a_server_that_is_silent_for_busy_timeout(self):
         servers = [self.redis(), self.redis()]
