@@ -190,8 +190,9 @@ class Upstream {
   std::string server_version;  ///< learned in a handshake; empty: not yet
   std::string last_refusal;    ///< why the last handshake was refused
 
-  bool refuses_echo = false;          ///< redis: fences take the form that needs no ECHO
-  base::Instant next_mismatch_log{};  ///< a mismatch that closes no client is not logged before
+  bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
+  base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately
+  base::Instant next_mismatch_log{};      ///< a mismatch that closes no client is not logged before
 
  private:
   struct Lendable {

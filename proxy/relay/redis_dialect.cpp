@@ -108,7 +108,11 @@ bool RedisDialect::send_to(Session& session, const CommandSpec& spec, link::Upst
 bool RedisDialect::send_for(Session& session, const CommandSpec& spec, link::Upstream& upstream,
                             Relay::Use use, std::string_view raw, uint8_t shape) {
   link::Link* link = nullptr;
-  switch (pick_for_database(session, upstream, use, link)) {
+  // Clients send these to a server that runs a long script, and such a server refuses SELECT.
+  const bool needs_no_database =
+      spec.id == RedisCommand::kPing || spec.id == RedisCommand::kFunctionStats;
+  switch (needs_no_database ? relay_.pick_link(session, upstream, use, link)
+                            : pick_for_database(session, upstream, use, link)) {
     case Relay::Pick::kWait: return false;
     case Relay::Pick::kUnavailable: return refuse_pick(session, upstream);
     case Relay::Pick::kLink: break;

@@ -2,8 +2,8 @@
 //
 //   EVAL script        is sent with the user's guard in front (backends/redis/script_guard.h)
 //   EVALSHA name       becomes that EVAL; the script comes from the shelf
-//   SCRIPT EXISTS      is answered from the shelf: a script that only a backend has cannot be
-//   guarded FCALL              is refused: all users share a function's code
+//   SCRIPT EXISTS      is answered from the shelf, as only those scripts can be guarded
+//   FCALL              is refused: all users share a function's code
 #include <algorithm>
 
 #include "backends/redis/script_guard.h"

@@ -19,6 +19,8 @@ namespace {
 constexpr std::chrono::milliseconds kFenceInterval{90};
 /// A client can provoke a mismatch that closes nobody with every command; the log gets fewer.
 constexpr std::chrono::seconds kMismatchLogInterval{1};
+/// A server that has refused ECHO is expected to refuse it for so long.
+constexpr std::chrono::seconds kRefusalMemory{60};
 
 bool has_unfenced_requests(const Link& link) { return link.pushed() != link.fences.last_position; }
 
@@ -28,7 +30,11 @@ bool has_unfenced_requests(const Link& link) { return link.pushed() != link.fenc
 
 FenceForm ReplyGuard::form_for(const Link& link, FencePurpose purpose) const {
   if (link.speaks_resp()) {
-    return relay_.upstream_of(link).refuses_echo ? FenceForm::kUnknownCommand : FenceForm::kEcho;
+    const link::Upstream& upstream = relay_.upstream_of(link);
+    // A refusal of such a fence closes the link, which may have its next client by then.
+    const bool is_at_risk = purpose == FencePurpose::kHandover && link.fences.ran_unknown &&
+                            relay_.now() < upstream.may_refuse_echo_until;
+    return upstream.refuses_echo || is_at_risk ? FenceForm::kUnknownCommand : FenceForm::kEcho;
   }
   if (link.flavor() == link::Flavor::kMemcachedBinary) return FenceForm::kNoop;
   return purpose == FencePurpose::kCommand ? FenceForm::kManyVersions : FenceForm::kVersion;
@@ -133,6 +139,7 @@ ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiec
       piece.whole() ? link::fence_refusal(piece.view()) : link::FenceRefusal::kNone;
   if (refusal != link::FenceRefusal::kNone) {
     if (refusal == link::FenceRefusal::kForGood) relay_.upstream_of(link).refuses_echo = true;
+    relay_.upstream_of(link).may_refuse_echo_until = relay_.now() + kRefusalMemory;
     if (fence.follows_unknown) {  // the last client may have made this error itself
       relay_.give_up(link);
       return Outcome::kClosed;

@@ -9,7 +9,6 @@
 // - Replies to all other commands pass at once. A fence follows within 100 ms, also if the link is
 //   idle by then. A wrong fence, type, key or opaque, or a reply that nobody waits for, closes the
 //   link and the clients that were answered on it since the last right fence.
-//                                   that were answered on it since the last right fence.
 //
 // Pure. Called by the relay and its dialects.
 #pragma once
