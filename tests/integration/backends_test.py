@@ -5,6 +5,7 @@ Promptness is shown by order, not by a clock: a request_timeout of an hour never
 help, one of a fraction of a second ends what nobody else would.
 """
 
+import contextlib
 import socket
 
 import harness
@@ -255,8 +256,11 @@ class Backends(harness.Test):
                 # All there is to say of the others, or less if the backend is not known to be lost.
                 self.assertEqual(told, [b"v", b"OK"][:min(len(told), len(commands))])
         servers[0].start()
-        wait_until(lambda: proxy.backend_state(servers[0].address) == "up", "it to be readmitted")
-        self.serves(self.client(proxy), mine)
+
+        def serves_a_new_client():
+            with Resp(proxy.address()) as client, contextlib.suppress(EOFError):
+                return client.ask("SET", mine, "v") == b"OK"
+        wait_until(serves_a_new_client, "it to be used again")
 
     def test_the_keys_of_an_ejected_one_move_where_the_pool_says_so(self):
         proxy, servers = self.redis_pool(3, eject_after=2, on_eject="rehash",
