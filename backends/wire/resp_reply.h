@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 
 #include "consensus/base/limits.h"
 
@@ -32,7 +33,7 @@ namespace quorate::wire {
     }
     if (p == digits || end - p < length + 4) return 0;
     const char* behind = p + 2 + length;
-    if (p[0] != '\r' || p[1] != '\n' || behind[0] != '\r' || behind[1] != '\n') return 0;
+    if (std::memcmp(p, "\r\n", 2) != 0 || std::memcmp(behind, "\r\n", 2) != 0) return 0;
     return static_cast<size_t>(behind + 2 - begin);
   }
   if (*begin != '+' && *begin != ':') return 0;

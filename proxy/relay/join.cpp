@@ -29,7 +29,7 @@ class ElementReader {
   std::string_view rest() const { return rest_; }
 
   /// The next element's bytes. REQUIRES: left() > 0. Empty: the reply is not what it should be.
-  std::string_view next() {
+  [[gnu::always_inline]] std::string_view next() {
     if (rest_.empty()) return {};
     const char* end = rest_.data() + rest_.size();
     size_t size = wire::whole_plain_reply(rest_.data(), end);

@@ -714,7 +714,8 @@ bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route 
   constexpr uint32_t kNone = UINT32_MAX;
   const size_t groups = plan.by_slot ? cluster::kRedisClusterSlots : relay_.plan().backends.size();
   if (fragment_of_.size() < groups) fragment_of_.resize(groups, kNone);
-  owners_.clear();
+  owners_.resize((arguments.size() - 1) / step);
+  auto owner = owners_.begin();
   parts_.clear();
   for (size_t i = 1; i < arguments.size(); i += step) {
     link::Upstream& upstream = relay_.upstream_for(pool, arguments[i]);
@@ -725,7 +726,7 @@ bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route 
       parts_.push_back({.upstream = &upstream, .link = nullptr, .keys = 0, .group = group});
     }
     ++parts_[fragment].keys;
-    owners_.push_back(fragment);
+    *owner++ = fragment;
   }
   for (const Part& part : parts_) fragment_of_[part.group] = kNone;
   if (parts_.size() == 1) return to_one(session, spec, *parts_[0].upstream, raw);
