@@ -67,22 +67,30 @@ int drop_strays(const std::string& admin, Json request, const char* when, std::o
   return tell_sweep_problems(servers, err);
 }
 
-/// Returns true if the proxy has applied the change, and no backend of its pool is still joining.
-bool is_on_the_ring(const Json& status, const Json& done) {
-  if (status.at("cluster").value("applied", uint64_t{0}) < done.value("index", uint64_t{0}))
-    return false;
+/// Returns true if a backend of the pool `name` is not on the ring yet. Empty: of any pool.
+bool has_joining_backend(const Json& status, const std::string& name) {
   for (const Json& pool : status.at("pools")) {
-    if (pool.at("name") != done.at("pool")) continue;
+    if (!name.empty() && pool.at("name") != name) continue;
     for (const Json& backend : pool.at("backends")) {
-      if (backend.value("state", "") == "joining" && !backend.value("spare", false)) return false;
+      if (backend.value("state", "") == "joining" && !backend.value("spare", false)) return true;
     }
   }
-  return true;
+  return false;
+}
+
+/// Returns true if the proxy has applied the change, and no backend of its pool is still joining.
+bool is_on_the_ring(const Json& status, const Json& done) {
+  return status.at("cluster").value("applied", uint64_t{0}) >= done.value("index", uint64_t{0}) &&
+         !has_joining_backend(status, done.value("pool", ""));
 }
 
 }  // namespace
 
 int run_strays(const ChangeOptions& options, std::ostream& out, std::ostream& err) {
+  const AdminAnswer status = admin_get(options.admin, "/api/v1/status", err);
+  if (status.exit_code != kExitOk) return status.exit_code;
+  const bool is_too_early =
+      status.body.is_object() && has_joining_backend(status.body, options.pool);
   const AdminAnswer answer =
       await_sweep(options.admin, {{"pool", options.pool}, {"drop", options.drop_strays}}, err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
@@ -93,7 +101,11 @@ int run_strays(const ChangeOptions& options, std::ostream& out, std::ostream& er
                server.at("deleted").dump()});
   }
   write(table, servers, options.form, out);
-  return tell_sweep_problems(servers, err);
+  const int code = tell_sweep_problems(servers, err);
+  if (!is_too_early || !options.drop_strays) return code;
+  err << "quorate: a backend is still joining and will leave more strays. Repeat this when it is "
+         "up\n";
+  return kExitFailed;
 }
 
 std::vector<std::string> strays_in_plan(const ChangeOptions& options, const Json& change) {

@@ -135,6 +135,10 @@ void Admitter::take_greeting(Visit& visit, std::string_view reply) {
   auto verdict =
       redis::judge_replica_greeting(link.greeting_replies_left(), reply, visit.result.who);
   if (!verdict.refusal.empty()) {
+    if (verdict.refusal.starts_with("NOAUTH") && visit.order.backend->password.empty()) {
+      verdict.refusal =
+          "NOAUTH: the file has no password for this address; see backends and password_hosts";
+    }
     // Who it is may be told, though it cannot be used.
     const bool known = !visit.result.who.run_id.empty();
     if (known) visit.result.objection = verdict.refusal;

@@ -75,6 +75,11 @@ class Strays(cluster.ClusterTest):
         self.assertEqual(kind.count(proxy.address(), b"last"), len(KEYS) - moved)
         self.assertEqual(self.strays(proxy), 0)
 
+    def test_dropping_says_that_a_joining_backend_will_leave_more_strays(self):
+        proxy, _ = self.redis_pool(1, readmit_after=100)
+        self.backend(proxy, "add", self.redis().address)
+        self.assertIn("still joining", self.backend(proxy, "strays", "--drop", code=1))
+
     def test_old_values_of_redis_do_not_come_back(self):
         self.add_and_remove(self.redis_pool(1, **PATIENT)[0], self.redis().address, Redis)
 
