@@ -18,7 +18,8 @@ set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  # Paths count from the checkout, so that a second clone finds what the first one has compiled.
+  # Paths count from the checkout, so that clones can share the cache. Builds by folder do not:
+  # their generated sources hold absolute paths.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
       CCACHE_NOHASHDIR=1 ${CCACHE})
 endif()
