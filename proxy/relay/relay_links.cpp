@@ -578,6 +578,8 @@ void Relay::deliver_to_join(Link& link, Pending& pending, const ReplyPiece& piec
   Fragment& fragment = join->fragments()[pending.slot];
   if (fragment.end == FragmentEnd::kOpen) {
     Session* session = find_live(join->session);
+    // A read is asked again if its connection ends, also in the middle of a large reply.
+    if (piece.first) fragment.reply.clear();
     hold_joined(session, *join, fragment, piece.view());
     if (link.is_lent() && session != nullptr && session->tracking != nullptr) [[unlikely]]
       Invalidations::on_reply(*session, link, join->slot);
