@@ -32,7 +32,7 @@ class Client:
     def lines(self):
         """Up to the line that ends a list."""
         lines = []
-        while not lines or not lines[-1].startswith(("END", "SERVER_ERROR", "ERROR")):
+        while not lines or not lines[-1].startswith(("END", "BUSY", "SERVER_ERROR", "ERROR")):
             line = self.file.readline()
             if not line:
                 break
@@ -84,6 +84,15 @@ class Pools:
         self.assertEqual(lines[-1], "END")
         self.assertEqual(len(set(keys_of(lines)) - set(keys)), 0)
         self.assertEqual(client.ask("get nothing"), "END")
+
+    def test_a_list_may_follow_a_list_at_once(self):
+        keys = self.fill(10)
+        clients = [self.client(), self.client()]
+        for turn in range(50):
+            lines = clients[turn // 2 % 2].list("lru_crawler metadump hash")
+            if "BUSY" not in lines[-1]:  # the server's crawler also runs by itself
+                self.assertEqual(lines[-1], "END")
+                self.assertCountEqual(keys_of(lines), keys)
 
     def until_idle(self):
         client = self.client()

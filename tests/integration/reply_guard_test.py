@@ -2,6 +2,7 @@
 server that miscounts. tests/conversation/relay/fences.txt has the exact orders of events."""
 
 import base64
+import itertools
 
 import harness
 from cluster import ClusterTest
@@ -121,6 +122,48 @@ class RealServers(Guarded):
             for size in (100_000, 3_000_000):
                 self.assertEqual(len(self.client().ask(command, f"return string.rep('x', {size})", 0)), size)
         self.assert_unharmed(victims)
+
+
+class LentConnections(Guarded):
+    """The fence between two clients of a lent connection leaves with the second client's request.
+    It must not change the server's answer to that request."""
+
+    LARGE = b"v" * 200_000
+
+    def assert_pairs_as_direct(self, protocol, start_server, uses, **settings):
+        """Runs every use right after every other. A use is a list of requests."""
+        self.serve(protocol, start_server(), **settings)
+        reference = start_server()
+        for pair in itertools.product(uses, repeat=2):
+            answers = []
+            for address in (self.proxy.address(), reference.address):
+                with Client(address, protocol) as first, Client(address, protocol) as second:
+                    answers.append([client.say(request) for client, name in zip((first, second), pair)
+                                    for request in uses[name]])
+            self.assertTrue(answers[0] == answers[1], (pair, [reply[:80] for reply in answers[0]]))
+        self.assertEqual(self.proxy.metric(MISMATCHES), 0)
+
+    def test_redis_answers_as_without_the_fence(self):
+        uses = {
+            "upload": [["SET", "large", self.LARGE]],
+            "download": [["GET", "large"]],
+            "transaction": [["MULTI"], ["INCR", "n"], ["EXEC"]],
+            "script": [["MULTI"], ["EVAL", "return 1", "1", "n"], ["EXEC"]],
+            "watch": [["WATCH", "n"], ["GET", "n"], ["UNWATCH"]],
+            "database": [["SELECT", "1"], ["MULTI"], ["INCR", "n"], ["EXEC"]],
+            "blocking": [["RPUSH", "list", "a"], ["BLPOP", "list", "0"]],
+            "wait": [["INCR", "n"], ["WAIT", "0", "0"]],
+            "tracking": [["CLIENT", "TRACKING", "ON"], ["GET", "n"], ["CLIENT", "TRACKING", "OFF"]],
+            "monitor": [["MONITOR"]],
+        }
+        self.assert_pairs_as_direct(
+            Redis, self.redis, {name: [encode(*words) for words in use] for name, use in uses.items()},
+            users="user default on nopass ~* &* +@all")
+
+    def test_memcached_answers_as_without_the_fence(self):
+        for protocol in (Text, Meta, Binary):
+            self.assert_pairs_as_direct(protocol, self.memcached, {
+                "upload": [protocol.set(b"large", self.LARGE)], "download": [protocol.get(b"large")]})
 
 
 class UnknownForms(Guarded):
