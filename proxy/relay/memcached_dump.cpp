@@ -12,9 +12,11 @@
 // There is no time limit: the server says nothing while it walks over items that have expired, or
 // sleeps.
 //
-// "stats cachedump" lists keys as they are, and one that came in base64 or by the binary protocol
-// may hold line ends: what looks like the end of its list may be none. So its connections are used
-// once. The same holds for mgdump, which encodes only keys that came in base64.
+// Each connection is used for one list only, for two reasons:
+// - A lent connection gets a fence before its next request (reply_guard.h), and memcached refuses
+//   metadump and mgdump if they arrive together with an earlier command.
+// - "stats cachedump" and mgdump print keys that may hold line ends. So a line that looks like the
+//   end of the list may be part of a key.
 #include "backends/wire/memcached_reply.h"
 #include "proxy/relay/memcached_text_dialect.h"
 

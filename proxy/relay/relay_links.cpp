@@ -43,6 +43,12 @@ bool is_refused_select(const Pending& pending, const ReplyPiece& piece) {
          piece.view().starts_with("-BUSY ");
 }
 
+/// Returns true if `lent` carries a list of keys: memcached pools pin links for nothing else.
+/// Such a link is used only once; memcached_dump.cpp says why.
+bool is_for_dump(const Link& lent) {
+  return lent.kind() == link::LinkKind::kPinned && !lent.speaks_resp();
+}
+
 }  // namespace
 
 void Relay::open_link(Link& link) {
@@ -540,7 +546,7 @@ void Relay::release_if_idle(Session& session, Link& lent) {
   if (session.large != nullptr && session.large->link == &lent) return;
   if (&lent == session.pin && session.holds_pin) return;
   Upstream& upstream = upstream_of(lent);
-  if (upstream.removed() || lent.state() == LinkState::kRetiring) {
+  if (upstream.removed() || lent.state() == LinkState::kRetiring || is_for_dump(lent)) {
     return drop_link(lent, LinkLoss::kUnwanted);
   }
   if (session.tracking != nullptr && session.tracking->find(lent) != nullptr) {
@@ -689,7 +695,6 @@ void Relay::deliver_dump(Link& link, Pending& pending, const ReplyPiece& piece) 
     return;
   }
   const uint32_t slot = session->dump->slot;
-  const bool is_raw = session->dump->is_raw;
   const auto part = memcached_text_->on_dump(*session, piece);
   if (part.ends) session->dump.reset();
   const bool shown_ends = part.ends && part.behind.empty();
@@ -699,11 +704,6 @@ void Relay::deliver_dump(Link& link, Pending& pending, const ReplyPiece& piece) 
     fill_slot(*session, slot, part.behind.data(), part.behind.size(), true);
   } else if (piece.last && !part.ends) {
     go_on_later(*session);
-  }
-  if (piece.last && is_raw) {
-    settle_through();
-    pending.kind = PendingKind::kDiscard;
-    drop_link(link, LinkLoss::kUnwanted);
   }
 }
 
