@@ -88,11 +88,15 @@ class Pools:
     def test_a_list_may_follow_a_list_at_once(self):
         keys = self.fill(10)
         clients = [self.client(), self.client()]
+
+        def list_unless_busy(client):  # the server's crawler also runs by itself
+            lines = client.list("lru_crawler metadump hash")
+            return None if "BUSY" in lines[-1] else lines
+
         for turn in range(50):
-            lines = clients[turn // 2 % 2].list("lru_crawler metadump hash")
-            if "BUSY" not in lines[-1]:  # the server's crawler also runs by itself
-                self.assertEqual(lines[-1], "END")
-                self.assertCountEqual(keys_of(lines), keys)
+            lines = wait_until(lambda: list_unless_busy(clients[turn // 2 % 2]), "a free crawler")
+            self.assertEqual(lines[-1], "END")
+            self.assertCountEqual(keys_of(lines), keys)
 
     def until_idle(self):
         client = self.client()
