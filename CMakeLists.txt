@@ -95,7 +95,7 @@ quorate_library(quorate_backends backends/wire backends/link backends/redis
 target_link_libraries(quorate_backends PUBLIC quorate_consensus OpenSSL::Crypto)
 quorate_library(quorate_replicate proxy/replicate)
 target_link_libraries(quorate_replicate PUBLIC quorate_backends)
-quorate_library(quorate_decides proxy/session proxy/relay proxy/control)
+quorate_library(quorate_decides proxy/session proxy/relay proxy/redis proxy/memcached proxy/control)
 target_link_libraries(quorate_decides PUBLIC quorate_backends quorate_replicate fmt::fmt)
 
 # What members say to each other; pure but for OpenSSL's cryptography.

@@ -4,7 +4,7 @@
 #include <cstring>
 
 #include "proxy/io/clock.h"
-#include "proxy/relay/replication.h"
+#include "proxy/redis/replication.h"
 
 namespace quorate::io {
 
@@ -334,7 +334,7 @@ void Worker::ClientSide::on_written(Stream& stream, size_t count) {
 // --- backends ---
 
 void Worker::open_link(link::Link& link) {
-  const relay::BackendPlan& backend = relay_.backend(link.upstream());
+  const relay::BackendPlan& backend = relay_.backend_plan(link.upstream());
   const relay::PoolPlan& pool = *relay_.pool_plan_of(link);
   dialer_.dial({.host = backend.host, .port = backend.port, .path = backend.path},
                pool.connect_timeout,

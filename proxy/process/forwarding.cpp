@@ -5,7 +5,7 @@
 
 #include "consensus/base/release.h"
 #include "proxy/peer/pieces.h"
-#include "proxy/relay/replication.h"
+#include "proxy/redis/replication.h"
 
 namespace quorate::process {
 

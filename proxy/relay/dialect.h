@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "backends/link/backend.h"
 #include "backends/link/link.h"
-#include "backends/link/upstream.h"
 #include "proxy/relay/join.h"
 #include "proxy/session/session.h"
 

@@ -7,10 +7,10 @@
 #include <algorithm>
 
 #include "consensus/base/release.h"
-#include "proxy/relay/memcached_binary_dialect.h"
-#include "proxy/relay/memcached_text_dialect.h"
-#include "proxy/relay/redis_dialect.h"
-#include "proxy/relay/replication.h"
+#include "proxy/memcached/binary_dialect.h"
+#include "proxy/memcached/text_dialect.h"
+#include "proxy/redis/redis_dialect.h"
+#include "proxy/redis/replication.h"
 
 namespace quorate::relay {
 
@@ -72,8 +72,8 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
       if (upstream != nullptr && !upstream->removed()) remove_upstream(*upstream);
       continue;
     }
-    backends_.resize(upstreams_.size());
-    const auto before = std::exchange(backends_[id], backend);
+    backend_plans_.resize(upstreams_.size());
+    const auto before = std::exchange(backend_plans_[id], backend);
     const auto rules = rules_of(*plan_->pools[backend->pool]);
     if (upstream == nullptr) {
       upstream = std::make_unique<link::Upstream>(static_cast<uint32_t>(id), backend->pool,
@@ -183,7 +183,7 @@ link::Flavor Relay::first_flavor(const link::Upstream& upstream) const {
   if (plan.protocol == cluster::Protocol::kRedis) {
     return plan.replicated ? link::Flavor::kResp3 : link::Flavor::kResp2;
   }
-  const bool wants_login = !backends_[upstream.number()]->password.empty();
+  const bool wants_login = !backend_plans_[upstream.number()]->password.empty();
   return wants_login && upstream.counters.failures_in_a_row % 2 == 1
              ? link::Flavor::kMemcachedBinary
              : link::Flavor::kMemcachedText;

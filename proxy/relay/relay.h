@@ -21,21 +21,21 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/link/upstream.h"
+#include "backends/link/backend.h"
 #include "consensus/base/random.h"
+#include "proxy/redis/invalidations.h"
+#include "proxy/redis/monitors.h"
+#include "proxy/redis/subscriptions.h"
 #include "proxy/relay/backend_news.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/forward.h"
-#include "proxy/relay/invalidations.h"
 #include "proxy/relay/join.h"
 #include "proxy/relay/limit_report.h"
 #include "proxy/relay/logins.h"
-#include "proxy/relay/monitors.h"
 #include "proxy/relay/notice.h"
 #include "proxy/relay/process_facts.h"
 #include "proxy/relay/reply_guard.h"
 #include "proxy/relay/serving_plan.h"
-#include "proxy/relay/subscriptions.h"
 #include "proxy/replicate/output.h"
 #include "proxy/session/session.h"
 
@@ -123,7 +123,7 @@ class Relay {
   void adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now);
   const ServingPlan& plan() const { return *plan_; }
   /// As the last plan that had it describes it.
-  const BackendPlan& backend(cluster::BackendId id) const { return *backends_[id]; }
+  const BackendPlan& backend_plan(cluster::BackendId id) const { return *backend_plans_[id]; }
 
   // --- clients ---
   Session& open_session(cluster::PoolId pool, uint64_t client_id, base::Instant now);
@@ -652,7 +652,7 @@ class Relay {
   std::vector<JoinMemory> free_join_memory_;
   std::vector<std::unique_ptr<PoolRuntime>> pools_;
   std::vector<std::unique_ptr<link::Upstream>> upstreams_;
-  std::vector<std::shared_ptr<const BackendPlan>> backends_;  // also those that were removed
+  std::vector<std::shared_ptr<const BackendPlan>> backend_plans_;  // also those that were removed
   std::unique_ptr<RedisDialect> redis_;
   std::unique_ptr<MemcachedTextDialect> memcached_text_;
   std::unique_ptr<MemcachedBinaryDialect> memcached_binary_;

@@ -4,10 +4,10 @@
 #include "backends/memcached/handshake.h"
 #include "backends/redis/handshake.h"
 #include "consensus/base/release.h"
-#include "proxy/relay/memcached_text_dialect.h"
-#include "proxy/relay/redis_dialect.h"
+#include "proxy/memcached/text_dialect.h"
+#include "proxy/redis/redis_dialect.h"
+#include "proxy/redis/replication.h"
 #include "proxy/relay/relay.h"
-#include "proxy/relay/replication.h"
 
 namespace quorate::relay {
 
@@ -82,7 +82,7 @@ bool Relay::is_versioned(const Link& link) {
 
 void Relay::on_link_connected(Link& link, base::Instant now) {
   now_ = now;
-  const BackendPlan& backend = *backends_[link.upstream()];
+  const BackendPlan& backend = *backend_plans_[link.upstream()];
   const link::Credentials credentials{.user = backend.user,
                                       .password = backend.password,
                                       .database = backend.database,
@@ -226,9 +226,10 @@ bool Relay::lists_raw_keys(const Link& link) {
 void Relay::on_greeting_reply(Link& link, const ReplyPiece& piece) {
   Upstream& upstream = *upstreams_[link.upstream()];
   if (!piece.whole()) return drop_link(link, LinkLoss::kProtocol);
-  const auto verdict = is_versioned(link) ? replication_->judge_greeting(
-                                                *backends_[link.upstream()], link, piece.view())
-                                          : judge_greeting(link.flavor(), piece.view());
+  const auto verdict =
+      is_versioned(link)
+          ? replication_->judge_greeting(*backend_plans_[link.upstream()], link, piece.view())
+          : judge_greeting(link.flavor(), piece.view());
   if (!verdict.refusal.empty()) {
     upstream.last_refusal = verdict.refusal;
     return drop_link(link, LinkLoss::kGreeting);
@@ -712,7 +713,7 @@ void Relay::select_database(Link& link, uint16_t database) {
     return;
   std::string& text = scratch_;
   text.clear();
-  const BackendPlan& backend = *backends_[link.upstream()];
+  const BackendPlan& backend = *backend_plans_[link.upstream()];
   redis::append_select(text, database == 0 ? backend.database : database);
   append_request(link, text.data(), text.size());
   push_pending(link, {.detail = database,

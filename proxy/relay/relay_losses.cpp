@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "proxy/relay/redis_dialect.h"
+#include "proxy/redis/redis_dialect.h"
+#include "proxy/redis/replication.h"
 #include "proxy/relay/relay.h"
-#include "proxy/relay/replication.h"
 
 namespace quorate::relay {
 

@@ -21,7 +21,7 @@
 #include <set>
 
 #include "backends/redis/redirection.h"
-#include "proxy/relay/redis_dialect.h"
+#include "proxy/redis/redis_dialect.h"
 #include "proxy/relay/relay.h"
 
 namespace quorate::relay {
@@ -106,7 +106,7 @@ bool Relay::redirect(Link& link, const ReplyPiece& piece) {
   const std::string answer(names_server(to) ? kMovedAway : piece.view());
   Upstream* target = nullptr;
   if (names_server(to)) {
-    const BackendPlan& own = *backends_[link.upstream()];
+    const BackendPlan& own = *backend_plans_[link.upstream()];
     target = server_at(*pool_of(link).plan, to.host.empty() ? own.host : to.host, to.port);
   }
   finish_pending(link);
@@ -300,7 +300,7 @@ void Relay::ask_held_again(bool all) {
 
 Upstream* Relay::server_at(const PoolPlan& plan, std::string_view host, uint16_t port) {
   const auto is_it = [&](cluster::BackendId id) {
-    const BackendPlan& backend = *backends_[id];
+    const BackendPlan& backend = *backend_plans_[id];
     return backend.port == port && backend.host == host;
   };
   for (const cluster::BackendId member : plan.members) {

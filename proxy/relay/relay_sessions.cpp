@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "consensus/base/release.h"
-#include "proxy/relay/redis_dialect.h"
+#include "proxy/redis/redis_dialect.h"
 #include "proxy/relay/relay.h"
 
 namespace quorate::relay {

@@ -14,10 +14,10 @@
 #include "backends/wire/resp_downgrade.h"
 #include "consensus/base/assert.h"
 #include "proxy/control/discovery.h"
-#include "proxy/relay/config_secrets.h"
-#include "proxy/relay/info_text.h"
+#include "proxy/memcached/stats_sum.h"
+#include "proxy/redis/config_secrets.h"
+#include "proxy/redis/info_text.h"
 #include "proxy/relay/join.h"
-#include "proxy/relay/stats_sum.h"
 
 using namespace quorate;
 using relay::JoinKind;

@@ -4,7 +4,7 @@
 
 #include <doctest/doctest.h>
 
-#include "proxy/relay/replication.h"
+#include "proxy/redis/replication.h"
 
 namespace quorate::process {
 namespace {

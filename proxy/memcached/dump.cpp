@@ -1,0 +1,84 @@
+// lru_crawler metadump and mgdump, and stats cachedump: items of all backends, as one list.
+//
+// The backends are asked one after the other, each on a connection of the session's own, which is
+// read no faster than the client reads. So nothing is held of a list that may be as long as the
+// cache is large, and nobody waits behind it. The session's next commands wait until it has ended.
+//
+//   A: key=a …  key=b …  END     >   key=a …  key=b …  key=c …  END
+//   B: key=c …  END
+//
+// What a backend says in place of its part (BUSY, BADCLASS, ERROR …) is the answer, if it comes
+// before any item, and else ends the list, as the loss of a backend does: with a SERVER_ERROR.
+// There is no time limit: the server says nothing while it walks over items that have expired, or
+// sleeps.
+//
+// Each connection is used for one list only, for two reasons:
+// - A lent connection gets a fence before its next request (reply_guard.h), and memcached refuses
+//   metadump and mgdump if they arrive together with an earlier command.
+// - "stats cachedump" and mgdump print keys that may hold line ends. So a line that looks like the
+//   end of the list may be part of a key.
+#include "backends/wire/memcached_reply.h"
+#include "proxy/memcached/text_dialect.h"
+
+namespace quorate::relay {
+
+bool MemcachedTextDialect::begin_dump(Session& session) {
+  const bool is_raw = request_.verb == wire::TextVerb::kRawDump;
+  if (session.slots.in_flight() != 0) {
+    if (is_raw) {
+      session.wait = session::Wait::kAnswered;
+      return false;
+    }
+    // As the server has it, who hands the connection to another thread of its own for so long.
+    return say(session, "ERROR cannot pipeline other commands before metadump");
+  }
+  const auto& members = relay_.pool(session.pool).plan->members;
+  for (const cluster::BackendId member : members) {
+    const link::Upstream& upstream = *relay_.upstream(member);
+    if (!upstream.available()) return refuse(session, upstream, false);
+  }
+  auto dump = std::make_unique<session::Dump>();
+  wire::append_canonical(request_, dump->request);
+  dump->upstreams.assign(members.begin(), members.end());
+  dump->is_raw = is_raw || request_.words[0] == "mgdump";
+  session.dump = std::move(dump);
+  relay_.begin_dump(session);
+  go_on(session);
+  return true;
+}
+
+void MemcachedTextDialect::go_on(Session& session) {
+  if (session.pin != nullptr) return;  // a part has not come to its end
+  const session::Dump& dump = *session.dump;
+  link::Upstream& upstream = *relay_.upstream(dump.upstreams[dump.next]);
+  text_.clear();
+  switch (relay_.pin(session, upstream, 1)) {
+    case Relay::PinResult::kPinned: return relay_.forward_dump(session);
+    case Relay::PinResult::kWait: return;
+    case Relay::PinResult::kUnavailable:
+      wire::append_text_unavailable(upstream.label(), text_);
+      break;
+    case Relay::PinResult::kAllLent:
+      text_.append("SERVER_ERROR ").append(Relay::all_lent(upstream)).append("\r\n");
+      break;
+  }
+  relay_.end_dump(session, text_);
+}
+
+MemcachedTextDialect::DumpPart MemcachedTextDialect::on_dump(Session& session,
+                                                             const link::ReplyPiece& piece) {
+  session::Dump& dump = *session.dump;
+  const link::Upstream& upstream = *relay_.upstream(dump.upstreams[dump.next]);
+  const bool is_last_server = dump.next + 1 == dump.upstreams.size();
+  const auto part = wire::cut_dump(piece.view(), piece.last, is_last_server);
+  dump.has_begun = dump.has_begun || !part.shown.empty();
+  if (piece.last) ++dump.next;
+  text_.clear();
+  if (!part.refusal.empty() && dump.has_begun) {
+    text_.append("SERVER_ERROR backend ").append(upstream.label()).append(": ");
+  }
+  text_.append(part.refusal);
+  return {.shown = part.shown, .behind = text_, .ends = part.ends};
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,494 @@
+#include "proxy/redis/invalidations.h"
+
+#include <algorithm>
+
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/relay/process_facts.h"
+#include "proxy/relay/relay.h"
+
+namespace quorate::relay {
+
+using link::Flavor;
+using link::Link;
+using link::Upstream;
+using session::ClientPlace;
+using session::TrackingOptions;
+
+namespace {
+
+constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
+/// A connection that BCAST has lost is tried again after so long, if nothing happens before.
+constexpr base::Duration kReviveEvery = std::chrono::milliseconds(100);
+
+std::string_view text_of_line(std::string_view reply) {
+  return reply.substr(1, reply.find("\r\n") - 1);
+}
+
+}  // namespace
+
+// --- on and off ---
+
+Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions options,
+                                              const std::vector<std::string>& prefixes) {
+  if (session.tracking == nullptr) {
+    session.tracking = std::make_unique<Tracking>();
+    session.note_lent();
+  }
+  Tracking& tracking = *session.tracking;
+  if (tracking.change == nullptr) {
+    tracking.change = std::make_unique<Tracking::Change>(
+        Tracking::Change{.options = std::move(options), .prefixes = prefixes});
+    ++tracking.version;
+  }
+  bool is_anywhere = false;
+  bool waits = false;
+  for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
+    Upstream& upstream = *relay_.upstream(member);
+    Backend& backend = backend_of(session, upstream);
+    // Once one has refused, what the others were asked before is still to be answered.
+    if (!tracking.refusal.empty() && !backend.is_asked()) continue;
+    switch (prepare(session, backend)) {
+      case Step::kReady: is_anywhere = true; break;
+      case Step::kAsked:
+        session.wait = session::Wait::kQuestion;
+        waits = true;
+        break;
+      case Step::kCrowded:
+        relay_.wait_to_open(session, upstream);
+        waits = true;
+        break;
+      case Step::kRefused: tracking.refusal = refusal_; break;
+      case Step::kUnavailable: break;
+    }
+  }
+  if (waits) return Verdict::kWait;
+  refusal_ = std::exchange(tracking.refusal, {});
+  if (!refusal_.empty() || !is_anywhere) {
+    undo(session);
+    return refusal_.empty() ? Verdict::kUnavailable : Verdict::kRefused;
+  }
+  tracking.options = std::move(tracking.change->options);
+  tracking.change.reset();
+  tracking.lost_target = false;
+  if (!std::exchange(tracking.is_on, true)) ++relay_.facts().pool_tracking[session.pool];
+  for (Backend& backend : tracking.backends) {
+    const Connection& connection = session.flavor == Flavor::kResp3 ? backend.resp3 : backend.resp2;
+    if (connection.told != tracking.version) note_deaf(session, backend);
+  }
+  return Verdict::kReady;
+}
+
+/// It goes on as before: without those connections that know better already.
+void Invalidations::undo(Session& session) {
+  Tracking& tracking = *session.tracking;
+  tracking.change.reset();
+  if (!tracking.is_on) return turn_off(session);
+  const uint32_t refused = tracking.version--;
+  for (Backend& backend : tracking.backends) {
+    for (const Connection* connection : {&backend.resp2, &backend.resp3}) {
+      if (connection->told == refused) give_up(session, *connection);
+    }
+  }
+}
+
+void Invalidations::turn_off(Session& session) {
+  if (session.tracking == nullptr) return;
+  const auto tracking = std::move(session.tracking);
+  session.note_lent();
+  if (tracking->is_on) --relay_.facts().pool_tracking[session.pool];
+  for (const Backend& backend : tracking->backends) {
+    give_up(session, backend.resp2);
+    give_up(session, backend.resp3);
+  }
+}
+
+/// The backend remembers what was read on it: nobody else is to have it. But for what a WATCH
+/// keeps.
+void Invalidations::give_up(Session& session, const Connection& connection) {
+  Link* link = connection.link;
+  if (link == nullptr) return;
+  if (link != session.pin || !session.holds_pin) return relay_.give_up(*link);
+  bytes_.clear();
+  wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
+  relay_.forward_quietly(session, *link, bytes_, session.database);
+}
+
+// --- connections ---
+
+Invalidations::Backend& Invalidations::backend_of(Session& session, const Upstream& upstream) {
+  auto& backends = session.tracking->backends;
+  const auto found = std::ranges::find(backends, upstream.number(), &Backend::upstream);
+  if (found != backends.end()) return *found;
+  backends.emplace_back().upstream = upstream.number();
+  return backends.back();
+}
+
+/// The next step on the way to a connection that tracks as the client wants it now.
+Invalidations::Step Invalidations::prepare(Session& session, Backend& backend) {
+  const bool is_resp3 = session.flavor == Flavor::kResp3;
+  Connection& connection = is_resp3 ? backend.resp3 : backend.resp2;
+  if (backend.is_asked()) return Step::kAsked;
+  if (connection.told == session.tracking->version) return Step::kReady;
+  if (const Step step = open(session, backend, Flavor::kResp3, backend.resp3);
+      step != Step::kReady) {
+    return step;
+  }
+  if (!is_resp3) {
+    if (const Step step = open(session, backend, Flavor::kResp2, connection);
+        step != Step::kReady) {
+      return step;
+    }
+  }
+  if (!is_resp3 && backend.resp3_id == 0) {
+    bytes_.clear();
+    wire::append_command(bytes_, {"CLIENT", "ID"});
+    relay_.ask_about(session, *backend.resp3.link, bytes_, kTrackingQuestion, kClientId, 0);
+    backend.resp3.is_asked = true;
+  } else {
+    ask_to_track(session, backend, connection);
+  }
+  return Step::kAsked;
+}
+
+Invalidations::Step Invalidations::open(Session& session, const Backend& backend, Flavor flavor,
+                                        Connection& connection) {
+  if (connection.link != nullptr) return Step::kReady;
+  Upstream& upstream = *relay_.upstream(backend.upstream);
+  // What the session says there it says on this one already, as long as it watches a key.
+  if (session.holds_pin && session.pin->upstream() == upstream.number() &&
+      session.pin->flavor() == flavor) {
+    connection.link = session.pin;
+    return Step::kReady;
+  }
+  Link* link = nullptr;
+  switch (relay_.lend(session, upstream, flavor, link)) {
+    case Relay::PinResult::kPinned: connection.link = link; return Step::kReady;
+    case Relay::PinResult::kUnavailable: return Step::kUnavailable;
+    case Relay::PinResult::kWait: return Step::kCrowded;
+    case Relay::PinResult::kAllLent: refusal_ = Relay::all_lent_error(upstream); break;
+  }
+  return Step::kRefused;
+}
+
+void Invalidations::ask_to_track(Session& session, Backend& backend, Connection& connection) {
+  const Tracking& tracking = *session.tracking;
+  const bool adds = tracking.change != nullptr && (connection.told != 0 || !tracking.is_on);
+  const TrackingOptions& options =
+      tracking.change != nullptr ? tracking.change->options : tracking.options;
+  const auto& prefixes = adds ? tracking.change->prefixes : options.prefixes;
+  const bool is_all = !adds && std::ranges::find(prefixes, "") != prefixes.end();
+  std::vector<std::string_view> words = {"CLIENT", "TRACKING", "ON"};
+  const bool is_resp2 = &connection == &backend.resp2;
+  const std::string id = std::to_string(backend.resp3_id);
+  if (is_resp2) words.insert(words.end(), {"REDIRECT", id});
+  if (options.broadcasts) words.push_back("BCAST");
+  for (const std::string& prefix : prefixes) {
+    if (!is_all) words.insert(words.end(), {"PREFIX", prefix});
+  }
+  if (options.opts_in) words.push_back("OPTIN");
+  if (options.opts_out) words.push_back("OPTOUT");
+  if (options.skips_own) words.push_back("NOLOOP");
+  bytes_.clear();
+  wire::append_command(bytes_, words);
+  relay_.ask_about(session, *connection.link, bytes_, kTrackingQuestion,
+                   is_resp2 ? kTrackResp2 : kTrackResp3, 0);
+  connection.is_asked = true;
+  connection.asked = tracking.version;
+}
+
+void Invalidations::on_answer(Session& session, const Upstream& upstream,
+                              const link::Pending& question, std::string_view answer) {
+  if (session.tracking == nullptr) return;
+  Tracking& tracking = *session.tracking;
+  Backend& backend = backend_of(session, upstream);
+  Connection& connection = question.detail == kTrackResp2 ? backend.resp2 : backend.resp3;
+  connection.is_asked = false;
+  if (answer.starts_with('+')) {
+    on_tracked(session, backend, connection);
+  } else if (answer.starts_with(':')) {
+    backend.resp3_id = base::parse_integer<uint64_t>(text_of_line(answer)).value_or(0);
+  } else if (!answer.empty() && (tracking.change != nullptr || session.has_steps() ||
+                                 session.wait == session::Wait::kQuestion)) {
+    tracking.refusal = text_of_line(answer);
+  }
+  if (session.has_steps()) relay_.go_on_later(session);
+}
+
+void Invalidations::on_tracked(Session& session, Backend& backend, Connection& connection) {
+  const Tracking& tracking = *session.tracking;
+  connection.told = connection.asked;
+  const auto& options = tracking.change != nullptr ? tracking.change->options : tracking.options;
+  if (!options.broadcasts) return;
+  // The client has changed its protocol: the other one would tell everything a second time.
+  Connection& other = &connection == &backend.resp2 ? backend.resp3 : backend.resp2;
+  if (std::exchange(other.told, 0) != 0) {
+    bytes_.clear();
+    wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
+    relay_.forward_quietly(session, *other.link, bytes_, session.database);
+  }
+  if (std::exchange(backend.is_deaf, false)) invalidate(session, slot_behind(backend), {});
+}
+
+Invalidations::Verdict Invalidations::pick(Session& session, const Upstream& upstream,
+                                           Link*& link) {
+  Tracking& tracking = *session.tracking;
+  if (!tracking.refusal.empty()) return Verdict::kRefused;
+  Backend& backend = backend_of(session, upstream);
+  switch (prepare(session, backend)) {
+    case Step::kReady: break;
+    case Step::kAsked:
+      if (!session.has_steps()) session.wait = session::Wait::kQuestion;
+      return Verdict::kWait;
+    case Step::kCrowded:
+      relay_.wait_to_open(session, *relay_.upstream(upstream.number()));
+      return Verdict::kWait;
+    case Step::kUnavailable: return Verdict::kUnavailable;
+    case Step::kRefused: tracking.refusal = refusal_; return Verdict::kRefused;
+  }
+  link = session.flavor == Flavor::kResp3 ? backend.resp3.link : backend.resp2.link;
+  return !session.has_steps() && relay_.waits_for(session, *link) ? Verdict::kWait
+                                                                  : Verdict::kReady;
+}
+
+// --- CLIENT CACHING ---
+
+void Invalidations::say_caching(Session& session, Link& link) {
+  if (session.tracking == nullptr || !session.tracking->caching) return;
+  Backend* backend = session.tracking->find(link);
+  // It may have been said already: the command had to wait after all.
+  if (backend == nullptr || backend->caching_at == link.requests().end()) return;
+  bytes_.clear();
+  wire::append_command(bytes_,
+                       {"CLIENT", "CACHING", session.tracking->options.opts_in ? "YES" : "NO"});
+  relay_.forward_quietly(session, link, bytes_, session.database);
+  backend->caching_at = link.requests().end();
+}
+
+void Invalidations::end_caching(Session& session) {
+  session.tracking->caching = false;
+  for (Backend& backend : session.tracking->backends) {
+    const auto said_at = std::exchange(backend.caching_at, std::nullopt);
+    for (Link* link : {backend.resp2.link, backend.resp3.link}) {
+      if (!said_at || link == nullptr || link->requests().end() != *said_at) continue;
+      // The command was refused. It is not to be about the next one.
+      bytes_.clear();
+      wire::append_command(bytes_, {"PING"});
+      relay_.forward_quietly(session, *link, bytes_, session.database);
+    }
+  }
+}
+
+// --- what backends tell ---
+
+void Invalidations::on_reply(Session& session, const Link& link, uint32_t slot) {
+  if (Backend* backend = session.tracking->find(link)) backend->last_slot = slot;
+}
+
+/// The last reply that may have what a change is about that is told now.
+std::optional<uint32_t> Invalidations::slot_behind(const Backend& backend) const {
+  if (backend.resp2.link != nullptr) {
+    const auto& pendings = backend.resp2.link->pendings();
+    for (uint32_t i = pendings.size(); i-- > 0;) {
+      if (pendings[i].is_blocking) continue;
+      if (const auto slot = relay_.slot_of(pendings[i])) return slot;
+    }
+  }
+  return backend.last_slot;
+}
+
+void Invalidations::on_push(const Link& link, const link::ReplyPiece& piece) {
+  Session* session = relay_.find_session(link.owner);
+  if (session == nullptr || session->dead || session->tracking == nullptr) return;
+  Backend* backend = session->tracking->find(link);
+  if (backend == nullptr) return;
+  std::string_view message = piece.view();
+  std::string whole;
+  if (!piece.whole()) {
+    // So many keys that it may as well be all of them.
+    if (backend->held.size() <= limits::kSubscriberOutput) backend->held.append(message);
+    if (!piece.last) return;
+    whole = std::exchange(backend->held, {});
+    message = whole;
+    if (whole.size() > limits::kSubscriberOutput) message = message.substr(0, kInvalidate.size());
+  }
+  if (!message.starts_with(kInvalidate)) return;
+  if (!session->tracking->is_on) return;  // what it reads from now on is newer
+  message.remove_prefix(kInvalidate.size());
+  const bool names_keys = message.starts_with('*') && !message.starts_with("*-1");
+  invalidate(*session, slot_behind(*backend), names_keys ? message : std::string_view{});
+}
+
+void Invalidations::on_link_lost(Session& session, const Link& link) {
+  if (session.tracking == nullptr) return;
+  Backend* backend = session.tracking->find(link);
+  if (backend == nullptr) return;
+  const bool heard = backend->resp3.link == &link;
+  const Connection lost = std::exchange(heard ? backend->resp3 : backend->resp2, {});
+  backend->caching_at.reset();
+  if (heard) {
+    backend->resp3_id = 0;
+    backend->held.clear();
+    // What changes of what was read on the other one would be told to nobody.
+    if (backend->resp2.link != nullptr) relay_.give_up(*backend->resp2.link);
+  }
+  if (lost.told == 0 || !session.tracking->is_on) return;
+  const auto behind = std::exchange(backend->last_slot, std::nullopt);
+  if (behind || session.tracking->options.broadcasts) invalidate(session, behind, {});
+  note_deaf(session, *backend);
+}
+
+void Invalidations::on_keys_moved(uint32_t pool) {
+  if (relay_.facts().pool_tracking[pool] == 0) return;
+  relay_.for_each_session([&](Session& session) {
+    if (session.pool != pool || session.dead || session.tracking == nullptr) return;
+    if (!session.tracking->is_on) return;
+    std::erase_if(session.tracking->backends, [this](const Backend& backend) {
+      return backend.resp2.link == nullptr && backend.resp3.link == nullptr &&
+             relay_.upstream(backend.upstream)->removed();
+    });
+    invalidate(session, last_opened(session), {});
+    for (const cluster::BackendId member : relay_.pool(pool).plan->members) {
+      Backend& backend = backend_of(session, *relay_.upstream(member));
+      if (backend.resp3.link == nullptr) note_deaf(session, backend);
+    }
+  });
+}
+
+/// But for a command that the server lets wait: what is in flight may have been read from whoever
+/// had the keys before.
+std::optional<uint32_t> Invalidations::last_opened(const Session& session) {
+  const uint32_t blocked = session.wait == session::Wait::kBlocked ? 1 : 0;
+  const uint32_t count = session.slots.in_flight();
+  if (count <= blocked) return std::nullopt;
+  return session.slots.head() + count - blocked - 1;
+}
+
+// --- BCAST ---
+
+void Invalidations::note_deaf(const Session& session, Backend& backend) {
+  if (!session.tracking->options.broadcasts) return;
+  backend.is_deaf = true;
+  const std::pair entry(session.id, backend.upstream);
+  if (std::ranges::find(deaf_, entry) == deaf_.end()) deaf_.push_back(entry);
+  relay_.wake_in(std::chrono::milliseconds(1));
+}
+
+void Invalidations::revive() {
+  bool is_any_there = false;
+  std::erase_if(deaf_, [&](const auto& entry) {
+    Session* session = relay_.find_session(entry.first);
+    const Upstream& upstream = *relay_.upstream(entry.second);
+    if (session == nullptr || session->dead || session->tracking == nullptr) return true;
+    if (!session->tracking->options.broadcasts || upstream.removed()) return true;
+    if (!upstream.available()) return false;  // once it is, this is called
+    is_any_there = true;
+    if (session->tracking->change != nullptr) return false;
+    return prepare(*session, backend_of(*session, upstream)) == Step::kReady;
+  });
+  if (is_any_there && !deaf_.empty()) relay_.wake_in(kReviveEvery);
+}
+
+// --- what clients are told ---
+
+bool Invalidations::may_leave(const Session& session, std::optional<uint32_t> behind) {
+  if (session.tracking->keeps_exec || (behind && session.slots.is_open(*behind))) return false;
+  // Nor into the middle of a reply.
+  return session.tracking->options.redirect != 0 || !session.slots.front_has_begun();
+}
+
+void Invalidations::invalidate(Session& session, std::optional<uint32_t> behind,
+                               std::string_view keys) {
+  if (session.dead) return;
+  if (may_leave(session, behind)) return tell(session, keys);
+  Tracking& tracking = *session.tracking;
+  const uint32_t head = session.slots.head();
+  uint32_t slot = behind && session.slots.is_open(*behind) ? *behind : head;
+  if (tracking.waiting.empty()) waiting_.push_back(session.id);
+  tracking.waiting_bytes += keys.size();
+  if (keys.empty() || tracking.waiting_bytes > limits::kSubscriberOutput) {
+    // All keys, once: behind all that the others wait for.
+    for (const auto& other : tracking.waiting) {
+      if (session.slots.is_open(other.behind)) {
+        slot = head + std::max(slot - head, other.behind - head);
+      }
+    }
+    tracking.waiting.clear();
+    tracking.waiting_bytes = 0;
+    keys = {};
+  }
+  tracking.waiting.push_back({.behind = slot, .keys = std::string(keys)});
+  relay_.note_unsettled();
+}
+
+bool Invalidations::deliver_due() {
+  std::erase_if(waiting_, [this](base::SlabId id) {
+    Session* session = relay_.find_session(id);
+    while (session != nullptr && !session->dead && session->tracking != nullptr) {
+      Tracking& tracking = *session->tracking;
+      if (tracking.waiting.empty()) return true;
+      if (!may_leave(*session, tracking.waiting.front().behind)) return false;
+      const std::string keys = std::move(tracking.waiting.front().keys);
+      tracking.waiting.pop_front();
+      tracking.waiting_bytes -= keys.size();
+      tell(*session, keys);
+    }
+    return true;
+  });
+  return !waiting_.empty();
+}
+
+void Invalidations::tell(Session& session, std::string_view keys) {
+  const TrackingOptions& options = session.tracking->options;
+  if (options.redirect == 0) {
+    if (session.flavor != Flavor::kResp3) return;  // a server could not tell it, either
+    bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
+    relay_.push_now(session, bytes_);
+  } else if (options.target.worker != relay_.worker()) {
+    relay_.notices().push_back({.to = options.target,
+                                .from = {.worker = relay_.worker(), .session = session.id},
+                                .keys = std::string(keys)});
+  } else if (!tell_target(options.target, keys)) {
+    on_target_lost(session);
+  }
+}
+
+/// False: there is no such client any more.
+bool Invalidations::tell_target(const ClientPlace& target, std::string_view keys) {
+  const Session* session = relay_.find_session(target.session);
+  if (session == nullptr || session->dead || session->closing) return false;
+  if (session->flavor == Flavor::kResp3) {
+    bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
+  } else if (session->is_subscribed()) {
+    bytes_.assign("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n");
+    bytes_.append(keys.empty() ? "$-1\r\n" : keys);
+  } else {
+    return true;  // it would take it for a reply
+  }
+  relay_.push(target.session, bytes_);
+  return true;
+}
+
+void Invalidations::on_target_lost(Session& session) {
+  session.tracking->lost_target = true;
+  if (session.flavor != Flavor::kResp3) return;
+  bytes_.clear();
+  wire::append_header(bytes_, '>', 2);
+  wire::append_bulk(bytes_, "tracking-redir-broken");
+  wire::append_integer(bytes_, static_cast<int64_t>(session.tracking->options.redirect));
+  relay_.push(session.id, bytes_);
+}
+
+void Invalidations::on_notice(const Notice& notice) {
+  if (!notice.says_it_is_gone) {
+    if (tell_target(notice.to, notice.keys)) return;
+    relay_.notices().push_back(
+        {.to = notice.from, .from = notice.to, .keys = {}, .says_it_is_gone = true});
+    return;
+  }
+  Session* session = relay_.find_session(notice.to.session);
+  if (session == nullptr || session->dead || session->tracking == nullptr) return;
+  if (session->tracking->options.target == notice.from) on_target_lost(*session);
+}
+
+}  // namespace quorate::relay

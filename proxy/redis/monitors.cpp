@@ -1,0 +1,165 @@
+#include "proxy/redis/monitors.h"
+
+#include <algorithm>
+
+#include "backends/wire/resp_write.h"
+#include "proxy/relay/process_facts.h"
+#include "proxy/relay/relay.h"
+
+namespace quorate::relay {
+
+using link::Upstream;
+using session::Monitor;
+
+namespace {
+
+/// What proxies say of their own, all the time: how connections begin, which database is meant
+/// (each line says it, too), whether a command is known, the probes (redis::kProbe), and the fences
+/// (link::Fence).
+constexpr std::string_view kOwnWords[] = {
+    "\"HELLO\"",           "\"AUTH\"", "\"SELECT\"", "\"COMMAND\" \"INFO\"", "\"Ping\"",
+    "\"ECHO\" \"QUORATE-",
+};
+
+bool is_of_proxies(std::string_view line) {
+  constexpr std::string_view kBehindAddress = "] ";
+  const size_t at = line.find(kBehindAddress);
+  if (at == std::string_view::npos) return false;
+  line.remove_prefix(at + kBehindAddress.size());
+  return std::ranges::any_of(kOwnWords,
+                             [line](std::string_view words) { return line.starts_with(words); });
+}
+
+}  // namespace
+
+Monitors::Feed* Monitors::feed_of(Session& session, const Upstream& upstream) {
+  for (Feed& feed : session.monitor->feeds) {
+    if (feed.link->upstream() == upstream.number()) return &feed;
+  }
+  return nullptr;
+}
+
+Monitors::Verdict Monitors::begin(Session& session) {
+  if (session.monitor == nullptr) {
+    session.monitor = std::make_unique<Monitor>();
+    session.note_lent();
+    sessions_.push_back(session.id);
+    ++relay_.facts().pool_monitors[session.pool];
+  }
+  Monitor& monitor = *session.monitor;
+  refusal_ = std::exchange(monitor.refusal, {});
+  const bool waits = refusal_.empty() && listen_to_all(session);
+  if (waits && refusal_.empty()) return Verdict::kWait;
+  if (refusal_.empty() && !monitor.feeds.empty()) {
+    monitor.has_begun = true;
+    return Verdict::kReady;
+  }
+  session.wait = session::Wait::kNone;
+  end(session);
+  return refusal_.empty() ? Verdict::kUnavailable : Verdict::kRefused;
+}
+
+/// True: some of them have not confirmed it yet, or there is no room for more new connections. If
+/// the session is to wait for that, it does.
+bool Monitors::listen_to_all(Session& session) {
+  Monitor& monitor = *session.monitor;
+  bool waits = false;
+  const auto wait_for_answer = [&] {
+    waits = true;
+    if (!monitor.has_begun) session.wait = session::Wait::kQuestion;
+  };
+  for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
+    Upstream& upstream = *relay_.upstream(member);
+    if (const Feed* feed = feed_of(session, upstream)) {
+      if (!feed->is_told) wait_for_answer();
+      continue;
+    }
+    link::Link* link = nullptr;
+    switch (relay_.lend(session, upstream, link::Flavor::kResp2, link)) {
+      case Relay::PinResult::kUnavailable: continue;
+      case Relay::PinResult::kAllLent: refusal_ = Relay::all_lent_error(upstream); return waits;
+      case Relay::PinResult::kWait:
+        waits = true;
+        if (!monitor.has_begun) relay_.wait_to_open(session, upstream);
+        continue;
+      case Relay::PinResult::kPinned: break;
+    }
+    monitor.feeds.push_back({.link = link, .held = {}});
+    link->expect_lines();
+    std::string bytes;
+    wire::append_command(bytes, {"MONITOR"});
+    relay_.ask_about(session, *link, bytes, kMonitorQuestion, 0, 0);
+    wait_for_answer();
+  }
+  return waits;
+}
+
+void Monitors::end(Session& session) {
+  if (session.monitor == nullptr) return;
+  const auto monitor = std::move(session.monitor);
+  session.note_lent();
+  std::erase(sessions_, session.id);
+  --relay_.facts().pool_monitors[session.pool];
+  for (const Feed& feed : monitor->feeds) relay_.give_up(*feed.link);
+}
+
+void Monitors::on_answer(Session& session, const Upstream& upstream, std::string_view answer) {
+  if (session.monitor == nullptr || answer.empty()) return;
+  if (answer.starts_with('+')) {
+    if (Feed* feed = feed_of(session, upstream)) feed->is_told = true;
+  } else if (session.monitor->has_begun) {
+    relay_.end_session(session.id, answer);
+  } else {
+    session.monitor->refusal = answer.substr(1, answer.find("\r\n") - 1);
+  }
+}
+
+bool Monitors::on_line(const link::Link& link, const link::ReplyPiece& piece) {
+  Session* session = relay_.find_session(link.owner);
+  if (session == nullptr || session->monitor == nullptr) return false;
+  auto& feeds = session->monitor->feeds;
+  const auto feed = std::ranges::find(feeds, &link, &Feed::link);
+  if (feed == feeds.end()) return false;
+  if (!session->monitor->has_begun || session->dead || session->closing) return true;
+  if (piece.whole()) {
+    if (!is_of_proxies(piece.view())) relay_.push(session->id, piece.view());
+    return true;
+  }
+  feed->held.append(piece.view());
+  if (feed->held.size() > limits::kSubscriberOutput) {
+    relay_.cut_off_subscriber(session->id);
+  } else if (piece.last) {
+    relay_.push(session->id, std::exchange(feed->held, {}));
+  }
+  return true;
+}
+
+void Monitors::on_link_lost(Session& session, const link::Link& link) {
+  if (session.monitor == nullptr) return;
+  auto& feeds = session.monitor->feeds;
+  const auto feed = std::ranges::find(feeds, &link, &Feed::link);
+  if (feed == feeds.end()) return;
+  const bool was_told = feed->is_told;
+  feeds.erase(feed);
+  const Upstream& upstream = *relay_.upstream(link.upstream());
+  if (!was_told || !session.monitor->has_begun || upstream.removed()) return;
+  std::string error;
+  wire::append_error(
+      error, "ERR backend " + upstream.label() + " lost: what it is told is not shown any more");
+  relay_.end_session(session.id, error, true);
+}
+
+void Monitors::revive() {
+  for (const base::SlabId id : sessions_) {
+    Session* session = relay_.find_session(id);
+    if (!session->monitor->has_begun || session->dead || session->closing) continue;
+    refusal_.clear();
+    listen_to_all(*session);
+    if (refusal_.empty()) continue;
+    std::string error;
+    wire::append_error(error, refusal_);
+    relay_.end_session(id, error);
+  }
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,46 @@
+#include "proxy/redis/publications.h"
+
+#include "backends/redis/script_effects.h"
+#include "backends/wire/resp_write.h"
+#include "proxy/relay/relay.h"
+#include "proxy/replicate/limits.h"
+
+namespace quorate::relay {
+
+void Publications::add(const std::string& messages) {
+  if (bytes_ >= kMostBytes) return;
+  bytes_ += messages.size();
+  waiting_.push_back(messages);
+}
+
+void Publications::send() {
+  while (!waiting_.empty()) {
+    std::string_view rest = std::string_view(waiting_.front()).substr(sent_of_front_);
+    while (const auto message = redis::take_message(rest)) {
+      link::Link* link = link_for(message->channel);
+      if (link == nullptr) return relay_.wake_in(replicate::limits::kRetryDelay);
+      std::string command;
+      wire::append_command(command, {message->command, message->channel, message->payload});
+      relay_.send_versioned(*link, command, {}, 1);  // no question: its reply is dropped
+      sent_of_front_ = waiting_.front().size() - rest.size();
+    }
+    bytes_ -= waiting_.front().size();
+    waiting_.pop_front();
+    sent_of_front_ = 0;
+  }
+}
+
+link::Link* Publications::link_for(std::string_view channel) {
+  const auto ready = [this](link::Upstream& upstream) {
+    link::Link* link = relay_.versioned_link(upstream);
+    return link != nullptr && link->state() == link::LinkState::kReady ? link : nullptr;
+  };
+  PoolRuntime& pool = relay_.pool(pool_);
+  if (link::Link* link = ready(relay_.upstream_for(pool, channel))) return link;
+  for (const cluster::BackendId backend : pool.plan->members) {
+    if (link::Link* link = ready(*relay_.upstream(backend))) return link;
+  }
+  return nullptr;
+}
+
+}  // namespace quorate::relay
