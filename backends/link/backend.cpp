@@ -4,7 +4,7 @@
 
 namespace quorate::link {
 
-Link& Upstream::main_link(Flavor flavor, uint32_t place) {
+Link& Backend::main_link(Flavor flavor, uint32_t place) {
   auto& main = links_of(flavor).main;
   const uint32_t index = place_of(place);
   if (main.size() <= index) [[unlikely]]
@@ -15,7 +15,7 @@ Link& Upstream::main_link(Flavor flavor, uint32_t place) {
   return *link;
 }
 
-Link* Upstream::take(LinkKind kind, Flavor flavor, base::Instant now) {
+Link* Backend::take(LinkKind kind, Flavor flavor, base::Instant now) {
   Lendable& lendable = links_of(flavor).of(kind);
   // The one used last is the warmest, if it is open; one that failed just now is left alone for its
   // pause.
@@ -35,17 +35,17 @@ Link* Upstream::take(LinkKind kind, Flavor flavor, base::Instant now) {
   return lendable.links.back().get();
 }
 
-void Upstream::give_back(Link& link) {
+void Backend::give_back(Link& link) {
   link.owner = {};
   links_of(link.flavor()).of(link.kind()).free.push_back(&link);
 }
 
-bool Upstream::has_free(LinkKind kind, Flavor flavor) const {
+bool Backend::has_free(LinkKind kind, Flavor flavor) const {
   const Lendable& lendable = links_of(flavor).of(kind);
   return !lendable.free.empty() || lendable.links.size() < most(kind);
 }
 
-void Upstream::retire(Link& link) {
+void Backend::retire(Link& link) {
   link.retire();
   for (auto& place : links_of(link.flavor()).main) {
     if (place.get() == &link) {
@@ -56,14 +56,14 @@ void Upstream::retire(Link& link) {
   }
 }
 
-void Upstream::forget_closed() {
+void Backend::forget_closed() {
   std::erase_if(retiring_, [](const auto& link) {
     return link->state() == LinkState::kClosed && link->io == nullptr && !link->listed;
   });
   set(kRetiring, !retiring_.empty());
 }
 
-void Upstream::on_failure(Link& link, base::Instant now, base::Random& random) {
+void Backend::on_failure(Link& link, base::Instant now, base::Random& random) {
   ++counters.failures_in_a_row;
   set(kDown, counters.connected == 0);
   // Half of the pause is certain, half is jitter, so that workers and proxies do not return
@@ -75,18 +75,18 @@ void Upstream::on_failure(Link& link, base::Instant now, base::Random& random) {
   databases_.clear();
 }
 
-void Upstream::on_ready() {
+void Backend::on_ready() {
   set(kDown, false);
   last_refusal.clear();
   on_answer();
   backoff_ = rules_.backoff;
 }
 
-bool Upstream::knows_database(uint16_t database) const {
+bool Backend::knows_database(uint16_t database) const {
   return database == 0 || std::ranges::find(databases_, database) != databases_.end();
 }
 
-void Upstream::learn_database(uint16_t database) {
+void Backend::learn_database(uint16_t database) {
   if (!knows_database(database)) databases_.push_back(database);
 }
 

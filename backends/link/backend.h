@@ -1,4 +1,4 @@
-// Upstream: one backend as one worker sees it: its links, whether it is worth trying, who waits for
+// Backend: one backend as one worker sees it: its links, whether it is worth trying, who waits for
 // it.
 //
 // Of each flavor in use there are `connections` main links, shared by all sessions, and links that
@@ -30,7 +30,7 @@ namespace quorate::link {
 /// A backend is probed when it owes a reply and has sent nothing for so long.
 inline constexpr base::Duration kLateReply = std::chrono::milliseconds(100);
 
-struct UpstreamRules {
+struct ConnectionRules {
   uint32_t connections = 1;
   uint32_t side_connections = 32;
   uint32_t pinned_connections = 1024;
@@ -59,9 +59,9 @@ struct DeferredAsk {
   base::ByteChain bytes;
 };
 
-class Upstream {
+class Backend {
  public:
-  Upstream(uint32_t number, uint32_t pool, std::string label, const UpstreamRules& rules)
+  Backend(uint32_t number, uint32_t pool, std::string label, const ConnectionRules& rules)
       : number_(number), pool_(pool), label_(std::move(label)), backoff_(rules.backoff) {
     set_rules(rules);
   }
@@ -69,8 +69,8 @@ class Upstream {
   uint32_t number() const { return number_; }
   uint32_t pool() const { return pool_; }
   const std::string& label() const { return label_; }
-  const UpstreamRules& rules() const { return rules_; }
-  void set_rules(const UpstreamRules& rules) {
+  const ConnectionRules& rules() const { return rules_; }
+  void set_rules(const ConnectionRules& rules) {
     rules_ = rules;
     first_check_ = std::min(kLateReply, rules.wait_limit());
   }
@@ -228,7 +228,7 @@ class Upstream {
   const uint32_t number_;
   const uint32_t pool_;
   const std::string label_;
-  UpstreamRules rules_;
+  ConnectionRules rules_;
   base::Duration first_check_{};
 
   std::array<FlavorLinks, 2> flavors_;

@@ -67,10 +67,10 @@ inline constexpr uint16_t kOpenDatabase = UINT16_MAX;
 
 class Link : public Channel {
  public:
-  Link(uint32_t upstream, Flavor flavor, LinkKind kind)
-      : upstream_(upstream), flavor_(flavor), kind_(kind) {}
+  Link(uint32_t backend, Flavor flavor, LinkKind kind)
+      : backend_(backend), flavor_(flavor), kind_(kind) {}
 
-  uint32_t upstream() const { return upstream_; }
+  uint32_t backend() const { return backend_; }
   Flavor flavor() const { return flavor_; }
   bool speaks_resp() const { return flavor_ == Flavor::kResp2 || flavor_ == Flavor::kResp3; }
   LinkKind kind() const { return kind_; }
@@ -270,7 +270,7 @@ class Link : public Channel {
   std::string_view copy_front_request(base::ChunkPool& pool, std::string& room);
   size_t announced_by(const char* first_line, size_t seen_and_missing) const;
 
-  const uint32_t upstream_;
+  const uint32_t backend_;
   const Flavor flavor_;
   const LinkKind kind_;
   LinkState state_ = LinkState::kClosed;

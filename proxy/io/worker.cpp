@@ -243,13 +243,13 @@ void Worker::report(std::function<void(control::WorkerReport)> answer) {
                               .sweep = relay_.replication().sweep_progress(id)});
     }
     for (cluster::BackendId id = 0; id < plan.backends.size(); ++id) {
-      const link::Upstream* upstream = relay_.upstream(id);
-      if (plan.backends[id] == nullptr || upstream == nullptr) continue;
+      const link::Backend* backend = relay_.backend(id);
+      if (plan.backends[id] == nullptr || backend == nullptr) continue;
       report.backends.push_back({.id = id,
-                                 .down = upstream->down(),
-                                 .counters = upstream->counters,
-                                 .server_version = upstream->server_version,
-                                 .last_refusal = upstream->last_refusal});
+                                 .down = backend->down(),
+                                 .counters = backend->counters,
+                                 .server_version = backend->server_version,
+                                 .last_refusal = backend->last_refusal});
     }
     answer(std::move(report));
   });
@@ -334,7 +334,7 @@ void Worker::ClientSide::on_written(Stream& stream, size_t count) {
 // --- backends ---
 
 void Worker::open_link(link::Link& link) {
-  const relay::BackendPlan& backend = relay_.backend_plan(link.upstream());
+  const relay::BackendPlan& backend = relay_.backend_plan(link.backend());
   const relay::PoolPlan& pool = *relay_.pool_plan_of(link);
   dialer_.dial({.host = backend.host, .port = backend.port, .path = backend.path},
                pool.connect_timeout,

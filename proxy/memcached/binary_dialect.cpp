@@ -79,12 +79,12 @@ size_t MemcachedBinaryDialect::begin_large(Session& session) {
     session.closing = true;
     return request_.size;
   }
-  link::Upstream& upstream = relay_.upstream_for(relay_.pool(session.pool), request_.key);
+  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), request_.key);
   link::Link* link = nullptr;
-  switch (relay_.pick_link(session, upstream, Relay::Use::kLarge, link)) {
+  switch (relay_.pick_link(session, backend, Relay::Use::kLarge, link)) {
     case Relay::Pick::kWait: return 0;
     case Relay::Pick::kUnavailable:
-      refuse(session, upstream);
+      refuse(session, backend);
       session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
       return request_.size;
     case Relay::Pick::kLink: break;
@@ -156,7 +156,7 @@ bool MemcachedBinaryDialect::dispatch(Session& session, const char* frame) {
       if (!request_.quiet) say(session, BinaryStatusCode::kOk, {});
       session.closing = true;
       return true;
-    case BinaryOpcode::kVersion: return to_one(session, relay_.any_upstream(pool, session), frame);
+    case BinaryOpcode::kVersion: return to_one(session, relay_.any_backend(pool, session), frame);
     case BinaryOpcode::kStat: return to_all(session, JoinKind::kBinaryStats, frame);
     case BinaryOpcode::kFlush: return to_all(session, JoinKind::kBinaryFirst, frame);
     case BinaryOpcode::kSaslList:
@@ -167,7 +167,7 @@ bool MemcachedBinaryDialect::dispatch(Session& session, const char* frame) {
     case BinaryOpcode::kVerbosity:
       return say(session, BinaryStatusCode::kUnknownCommand,
                  wire::binary_status_text(BinaryStatusCode::kUnknownCommand));
-    default: return to_one(session, relay_.upstream_for(pool, request_.key), frame);
+    default: return to_one(session, relay_.backend_for(pool, request_.key), frame);
   }
 }
 
@@ -188,12 +188,12 @@ std::string_view MemcachedBinaryDialect::forwarded_form(const char* frame) {
   return text_;
 }
 
-bool MemcachedBinaryDialect::to_one(Session& session, link::Upstream& upstream, const char* frame) {
+bool MemcachedBinaryDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
   const auto use = request_.size > limits::kReadBytes ? Relay::Use::kLarge : Relay::Use::kAny;
-  switch (relay_.pick_link(session, upstream, use, link)) {
+  switch (relay_.pick_link(session, backend, use, link)) {
     case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse(session, upstream);
+    case Relay::Pick::kUnavailable: return refuse(session, backend);
     case Relay::Pick::kLink: break;
   }
   const std::string_view bytes = forwarded_form(frame);
@@ -204,7 +204,7 @@ bool MemcachedBinaryDialect::to_one(Session& session, link::Upstream& upstream, 
 
 bool MemcachedBinaryDialect::to_all(Session& session, JoinKind kind, const char* frame) {
   const auto& members = relay_.pool(session.pool).plan->members;
-  if (members.size() == 1) return to_one(session, *relay_.upstream(members.front()), frame);
+  if (members.size() == 1) return to_one(session, *relay_.backend(members.front()), frame);
   Broadcast broadcast(relay_);
   const bool is_write = !only_reads(request_.loud);
   switch (broadcast.pick(session, is_write)) {
@@ -220,9 +220,9 @@ bool MemcachedBinaryDialect::to_all(Session& session, JoinKind kind, const char*
   return true;
 }
 
-bool MemcachedBinaryDialect::refuse(Session& session, const link::Upstream& upstream) {
+bool MemcachedBinaryDialect::refuse(Session& session, const link::Backend& backend) {
   text_.clear();
-  wire::append_binary_unavailable(request_.opcode, request_.opaque, upstream.label(), text_);
+  wire::append_binary_unavailable(request_.opcode, request_.opaque, backend.label(), text_);
   relay_.reply_own_error(session, text_);
   return true;
 }
@@ -237,13 +237,13 @@ bool MemcachedBinaryDialect::shape(const link::Pending& pending, char* bytes, si
   return true;
 }
 
-void MemcachedBinaryDialect::append_end(std::string& out, const link::Upstream& upstream,
+void MemcachedBinaryDialect::append_end(std::string& out, const link::Backend& backend,
                                         const link::Pending& pending, RequestEnd end) {
   const auto opcode = static_cast<BinaryOpcode>(pending.opcode);
   if (end == RequestEnd::kUnknown) {
-    wire::append_binary_indeterminate(opcode, pending.detail, upstream.label(), out);
+    wire::append_binary_indeterminate(opcode, pending.detail, backend.label(), out);
   } else {
-    wire::append_binary_unavailable(opcode, pending.detail, upstream.label(), out);
+    wire::append_binary_unavailable(opcode, pending.detail, backend.label(), out);
   }
 }
 
@@ -255,7 +255,7 @@ void MemcachedBinaryDialect::render_join(const Session&, const Join& join, base:
       replies, [](std::string_view reply) { return status_of(reply) != BinaryStatusCode::kOk; });
   const Fragment* failed = join.first_without_reply();
   if (failed != nullptr && (replies.empty() || failed->end == FragmentEnd::kUnknown)) {
-    append_end(text_, *relay_.upstream(failed->upstream),
+    append_end(text_, *relay_.backend(failed->backend),
                {.detail = join.opaque, .opcode = join.opcode}, failed->request_end());
   } else if (join.is_too_large()) {
     wire::append_binary_reply(opcode, join.opaque, BinaryStatusCode::kInternal,
@@ -266,7 +266,7 @@ void MemcachedBinaryDialect::render_join(const Session&, const Join& join, base:
   } else if (join.kind == JoinKind::kBinaryStats) {
     render_stats(join, replies);
   } else if (failed != nullptr) {
-    wire::append_binary_in_part(opcode, join.opaque, relay_.upstream(failed->upstream)->label(),
+    wire::append_binary_in_part(opcode, join.opaque, relay_.backend(failed->backend)->label(),
                                 text_);
   } else if (!wire::hides_reply(opcode, BinaryStatusCode::kOk)) {
     text_ = replies.front();

@@ -23,11 +23,11 @@ class MemcachedBinaryDialect final : public Dialect {
   bool step_held(Session&) override { return true; }
   void refuse_held(Session&) override {}
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
-  void append_end(std::string& out, const link::Upstream& upstream, const link::Pending& pending,
+  void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   RequestEnd end) override;
   void render_join(const Session& session, const Join& join, base::ByteChain& out) override;
-  void on_answer(Session*, link::Upstream&, const link::Pending&, std::string_view) override {}
-  void on_no_answer(Session&, link::Upstream&, const link::Pending&) override {}
+  void on_answer(Session*, link::Backend&, const link::Pending&, std::string_view) override {}
+  void on_no_answer(Session&, link::Backend&, const link::Pending&) override {}
   void forget(Session&) override {}
 
  private:
@@ -38,10 +38,10 @@ class MemcachedBinaryDialect final : public Dialect {
   bool refuse_unknown_client(Session& session);
   bool log_in(Session& session, std::string_view data);
   bool dispatch(Session& session, const char* frame);
-  bool to_one(Session& session, link::Upstream& upstream, const char* frame);
+  bool to_one(Session& session, link::Backend& backend, const char* frame);
   bool to_all(Session& session, JoinKind kind, const char* frame);
   bool say(Session& session, wire::BinaryStatusCode status, std::string_view text);
-  bool refuse(Session& session, const link::Upstream& upstream);
+  bool refuse(Session& session, const link::Backend& backend);
   std::string_view forwarded_form(const char* frame);
   Relay::RequestTraits traits() const;
   void render_stats(const Join& join, const std::vector<std::string_view>& replies);

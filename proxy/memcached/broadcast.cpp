@@ -9,9 +9,8 @@ Relay::Pick Broadcast::pick(Session& session, bool is_write) {
   for (const cluster::BackendId member : plan.members) {
     const bool has_keys = plan.holders.contains(member);
     if (!has_keys && !is_write) continue;
-    Recipient one{.upstream = relay_.upstream(member), .link = nullptr};
-    const Relay::Pick pick =
-        relay_.pick_link(session, *one.upstream, Relay::Use::kShared, one.link);
+    Recipient one{.backend = relay_.backend(member), .link = nullptr};
+    const Relay::Pick pick = relay_.pick_link(session, *one.backend, Relay::Use::kShared, one.link);
     if (pick == Relay::Pick::kWait) return pick;
     if (pick == Relay::Pick::kLink || has_keys) recipients_.push_back(one);
   }
@@ -26,7 +25,7 @@ Join& Broadcast::open(Session& session, JoinKind kind, bool is_write, bool is_si
   join.is_write = is_write;
   for (size_t i = 0; i < recipients_.size(); ++i) {
     if (recipients_[i].link != nullptr) continue;
-    join.fragments()[i].upstream = recipients_[i].upstream->number();
+    join.fragments()[i].backend = recipients_[i].backend->number();
     join.fragments()[i].end = FragmentEnd::kNotExecuted;
     --join.open_fragments;
   }

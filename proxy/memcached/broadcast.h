@@ -21,7 +21,7 @@ class Broadcast {
   /// kUnavailable: none of the backends can be reached.
   Relay::Pick pick(Session& session, bool is_write);
   /// One to be named if none can be reached. REQUIRES: pick() said so.
-  const link::Upstream& first() const { return *recipients_.front().upstream; }
+  const link::Backend& first() const { return *recipients_.front().backend; }
 
   /// REQUIRES: pick() said kLink.
   Join& open(Session& session, JoinKind kind, bool is_write, bool is_silent);
@@ -29,7 +29,7 @@ class Broadcast {
 
  private:
   struct Recipient {
-    link::Upstream* upstream;
+    link::Backend* backend;
     link::Link* link;  ///< nullptr: it is unavailable
   };
 

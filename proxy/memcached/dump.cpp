@@ -34,12 +34,12 @@ bool MemcachedTextDialect::begin_dump(Session& session) {
   }
   const auto& members = relay_.pool(session.pool).plan->members;
   for (const cluster::BackendId member : members) {
-    const link::Upstream& upstream = *relay_.upstream(member);
-    if (!upstream.available()) return refuse(session, upstream, false);
+    const link::Backend& backend = *relay_.backend(member);
+    if (!backend.available()) return refuse(session, backend, false);
   }
   auto dump = std::make_unique<session::Dump>();
   wire::append_canonical(request_, dump->request);
-  dump->upstreams.assign(members.begin(), members.end());
+  dump->backends.assign(members.begin(), members.end());
   dump->is_raw = is_raw || request_.words[0] == "mgdump";
   session.dump = std::move(dump);
   relay_.begin_dump(session);
@@ -50,16 +50,16 @@ bool MemcachedTextDialect::begin_dump(Session& session) {
 void MemcachedTextDialect::go_on(Session& session) {
   if (session.pin != nullptr) return;  // a part has not come to its end
   const session::Dump& dump = *session.dump;
-  link::Upstream& upstream = *relay_.upstream(dump.upstreams[dump.next]);
+  link::Backend& backend = *relay_.backend(dump.backends[dump.next]);
   text_.clear();
-  switch (relay_.pin(session, upstream, 1)) {
+  switch (relay_.pin(session, backend, 1)) {
     case Relay::PinResult::kPinned: return relay_.forward_dump(session);
     case Relay::PinResult::kWait: return;
     case Relay::PinResult::kUnavailable:
-      wire::append_text_unavailable(upstream.label(), text_);
+      wire::append_text_unavailable(backend.label(), text_);
       break;
     case Relay::PinResult::kAllLent:
-      text_.append("SERVER_ERROR ").append(Relay::all_lent(upstream)).append("\r\n");
+      text_.append("SERVER_ERROR ").append(Relay::all_lent(backend)).append("\r\n");
       break;
   }
   relay_.end_dump(session, text_);
@@ -68,14 +68,14 @@ void MemcachedTextDialect::go_on(Session& session) {
 MemcachedTextDialect::DumpPart MemcachedTextDialect::on_dump(Session& session,
                                                              const link::ReplyPiece& piece) {
   session::Dump& dump = *session.dump;
-  const link::Upstream& upstream = *relay_.upstream(dump.upstreams[dump.next]);
-  const bool is_last_server = dump.next + 1 == dump.upstreams.size();
+  const link::Backend& backend = *relay_.backend(dump.backends[dump.next]);
+  const bool is_last_server = dump.next + 1 == dump.backends.size();
   const auto part = wire::cut_dump(piece.view(), piece.last, is_last_server);
   dump.has_begun = dump.has_begun || !part.shown.empty();
   if (piece.last) ++dump.next;
   text_.clear();
   if (!part.refusal.empty() && dump.has_begun) {
-    text_.append("SERVER_ERROR backend ").append(upstream.label()).append(": ");
+    text_.append("SERVER_ERROR backend ").append(backend.label()).append(": ");
   }
   text_.append(part.refusal);
   return {.shown = part.shown, .behind = text_, .ends = part.ends};

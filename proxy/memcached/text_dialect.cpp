@@ -118,12 +118,12 @@ size_t MemcachedTextDialect::begin_large(Session& session) {
     return request_.size;
   }
   const wire::TextDataScanner scanner(request_.value_size);
-  link::Upstream& upstream = relay_.upstream_for(relay_.pool(session.pool), request_.key());
+  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), request_.key());
   link::Link* link = nullptr;
-  switch (relay_.pick_link(session, upstream, Relay::Use::kLarge, link)) {
+  switch (relay_.pick_link(session, backend, Relay::Use::kLarge, link)) {
     case Relay::Pick::kWait: return 0;
     case Relay::Pick::kUnavailable:
-      refuse(session, upstream, request_.noreply);
+      refuse(session, backend, request_.noreply);
       session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
       return request_.size;
     case Relay::Pick::kLink: break;
@@ -264,19 +264,19 @@ std::string_view MemcachedTextDialect::forwarded_form(const char* frame) {
 }
 
 bool MemcachedTextDialect::to_owner(Session& session, const char* frame) {
-  return to_one(session, relay_.upstream_for_one(relay_.pool(session.pool), request_.key()), frame);
+  return to_one(session, relay_.backend_for_one(relay_.pool(session.pool), request_.key()), frame);
 }
 
 bool MemcachedTextDialect::to_any(Session& session, const char* frame) {
-  return to_one(session, relay_.any_upstream(relay_.pool(session.pool), session), frame);
+  return to_one(session, relay_.any_backend(relay_.pool(session.pool), session), frame);
 }
 
-bool MemcachedTextDialect::to_one(Session& session, link::Upstream& upstream, const char* frame) {
+bool MemcachedTextDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
   const auto use = request_.size > limits::kReadBytes ? Relay::Use::kLarge : Relay::Use::kAny;
-  switch (relay_.pick_link(session, upstream, use, link)) {
+  switch (relay_.pick_link(session, backend, use, link)) {
     case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse(session, upstream, request_.noreply);
+    case Relay::Pick::kUnavailable: return refuse(session, backend, request_.noreply);
     case Relay::Pick::kLink: break;
   }
   const std::string_view bytes = forwarded_form(frame);
@@ -288,12 +288,12 @@ bool MemcachedTextDialect::to_one(Session& session, link::Upstream& upstream, co
 // return data do ask; the ReplyGuard compares the flag and removes it. A command with an unknown
 // flag gets a lent connection, as a value could pass for the reply to a text fence.
 bool MemcachedTextDialect::send_meta(Session& session, const char* frame) {
-  link::Upstream& upstream = relay_.upstream_for(relay_.pool(session.pool), request_.key());
+  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), request_.key());
   link::Link* link = nullptr;
   const auto use = request_.has_foreign_flag ? Relay::Use::kLarge : Relay::Use::kAny;
-  switch (relay_.pick_link(session, upstream, use, link)) {
+  switch (relay_.pick_link(session, backend, use, link)) {
     case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse(session, upstream, false);
+    case Relay::Pick::kUnavailable: return refuse(session, backend, false);
     case Relay::Pick::kLink: break;
   }
   if (request_.has_foreign_flag) link->fences.ran_unknown = true;
@@ -357,27 +357,27 @@ bool MemcachedTextDialect::retrieve(Session& session, std::string_view head,
   part_count_ = 0;
   const size_t longest = longest_line(head);
   for (const std::string_view key : keys) {
-    link::Upstream& upstream = relay_.upstream_for(pool, key);
-    uint32_t& part = part_of_[upstream.number()];
+    link::Backend& backend = relay_.backend_for(pool, key);
+    uint32_t& part = part_of_[backend.number()];
     if (part == kNoPart || parts_[part].line.size() + key.size() > longest) {
       part = static_cast<uint32_t>(part_count_++);
       if (parts_.size() < part_count_) parts_.emplace_back();
-      parts_[part].upstream = &upstream;
+      parts_[part].backend = &backend;
       parts_[part].line.assign(head);
     }
     parts_[part].line.append(1, ' ').append(key);
     part_of_key_.push_back(static_cast<uint16_t>(part));
   }
-  for (size_t i = 0; i < part_count_; ++i) part_of_[parts_[i].upstream->number()] = kNoPart;
+  for (size_t i = 0; i < part_count_; ++i) part_of_[parts_[i].backend->number()] = kNoPart;
   if (part_count_ > UINT16_MAX) return say(session, "SERVER_ERROR too many keys in one line");
 
   for (size_t i = 0; i < part_count_; ++i) {
     Part& part = parts_[i];
     part.line.append("\r\n");
     const auto use = part_count_ == 1 ? Relay::Use::kAny : Relay::Use::kShared;
-    switch (relay_.pick_link(session, *part.upstream, use, part.link)) {
+    switch (relay_.pick_link(session, *part.backend, use, part.link)) {
       case Relay::Pick::kWait: return false;
-      case Relay::Pick::kUnavailable: return refuse(session, *part.upstream, false);
+      case Relay::Pick::kUnavailable: return refuse(session, *part.backend, false);
       case Relay::Pick::kLink: break;
     }
   }
@@ -399,10 +399,10 @@ bool MemcachedTextDialect::retrieve(Session& session, std::string_view head,
   return true;
 }
 
-bool MemcachedTextDialect::refuse(Session& session, const link::Upstream& upstream, bool silently) {
+bool MemcachedTextDialect::refuse(Session& session, const link::Backend& backend, bool silently) {
   if (silently) return true;
   text_.clear();
-  wire::append_text_unavailable(upstream.label(), text_);
+  wire::append_text_unavailable(backend.label(), text_);
   relay_.reply_own_error(session, text_);
   return true;
 }
@@ -414,14 +414,14 @@ bool MemcachedTextDialect::shape(const link::Pending& pending, char* bytes, size
                                   wire::classify_text_reply({bytes, size}));
 }
 
-void MemcachedTextDialect::append_end(std::string& out, const link::Upstream& upstream,
+void MemcachedTextDialect::append_end(std::string& out, const link::Backend& backend,
                                       const link::Pending&, RequestEnd end) {
   switch (end) {
-    case RequestEnd::kNotExecuted: return wire::append_text_unavailable(upstream.label(), out);
+    case RequestEnd::kNotExecuted: return wire::append_text_unavailable(backend.label(), out);
     case RequestEnd::kTimedOut:
-      out.append("SERVER_ERROR backend ").append(upstream.label()).append(" timed out\r\n");
+      out.append("SERVER_ERROR backend ").append(backend.label()).append(" timed out\r\n");
       return;
-    case RequestEnd::kUnknown: return wire::append_text_indeterminate(upstream.label(), out);
+    case RequestEnd::kUnknown: return wire::append_text_indeterminate(backend.label(), out);
   }
 }
 
@@ -431,7 +431,7 @@ void MemcachedTextDialect::render_join(const Session&, const Join& join, base::B
   if (join.kind != JoinKind::kTextValues) replies = replies_of(join);
   const Fragment* failed = join.first_without_reply();
   if (failed != nullptr && (replies.empty() || failed->end == FragmentEnd::kUnknown)) {
-    append_end(text_, *relay_.upstream(failed->upstream), {}, failed->request_end());
+    append_end(text_, *relay_.backend(failed->backend), {}, failed->request_end());
   } else if (join.is_too_large()) {
     text_ = "SERVER_ERROR reply is larger than max_split\r\n";
   } else {
@@ -443,7 +443,7 @@ void MemcachedTextDialect::render_join(const Session&, const Join& join, base::B
         text_ = telling_reply(replies);
         if (failed == nullptr || text_ != kOk) break;
         text_.clear();
-        wire::append_text_in_part(relay_.upstream(failed->upstream)->label(), text_);
+        wire::append_text_in_part(relay_.backend(failed->backend)->label(), text_);
         break;
     }
     if (!fits) text_ = "SERVER_ERROR the backends' replies do not fit together\r\n";

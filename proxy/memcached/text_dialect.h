@@ -22,11 +22,11 @@ class MemcachedTextDialect final : public Dialect {
   bool step_held(Session& session) override;
   void refuse_held(Session& session) override;
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
-  void append_end(std::string& out, const link::Upstream& upstream, const link::Pending& pending,
+  void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   RequestEnd end) override;
   void render_join(const Session& session, const Join& join, base::ByteChain& out) override;
-  void on_answer(Session*, link::Upstream&, const link::Pending&, std::string_view) override {}
-  void on_no_answer(Session&, link::Upstream&, const link::Pending&) override {}
+  void on_answer(Session*, link::Backend&, const link::Pending&, std::string_view) override {}
+  void on_no_answer(Session&, link::Backend&, const link::Pending&) override {}
   void forget(Session&) override {}
 
   /// What a piece of a backend's part of session.dump adds to the list.
@@ -48,7 +48,7 @@ class MemcachedTextDialect final : public Dialect {
   bool dispatch(Session& session, const char* frame);
   bool to_owner(Session& session, const char* frame);
   bool to_any(Session& session, const char* frame);
-  bool to_one(Session& session, link::Upstream& upstream, const char* frame);
+  bool to_one(Session& session, link::Backend& backend, const char* frame);
   bool to_all(Session& session, JoinKind kind, const char* frame);
   bool send_meta(Session& session, const char* frame);
   bool needs_fences() const;
@@ -59,7 +59,7 @@ class MemcachedTextDialect final : public Dialect {
   bool may_operate(const Session& session);
   bool may_write() const;
   bool say(Session& session, std::string_view line);
-  bool refuse(Session& session, const link::Upstream& upstream, bool silently);
+  bool refuse(Session& session, const link::Backend& backend, bool silently);
 
   bool render_values(const Join& join);
   bool render_stats(std::string_view topic, const std::vector<std::string_view>& replies);
@@ -71,14 +71,14 @@ class MemcachedTextDialect final : public Dialect {
 
   // retrieve(): one line to one backend; a backend may get several.
   struct Part {
-    link::Upstream* upstream;
+    link::Backend* backend;
     link::Link* link;
     std::string line;
   };
   static constexpr uint32_t kNoPart = UINT32_MAX;
   std::vector<Part> parts_;
   size_t part_count_ = 0;          // parts_ in use; the others keep their memory
-  std::vector<uint32_t> part_of_;  // the upstream's current part
+  std::vector<uint32_t> part_of_;  // the backend's current part
   std::vector<uint16_t> part_of_key_;
   std::vector<std::string_view> keys_;
 };

@@ -249,8 +249,8 @@ void Process::tell_workers(cluster::BackendId id, relay::BackendNews news) {
 void Process::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events) {
   if (phase_ == Phase::kStopping) return;  // the membership is closed
   for (const relay::LinkEvent& event : events) {
-    const std::string label = label_of(event.upstream);
-    const std::string pool = pool_of(event.upstream);
+    const std::string label = label_of(event.backend);
+    const std::string pool = pool_of(event.backend);
     switch (event.kind) {
       case relay::LinkEvent::Kind::kMismatch:
         io::log_warn("replies out of step", {{"pool", pool},
@@ -273,21 +273,21 @@ void Process::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent
       case relay::LinkEvent::Kind::kReadonly:
         io::log_warn("backend is read-only, connecting again",
                      {{"pool", pool}, {"backend", label}});
-        tell_workers(event.upstream, relay::BackendNews::kReadonly);
-        prober_->look_for_replacement(event.upstream);
+        tell_workers(event.backend, relay::BackendNews::kReadonly);
+        prober_->look_for_replacement(event.backend);
         break;
       case relay::LinkEvent::Kind::kLate:
       case relay::LinkEvent::Kind::kFailed:
       case relay::LinkEvent::Kind::kMoved: break;
     }
-    const bool follows = event.upstream < plan_->backends.size() &&
-                         plan_->backends[event.upstream] != nullptr &&
-                         plan_->pools[plan_->backends[event.upstream]->pool]->follows_servers;
-    if (event.kind != relay::LinkEvent::Kind::kMoved) prober_->hurry(event.upstream);
+    const bool follows = event.backend < plan_->backends.size() &&
+                         plan_->backends[event.backend] != nullptr &&
+                         plan_->pools[plan_->backends[event.backend]->pool]->follows_servers;
+    if (event.kind != relay::LinkEvent::Kind::kMoved) prober_->hurry(event.backend);
     if (event.kind == relay::LinkEvent::Kind::kUp) continue;
     if (follows) {
       if (event.kind != relay::LinkEvent::Kind::kLate) discoverer_->hint(pool);
-    } else if (const auto serial = serial_of(event.upstream); serial != cluster::BackendSerial{}) {
+    } else if (const auto serial = serial_of(event.backend); serial != cluster::BackendSerial{}) {
       membership_->on_traffic(serial, std::max(event.failures_in_a_row, 1U));
     }
   }

@@ -9,9 +9,9 @@
 
 namespace quorate::relay {
 
+using link::Backend;
 using link::Flavor;
 using link::Link;
-using link::Upstream;
 using session::ClientPlace;
 using session::TrackingOptions;
 
@@ -44,18 +44,18 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
   bool is_anywhere = false;
   bool waits = false;
   for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
-    Upstream& upstream = *relay_.upstream(member);
-    Backend& backend = backend_of(session, upstream);
+    Backend& backend = *relay_.backend(member);
+    Source& source = source_of(session, backend);
     // Once one has refused, what the others were asked before is still to be answered.
-    if (!tracking.refusal.empty() && !backend.is_asked()) continue;
-    switch (prepare(session, backend)) {
+    if (!tracking.refusal.empty() && !source.is_asked()) continue;
+    switch (prepare(session, source)) {
       case Step::kReady: is_anywhere = true; break;
       case Step::kAsked:
         session.wait = session::Wait::kQuestion;
         waits = true;
         break;
       case Step::kCrowded:
-        relay_.wait_to_open(session, upstream);
+        relay_.wait_to_open(session, backend);
         waits = true;
         break;
       case Step::kRefused: tracking.refusal = refusal_; break;
@@ -72,9 +72,9 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
   tracking.change.reset();
   tracking.lost_target = false;
   if (!std::exchange(tracking.is_on, true)) ++relay_.facts().pool_tracking[session.pool];
-  for (Backend& backend : tracking.backends) {
-    const Connection& connection = session.flavor == Flavor::kResp3 ? backend.resp3 : backend.resp2;
-    if (connection.told != tracking.version) note_deaf(session, backend);
+  for (Source& source : tracking.sources) {
+    const Connection& connection = session.flavor == Flavor::kResp3 ? source.resp3 : source.resp2;
+    if (connection.told != tracking.version) note_deaf(session, source);
   }
   return Verdict::kReady;
 }
@@ -85,8 +85,8 @@ void Invalidations::undo(Session& session) {
   tracking.change.reset();
   if (!tracking.is_on) return turn_off(session);
   const uint32_t refused = tracking.version--;
-  for (Backend& backend : tracking.backends) {
-    for (const Connection* connection : {&backend.resp2, &backend.resp3}) {
+  for (Source& source : tracking.sources) {
+    for (const Connection* connection : {&source.resp2, &source.resp3}) {
       if (connection->told == refused) give_up(session, *connection);
     }
   }
@@ -97,9 +97,9 @@ void Invalidations::turn_off(Session& session) {
   const auto tracking = std::move(session.tracking);
   session.note_lent();
   if (tracking->is_on) --relay_.facts().pool_tracking[session.pool];
-  for (const Backend& backend : tracking->backends) {
-    give_up(session, backend.resp2);
-    give_up(session, backend.resp3);
+  for (const Source& source : tracking->sources) {
+    give_up(session, source.resp2);
+    give_up(session, source.resp3);
   }
 }
 
@@ -116,62 +116,60 @@ void Invalidations::give_up(Session& session, const Connection& connection) {
 
 // --- connections ---
 
-Invalidations::Backend& Invalidations::backend_of(Session& session, const Upstream& upstream) {
-  auto& backends = session.tracking->backends;
-  const auto found = std::ranges::find(backends, upstream.number(), &Backend::upstream);
-  if (found != backends.end()) return *found;
-  backends.emplace_back().upstream = upstream.number();
-  return backends.back();
+Invalidations::Source& Invalidations::source_of(Session& session, const Backend& backend) {
+  auto& sources = session.tracking->sources;
+  const auto found = std::ranges::find(sources, backend.number(), &Source::backend);
+  if (found != sources.end()) return *found;
+  sources.emplace_back().backend = backend.number();
+  return sources.back();
 }
 
 /// The next step on the way to a connection that tracks as the client wants it now.
-Invalidations::Step Invalidations::prepare(Session& session, Backend& backend) {
+Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
   const bool is_resp3 = session.flavor == Flavor::kResp3;
-  Connection& connection = is_resp3 ? backend.resp3 : backend.resp2;
-  if (backend.is_asked()) return Step::kAsked;
+  Connection& connection = is_resp3 ? source.resp3 : source.resp2;
+  if (source.is_asked()) return Step::kAsked;
   if (connection.told == session.tracking->version) return Step::kReady;
-  if (const Step step = open(session, backend, Flavor::kResp3, backend.resp3);
-      step != Step::kReady) {
+  if (const Step step = open(session, source, Flavor::kResp3, source.resp3); step != Step::kReady) {
     return step;
   }
   if (!is_resp3) {
-    if (const Step step = open(session, backend, Flavor::kResp2, connection);
-        step != Step::kReady) {
+    if (const Step step = open(session, source, Flavor::kResp2, connection); step != Step::kReady) {
       return step;
     }
   }
-  if (!is_resp3 && backend.resp3_id == 0) {
+  if (!is_resp3 && source.resp3_id == 0) {
     bytes_.clear();
     wire::append_command(bytes_, {"CLIENT", "ID"});
-    relay_.ask_about(session, *backend.resp3.link, bytes_, kTrackingQuestion, kClientId, 0);
-    backend.resp3.is_asked = true;
+    relay_.ask_about(session, *source.resp3.link, bytes_, kTrackingQuestion, kClientId, 0);
+    source.resp3.is_asked = true;
   } else {
-    ask_to_track(session, backend, connection);
+    ask_to_track(session, source, connection);
   }
   return Step::kAsked;
 }
 
-Invalidations::Step Invalidations::open(Session& session, const Backend& backend, Flavor flavor,
+Invalidations::Step Invalidations::open(Session& session, const Source& source, Flavor flavor,
                                         Connection& connection) {
   if (connection.link != nullptr) return Step::kReady;
-  Upstream& upstream = *relay_.upstream(backend.upstream);
+  Backend& backend = *relay_.backend(source.backend);
   // What the session says there it says on this one already, as long as it watches a key.
-  if (session.holds_pin && session.pin->upstream() == upstream.number() &&
+  if (session.holds_pin && session.pin->backend() == backend.number() &&
       session.pin->flavor() == flavor) {
     connection.link = session.pin;
     return Step::kReady;
   }
   Link* link = nullptr;
-  switch (relay_.lend(session, upstream, flavor, link)) {
+  switch (relay_.lend(session, backend, flavor, link)) {
     case Relay::PinResult::kPinned: connection.link = link; return Step::kReady;
     case Relay::PinResult::kUnavailable: return Step::kUnavailable;
     case Relay::PinResult::kWait: return Step::kCrowded;
-    case Relay::PinResult::kAllLent: refusal_ = Relay::all_lent_error(upstream); break;
+    case Relay::PinResult::kAllLent: refusal_ = Relay::all_lent_error(backend); break;
   }
   return Step::kRefused;
 }
 
-void Invalidations::ask_to_track(Session& session, Backend& backend, Connection& connection) {
+void Invalidations::ask_to_track(Session& session, Source& source, Connection& connection) {
   const Tracking& tracking = *session.tracking;
   const bool adds = tracking.change != nullptr && (connection.told != 0 || !tracking.is_on);
   const TrackingOptions& options =
@@ -179,8 +177,8 @@ void Invalidations::ask_to_track(Session& session, Backend& backend, Connection&
   const auto& prefixes = adds ? tracking.change->prefixes : options.prefixes;
   const bool is_all = !adds && std::ranges::find(prefixes, "") != prefixes.end();
   std::vector<std::string_view> words = {"CLIENT", "TRACKING", "ON"};
-  const bool is_resp2 = &connection == &backend.resp2;
-  const std::string id = std::to_string(backend.resp3_id);
+  const bool is_resp2 = &connection == &source.resp2;
+  const std::string id = std::to_string(source.resp3_id);
   if (is_resp2) words.insert(words.end(), {"REDIRECT", id});
   if (options.broadcasts) words.push_back("BCAST");
   for (const std::string& prefix : prefixes) {
@@ -197,17 +195,17 @@ void Invalidations::ask_to_track(Session& session, Backend& backend, Connection&
   connection.asked = tracking.version;
 }
 
-void Invalidations::on_answer(Session& session, const Upstream& upstream,
+void Invalidations::on_answer(Session& session, const Backend& backend,
                               const link::Pending& question, std::string_view answer) {
   if (session.tracking == nullptr) return;
   Tracking& tracking = *session.tracking;
-  Backend& backend = backend_of(session, upstream);
-  Connection& connection = question.detail == kTrackResp2 ? backend.resp2 : backend.resp3;
+  Source& source = source_of(session, backend);
+  Connection& connection = question.detail == kTrackResp2 ? source.resp2 : source.resp3;
   connection.is_asked = false;
   if (answer.starts_with('+')) {
-    on_tracked(session, backend, connection);
+    on_tracked(session, source, connection);
   } else if (answer.starts_with(':')) {
-    backend.resp3_id = base::parse_integer<uint64_t>(text_of_line(answer)).value_or(0);
+    source.resp3_id = base::parse_integer<uint64_t>(text_of_line(answer)).value_or(0);
   } else if (!answer.empty() && (tracking.change != nullptr || session.has_steps() ||
                                  session.wait == session::Wait::kQuestion)) {
     tracking.refusal = text_of_line(answer);
@@ -215,38 +213,37 @@ void Invalidations::on_answer(Session& session, const Upstream& upstream,
   if (session.has_steps()) relay_.go_on_later(session);
 }
 
-void Invalidations::on_tracked(Session& session, Backend& backend, Connection& connection) {
+void Invalidations::on_tracked(Session& session, Source& source, Connection& connection) {
   const Tracking& tracking = *session.tracking;
   connection.told = connection.asked;
   const auto& options = tracking.change != nullptr ? tracking.change->options : tracking.options;
   if (!options.broadcasts) return;
   // The client has changed its protocol: the other one would tell everything a second time.
-  Connection& other = &connection == &backend.resp2 ? backend.resp3 : backend.resp2;
+  Connection& other = &connection == &source.resp2 ? source.resp3 : source.resp2;
   if (std::exchange(other.told, 0) != 0) {
     bytes_.clear();
     wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
     relay_.forward_quietly(session, *other.link, bytes_, session.database);
   }
-  if (std::exchange(backend.is_deaf, false)) invalidate(session, slot_behind(backend), {});
+  if (std::exchange(source.is_deaf, false)) invalidate(session, slot_behind(source), {});
 }
 
-Invalidations::Verdict Invalidations::pick(Session& session, const Upstream& upstream,
-                                           Link*& link) {
+Invalidations::Verdict Invalidations::pick(Session& session, const Backend& backend, Link*& link) {
   Tracking& tracking = *session.tracking;
   if (!tracking.refusal.empty()) return Verdict::kRefused;
-  Backend& backend = backend_of(session, upstream);
-  switch (prepare(session, backend)) {
+  Source& source = source_of(session, backend);
+  switch (prepare(session, source)) {
     case Step::kReady: break;
     case Step::kAsked:
       if (!session.has_steps()) session.wait = session::Wait::kQuestion;
       return Verdict::kWait;
     case Step::kCrowded:
-      relay_.wait_to_open(session, *relay_.upstream(upstream.number()));
+      relay_.wait_to_open(session, *relay_.backend(backend.number()));
       return Verdict::kWait;
     case Step::kUnavailable: return Verdict::kUnavailable;
     case Step::kRefused: tracking.refusal = refusal_; return Verdict::kRefused;
   }
-  link = session.flavor == Flavor::kResp3 ? backend.resp3.link : backend.resp2.link;
+  link = session.flavor == Flavor::kResp3 ? source.resp3.link : source.resp2.link;
   return !session.has_steps() && relay_.waits_for(session, *link) ? Verdict::kWait
                                                                   : Verdict::kReady;
 }
@@ -255,21 +252,21 @@ Invalidations::Verdict Invalidations::pick(Session& session, const Upstream& ups
 
 void Invalidations::say_caching(Session& session, Link& link) {
   if (session.tracking == nullptr || !session.tracking->caching) return;
-  Backend* backend = session.tracking->find(link);
+  Source* source = session.tracking->find(link);
   // It may have been said already: the command had to wait after all.
-  if (backend == nullptr || backend->caching_at == link.requests().end()) return;
+  if (source == nullptr || source->caching_at == link.requests().end()) return;
   bytes_.clear();
   wire::append_command(bytes_,
                        {"CLIENT", "CACHING", session.tracking->options.opts_in ? "YES" : "NO"});
   relay_.forward_quietly(session, link, bytes_, session.database);
-  backend->caching_at = link.requests().end();
+  source->caching_at = link.requests().end();
 }
 
 void Invalidations::end_caching(Session& session) {
   session.tracking->caching = false;
-  for (Backend& backend : session.tracking->backends) {
-    const auto said_at = std::exchange(backend.caching_at, std::nullopt);
-    for (Link* link : {backend.resp2.link, backend.resp3.link}) {
+  for (Source& source : session.tracking->sources) {
+    const auto said_at = std::exchange(source.caching_at, std::nullopt);
+    for (Link* link : {source.resp2.link, source.resp3.link}) {
       if (!said_at || link == nullptr || link->requests().end() != *said_at) continue;
       // The command was refused. It is not to be about the next one.
       bytes_.clear();
@@ -282,33 +279,33 @@ void Invalidations::end_caching(Session& session) {
 // --- what backends tell ---
 
 void Invalidations::on_reply(Session& session, const Link& link, uint32_t slot) {
-  if (Backend* backend = session.tracking->find(link)) backend->last_slot = slot;
+  if (Source* source = session.tracking->find(link)) source->last_slot = slot;
 }
 
 /// The last reply that may have what a change is about that is told now.
-std::optional<uint32_t> Invalidations::slot_behind(const Backend& backend) const {
-  if (backend.resp2.link != nullptr) {
-    const auto& pendings = backend.resp2.link->pendings();
+std::optional<uint32_t> Invalidations::slot_behind(const Source& source) const {
+  if (source.resp2.link != nullptr) {
+    const auto& pendings = source.resp2.link->pendings();
     for (uint32_t i = pendings.size(); i-- > 0;) {
       if (pendings[i].is_blocking) continue;
       if (const auto slot = relay_.slot_of(pendings[i])) return slot;
     }
   }
-  return backend.last_slot;
+  return source.last_slot;
 }
 
 void Invalidations::on_push(const Link& link, const link::ReplyPiece& piece) {
   Session* session = relay_.find_session(link.owner);
   if (session == nullptr || session->dead || session->tracking == nullptr) return;
-  Backend* backend = session->tracking->find(link);
-  if (backend == nullptr) return;
+  Source* source = session->tracking->find(link);
+  if (source == nullptr) return;
   std::string_view message = piece.view();
   std::string whole;
   if (!piece.whole()) {
     // So many keys that it may as well be all of them.
-    if (backend->held.size() <= limits::kSubscriberOutput) backend->held.append(message);
+    if (source->held.size() <= limits::kSubscriberOutput) source->held.append(message);
     if (!piece.last) return;
-    whole = std::exchange(backend->held, {});
+    whole = std::exchange(source->held, {});
     message = whole;
     if (whole.size() > limits::kSubscriberOutput) message = message.substr(0, kInvalidate.size());
   }
@@ -316,26 +313,26 @@ void Invalidations::on_push(const Link& link, const link::ReplyPiece& piece) {
   if (!session->tracking->is_on) return;  // what it reads from now on is newer
   message.remove_prefix(kInvalidate.size());
   const bool names_keys = message.starts_with('*') && !message.starts_with("*-1");
-  invalidate(*session, slot_behind(*backend), names_keys ? message : std::string_view{});
+  invalidate(*session, slot_behind(*source), names_keys ? message : std::string_view{});
 }
 
 void Invalidations::on_link_lost(Session& session, const Link& link) {
   if (session.tracking == nullptr) return;
-  Backend* backend = session.tracking->find(link);
-  if (backend == nullptr) return;
-  const bool heard = backend->resp3.link == &link;
-  const Connection lost = std::exchange(heard ? backend->resp3 : backend->resp2, {});
-  backend->caching_at.reset();
+  Source* source = session.tracking->find(link);
+  if (source == nullptr) return;
+  const bool heard = source->resp3.link == &link;
+  const Connection lost = std::exchange(heard ? source->resp3 : source->resp2, {});
+  source->caching_at.reset();
   if (heard) {
-    backend->resp3_id = 0;
-    backend->held.clear();
+    source->resp3_id = 0;
+    source->held.clear();
     // What changes of what was read on the other one would be told to nobody.
-    if (backend->resp2.link != nullptr) relay_.give_up(*backend->resp2.link);
+    if (source->resp2.link != nullptr) relay_.give_up(*source->resp2.link);
   }
   if (lost.told == 0 || !session.tracking->is_on) return;
-  const auto behind = std::exchange(backend->last_slot, std::nullopt);
+  const auto behind = std::exchange(source->last_slot, std::nullopt);
   if (behind || session.tracking->options.broadcasts) invalidate(session, behind, {});
-  note_deaf(session, *backend);
+  note_deaf(session, *source);
 }
 
 void Invalidations::on_keys_moved(uint32_t pool) {
@@ -343,14 +340,14 @@ void Invalidations::on_keys_moved(uint32_t pool) {
   relay_.for_each_session([&](Session& session) {
     if (session.pool != pool || session.dead || session.tracking == nullptr) return;
     if (!session.tracking->is_on) return;
-    std::erase_if(session.tracking->backends, [this](const Backend& backend) {
-      return backend.resp2.link == nullptr && backend.resp3.link == nullptr &&
-             relay_.upstream(backend.upstream)->removed();
+    std::erase_if(session.tracking->sources, [this](const Source& source) {
+      return source.resp2.link == nullptr && source.resp3.link == nullptr &&
+             relay_.backend(source.backend)->removed();
     });
     invalidate(session, last_opened(session), {});
     for (const cluster::BackendId member : relay_.pool(pool).plan->members) {
-      Backend& backend = backend_of(session, *relay_.upstream(member));
-      if (backend.resp3.link == nullptr) note_deaf(session, backend);
+      Source& source = source_of(session, *relay_.backend(member));
+      if (source.resp3.link == nullptr) note_deaf(session, source);
     }
   });
 }
@@ -366,10 +363,10 @@ std::optional<uint32_t> Invalidations::last_opened(const Session& session) {
 
 // --- BCAST ---
 
-void Invalidations::note_deaf(const Session& session, Backend& backend) {
+void Invalidations::note_deaf(const Session& session, Source& source) {
   if (!session.tracking->options.broadcasts) return;
-  backend.is_deaf = true;
-  const std::pair entry(session.id, backend.upstream);
+  source.is_deaf = true;
+  const std::pair entry(session.id, source.backend);
   if (std::ranges::find(deaf_, entry) == deaf_.end()) deaf_.push_back(entry);
   relay_.wake_in(std::chrono::milliseconds(1));
 }
@@ -378,13 +375,13 @@ void Invalidations::revive() {
   bool is_any_there = false;
   std::erase_if(deaf_, [&](const auto& entry) {
     Session* session = relay_.find_session(entry.first);
-    const Upstream& upstream = *relay_.upstream(entry.second);
+    const Backend& backend = *relay_.backend(entry.second);
     if (session == nullptr || session->dead || session->tracking == nullptr) return true;
-    if (!session->tracking->options.broadcasts || upstream.removed()) return true;
-    if (!upstream.available()) return false;  // once it is, this is called
+    if (!session->tracking->options.broadcasts || backend.removed()) return true;
+    if (!backend.available()) return false;  // once it is, this is called
     is_any_there = true;
     if (session->tracking->change != nullptr) return false;
-    return prepare(*session, backend_of(*session, upstream)) == Step::kReady;
+    return prepare(*session, source_of(*session, backend)) == Step::kReady;
   });
   if (is_any_there && !deaf_.empty()) relay_.wake_in(kReviveEvery);
 }

@@ -58,16 +58,16 @@ class Invalidations {
   void turn_off(Session& session);
 
   // Of sessions that track.
-  /// The connection that its next command to `upstream` takes. kRefused: tracking->refusal says
+  /// The connection that its next command to `backend` takes. kRefused: tracking->refusal says
   /// why.
-  Verdict pick(Session& session, const link::Upstream& upstream, link::Link*& link);
+  Verdict pick(Session& session, const link::Backend& backend, link::Link*& link);
   /// Before a command is sent there: CLIENT CACHING, if the client has said it.
   void say_caching(Session& session, link::Link& link);
   /// The command, or the transaction, that it was about has been sent, or refused.
   void end_caching(Session& session);
 
   /// A question of this class was answered; nothing: it will not be.
-  void on_answer(Session& session, const link::Upstream& upstream, const link::Pending& question,
+  void on_answer(Session& session, const link::Backend& backend, const link::Pending& question,
                  std::string_view answer);
   /// A reply to the command of that slot, or a part of it, came on `link`.
   static void on_reply(Session& session, const link::Link& link, uint32_t slot);
@@ -84,23 +84,23 @@ class Invalidations {
   bool deliver_due();
 
  private:
-  using Backend = Tracking::Backend;
+  using Source = Tracking::Source;
   using Connection = Tracking::Connection;
   /// What a backend is asked: Pending::detail.
   enum Question : uint32_t { kTrackResp2, kTrackResp3, kClientId };
   enum class Step : uint8_t { kReady, kAsked, kCrowded, kUnavailable, kRefused };
 
-  static Backend& backend_of(Session& session, const link::Upstream& upstream);
+  static Source& source_of(Session& session, const link::Backend& backend);
   static std::optional<uint32_t> last_opened(const Session& session);
-  Step prepare(Session& session, Backend& backend);
-  Step open(Session& session, const Backend& backend, link::Flavor flavor, Connection& connection);
-  void ask_to_track(Session& session, Backend& backend, Connection& connection);
-  void on_tracked(Session& session, Backend& backend, Connection& connection);
+  Step prepare(Session& session, Source& source);
+  Step open(Session& session, const Source& source, link::Flavor flavor, Connection& connection);
+  void ask_to_track(Session& session, Source& source, Connection& connection);
+  void on_tracked(Session& session, Source& source, Connection& connection);
   void undo(Session& session);
   void give_up(Session& session, const Connection& connection);
-  void note_deaf(const Session& session, Backend& backend);
+  void note_deaf(const Session& session, Source& source);
 
-  std::optional<uint32_t> slot_behind(const Backend& backend) const;
+  std::optional<uint32_t> slot_behind(const Source& source) const;
   static bool may_leave(const Session& session, std::optional<uint32_t> behind);
   void invalidate(Session& session, std::optional<uint32_t> behind, std::string_view keys);
   void tell(Session& session, std::string_view keys);
@@ -109,7 +109,7 @@ class Invalidations {
 
   Relay& relay_;
   std::vector<base::SlabId> waiting_;  // sessions that are to be told something later
-  // BCAST: sessions, and the upstreams that tell them nothing now.
+  // BCAST: sessions, and the backends that tell them nothing now.
   std::vector<std::pair<base::SlabId, uint32_t>> deaf_;
   std::string bytes_;
   std::string refusal_;

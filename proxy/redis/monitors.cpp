@@ -8,7 +8,7 @@
 
 namespace quorate::relay {
 
-using link::Upstream;
+using link::Backend;
 using session::Monitor;
 
 namespace {
@@ -32,9 +32,9 @@ bool is_of_proxies(std::string_view line) {
 
 }  // namespace
 
-Monitors::Feed* Monitors::feed_of(Session& session, const Upstream& upstream) {
+Monitors::Feed* Monitors::feed_of(Session& session, const Backend& backend) {
   for (Feed& feed : session.monitor->feeds) {
-    if (feed.link->upstream() == upstream.number()) return &feed;
+    if (feed.link->backend() == backend.number()) return &feed;
   }
   return nullptr;
 }
@@ -69,18 +69,18 @@ bool Monitors::listen_to_all(Session& session) {
     if (!monitor.has_begun) session.wait = session::Wait::kQuestion;
   };
   for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
-    Upstream& upstream = *relay_.upstream(member);
-    if (const Feed* feed = feed_of(session, upstream)) {
+    Backend& backend = *relay_.backend(member);
+    if (const Feed* feed = feed_of(session, backend)) {
       if (!feed->is_told) wait_for_answer();
       continue;
     }
     link::Link* link = nullptr;
-    switch (relay_.lend(session, upstream, link::Flavor::kResp2, link)) {
+    switch (relay_.lend(session, backend, link::Flavor::kResp2, link)) {
       case Relay::PinResult::kUnavailable: continue;
-      case Relay::PinResult::kAllLent: refusal_ = Relay::all_lent_error(upstream); return waits;
+      case Relay::PinResult::kAllLent: refusal_ = Relay::all_lent_error(backend); return waits;
       case Relay::PinResult::kWait:
         waits = true;
-        if (!monitor.has_begun) relay_.wait_to_open(session, upstream);
+        if (!monitor.has_begun) relay_.wait_to_open(session, backend);
         continue;
       case Relay::PinResult::kPinned: break;
     }
@@ -103,10 +103,10 @@ void Monitors::end(Session& session) {
   for (const Feed& feed : monitor->feeds) relay_.give_up(*feed.link);
 }
 
-void Monitors::on_answer(Session& session, const Upstream& upstream, std::string_view answer) {
+void Monitors::on_answer(Session& session, const Backend& backend, std::string_view answer) {
   if (session.monitor == nullptr || answer.empty()) return;
   if (answer.starts_with('+')) {
-    if (Feed* feed = feed_of(session, upstream)) feed->is_told = true;
+    if (Feed* feed = feed_of(session, backend)) feed->is_told = true;
   } else if (session.monitor->has_begun) {
     relay_.end_session(session.id, answer);
   } else {
@@ -141,11 +141,11 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   if (feed == feeds.end()) return;
   const bool was_told = feed->is_told;
   feeds.erase(feed);
-  const Upstream& upstream = *relay_.upstream(link.upstream());
-  if (!was_told || !session.monitor->has_begun || upstream.removed()) return;
+  const Backend& backend = *relay_.backend(link.backend());
+  if (!was_told || !session.monitor->has_begun || backend.removed()) return;
   std::string error;
   wire::append_error(
-      error, "ERR backend " + upstream.label() + " lost: what it is told is not shown any more");
+      error, "ERR backend " + backend.label() + " lost: what it is told is not shown any more");
   relay_.end_session(session.id, error, true);
 }
 

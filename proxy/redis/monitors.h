@@ -41,7 +41,7 @@ class Monitors {
   void end(Session& session);
 
   /// A backend's answer to MONITOR; nothing: there will be none.
-  void on_answer(Session& session, const link::Upstream& upstream, std::string_view answer);
+  void on_answer(Session& session, const link::Backend& backend, std::string_view answer);
   /// A line, or a piece of one, on a connection that is lent. False: it is of no monitor.
   bool on_line(const link::Link& link, const link::ReplyPiece& piece);
   void on_link_lost(Session& session, const link::Link& link);
@@ -51,7 +51,7 @@ class Monitors {
  private:
   using Feed = session::Monitor::Feed;
 
-  static Feed* feed_of(Session& session, const link::Upstream& upstream);
+  static Feed* feed_of(Session& session, const link::Backend& backend);
   bool listen_to_all(Session& session);
 
   Relay& relay_;

@@ -31,14 +31,14 @@ void Publications::send() {
 }
 
 link::Link* Publications::link_for(std::string_view channel) {
-  const auto ready = [this](link::Upstream& upstream) {
-    link::Link* link = relay_.versioned_link(upstream);
+  const auto ready = [this](link::Backend& backend) {
+    link::Link* link = relay_.versioned_link(backend);
     return link != nullptr && link->state() == link::LinkState::kReady ? link : nullptr;
   };
   PoolRuntime& pool = relay_.pool(pool_);
-  if (link::Link* link = ready(relay_.upstream_for(pool, channel))) return link;
+  if (link::Link* link = ready(relay_.backend_for(pool, channel))) return link;
   for (const cluster::BackendId backend : pool.plan->members) {
-    if (link::Link* link = ready(*relay_.upstream(backend))) return link;
+    if (link::Link* link = ready(*relay_.backend(backend))) return link;
   }
   return nullptr;
 }

@@ -84,23 +84,23 @@ uint32_t slot_of_waiting(const Session& session) {
 
 }  // namespace
 
-bool RedisDialect::refuse_pin(Session& session, const link::Upstream& upstream,
+bool RedisDialect::refuse_pin(Session& session, const link::Backend& backend,
                               Relay::PinResult result) {
   if (result == Relay::PinResult::kAllLent) {
-    return refuse(session, Relay::all_lent_error(upstream));
+    return refuse(session, Relay::all_lent_error(backend));
   }
-  return refuse_pick(session, upstream);
+  return refuse_pick(session, backend);
 }
 
 // A backend without the session's database would run the command in another one: ask before.
 // False: the session waits for the answer, or was refused.
-bool RedisDialect::has_database(Session& session, link::Upstream& upstream) {
-  if (upstream.knows_database(session.database)) return true;
+bool RedisDialect::has_database(Session& session, link::Backend& backend) {
+  if (backend.knows_database(session.database)) return true;
   const auto inquiry = inquiries_.find(session.client_id);
   const bool was_refused = inquiry != inquiries_.end() && !inquiry->second.refusal.empty();
-  link::Link* link = was_refused ? nullptr : relay_.question_link(upstream);
+  link::Link* link = was_refused ? nullptr : relay_.question_link(backend);
   if (link == nullptr) {
-    refuse_pick(session, upstream);
+    refuse_pick(session, backend);
   } else {
     relay_.ask_database(session, *link, session.database);
   }
@@ -116,21 +116,21 @@ bool RedisDialect::block(Session& session, const CommandSpec& spec, std::string_
   // Without a key, or with arguments that name none: whichever server it is, it will say so.
   if (keys.empty()) return block_on_one(session, spec, any_to_wait_on(session), raw);
   bool crosses = false;
-  link::Upstream& upstream = *backend_of_keys(session, spec, crosses);
-  const bool elsewhere = session.pin != nullptr && session.pin->upstream() != upstream.number();
+  link::Backend& backend = *backend_of_keys(session, spec, crosses);
+  const bool elsewhere = session.pin != nullptr && session.pin->backend() != backend.number();
   if (elsewhere && !session.holds_pin) {  // what is in flight there comes first
     session.wait = Wait::kAnswered;
     return false;
   }
-  if (!crosses && !elsewhere) return block_on_one(session, spec, upstream, raw);
+  if (!crosses && !elsewhere) return block_on_one(session, spec, backend, raw);
   if (!pops_from_any(spec.id) || session.holds_pin) return refuse(session, kCrossSlot);
   return block_on_several(session, spec, raw);
 }
 
 // A WATCH keeps its connection, and a session has no second one.
-link::Upstream& RedisDialect::any_to_wait_on(const Session& session) {
-  if (session.holds_pin) return *relay_.upstream(session.pin->upstream());
-  return relay_.any_upstream(relay_.pool(session.pool), session);
+link::Backend& RedisDialect::any_to_wait_on(const Session& session) {
+  if (session.holds_pin) return *relay_.backend(session.pin->backend());
+  return relay_.any_backend(relay_.pool(session.pool), session);
 }
 
 base::Instant RedisDialect::patience_with(std::string_view request) const {
@@ -144,13 +144,13 @@ base::Instant RedisDialect::patience_with(std::string_view request) const {
   return relay_.now() + timeout.value_or(Milliseconds::zero()) + kServerLateness;
 }
 
-bool RedisDialect::block_on_one(Session& session, const CommandSpec& spec, link::Upstream& upstream,
+bool RedisDialect::block_on_one(Session& session, const CommandSpec& spec, link::Backend& backend,
                                 std::string_view raw) {
-  if (!upstream.available()) return refuse_pick(session, upstream);
-  if (!has_database(session, upstream)) return session.wait == Wait::kNone;
-  const auto result = relay_.pin(session, upstream);
+  if (!backend.available()) return refuse_pick(session, backend);
+  if (!has_database(session, backend)) return session.wait == Wait::kNone;
+  const auto result = relay_.pin(session, backend);
   if (result == Relay::PinResult::kWait) return false;
-  if (result != Relay::PinResult::kPinned) return refuse_pin(session, upstream, result);
+  if (result != Relay::PinResult::kPinned) return refuse_pin(session, backend, result);
   relay_.select_database(*session.pin, session.database);
   relay_.invalidations().say_caching(session, *session.pin);
   if (spec.id == RedisCommand::kWait) say_quietly(session, "PING");
@@ -180,11 +180,11 @@ bool RedisDialect::block_on_several(Session& session, const CommandSpec& spec,
   }
   auto blocked = std::make_unique<BlockedCommand>();
   for (const auto key : keys) {
-    link::Upstream& upstream = relay_.upstream_for(pool, request_.arguments[key.index]);
-    if (!has_database(session, upstream)) return session.wait == Wait::kNone;
-    const uint32_t group = pool.plan->group_of(request_.arguments[key.index], upstream.number());
+    link::Backend& backend = relay_.backend_for(pool, request_.arguments[key.index]);
+    if (!has_database(session, backend)) return session.wait == Wait::kNone;
+    const uint32_t group = pool.plan->group_of(request_.arguments[key.index], backend.number());
     if (blocked->runs.empty() || blocked->runs.back().group != group) {
-      blocked->runs.push_back({.upstream = upstream.number(), .group = group, .keys = {}});
+      blocked->runs.push_back({.backend = backend.number(), .group = group, .keys = {}});
     }
     blocked->runs.back().keys.push_back(key.index);
   }
@@ -218,7 +218,7 @@ bool RedisDialect::wait_for_replicas(Session& session, const CommandSpec& spec,
   const auto& without_slots = pool.plan->without_slots;  // and, maybe, without replicas
   for (const cluster::BackendId member : pool.plan->members) {
     if (std::ranges::find(without_slots, member) != without_slots.end()) continue;
-    blocked->runs.push_back({.upstream = member, .group = member, .keys = {}});
+    blocked->runs.push_back({.backend = member, .group = member, .keys = {}});
   }
   blocked->words.assign(request_.arguments.begin(), request_.arguments.end());
   blocked->is_wait = true;
@@ -249,18 +249,18 @@ void RedisDialect::go_on(Session& session) {
     return end_waiting(session);
   }
   const auto& run = blocked.runs[all_asked ? blocked.turn % blocked.runs.size() : blocked.next];
-  link::Upstream& upstream = *relay_.upstream(run.upstream);
-  const auto result = relay_.pin(session, upstream, 1);
+  link::Backend& backend = *relay_.backend(run.backend);
+  const auto result = relay_.pin(session, backend, 1);
   if (result == Relay::PinResult::kWait) return;
   if (result != Relay::PinResult::kPinned) {
     text_.clear();
     if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
       wire::append_error(text_, std::exchange(session.tracking->refusal, {}));
     } else if (result == Relay::PinResult::kAllLent) {
-      wire::append_error(text_, Relay::all_lent_error(upstream));
+      wire::append_error(text_, Relay::all_lent_error(backend));
     } else {
       if (relay_.hang_up(session)) return;
-      append_end(text_, upstream, {}, RequestEnd::kNotExecuted);
+      append_end(text_, backend, {}, RequestEnd::kNotExecuted);
     }
     return relay_.end_rounds(session, text_);
   }
@@ -402,7 +402,7 @@ void RedisDialect::unblock(Session& session, bool with_error) {
     return;
   // A step that does not wait is answered soon; that is when it ends.
   if (!pin->pendings().back().is_blocking) return;
-  link::Link* link = relay_.question_link(*relay_.upstream(pin->upstream()));
+  link::Link* link = relay_.question_link(*relay_.backend(pin->backend()));
   // A server that does not say who we are, or cannot be asked: then only the connection's end
   // helps, and the client is told that the outcome is unknown.
   if (link == nullptr || pin->client_id() == 0) return relay_.lose_pin(session);
@@ -442,7 +442,7 @@ void RedisDialect::stop_waiting(Session& session) {
   const bool is_open =
       pin->state() == link::LinkState::kReady || pin->state() == link::LinkState::kRetiring;
   if (!is_open) return;  // asked when it is
-  link::Link* link = relay_.question_link(*relay_.upstream(pin->upstream()));
+  link::Link* link = relay_.question_link(*relay_.backend(pin->backend()));
   if (link == nullptr || pin->client_id() == 0) return relay_.kill(session);
   ask_to_unblock(session, *link, true);
 }

@@ -78,12 +78,12 @@ RedisDialect::RedisDialect(Relay& relay) : relay_(relay) {}
 // --- to one backend ---
 
 // pick_link(), and the link speaks of the session's database when it returns kLink.
-Relay::Pick RedisDialect::pick_for_database(Session& session, link::Upstream& upstream,
+Relay::Pick RedisDialect::pick_for_database(Session& session, link::Backend& backend,
                                             Relay::Use use, link::Link*& link) {
-  const auto pick = relay_.pick_link(session, upstream, use, link);
+  const auto pick = relay_.pick_link(session, backend, use, link);
   if (pick != Relay::Pick::kLink) return pick;
   if (session.database != link->database()) [[unlikely]] {
-    if (!upstream.knows_database(session.database)) {
+    if (!backend.knows_database(session.database)) {
       // A backend without this database would run the command in another one: ask before.
       const auto inquiry = inquiries_.find(session.client_id);
       if (inquiry != inquiries_.end() && !inquiry->second.refusal.empty()) {
@@ -99,22 +99,22 @@ Relay::Pick RedisDialect::pick_for_database(Session& session, link::Upstream& up
   return pick;
 }
 
-bool RedisDialect::send_to(Session& session, const CommandSpec& spec, link::Upstream& upstream,
+bool RedisDialect::send_to(Session& session, const CommandSpec& spec, link::Backend& backend,
                            std::string_view raw, uint8_t shape) {
   const auto use = raw.size() > limits::kReadBytes ? Relay::Use::kLarge : Relay::Use::kAny;
-  return send_for(session, spec, upstream, use, raw, shape);
+  return send_for(session, spec, backend, use, raw, shape);
 }
 
-bool RedisDialect::send_for(Session& session, const CommandSpec& spec, link::Upstream& upstream,
+bool RedisDialect::send_for(Session& session, const CommandSpec& spec, link::Backend& backend,
                             Relay::Use use, std::string_view raw, uint8_t shape) {
   link::Link* link = nullptr;
   // Clients send these to a server that runs a long script, and such a server refuses SELECT.
   const bool needs_no_database =
       spec.id == RedisCommand::kPing || spec.id == RedisCommand::kFunctionStats;
-  switch (needs_no_database ? relay_.pick_link(session, upstream, use, link)
-                            : pick_for_database(session, upstream, use, link)) {
+  switch (needs_no_database ? relay_.pick_link(session, backend, use, link)
+                            : pick_for_database(session, backend, use, link)) {
     case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse_pick(session, upstream);
+    case Relay::Pick::kUnavailable: return refuse_pick(session, backend);
     case Relay::Pick::kLink: break;
   }
   if (spec.id == RedisCommand::kConfigGet) {
@@ -151,9 +151,9 @@ void RedisDialect::forward_config_get(Session& session, link::Link& link, std::s
     const uint8_t key = wire::lone_key_of(spec.id);
     const wire::CommandForm form = form_of(spec);
     if (key != 0 && form.is_known) [[likely]] {
-      link::Upstream& upstream =
-          relay_.upstream_for_one(relay_.pool(session.pool), request_.arguments[key]);
-      link::Link* link = upstream.plain_link(session.flavor, session.id.place);
+      link::Backend& backend =
+          relay_.backend_for_one(relay_.pool(session.pool), request_.arguments[key]);
+      link::Link* link = backend.plain_link(session.flavor, session.id.place);
       if (link != nullptr && link->has_room() && link->database() == session.database) [[likely]] {
         session.last_command = static_cast<uint16_t>(spec.id);
         relay_.forward(session, *link, raw.data(), raw.size(),
@@ -229,9 +229,8 @@ bool RedisDialect::dispatch_permitted(Session& session, const CommandSpec& spec,
   }
   const uint8_t key = wire::lone_key_of(spec.id);
   if (key == 0) return route(session, spec, raw);
-  link::Upstream& upstream =
-      relay_.upstream_for(relay_.pool(session.pool), request_.arguments[key]);
-  return send_to(session, spec, upstream, raw, kAsIs);
+  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), request_.arguments[key]);
+  return send_to(session, spec, backend, raw, kAsIs);
 }
 
 // A line is sent on as an array, framed again, so that what follows sees one kind of command only.
@@ -327,14 +326,14 @@ bool RedisDialect::refuse_form(Session& session, std::string_view container) {
                              .append(" HELP."));
 }
 
-bool RedisDialect::refuse_pick(Session& session, const link::Upstream& upstream) {
+bool RedisDialect::refuse_pick(Session& session, const link::Backend& backend) {
   const auto inquiry = inquiries_.find(session.client_id);
   if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
     return refuse(session, std::exchange(session.tracking->refusal, {}));
   }
-  if (session.side_deadline == relay_.now() && upstream.available()) {
+  if (session.side_deadline == relay_.now() && backend.available()) {
     return refuse(session,
-                  "ERR all side_connections to backend " + upstream.label() + " are in use");
+                  "ERR all side_connections to backend " + backend.label() + " are in use");
   }
   if (inquiry != inquiries_.end() && !inquiry->second.refusal.empty()) {
     text_ = std::move(inquiry->second.refusal);
@@ -344,23 +343,23 @@ bool RedisDialect::refuse_pick(Session& session, const link::Upstream& upstream)
   } else {
     if (relay_.hang_up(session, true)) return true;
     text_.clear();
-    append_end(text_, upstream, {}, RequestEnd::kNotExecuted);
+    append_end(text_, backend, {}, RequestEnd::kNotExecuted);
   }
   relay_.reply_own_error(session, text_);
   return true;
 }
 
-void RedisDialect::append_end(std::string& out, const link::Upstream& upstream,
-                              const link::Pending&, RequestEnd end) {
+void RedisDialect::append_end(std::string& out, const link::Backend& backend, const link::Pending&,
+                              RequestEnd end) {
   switch (end) {
     case RequestEnd::kNotExecuted:
-      out.append("-ERR backend ").append(upstream.label()).append(" unavailable\r\n");
+      out.append("-ERR backend ").append(backend.label()).append(" unavailable\r\n");
       return;
     case RequestEnd::kTimedOut:
-      out.append("-ERR backend ").append(upstream.label()).append(" timed out\r\n");
+      out.append("-ERR backend ").append(backend.label()).append(" timed out\r\n");
       return;
     case RequestEnd::kUnknown:
-      out.append("-INDETERMINATE backend ").append(upstream.label());
+      out.append("-INDETERMINATE backend ").append(backend.label());
       out.append(": outcome unknown\r\n");
       return;
   }
@@ -414,13 +413,13 @@ size_t RedisDialect::begin_large(Session& session, const char* begin, const char
                                 to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
   if (!by_one_key && !any_key_will_do) return hold();
 
-  link::Upstream& upstream = by_one_key ? relay_.upstream_for(pool, arguments[spec->single_key])
-                                        : *relay_.upstream(pool.plan->members.front());
+  link::Backend& backend = by_one_key ? relay_.backend_for(pool, arguments[spec->single_key])
+                                      : *relay_.backend(pool.plan->members.front());
   link::Link* link = nullptr;
-  switch (pick_for_database(session, upstream, Relay::Use::kLarge, link)) {
+  switch (pick_for_database(session, backend, Relay::Use::kLarge, link)) {
     case Relay::Pick::kWait: return 0;
     case Relay::Pick::kUnavailable:
-      refuse_pick(session, upstream);
+      refuse_pick(session, backend);
       start(session::LargeInput::Sink::kNowhere);
       return request_.size;
     case Relay::Pick::kLink: break;
@@ -473,7 +472,7 @@ bool RedisDialect::route(Session& session, const CommandSpec& spec, std::string_
       return split(session, spec, route, 2, raw);
     case RouteClass::kByCursor: return scan(session, spec, raw);
     case RouteClass::kAnyBackend: {
-      link::Upstream& any = relay_.any_upstream(pool, session);
+      link::Backend& any = relay_.any_backend(pool, session);
       // Asked what runs it must not wait behind that.
       if (spec.id == RedisCommand::kFunctionStats && lets_wait(session, any) &&
           relay_.keep_side_ready(session, any)) {
@@ -538,19 +537,18 @@ bool RedisDialect::to_keys_backend(Session& session, const CommandSpec& spec,
   // Without a key, or with arguments that name none: whichever server it is, it will say so. A
   // script without keys runs where all of them do: what it keeps for itself, it finds again.
   if (keys.empty()) {
-    link::Upstream& any = is_script ? first_upstream(pool) : relay_.any_upstream(pool, session);
+    link::Backend& any = is_script ? first_backend(pool) : relay_.any_backend(pool, session);
     return is_script ? run_script(session, spec, any, raw) : to_one(session, spec, any, raw);
   }
-  link::Upstream& upstream = relay_.upstream_for(pool, arguments[keys.front()]);
+  link::Backend& backend = relay_.backend_for(pool, arguments[keys.front()]);
   if (pool.plan->members.size() > 1) {
     for (const auto key : keys) {
-      if (&relay_.upstream_for(pool, arguments[key.index]) != &upstream) {
+      if (&relay_.backend_for(pool, arguments[key.index]) != &backend) {
         return refuse(session, kCrossSlot);
       }
     }
   }
-  return is_script ? run_script(session, spec, upstream, raw)
-                   : to_one(session, spec, upstream, raw);
+  return is_script ? run_script(session, spec, backend, raw) : to_one(session, spec, backend, raw);
 }
 
 /// False: it is none that was forwarded whole.
@@ -572,57 +570,55 @@ std::optional<std::string> RedisDialect::first_key_of(std::string_view request) 
   return std::string(framed.arguments[keys.front()]);
 }
 
-link::Upstream* RedisDialect::home_of(PoolRuntime& pool, std::string_view request) {
+link::Backend* RedisDialect::home_of(PoolRuntime& pool, std::string_view request) {
   const auto key = first_key_of(request);
-  return key ? &relay_.upstream_for(pool, *key) : nullptr;
+  return key ? &relay_.backend_for(pool, *key) : nullptr;
 }
 
-link::Upstream& RedisDialect::first_upstream(PoolRuntime& pool) {
+link::Backend& RedisDialect::first_backend(PoolRuntime& pool) {
   for (const cluster::BackendId member : pool.plan->members) {
-    if (relay_.upstream(member)->available()) return *relay_.upstream(member);
+    if (relay_.backend(member)->available()) return *relay_.backend(member);
   }
-  return *relay_.upstream(pool.plan->members.front());
+  return *relay_.backend(pool.plan->members.front());
 }
 
-bool RedisDialect::run_script(Session& session, const CommandSpec& spec, link::Upstream& upstream,
+bool RedisDialect::run_script(Session& session, const CommandSpec& spec, link::Backend& backend,
                               std::string_view raw) {
   note_script_command(session, spec);
-  switch (prepare_script(session, spec, upstream)) {
+  switch (prepare_script(session, spec, backend)) {
     case Prepared::kReady: break;
     case Prepared::kWait: return false;
     case Prepared::kRefused: return true;
   }
   // PING and SCRIPT KILL will not get past it, and not connect either.
-  if (relay_.pool(session.pool).plan->members.size() == 1)
-    relay_.keep_side_ready(session, upstream);
-  return to_one(session, spec, upstream, raw);
+  if (relay_.pool(session.pool).plan->members.size() == 1) relay_.keep_side_ready(session, backend);
+  return to_one(session, spec, backend, raw);
 }
 
 uint8_t RedisDialect::shape_of(RedisCommand command) {
   return is_evalsha(command) ? kRepeat : kAsIs;
 }
 
-bool RedisDialect::to_one(Session& session, const CommandSpec& spec, link::Upstream& upstream,
+bool RedisDialect::to_one(Session& session, const CommandSpec& spec, link::Backend& backend,
                           std::string_view raw) {
-  return send_to(session, spec, upstream, raw, shape_of(spec.id));
+  return send_to(session, spec, backend, raw, shape_of(spec.id));
 }
 
-Relay::Pick RedisDialect::pick_shared(Session& session, link::Upstream& upstream,
-                                      link::Link*& link) {
-  return pick_for_database(session, upstream, Relay::Use::kShared, link);
+Relay::Pick RedisDialect::pick_shared(Session& session, link::Backend& backend, link::Link*& link) {
+  return pick_for_database(session, backend, Relay::Use::kShared, link);
 }
 
 // To one backend, whose count of receivers is corrected by the clients it cannot see
 // (subscriber_counts.h); not so inside MULTI or a script.
 bool RedisDialect::publish(Session& session, const CommandSpec& spec, std::string_view raw) {
   const std::string_view channel = request_.arguments[1];
-  link::Upstream& upstream = relay_.upstream_for(relay_.pool(session.pool), channel);
-  if (!relay_.facts().subscriber_counts.any_unseen()) return to_one(session, spec, upstream, raw);
+  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), channel);
+  if (!relay_.facts().subscriber_counts.any_unseen()) return to_one(session, spec, backend, raw);
   link::Link* link = nullptr;
   const auto use = raw.size() > limits::kReadBytes ? Relay::Use::kLarge : Relay::Use::kShared;
-  switch (pick_for_database(session, upstream, use, link)) {
+  switch (pick_for_database(session, backend, use, link)) {
     case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse_pick(session, upstream);
+    case Relay::Pick::kUnavailable: return refuse_pick(session, backend);
     case Relay::Pick::kLink: break;
   }
   Join& join = relay_.open_join(session, JoinKind::kReceivers, 1, false);
@@ -643,19 +639,19 @@ bool RedisDialect::to_all(Session& session, const CommandSpec& spec, wire::Reply
   std::set<cluster::BackendId> targets = pool.plan->holders;
   if (may_write(spec)) targets.insert(members.begin(), members.end());
   for (const cluster::BackendId target : targets) {
-    parts_.push_back({.upstream = relay_.upstream(target), .link = nullptr, .keys = 0});
+    parts_.push_back({.backend = relay_.backend(target), .link = nullptr, .keys = 0});
   }
-  if (parts_.empty()) return refuse_pick(session, *relay_.upstream(members.front()));
+  if (parts_.empty()) return refuse_pick(session, *relay_.backend(members.front()));
   const bool kills = spec.id == RedisCommand::kScriptKill || spec.id == RedisCommand::kFunctionKill;
-  const link::Upstream* urgent = kills ? choose_where_to_kill(session) : nullptr;
+  const link::Backend* urgent = kills ? choose_where_to_kill(session) : nullptr;
   for (size_t i = 0; i < parts_.size(); ++i) {
-    const auto use = parts_[i].upstream == urgent ? Relay::Use::kUrgent : Relay::Use::kShared;
+    const auto use = parts_[i].backend == urgent ? Relay::Use::kUrgent : Relay::Use::kShared;
     // A kill needs no database, and a server that runs a long script refuses SELECT.
-    switch (kills ? relay_.pick_link(session, *parts_[i].upstream, use, parts_[i].link)
-                  : pick_for_database(session, *parts_[i].upstream, use, parts_[i].link)) {
+    switch (kills ? relay_.pick_link(session, *parts_[i].backend, use, parts_[i].link)
+                  : pick_for_database(session, *parts_[i].backend, use, parts_[i].link)) {
       case Relay::Pick::kWait: return false;
       case Relay::Pick::kUnavailable:
-        if (!kills || parts_.size() == 1) return refuse_pick(session, *parts_[i].upstream);
+        if (!kills || parts_.size() == 1) return refuse_pick(session, *parts_[i].backend);
         parts_.erase(parts_.begin() + static_cast<std::ptrdiff_t>(i--));  // nothing to kill there
         break;
       case Relay::Pick::kLink: break;
@@ -687,18 +683,18 @@ bool RedisDialect::to_all(Session& session, const CommandSpec& spec, wire::Reply
 /// What ends a script must not wait behind it: it goes where one runs, by all that is known here,
 /// or to all that are there, and one that was ejected, maybe for that. Returned: whom it has to
 /// reach past what keeps others away.
-const link::Upstream* RedisDialect::choose_where_to_kill(const Session& session) {
+const link::Backend* RedisDialect::choose_where_to_kill(const Session& session) {
   const auto busy = std::ranges::find_if(
-      parts_, [&](const Part& part) { return lets_wait(session, *part.upstream); });
+      parts_, [&](const Part& part) { return lets_wait(session, *part.backend); });
   if (busy != parts_.end()) {
     parts_ = {*busy};
-    return parts_.front().upstream;
+    return parts_.front().backend;
   }
-  const auto ejected = std::ranges::find_if(
-      parts_, [](const Part& part) { return part.upstream->merely_ejected(); });
-  if (ejected == parts_.end()) return parts_.size() == 1 ? parts_.front().upstream : nullptr;
+  const auto ejected =
+      std::ranges::find_if(parts_, [](const Part& part) { return part.backend->merely_ejected(); });
+  if (ejected == parts_.end()) return parts_.size() == 1 ? parts_.front().backend : nullptr;
   std::swap(*ejected, parts_.back());  // its connection is lent once all others are there
-  return parts_.back().upstream;
+  return parts_.back().backend;
 }
 
 // MGET, MSET, DEL …: each backend gets one command with its own keys, in the order in which they
@@ -709,7 +705,7 @@ bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route 
   PoolRuntime& pool = relay_.pool(session.pool);
   const PoolPlan& plan = *pool.plan;
   if (plan.members.size() == 1 && !plan.by_slot) {
-    return to_one(session, spec, *relay_.upstream(plan.members.front()), raw);
+    return to_one(session, spec, *relay_.backend(plan.members.front()), raw);
   }
   constexpr uint32_t kNone = UINT32_MAX;
   const size_t groups = plan.by_slot ? cluster::kRedisClusterSlots : relay_.plan().backends.size();
@@ -718,23 +714,23 @@ bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route 
   auto owner = owners_.begin();
   parts_.clear();
   for (size_t i = 1; i < arguments.size(); i += step) {
-    link::Upstream& upstream = relay_.upstream_for(pool, arguments[i]);
-    const uint32_t group = plan.group_of(arguments[i], upstream.number());
+    link::Backend& backend = relay_.backend_for(pool, arguments[i]);
+    const uint32_t group = plan.group_of(arguments[i], backend.number());
     uint32_t& fragment = fragment_of_[group];
     if (fragment == kNone) {
       fragment = static_cast<uint32_t>(parts_.size());
-      parts_.push_back({.upstream = &upstream, .link = nullptr, .keys = 0, .group = group});
+      parts_.push_back({.backend = &backend, .link = nullptr, .keys = 0, .group = group});
     }
     ++parts_[fragment].keys;
     *owner++ = fragment;
   }
   for (const Part& part : parts_) fragment_of_[part.group] = kNone;
-  if (parts_.size() == 1) return to_one(session, spec, *parts_[0].upstream, raw);
+  if (parts_.size() == 1) return to_one(session, spec, *parts_[0].backend, raw);
 
   for (Part& part : parts_) {
-    switch (pick_for_database(session, *part.upstream, Relay::Use::kShared, part.link)) {
+    switch (pick_for_database(session, *part.backend, Relay::Use::kShared, part.link)) {
       case Relay::Pick::kWait: return false;
-      case Relay::Pick::kUnavailable: return refuse_pick(session, *part.upstream);
+      case Relay::Pick::kUnavailable: return refuse_pick(session, *part.backend);
       case Relay::Pick::kLink: break;
     }
   }
@@ -824,7 +820,7 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
   const bool in_part = join.is_write && executed > 0 && join.kind != JoinKind::kFirstSuccess;
   const auto executed_in_part = [&](const Fragment& fragment, std::string_view why) {
     text_ = "INDETERMINATE executed in part: backend ";
-    text_.append(relay_.upstream(fragment.upstream)->label()).append(" ").append(why);
+    text_.append(relay_.backend(fragment.backend)->label()).append(" ").append(why);
     std::string error;
     wire::append_error(error, text_);
     text_ = std::move(error);
@@ -834,7 +830,7 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
     if (in_part && failed->end != FragmentEnd::kUnknown) {
       executed_in_part(*failed, "unavailable");
     } else {
-      append_end(text_, *relay_.upstream(failed->upstream), {}, failed->request_end());
+      append_end(text_, *relay_.backend(failed->backend), {}, failed->request_end());
     }
   } else if (join.is_too_large()) {
     wire::append_error(text_,
@@ -849,7 +845,7 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
     if (!reply.starts_with(':') || !counted) return out.append(relay_.chunks(), reply);
     const bool is_shard = join.opcode == static_cast<uint16_t>(RedisCommand::kSpublish);
     const uint64_t unseen = relay_.facts().subscriber_counts.unseen_receivers(
-        relay_.upstream(join.memory.fragments[0].upstream)->pool(), join.memory.keys, is_shard);
+        relay_.backend(join.memory.fragments[0].backend)->pool(), join.memory.keys, is_shard);
     wire::append_integer(text_, base::saturating_add(*counted, static_cast<int64_t>(unseen)));
   }
   if (text_.empty() && join.kind == JoinKind::kSettings) {

@@ -35,12 +35,12 @@ class RedisDialect final : public Dialect {
   void refuse_held(Session& session) override;
   bool repeat(Session& session, link::Link& link, const link::Pending& pending,
               std::string_view reply) override;
-  void append_end(std::string& out, const link::Upstream& upstream, const link::Pending& pending,
+  void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   RequestEnd end) override;
   void render_join(const Session& session, const Join& join, base::ByteChain& out) override;
-  void on_answer(Session* session, link::Upstream& upstream, const link::Pending& question,
+  void on_answer(Session* session, link::Backend& backend, const link::Pending& question,
                  std::string_view answer) override;
-  void on_no_answer(Session& session, link::Upstream& upstream,
+  void on_no_answer(Session& session, link::Backend& backend,
                     const link::Pending& question) override;
   void on_pin_lost(Session& session) override;
   void forget(Session& session) override;
@@ -72,7 +72,7 @@ class RedisDialect final : public Dialect {
   /// What it kept a connection for is at another node now.
   void on_pin_moved(Session& session);
   /// Whose the request is by the plan of today; nullptr: it names no key.
-  link::Upstream* home_of(PoolRuntime& pool, std::string_view request);
+  link::Backend* home_of(PoolRuntime& pool, std::string_view request);
   /// Of a request that was forwarded: its first key, if it has any.
   static std::optional<std::string> first_key_of(std::string_view request);
   /// Until when an answer to a command that may wait, and is asked now, is to come.
@@ -192,19 +192,19 @@ class RedisDialect final : public Dialect {
   static void render_parts(const Session& session, const Join& join, std::string& out);
 
   bool to_keys_backend(Session& session, const wire::CommandSpec& spec, std::string_view raw);
-  bool run_script(Session& session, const wire::CommandSpec& spec, link::Upstream& upstream,
+  bool run_script(Session& session, const wire::CommandSpec& spec, link::Backend& backend,
                   std::string_view raw);
-  link::Upstream& first_upstream(PoolRuntime& pool);
+  link::Backend& first_backend(PoolRuntime& pool);
   static uint8_t shape_of(wire::RedisCommand command);
-  bool to_one(Session& session, const wire::CommandSpec& spec, link::Upstream& upstream,
+  bool to_one(Session& session, const wire::CommandSpec& spec, link::Backend& backend,
               std::string_view raw);
-  bool send_to(Session& session, const wire::CommandSpec& spec, link::Upstream& upstream,
+  bool send_to(Session& session, const wire::CommandSpec& spec, link::Backend& backend,
                std::string_view raw, uint8_t shape);
-  bool send_for(Session& session, const wire::CommandSpec& spec, link::Upstream& upstream,
+  bool send_for(Session& session, const wire::CommandSpec& spec, link::Backend& backend,
                 Relay::Use use, std::string_view raw, uint8_t shape);
   void forward_config_get(Session& session, link::Link& link, std::string_view raw);
   static bool frame_again(std::string_view request, wire::Request& framed);
-  const link::Upstream* choose_where_to_kill(const session::Session& session);
+  const link::Backend* choose_where_to_kill(const session::Session& session);
   bool to_all(Session& session, const wire::CommandSpec& spec, wire::ReplyJoin how,
               std::string_view raw);
   // The whole keyspace (redis_keyspace.cpp).
@@ -215,13 +215,13 @@ class RedisDialect final : public Dialect {
              std::string_view raw);
   bool send_by_slot(Session& session, const wire::CommandSpec& spec, wire::Route route,
                     uint32_t step, std::string_view name_element);
-  Relay::Pick pick_for_database(Session& session, link::Upstream& upstream, Relay::Use use,
+  Relay::Pick pick_for_database(Session& session, link::Backend& backend, Relay::Use use,
                                 link::Link*& link);
 
-  Relay::Pick pick_shared(Session& session, link::Upstream& upstream, link::Link*& link);
+  Relay::Pick pick_shared(Session& session, link::Backend& backend, link::Link*& link);
 
   /// The pick was kUnavailable: says why.
-  bool refuse_pick(Session& session, const link::Upstream& upstream);
+  bool refuse_pick(Session& session, const link::Backend& backend);
   bool refuse(Session& session, std::string_view error);
   bool refuse_arity(Session& session, const wire::CommandSpec& spec);
   /// The subcommand at hand, of `container`, cannot be called like this.
@@ -229,16 +229,15 @@ class RedisDialect final : public Dialect {
 
   // EVAL, EVALSHA, SCRIPT (redis_scripts.cpp).
   enum class Prepared : uint8_t { kReady, kWait, kRefused };
-  Prepared prepare_script(Session& session, const wire::CommandSpec& spec,
-                          link::Upstream& upstream);
-  void on_script_loaded(Session& session, link::Upstream& upstream);
+  Prepared prepare_script(Session& session, const wire::CommandSpec& spec, link::Backend& backend);
+  void on_script_loaded(Session& session, link::Backend& backend);
   void load_queued_scripts(Session& session);
   void note_script_command(Session& session, const wire::CommandSpec& spec);
   void note_known_scripts(Session& session, Join& join);
   void show_script(const Session& session, std::string_view body);
   void drop_stale_script_notes();
   bool waits_as_function(Session& session);
-  uint64_t& script_note(const link::Upstream& upstream, const std::string& name);
+  uint64_t& script_note(const link::Backend& backend, const std::string& name);
   /// Answers SCRIPT EXISTS from the shelf alone.
   bool tell_shelved_scripts(Session& session);
   // Scripts of restricted users (redis_guarded_scripts.cpp).
@@ -256,7 +255,7 @@ class RedisDialect final : public Dialect {
 
   // MULTI, EXEC, DISCARD, WATCH, UNWATCH (redis_transaction.cpp). False: wait.
   bool transact(Session& session, const wire::CommandSpec& spec, std::string_view raw);
-  static bool waits_for_pin(Session& session, const link::Upstream& upstream);
+  static bool waits_for_pin(Session& session, const link::Backend& backend);
   bool watch(Session& session, const wire::CommandSpec& spec, std::string_view raw);
   bool unwatch(Session& session);
   bool exec(Session& session, std::string_view raw);
@@ -268,7 +267,7 @@ class RedisDialect final : public Dialect {
   void abort_transaction(Session& session, const wire::CommandSpec* refused = nullptr);
   bool refuse_in_transaction(Session& session, std::string_view error);
   void drop_transaction(Session& session);
-  bool begin_there(Session& session, link::Upstream& upstream);
+  bool begin_there(Session& session, link::Backend& backend);
   void say_quietly(Session& session, std::string_view command);
   void end_transaction(Session& session);
   // What of a transaction the proxy answers itself (redis_transaction_own.cpp).
@@ -278,20 +277,20 @@ class RedisDialect final : public Dialect {
   bool tell_exec(Session& session, std::string_view raw);
   void tell_exec(Session& session, std::string_view reply,
                  const std::vector<session::Transaction::Own>& own, std::string_view raw);
-  link::Upstream* backend_of_keys(Session& session, const wire::CommandSpec& spec, bool& crosses);
+  link::Backend* backend_of_keys(Session& session, const wire::CommandSpec& spec, bool& crosses);
 
   // What needs a connection of its own, or cannot be had through a proxy.
   bool to_own_connection(Session& session, const wire::CommandSpec& spec, std::string_view raw);
 
   // Blocking commands (redis_blocking.cpp). False: wait.
   bool block(Session& session, const wire::CommandSpec& spec, std::string_view raw);
-  link::Upstream& any_to_wait_on(const Session& session);
-  bool block_on_one(Session& session, const wire::CommandSpec& spec, link::Upstream& upstream,
+  link::Backend& any_to_wait_on(const Session& session);
+  bool block_on_one(Session& session, const wire::CommandSpec& spec, link::Backend& backend,
                     std::string_view raw);
   bool block_on_several(Session& session, const wire::CommandSpec& spec, std::string_view raw);
   bool wait_for_replicas(Session& session, const wire::CommandSpec& spec, std::string_view raw);
-  bool refuse_pin(Session& session, const link::Upstream& upstream, Relay::PinResult result);
-  bool has_database(Session& session, link::Upstream& upstream);
+  bool refuse_pin(Session& session, const link::Backend& backend, Relay::PinResult result);
+  bool has_database(Session& session, link::Backend& backend);
   void send_poll(Session& session, const session::BlockedCommand::Run& run);
   void send_slice(Session& session, uint32_t group);
   void ask_to_unblock(Session& session, link::Link& link, bool with_error);
@@ -320,7 +319,7 @@ class RedisDialect final : public Dialect {
   // Commands about the connection or the proxy itself (redis_local.cpp). False: wait.
   bool answer_locally(Session& session, const wire::CommandSpec& spec, std::string_view raw);
   std::optional<Relay::Use> use_for_ping(const Session& session);
-  bool lets_wait(const Session& session, link::Upstream& upstream) const;
+  bool lets_wait(const Session& session, link::Backend& backend) const;
   bool hello(Session& session);
   bool auth(Session& session);
   bool select(Session& session);
@@ -391,11 +390,11 @@ class RedisDialect final : public Dialect {
   uint64_t script_flushes_ = 0;
   ScriptGuards guards_;
 
-  // split(): the upstream of each key, and the number of each upstream's fragment.
+  // split(): the backend of each key, and the number of each backend's fragment.
   std::vector<uint32_t> owners_;
-  std::vector<uint32_t> fragment_of_;  // by upstream, or by slot
+  std::vector<uint32_t> fragment_of_;  // by backend, or by slot
   struct Part {
-    link::Upstream* upstream;
+    link::Backend* backend;
     link::Link* link;
     uint32_t keys;
     uint32_t group = 0;  // of keys that one command may name

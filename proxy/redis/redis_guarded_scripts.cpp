@@ -54,7 +54,7 @@ bool RedisDialect::eval_guarded(Session& session, const CommandSpec& spec,
                                 std::string_view script) {
   // Before 7.0 a server pastes a script into a function, and the script can end that function.
   const auto is_too_old = [this](cluster::BackendId member) {
-    const std::string_view version = relay_.upstream(member)->server_version;
+    const std::string_view version = relay_.backend(member)->server_version;
     return base::parse_integer<int>(version.substr(0, version.find('.'))).value_or(7) < 7;
   };
   if (std::ranges::any_of(relay_.pool(session.pool).plan->members, is_too_old)) {

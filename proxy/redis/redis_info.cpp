@@ -42,8 +42,8 @@ bool RedisDialect::info(Session& session, std::string_view raw) {
   PoolRuntime& pool = relay_.pool(session.pool);
   parts_.clear();
   for (const cluster::BackendId member : pool.plan->holders) {
-    Part part{.upstream = relay_.upstream(member), .link = nullptr, .keys = 0};
-    switch (relay_.pick_link(session, *part.upstream, Relay::Use::kShared, part.link)) {
+    Part part{.backend = relay_.backend(member), .link = nullptr, .keys = 0};
+    switch (relay_.pick_link(session, *part.backend, Relay::Use::kShared, part.link)) {
       case Relay::Pick::kWait: return false;
       case Relay::Pick::kUnavailable: break;
       case Relay::Pick::kLink: parts_.push_back(part); break;

@@ -38,7 +38,7 @@ std::optional<cluster::BackendId> backend_from(const PoolPlan& pool, uint64_t nu
 uint64_t cursor_of(uint64_t number, uint64_t place) { return (number + 1) * kPlaces + place; }
 
 /// The only backend's, where it may be replaced.
-uint64_t number_of(const link::Upstream& primary) {
+uint64_t number_of(const link::Backend& primary) {
   constexpr uint64_t kNumbers = 1022;  // 1 + a number takes ten bits
   return hash_of(cluster::HashKind::kXxh3, primary.label()) % kNumbers;
 }
@@ -50,26 +50,26 @@ bool RedisDialect::scan(Session& session, const CommandSpec& spec, std::string_v
   const PoolPlan& plan = *pool.plan;
   const bool may_be_replaced = plan.follows_servers && !plan.by_slot;
   if (plan.members.size() == 1 && !may_be_replaced) {
-    return to_one(session, spec, relay_.any_upstream(pool, session), raw);
+    return to_one(session, spec, relay_.any_backend(pool, session), raw);
   }
   std::vector<std::string_view> arguments(request_.arguments.begin(), request_.arguments.end());
   const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
   if (!cursor) return refuse(session, "ERR invalid cursor");
   const uint64_t number = *cursor < kPlaces ? 0 : *cursor / kPlaces - 1;
-  const auto backend = may_be_replaced ? plan.members.front() : backend_from(plan, number);
-  if (!backend) {
+  const auto member = may_be_replaced ? plan.members.front() : backend_from(plan, number);
+  if (!member) {
     relay_.reply(session, "*2\r\n$1\r\n0\r\n*0\r\n");
     return true;
   }
-  link::Upstream& upstream = *relay_.upstream(*backend);
+  link::Backend& backend = *relay_.backend(*member);
   link::Link* link = nullptr;
-  switch (pick_shared(session, upstream, link)) {
+  switch (pick_shared(session, backend, link)) {
     case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse_pick(session, upstream);
+    case Relay::Pick::kUnavailable: return refuse_pick(session, backend);
     case Relay::Pick::kLink: break;
   }
   // Of a backend that was passed over nothing is left: the next one begins at its beginning.
-  const uint64_t own = may_be_replaced ? number_of(upstream) : *backend;
+  const uint64_t own = may_be_replaced ? number_of(backend) : *member;
   const bool goes_on = *cursor < kPlaces || own == number;
   const std::string place = std::to_string(goes_on ? *cursor % kPlaces : 0);
   arguments[1] = place;
@@ -97,14 +97,14 @@ bool RedisDialect::render_scan(const Join& join, std::string& out) {
   if (!place || *place >= kPlaces) return false;
 
   uint64_t cursor = 0;
-  const cluster::BackendId backend = fragment.upstream;
-  const PoolPlan& plan = *relay_.pool(relay_.upstream(backend)->pool()).plan;
+  const cluster::BackendId member = fragment.backend;
+  const PoolPlan& plan = *relay_.pool(relay_.backend(member)->pool()).plan;
   if (plan.follows_servers && !plan.by_slot) {
-    if (*place != 0) cursor = cursor_of(number_of(*relay_.upstream(backend)), *place);
+    if (*place != 0) cursor = cursor_of(number_of(*relay_.backend(member)), *place);
   } else if (*place != 0) {
-    cursor = cursor_of(backend, *place);
+    cursor = cursor_of(member, *place);
   } else {
-    const auto next = backend_from(plan, uint64_t{backend} + 1);
+    const auto next = backend_from(plan, uint64_t{member} + 1);
     if (next) cursor = cursor_of(*next, 0);
   }
   wire::append_array(out, 2);

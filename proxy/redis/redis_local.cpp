@@ -40,7 +40,7 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
       if (arguments.size() > 2) return refuse_arity(session, spec);
       if (const auto use = use_for_ping(session)) {
         const PoolPlan& plan = *relay_.pool(session.pool).plan;
-        return send_for(session, spec, *relay_.upstream(plan.members.front()), *use, raw, kAsIs);
+        return send_for(session, spec, *relay_.backend(plan.members.front()), *use, raw, kAsIs);
       }
       if (session.in_subscriber_mode()) {
         wire::append_array(text_, 2);
@@ -110,22 +110,22 @@ std::optional<Relay::Use> RedisDialect::use_for_ping(const Session& session) {
   if (!is_plain || session.in_subscriber_mode() || session.slots.in_flight() != 0) {
     return std::nullopt;
   }
-  link::Upstream& upstream = *relay_.upstream(plan.members.front());
-  if (!upstream.available()) return Relay::Use::kShared;        // which refuses
+  link::Backend& backend = *relay_.backend(plan.members.front());
+  if (!backend.available()) return Relay::Use::kShared;         // which refuses
   if (session.tracking != nullptr) return Relay::Use::kShared;  // its answer comes behind changes
-  if (upstream.main_link(session.flavor, session.id.place).pendings().empty()) {
+  if (backend.main_link(session.flavor, session.id.place).pendings().empty()) {
     return Relay::Use::kShared;
   }
-  if (!lets_wait(session, upstream) || !relay_.keep_side_ready(session, upstream))
+  if (!lets_wait(session, backend) || !relay_.keep_side_ready(session, backend))
     return std::nullopt;
   return Relay::Use::kLarge;
 }
 
 /// Others have been waiting for its answer for a while: a script runs there, perhaps.
-bool RedisDialect::lets_wait(const Session& session, link::Upstream& upstream) const {
+bool RedisDialect::lets_wait(const Session& session, link::Backend& backend) const {
   constexpr base::Duration kAtWork = std::chrono::milliseconds(50);
-  if (!upstream.available()) return false;
-  const auto& ahead = upstream.main_link(session.flavor, session.id.place).pendings();
+  if (!backend.available()) return false;
+  const auto& ahead = backend.main_link(session.flavor, session.id.place).pendings();
   return !ahead.empty() && ahead.front().arrival + kAtWork <= relay_.now();
 }
 
@@ -232,8 +232,8 @@ bool RedisDialect::hello(Session& session) {
 
 std::string_view RedisDialect::server_version(const Session& session) const {
   for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
-    const link::Upstream* upstream = relay_.upstream(member);
-    if (upstream != nullptr && !upstream->server_version.empty()) return upstream->server_version;
+    const link::Backend* backend = relay_.backend(member);
+    if (backend != nullptr && !backend->server_version.empty()) return backend->server_version;
   }
   return kVersionUntilKnown;
 }
@@ -270,7 +270,7 @@ bool RedisDialect::refuse_database(Session& session, const CommandSpec& spec) {
     }
   };
   if (!names_one()) return false;
-  const link::Upstream& any = relay_.any_upstream(relay_.pool(session.pool), session);
+  const link::Backend& any = relay_.any_backend(relay_.pool(session.pool), session);
   if (relay_.plan().backends[any.number()]->database == 0) return false;
   abort_transaction(session);
   const bool is_here = spec.id == RedisCommand::kMove && request_.arguments[2] == "0";
@@ -289,17 +289,17 @@ bool RedisDialect::select(Session& session) {
   if (database != 0) {
     // It exists if a backend has it; the others are asked when they are first used for it.
     PoolRuntime& pool = relay_.pool(session.pool);
-    link::Upstream& upstream = relay_.any_upstream(pool, session);
-    if (relay_.plan().backends[upstream.number()]->database != 0) {
+    link::Backend& backend = relay_.any_backend(pool, session);
+    if (relay_.plan().backends[backend.number()]->database != 0) {
       return refuse(session, kOutOfRange);
     }
-    if (!upstream.knows_database(database)) {
+    if (!backend.knows_database(database)) {
       const auto inquiry = inquiries_.find(session.client_id);
       const bool is_refused = inquiry != inquiries_.end() && !inquiry->second.refusal.empty();
       const bool is_lost = is_refused && inquiry->second.is_lost;
-      link::Link* link = is_refused ? nullptr : relay_.question_link(upstream);
+      link::Link* link = is_refused ? nullptr : relay_.question_link(backend);
       if (link == nullptr) {
-        refuse_pick(session, upstream);
+        refuse_pick(session, backend);
         // Many a client would go on all the same, in another database.
         session.closing = session.closing || is_lost || !is_refused;
         return true;

@@ -36,8 +36,8 @@ std::vector<std::string> bulks_of(std::string_view reply) {
 }  // namespace
 
 bool RedisDialect::ask_backend(Session& session, std::string_view command, Question question) {
-  link::Upstream& upstream = relay_.any_upstream(relay_.pool(session.pool), session);
-  link::Link* link = relay_.question_link(upstream);
+  link::Backend& backend = relay_.any_backend(relay_.pool(session.pool), session);
+  link::Link* link = relay_.question_link(backend);
   if (link == nullptr) return false;
   relay_.ask(session, *link, command, question);
   return true;
@@ -100,7 +100,7 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
     case LearnedName::Verdict::kAsking: return false;
     case LearnedName::Verdict::kUnavailable:
       abort_transaction(session);
-      return refuse_pick(session, relay_.any_upstream(relay_.pool(session.pool), session));
+      return refuse_pick(session, relay_.any_backend(relay_.pool(session.pool), session));
     case LearnedName::Verdict::kUnknown: return refuse_unknown(session);
     case LearnedName::Verdict::kKnown: break;
   }
@@ -145,7 +145,7 @@ bool RedisDialect::to_answered_keys_backend(Session& session, const CommandSpec&
                                             std::string_view raw) {
   PoolRuntime& pool = relay_.pool(session.pool);
   if (pool.plan->members.size() == 1) {
-    return to_one(session, spec, relay_.any_upstream(pool, session), raw);
+    return to_one(session, spec, relay_.any_backend(pool, session), raw);
   }
   const auto found = inquiries_.find(session.client_id);
   if (found == inquiries_.end() || !found->second.answered) {
@@ -154,29 +154,29 @@ bool RedisDialect::to_answered_keys_backend(Session& session, const CommandSpec&
     std::string bytes;
     wire::append_command(bytes, question);
     if (ask_backend(session, bytes, kCommandGetkeys)) return false;
-    return refuse_pick(session, relay_.any_upstream(pool, session));
+    return refuse_pick(session, relay_.any_backend(pool, session));
   }
   if (!found->second.refusal.empty()) {
-    return refuse_pick(session, relay_.any_upstream(pool, session));
+    return refuse_pick(session, relay_.any_backend(pool, session));
   }
   const auto& keys = found->second.keys;
-  link::Upstream& upstream =
-      keys.empty() ? relay_.any_upstream(pool, session) : relay_.upstream_for(pool, keys.front());
+  link::Backend& backend =
+      keys.empty() ? relay_.any_backend(pool, session) : relay_.backend_for(pool, keys.front());
   for (const std::string& key : keys) {
-    if (&relay_.upstream_for(pool, key) == &upstream) continue;
+    if (&relay_.backend_for(pool, key) == &backend) continue;
     inquiries_.erase(found);
     return refuse(session, kCrossSlot);
   }
-  if (!to_one(session, spec, upstream, raw)) return false;
+  if (!to_one(session, spec, backend, raw)) return false;
   inquiries_.erase(session.client_id);
   return true;
 }
 
-void RedisDialect::on_answer(Session* session, link::Upstream& upstream,
+void RedisDialect::on_answer(Session* session, link::Backend& backend,
                              const link::Pending& question, std::string_view answer) {
   if (question.slot == kDatabaseQuestion) {
     if (answer.starts_with('+')) {
-      upstream.learn_database(static_cast<uint16_t>(question.detail));
+      backend.learn_database(static_cast<uint16_t>(question.detail));
     } else if (session != nullptr) {
       inquiries_[session->client_id].refusal = answer;
     }
@@ -194,7 +194,7 @@ void RedisDialect::on_answer(Session* session, link::Upstream& upstream,
     }
     return;
   }
-  if (question.slot == kScriptLoad) return on_script_loaded(*session, upstream);
+  if (question.slot == kScriptLoad) return on_script_loaded(*session, backend);
   const auto found = inquiries_.find(session->client_id);
   if (question.slot == kCommandInfo) {
     if (found == inquiries_.end()) return;
@@ -224,7 +224,7 @@ void RedisDialect::on_answer(Session* session, link::Upstream& upstream,
   }
 }
 
-void RedisDialect::on_no_answer(Session& session, link::Upstream& upstream,
+void RedisDialect::on_no_answer(Session& session, link::Backend& backend,
                                 const link::Pending& question) {
   if (question.slot == kUnblocking) {
     if (session.has_left && session.wait == Wait::kBlocked) relay_.kill(session);
@@ -237,7 +237,7 @@ void RedisDialect::on_no_answer(Session& session, link::Upstream& upstream,
     return;
   }
   inquiry.refusal.clear();
-  append_end(inquiry.refusal, upstream, {}, RequestEnd::kNotExecuted);
+  append_end(inquiry.refusal, backend, {}, RequestEnd::kNotExecuted);
   inquiry.is_lost = true;
   inquiry.answered = true;
 }

@@ -38,9 +38,9 @@ bool RedisDialect::to_replica(Session& session, const CommandSpec& spec, std::st
   }
   const wire::KeyWalk keys(spec, request_.arguments);
   if (keys.empty()) return route(session, spec, raw);
-  link::Upstream* owner = &relay_.upstream_for(pool, request_.arguments[keys.front()]);
+  link::Backend* owner = &relay_.backend_for(pool, request_.arguments[keys.front()]);
   for (const auto key : keys) {
-    if (&relay_.upstream_for(pool, request_.arguments[key.index]) == owner) continue;
+    if (&relay_.backend_for(pool, request_.arguments[key.index]) == owner) continue;
     return refuse(session, kCrossSlot);
   }
   const PoolPlan& plan = *pool.plan;
@@ -49,7 +49,7 @@ bool RedisDialect::to_replica(Session& session, const CommandSpec& spec, std::st
   if (member >= plan.replicas.size()) return to_one(session, spec, *owner, raw);
   const auto& replicas = plan.replicas[member];
   for (size_t i = 0; i < replicas.size(); ++i) {
-    link::Upstream& replica = *relay_.upstream(replicas[(session.id.place + i) % replicas.size()]);
+    link::Backend& replica = *relay_.backend(replicas[(session.id.place + i) % replicas.size()]);
     if (!replica.available()) continue;
     const link::Link& link = replica.main_link(session.flavor, session.id.place);
     const bool just_failed =

@@ -34,8 +34,8 @@ bool is_evalsha(const CommandSpec& spec) {
 
 // What is noted of a script and a backend. Even: loaded there, until the backend may have been
 // restarted, and so have lost it. Odd: nobody has shown it, until the shelf gets another script.
-uint64_t loaded_note(const link::Upstream& upstream) {
-  return 2 + 2 * (upstream.counters.connections_lost + upstream.counters.connect_failures);
+uint64_t loaded_note(const link::Backend& backend) {
+  return 2 + 2 * (backend.counters.connections_lost + backend.counters.connect_failures);
 }
 uint64_t unknown_note(const ScriptShelf& scripts) { return 1 + 2 * scripts.puts(); }
 
@@ -59,27 +59,27 @@ void RedisDialect::show_script(const Session& session, std::string_view body) {
   if (seen_scripts_.insert(hash).second) relay_.facts().scripts.put(session.pool, body);
 }
 
-uint64_t& RedisDialect::script_note(const link::Upstream& upstream, const std::string& name) {
+uint64_t& RedisDialect::script_note(const link::Backend& backend, const std::string& name) {
   auto& notes = loaded_scripts_[name];
-  if (notes.size() <= upstream.number()) notes.resize(upstream.number() + 1, 0);
-  return notes[upstream.number()];
+  if (notes.size() <= backend.number()) notes.resize(backend.number() + 1, 0);
+  return notes[backend.number()];
 }
 
-/// Before a script command goes to `upstream`.
+/// Before a script command goes to `backend`.
 RedisDialect::Prepared RedisDialect::prepare_script(Session& session, const CommandSpec& spec,
-                                                    link::Upstream& upstream) {
+                                                    link::Backend& backend) {
   const auto& arguments = request_.arguments;
   if (!is_evalsha(spec) || arguments[1].size() != kScriptNameSize) return Prepared::kReady;
   const auto inquiry = inquiries_.find(session.client_id);
   if (inquiry != inquiries_.end() && !inquiry->second.refusal.empty()) {
-    refuse_pick(session, upstream);
+    refuse_pick(session, backend);
     return Prepared::kRefused;
   }
   drop_stale_script_notes();
   std::string name = base::lower(arguments[1]);
-  uint64_t& note = script_note(upstream, name);
+  uint64_t& note = script_note(backend, name);
   const uint64_t unknown = unknown_note(relay_.facts().scripts);
-  if (note == loaded_note(upstream) || note == unknown) return Prepared::kReady;
+  if (note == loaded_note(backend) || note == unknown) return Prepared::kReady;
   const auto body = relay_.facts().scripts.find(session.pool, name);
   if (body == nullptr) {  // the backend may know it; if not, it will say so
     note = unknown;
@@ -89,7 +89,7 @@ RedisDialect::Prepared RedisDialect::prepare_script(Session& session, const Comm
     session.wait = Wait::kAnswered;
     return Prepared::kWait;
   }
-  link::Link* link = relay_.question_link(upstream);
+  link::Link* link = relay_.question_link(backend);
   if (link == nullptr) return Prepared::kReady;  // which finds out that it is unavailable
   std::string question;
   wire::append_command(question, {"SCRIPT", "LOAD", *body});
@@ -98,10 +98,10 @@ RedisDialect::Prepared RedisDialect::prepare_script(Session& session, const Comm
   return Prepared::kWait;
 }
 
-void RedisDialect::on_script_loaded(Session& session, link::Upstream& upstream) {
+void RedisDialect::on_script_loaded(Session& session, link::Backend& backend) {
   const auto inquiry = inquiries_.find(session.client_id);
   if (inquiry == inquiries_.end()) return;
-  script_note(upstream, inquiry->second.name) = loaded_note(upstream);
+  script_note(backend, inquiry->second.name) = loaded_note(backend);
   inquiries_.erase(inquiry);
 }
 
@@ -157,9 +157,9 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
   if (status != wire::RequestStatus::kComplete || request.arguments.size() < 2) return false;
   if (request.arguments[1].size() != kScriptNameSize) return false;
   const std::string name = base::lower(request.arguments[1]);
-  const auto note = std::exchange(script_note(*relay_.upstream(link.upstream()), name), 0);
+  const auto note = std::exchange(script_note(*relay_.backend(link.backend()), name), 0);
   // What was sent on from another server is as good as new here.
-  const bool was_loaded = note == loaded_note(*relay_.upstream(link.upstream()));
+  const bool was_loaded = note == loaded_note(*relay_.backend(link.backend()));
   const auto body = relay_.facts().scripts.find(session.pool, name);
   const bool is_alone = session.slots.in_flight() == 1;
   if (body == nullptr || (pending.is_retry && (was_loaded || !link.follows())) || !is_alone ||
@@ -172,8 +172,7 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
   relay_.forward_quietly(session, link, load, link.database());
   relay_.select_database(link, database);
   relay_.forward_again(link, pending, bytes);
-  script_note(*relay_.upstream(link.upstream()), name) =
-      loaded_note(*relay_.upstream(link.upstream()));
+  script_note(*relay_.backend(link.backend()), name) = loaded_note(*relay_.backend(link.backend()));
   return true;
 }
 

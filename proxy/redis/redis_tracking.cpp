@@ -102,7 +102,7 @@ bool RedisDialect::track(Session& session, TrackingOptions options,
     case Invalidations::Verdict::kRefused: return refuse(session, invalidations.refusal());
     case Invalidations::Verdict::kUnavailable: break;
   }
-  return refuse_pick(session, *relay_.upstream(pool.plan->members.front()));
+  return refuse_pick(session, *relay_.backend(pool.plan->members.front()));
 }
 
 void RedisDialect::on_located(const Session& session,
@@ -198,7 +198,7 @@ bool RedisDialect::monitor(Session& session, const wire::CommandSpec& spec) {
     case Monitors::Verdict::kRefused: return refuse(session, monitors.refusal());
     case Monitors::Verdict::kUnavailable: break;
   }
-  return refuse_pick(session, *relay_.upstream(pool.plan->members.front()));
+  return refuse_pick(session, *relay_.backend(pool.plan->members.front()));
 }
 
 }  // namespace quorate::relay

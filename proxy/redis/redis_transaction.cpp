@@ -118,26 +118,26 @@ bool RedisDialect::refuse_in_transaction(Session& session, std::string_view erro
 }
 
 /// The one backend of all keys; nullptr without keys.
-link::Upstream* RedisDialect::backend_of_keys(Session& session, const CommandSpec& spec,
-                                              bool& crosses) {
+link::Backend* RedisDialect::backend_of_keys(Session& session, const CommandSpec& spec,
+                                             bool& crosses) {
   PoolRuntime& pool = relay_.pool(session.pool);
   const wire::KeyWalk keys(spec, request_.arguments);
   crosses = false;
   if (keys.empty()) return nullptr;
   const auto group_of = [&](std::string_view key) {
-    return pool.plan->group_of(key, relay_.upstream_for(pool, key).number());
+    return pool.plan->group_of(key, relay_.backend_for(pool, key).number());
   };
   const uint32_t group = group_of(request_.arguments[keys.front()]);
   for (const auto key : keys) {
     crosses = crosses || group_of(request_.arguments[key.index]) != group;
   }
-  return &relay_.upstream_for(pool, request_.arguments[keys.front()]);
+  return &relay_.backend_for(pool, request_.arguments[keys.front()]);
 }
 
 // The connection of a transaction that has ended is kept until all is answered there. If the next
 // one belongs to another backend, it begins after that.
-bool RedisDialect::waits_for_pin(Session& session, const link::Upstream& upstream) {
-  if (session.pin == nullptr || session.holds_pin || session.pin->upstream() == upstream.number()) {
+bool RedisDialect::waits_for_pin(Session& session, const link::Backend& backend) {
+  if (session.pin == nullptr || session.holds_pin || session.pin->backend() == backend.number()) {
     return false;
   }
   session.wait = Wait::kAnswered;
@@ -146,11 +146,11 @@ bool RedisDialect::waits_for_pin(Session& session, const link::Upstream& upstrea
 
 bool RedisDialect::watch(Session& session, const CommandSpec& spec, std::string_view raw) {
   bool crosses = false;
-  link::Upstream& upstream = *backend_of_keys(session, spec, crosses);
-  if (waits_for_pin(session, upstream)) return false;
-  const bool elsewhere = session.holds_pin && session.pin->upstream() != upstream.number();
+  link::Backend& backend = *backend_of_keys(session, spec, crosses);
+  if (waits_for_pin(session, backend)) return false;
+  const bool elsewhere = session.holds_pin && session.pin->backend() != backend.number();
   if (crosses || elsewhere) return refuse(session, kCrossSlot);
-  if (!begin_there(session, upstream)) return session.wait == Wait::kNone;
+  if (!begin_there(session, backend)) return session.wait == Wait::kNone;
   relay_.forward(session, *session.pin, raw.data(), raw.size(),
                  {.opcode = kWatching, .detail = session.database});
   Transaction& transaction = transaction_of(session);
@@ -224,10 +224,10 @@ bool RedisDialect::exec(Session& session, std::string_view raw) {
   if (!transaction.begun) {
     // No key has chosen a backend, or WATCH has and nothing with a key came: the one that watches,
     // or the first, where scripts without keys run.
-    link::Upstream& upstream = session.pin != nullptr  // if only until all is answered there
-                                   ? *relay_.upstream(session.pin->upstream())
-                                   : first_upstream(relay_.pool(session.pool));
-    if (!begin_there(session, upstream)) {
+    link::Backend& backend = session.pin != nullptr  // if only until all is answered there
+                                 ? *relay_.backend(session.pin->backend())
+                                 : first_backend(relay_.pool(session.pool));
+    if (!begin_there(session, backend)) {
       if (session.wait != Wait::kNone) return false;
       end_transaction(session);  // it was refused, and nothing of it will run
       return true;
@@ -246,7 +246,7 @@ bool RedisDialect::exec(Session& session, std::string_view raw) {
 // A client says MONITOR, and no server has heard of this transaction, which comes to nothing: it is
 // shown as one of no commands, as a server would show it.
 void RedisDialect::show_as_empty(Session& session, std::string_view exec) {
-  link::Upstream& any = relay_.any_upstream(relay_.pool(session.pool), session);
+  link::Backend& any = relay_.any_backend(relay_.pool(session.pool), session);
   link::Link* link = relay_.question_link(any);
   if (link == nullptr) return;
   relay_.forward_quietly(session, *link, session.transaction->multi, link->database());
@@ -313,28 +313,28 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
         session, std::string("ERR the keys of '").append(spec.name).append("' cannot be told"));
   }
   bool crosses = false;
-  link::Upstream* upstream = backend_of_keys(session, spec, crosses);
-  if (upstream == nullptr && session.holds_pin) {
-    upstream = relay_.upstream(session.pin->upstream());
-  } else if (upstream == nullptr && one_backend) {
-    upstream = relay_.upstream(members.front());
+  link::Backend* backend = backend_of_keys(session, spec, crosses);
+  if (backend == nullptr && session.holds_pin) {
+    backend = relay_.backend(session.pin->backend());
+  } else if (backend == nullptr && one_backend) {
+    backend = relay_.backend(members.front());
   }
-  if (upstream != nullptr && waits_for_pin(session, *upstream)) return false;
+  if (backend != nullptr && waits_for_pin(session, *backend)) return false;
   const bool elsewhere =
-      upstream != nullptr && session.holds_pin && session.pin->upstream() != upstream->number();
+      backend != nullptr && session.holds_pin && session.pin->backend() != backend->number();
   if (crosses || elsewhere) return refuse_in_transaction(session, kCrossSlot);
-  if (upstream == nullptr || transaction.aborted || transaction.watch_lost) {
+  if (backend == nullptr || transaction.aborted || transaction.watch_lost) {
     return hold_in_transaction(session, spec, raw);
   }
   if (spec.categories.has(wire::AclCategory::kScripting)) {
-    switch (prepare_script(session, spec, *upstream)) {
+    switch (prepare_script(session, spec, *backend)) {
       case Prepared::kReady: break;
       case Prepared::kWait: return false;
       case Prepared::kRefused: transaction.aborted = true; return true;
     }
     note_script_command(session, spec);
   }
-  if (!begin_there(session, *upstream)) {
+  if (!begin_there(session, *backend)) {
     if (session.wait == Wait::kNone) transaction.aborted = true;
     return session.wait == Wait::kNone;
   }
@@ -349,13 +349,13 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
   return true;
 }
 
-// Pins a connection to `upstream` and tells it what it has missed. False: the session has to wait,
+// Pins a connection to `backend` and tells it what it has missed. False: the session has to wait,
 // or was refused.
-bool RedisDialect::begin_there(Session& session, link::Upstream& upstream) {
-  switch (relay_.pin(session, upstream)) {
+bool RedisDialect::begin_there(Session& session, link::Backend& backend) {
+  switch (relay_.pin(session, backend)) {
     case Relay::PinResult::kWait: return false;
-    case Relay::PinResult::kUnavailable: refuse_pick(session, upstream); return false;
-    case Relay::PinResult::kAllLent: refuse(session, Relay::all_lent_error(upstream)); return false;
+    case Relay::PinResult::kUnavailable: refuse_pick(session, backend); return false;
+    case Relay::PinResult::kAllLent: refuse(session, Relay::all_lent_error(backend)); return false;
     case Relay::PinResult::kPinned: break;
   }
   session.holds_pin = true;

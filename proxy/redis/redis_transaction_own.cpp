@@ -73,7 +73,7 @@ void RedisDialect::keep_exec(const Session& session, const Join& join) {
     wire::append_error(inquiry.reply,
                        "ERR EXEC was executed, but its reply is larger than max_split");
   } else if (fragment.end != FragmentEnd::kAnswered) {
-    append_end(inquiry.reply, *relay_.upstream(fragment.upstream), {}, fragment.request_end());
+    append_end(inquiry.reply, *relay_.backend(fragment.backend), {}, fragment.request_end());
   } else {
     inquiry.reply = fragment.reply;
   }

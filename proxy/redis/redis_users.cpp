@@ -205,7 +205,7 @@ bool RedisDialect::to_servers(Session& session, const CommandSpec& spec, std::st
   const wire::KeyWalk keys(spec, arguments);
   size_t key = keys.empty() ? 0 : keys.front();
   if (spec.id == RedisCommand::kDebug) key = key_of_debug(arguments);
-  if (key != 0) return to_one(session, spec, relay_.upstream_for(pool, arguments[key]), raw);
+  if (key != 0) return to_one(session, spec, relay_.backend_for(pool, arguments[key]), raw);
   return to_all(session, spec, wire::ReplyJoin::kAllOk, raw);
 }
 

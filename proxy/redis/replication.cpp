@@ -368,8 +368,8 @@ bool Replication::list(session::Session& session, replicate::Listing::Wanted wan
   PoolReplicas& pool = *pools_[session.pool];
   const auto answers = [&](cluster::BackendSerial serial) {
     const auto known = pool.backends.find(serial);
-    return known != pool.backends.end() && relay_.upstream(known->second)->available() &&
-           relay_.versioned_link(*relay_.upstream(known->second)) != nullptr;
+    return known != pool.backends.end() && relay_.backend(known->second)->available() &&
+           relay_.versioned_link(*relay_.backend(known->second)) != nullptr;
   };
   ListingUnderWay& listing = listings_.emplace(
       session.pool,
@@ -500,7 +500,7 @@ void Replication::on_answer(link::Link& link, link::Pending& pending,
   const base::SlabId listing = question->listing;
   const uint32_t tag = question->tag;
   questions_.erase(question->id);
-  if (must_be_renewed(answer)) broken_.emplace_back(link.upstream(), link.opening());
+  if (must_be_renewed(answer)) broken_.emplace_back(link.backend(), link.opening());
   if (listing != base::SlabId{}) {
     if (ListingUnderWay* it = listings_.find(listing)) it->keys->on_answer(tag, &answer);
     return go_on(listing);
@@ -653,7 +653,7 @@ Replication::Parcel& Replication::parcel_to(PoolReplicas& pool, cluster::Backend
 link::Link* Replication::link_to(PoolReplicas& pool, cluster::BackendSerial backend) {
   const auto known = pool.backends.find(backend);
   if (known == pool.backends.end()) return nullptr;
-  return relay_.versioned_link(*relay_.upstream(known->second));
+  return relay_.versioned_link(*relay_.backend(known->second));
 }
 
 /// Leaves at the end of the turn. Strings travel together; what only reads may overtake them.
@@ -740,7 +740,7 @@ void Replication::on_puts_answered(link::Link& link, Question& question, std::st
     is_fine = is_fine && !must_be_renewed(answer);
     tell(pool, request, answer);
   }
-  if (!is_fine) broken_.emplace_back(link.upstream(), link.opening());
+  if (!is_fine) broken_.emplace_back(link.backend(), link.opening());
   give_back(std::move(requests));
 }
 

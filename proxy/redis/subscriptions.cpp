@@ -9,8 +9,8 @@
 
 namespace quorate::relay {
 
+using link::Backend;
 using link::LinkState;
-using link::Upstream;
 using session::Subscriber;
 
 namespace {
@@ -81,17 +81,17 @@ Subscriptions::Topic& Subscriptions::find_or_add(uint32_t pool, Kind kind, std::
 
 /// The node that has the channel says the same.
 bool Subscriptions::is_broadcast(uint32_t pool, std::string_view channel,
-                                 const Upstream& from) const {
+                                 const Backend& from) const {
   PoolRuntime& runtime = relay_.pool(pool);
   if (!runtime.plan->by_slot || is_of_keyspace(channel)) return false;
-  return &relay_.upstream_for(runtime, channel) != &from;
+  return &relay_.backend_for(runtime, channel) != &from;
 }
 
 /// Whether the topic is to be subscribed to there.
-bool Subscriptions::belongs(const Topic& topic, const Upstream& upstream) const {
+bool Subscriptions::belongs(const Topic& topic, const Backend& backend) const {
   PoolRuntime& pool = relay_.pool(topic.pool);
   if (!pool.plan->by_slot || topic.kind != Kind::kShard) return true;
-  return &relay_.upstream_for(pool, topic.name) == &upstream;
+  return &relay_.backend_for(pool, topic.name) == &backend;
 }
 
 bool Subscriptions::comes_from_everywhere(const Topic& topic) const {
@@ -99,10 +99,10 @@ bool Subscriptions::comes_from_everywhere(const Topic& topic) const {
          (topic.kind == Kind::kChannel && is_of_keyspace(topic.name));
 }
 
-bool Subscriptions::has_home(const Topic& topic, const Upstream& upstream) const {
+bool Subscriptions::has_home(const Topic& topic, const Backend& backend) const {
   PoolRuntime& pool = relay_.pool(topic.pool);
-  if (!comes_from_everywhere(topic)) return &relay_.upstream_for(pool, topic.name) == &upstream;
-  return std::ranges::find(pool.plan->members, upstream.number()) != pool.plan->members.end();
+  if (!comes_from_everywhere(topic)) return &relay_.backend_for(pool, topic.name) == &backend;
+  return std::ranges::find(pool.plan->members, backend.number()) != pool.plan->members.end();
 }
 
 bool Subscriptions::is_used(uint32_t pool) const {
@@ -114,10 +114,10 @@ void Subscriptions::drop_if_unused(Topic& topic, Subscriber& last) {
   if (!topic.subscribers.empty() || !topic.candidates.empty()) return;
   for (uint32_t id = 0; id < feeds_.size(); ++id) {
     if (feeds_[id] == nullptr || feeds_[id]->topics.erase(topic.number) == 0) continue;
-    Upstream& upstream = *relay_.upstream(id);
+    Backend& backend = *relay_.backend(id);
     feeds_[id]->errors.erase(topic.number);
-    if (upstream.feed().state() == LinkState::kClosed) continue;
-    send(upstream, *feeds_[id], {kUnsubscribe[index_of(topic.kind)], topic.name});
+    if (backend.feed().state() == LinkState::kClosed) continue;
+    send(backend, *feeds_[id], {kUnsubscribe[index_of(topic.kind)], topic.name});
     last.unconfirmed.emplace_back(id, feeds_[id]->asked);
   }
   by_name_.erase(key_of(topic.pool, topic.kind, topic.name));
@@ -147,25 +147,25 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
     return Verdict::kRefused;
   };
   for (const cluster::BackendId member : pool.plan->members) {
-    Upstream& upstream = *relay_.upstream(member);
-    const bool is_open = open_feed(upstream);
-    Feed& feed = feed_of(upstream);
+    Backend& backend = *relay_.backend(member);
+    const bool is_open = open_feed(backend);
+    Feed& feed = feed_of(backend);
     for (const uint32_t number : subscriber.wanted) {
       const Topic& topic = *topics_[number];
       if (!is_open) {
-        if (!has_home(topic, upstream)) continue;
-        refuse("ERR backend " + upstream.label() + " unavailable");
+        if (!has_home(topic, backend)) continue;
+        refuse("ERR backend " + backend.label() + " unavailable");
         return Verdict::kLost;
       }
-      if (!belongs(topic, upstream)) continue;
-      if (!feed.topics.contains(number)) subscribe(upstream, feed, topic);
+      if (!belongs(topic, backend)) continue;
+      if (!feed.topics.contains(number)) subscribe(backend, feed, topic);
       const auto error = feed.errors.find(number);
       if (error != feed.errors.end()) return refuse(std::string(error->second));
     }
   }
   for (const cluster::BackendId member : pool.plan->members) {
     for (const uint32_t number : subscriber.wanted) {
-      if (await_confirmation(session, *relay_.upstream(member), *topics_[number])) {
+      if (await_confirmation(session, *relay_.backend(member), *topics_[number])) {
         return Verdict::kWait;
       }
     }
@@ -174,9 +174,9 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
 }
 
 /// True: the session waits for it.
-bool Subscriptions::await_confirmation(Session& session, const Upstream& upstream,
+bool Subscriptions::await_confirmation(Session& session, const Backend& backend,
                                        const Topic& topic) {
-  Feed& feed = feed_of(upstream);
+  Feed& feed = feed_of(backend);
   const auto asked = feed.topics.find(topic.number);
   if (asked == feed.topics.end() || asked->second <= feed.answered) return false;
   feed.waiters.emplace_back(feed.asked, session.id);
@@ -223,11 +223,11 @@ bool Subscriptions::has_heard_all(Session& session) {
   Subscriber& subscriber = *session.subscriber;
   if (!std::exchange(subscriber.has_pinged, true)) {
     for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
-      Upstream& upstream = *relay_.upstream(member);
-      if (upstream.feed().state() == LinkState::kClosed) continue;
-      Feed& feed = feed_of(upstream);
-      send(upstream, feed, {"PING"});
-      subscriber.unconfirmed.emplace_back(upstream.number(), feed.asked);
+      Backend& backend = *relay_.backend(member);
+      if (backend.feed().state() == LinkState::kClosed) continue;
+      Feed& feed = feed_of(backend);
+      send(backend, feed, {"PING"});
+      subscriber.unconfirmed.emplace_back(backend.number(), feed.asked);
     }
   }
   if (await_removals(session)) return false;
@@ -261,8 +261,8 @@ bool Subscriptions::remove(Session& session, Kind kind, std::string_view name) {
 bool Subscriptions::await_removals(Session& session) {
   auto& unconfirmed = session.subscriber->unconfirmed;
   while (!unconfirmed.empty()) {
-    const auto [upstream, number] = unconfirmed.back();
-    Feed& feed = *feeds_[upstream];
+    const auto [backend, number] = unconfirmed.back();
+    Feed& feed = *feeds_[backend];
     // A feed that was lost begins to count anew.
     if (feed.answered < number && number <= feed.asked) {
       feed.waiters.emplace_back(feed.asked, session.id);
@@ -299,50 +299,50 @@ void Subscriptions::forget(Session& session) {
 
 // --- feeds ---
 
-Subscriptions::Feed& Subscriptions::feed_of(const Upstream& upstream) {
-  if (feeds_.size() <= upstream.number()) feeds_.resize(upstream.number() + 1);
-  auto& feed = feeds_[upstream.number()];
+Subscriptions::Feed& Subscriptions::feed_of(const Backend& backend) {
+  if (feeds_.size() <= backend.number()) feeds_.resize(backend.number() + 1);
+  auto& feed = feeds_[backend.number()];
   if (feed == nullptr) feed = std::make_unique<Feed>();
   return *feed;
 }
 
 /// False: there is none now.
-bool Subscriptions::open_feed(Upstream& upstream) {
-  if (!upstream.available()) return false;
-  link::Link& link = upstream.feed();
+bool Subscriptions::open_feed(Backend& backend) {
+  if (!backend.available()) return false;
+  link::Link& link = backend.feed();
   if (link.state() != LinkState::kClosed) return true;
-  Feed& feed = feed_of(upstream);
+  Feed& feed = feed_of(backend);
   // Who waited for the one that is lost is told so, and does not wait again.
   if (relay_.now() < link.not_before() || relay_.now() == feed.lost_at) return false;
   relay_.open_feed(link);
   for (const auto& topic : topics_) {
-    if (topic == nullptr || topic->pool != upstream.pool() || !belongs(*topic, upstream)) continue;
-    subscribe(upstream, feed, *topic);
+    if (topic == nullptr || topic->pool != backend.pool() || !belongs(*topic, backend)) continue;
+    subscribe(backend, feed, *topic);
   }
   return true;
 }
 
-void Subscriptions::revive(Upstream& upstream) {
-  if (!is_used(upstream.pool())) return;
-  const auto& members = relay_.pool(upstream.pool()).plan->members;
-  if (std::ranges::find(members, upstream.number()) == members.end()) return;
-  const bool was_open = upstream.feed().state() != LinkState::kClosed;
-  if (!open_feed(upstream) || !was_open) return;
-  Feed& feed = feed_of(upstream);
+void Subscriptions::revive(Backend& backend) {
+  if (!is_used(backend.pool())) return;
+  const auto& members = relay_.pool(backend.pool()).plan->members;
+  if (std::ranges::find(members, backend.number()) == members.end()) return;
+  const bool was_open = backend.feed().state() != LinkState::kClosed;
+  if (!open_feed(backend) || !was_open) return;
+  Feed& feed = feed_of(backend);
   for (const auto& topic : topics_) {
     const bool is_shard = topic != nullptr && topic->kind == Kind::kShard;
-    if (!is_shard || topic->pool != upstream.pool()) continue;
-    if (!belongs(*topic, upstream)) {
+    if (!is_shard || topic->pool != backend.pool()) continue;
+    if (!belongs(*topic, backend)) {
       feed.topics.erase(topic->number);  // the server forgets it with the slot
       feed.errors.erase(topic->number);
     } else if (!feed.topics.contains(topic->number) || feed.errors.contains(topic->number)) {
-      subscribe(upstream, feed, *topic);
+      subscribe(backend, feed, *topic);
     }
   }
 }
 
-void Subscriptions::subscribe(Upstream& upstream, Feed& feed, const Topic& topic) {
-  send(upstream, feed, {kSubscribe[index_of(topic.kind)], topic.name});
+void Subscriptions::subscribe(Backend& backend, Feed& feed, const Topic& topic) {
+  send(backend, feed, {kSubscribe[index_of(topic.kind)], topic.name});
   feed.topics[topic.number] = feed.asked;
   feed.subscribing.emplace_back(feed.asked, topic.number);
   feed.errors.erase(topic.number);
@@ -350,51 +350,51 @@ void Subscriptions::subscribe(Upstream& upstream, Feed& feed, const Topic& topic
 
 // One topic at a time, so that a backend answers once for each: an error is about the one it
 // answers.
-void Subscriptions::send(Upstream& upstream, Feed& feed,
+void Subscriptions::send(Backend& backend, Feed& feed,
                          std::initializer_list<std::string_view> words) {
   bytes_.clear();
   wire::append_command(bytes_, words);
-  relay_.append_fragment(upstream.feed(), bytes_);
+  relay_.append_fragment(backend.feed(), bytes_);
   if (feed.asked == feed.answered) {
     feed.oldest = relay_.now();
-    relay_.wake_in(upstream.rules().wait_limit());
+    relay_.wake_in(backend.rules().wait_limit());
   }
   ++feed.asked;
 }
 
-void Subscriptions::on_time(Upstream& upstream) {
-  if (upstream.number() >= feeds_.size() || feeds_[upstream.number()] == nullptr) return;
-  link::Link& link = upstream.feed();
+void Subscriptions::on_time(Backend& backend) {
+  if (backend.number() >= feeds_.size() || feeds_[backend.number()] == nullptr) return;
+  link::Link& link = backend.feed();
   if (link.state() == LinkState::kClosed) {
-    if (!upstream.available()) return;
-    revive(upstream);
+    if (!backend.available()) return;
+    revive(backend);
     return relay_.wake_in(link.not_before() - relay_.now());
   }
-  const Feed& feed = feed_of(upstream);
-  const base::Duration timeout = upstream.rules().wait_limit();
+  const Feed& feed = feed_of(backend);
+  const base::Duration timeout = backend.rules().wait_limit();
   if (feed.asked == feed.answered) return;
   if (feed.oldest + timeout <= relay_.now()) return relay_.drop_stuck(link);
   relay_.wake_in(feed.oldest + timeout - relay_.now());
 }
 
-void Subscriptions::on_feed_lost(Upstream& upstream, bool misses) {
-  Feed& feed = feed_of(upstream);
+void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
+  Feed& feed = feed_of(backend);
   const auto waiters = std::move(feed.waiters);
   feed = Feed{};
   feed.lost_at = relay_.now();
   for (const auto& [number, id] : waiters) relay_.wake_questioner(id);
-  if (misses) tell_missing(upstream);
-  if (!upstream.available()) return;
+  if (misses) tell_missing(backend);
+  if (!backend.available()) return;
   constexpr base::Duration kSoon = std::chrono::milliseconds(1);
-  relay_.wake_in(std::max(upstream.feed().not_before() - relay_.now(), kSoon));
+  relay_.wake_in(std::max(backend.feed().not_before() - relay_.now(), kSoon));
 }
 
-void Subscriptions::tell_missing(const Upstream& upstream) {
+void Subscriptions::tell_missing(const Backend& backend) {
   const std::string error =
-      "ERR backend " + upstream.label() + " lost: messages may have been missed";
+      "ERR backend " + backend.label() + " lost: messages may have been missed";
   for (const auto& topic : topics_) {
-    if (topic == nullptr || topic->pool != upstream.pool()) continue;
-    if (!topic->subscribers.empty() && has_home(*topic, upstream)) end_subscribers(*topic, error);
+    if (topic == nullptr || topic->pool != backend.pool()) continue;
+    if (!topic->subscribers.empty() && has_home(*topic, backend)) end_subscribers(*topic, error);
   }
 }
 
@@ -407,28 +407,28 @@ void Subscriptions::end_subscribers(Topic& topic, std::string_view error) {
 // --- what feeds say ---
 
 void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
-  Feed& feed = feed_of(*relay_.upstream(link.upstream()));
-  const Upstream& upstream = *relay_.upstream(link.upstream());
+  Feed& feed = feed_of(*relay_.backend(link.backend()));
+  const Backend& backend = *relay_.backend(link.backend());
   link.requests().release_sent(relay_.chunks());
-  if (piece.whole()) return on_reply(feed, upstream, piece.view());
+  if (piece.whole()) return on_reply(feed, backend, piece.view());
   // No more is held of a message than a subscriber may be sent; more would close it anyway.
   if (!feed.is_too_long) feed.held.append(piece.bytes, piece.size);
   if (feed.held.size() > limits::kSubscriberOutput) feed.is_too_long = true;
   if (!piece.last) return;
   const std::string whole = std::exchange(feed.held, {});
-  if (!std::exchange(feed.is_too_long, false)) return on_reply(feed, upstream, whole);
+  if (!std::exchange(feed.is_too_long, false)) return on_reply(feed, backend, whole);
   BulkReader reader(whole);
   const std::string_view what = reader.next();
   const Kind kind = what == "pmessage"   ? Kind::kPattern
                     : what == "smessage" ? Kind::kShard
                                          : Kind::kChannel;
-  if (Topic* topic = find(upstream.pool(), kind, reader.next())) {
+  if (Topic* topic = find(backend.pool(), kind, reader.next())) {
     for (const base::SlabId id : topic->subscribers) relay_.cut_off_subscriber(id);
     for (const base::SlabId id : topic->candidates) relay_.cut_off_subscriber(id);
   }
 }
 
-void Subscriptions::on_reply(Feed& feed, const Upstream& upstream, std::string_view reply) {
+void Subscriptions::on_reply(Feed& feed, const Backend& backend, std::string_view reply) {
   if (reply.starts_with("-MOVED ")) {
     return on_answered(feed, "TRYAGAIN the channel's slot has moved to another node: try again");
   }
@@ -442,9 +442,9 @@ void Subscriptions::on_reply(Feed& feed, const Upstream& upstream, std::string_v
   const std::string_view name = reader.next();
   if (kind != Kind::kShard) {
     const std::string_view channel = kind == Kind::kPattern ? reader.next() : name;
-    if (is_broadcast(upstream.pool(), channel, upstream)) return;
+    if (is_broadcast(backend.pool(), channel, backend)) return;
   }
-  if (Topic* topic = find(upstream.pool(), kind, name)) deliver(*topic, reply);
+  if (Topic* topic = find(backend.pool(), kind, name)) deliver(*topic, reply);
 }
 
 void Subscriptions::on_answered(Feed& feed, std::string_view error) {

@@ -74,11 +74,11 @@ class Subscriptions {
   /// A reply, or a part of one, on a feed.
   void on_piece(link::Link& feed, const link::ReplyPiece& piece);
   /// The feed's connection is gone. `misses`: messages may be lost with it.
-  void on_feed_lost(link::Upstream& upstream, bool misses);
+  void on_feed_lost(link::Backend& backend, bool misses);
   /// Opens the feed, if anybody has subscribed to anything there, and subscribes to what has come
   /// there meanwhile.
-  void revive(link::Upstream& upstream);
-  void on_time(link::Upstream& upstream);
+  void revive(link::Backend& backend);
+  void on_time(link::Backend& backend);
 
  private:
   struct Topic {
@@ -107,23 +107,23 @@ class Subscriptions {
   Topic* find(uint32_t pool, Kind kind, std::string_view name);
   Topic& find_or_add(uint32_t pool, Kind kind, std::string_view name);
   const std::string& key_of(uint32_t pool, Kind kind, std::string_view name);
-  bool is_broadcast(uint32_t pool, std::string_view channel, const link::Upstream& from) const;
-  bool belongs(const Topic& topic, const link::Upstream& upstream) const;
+  bool is_broadcast(uint32_t pool, std::string_view channel, const link::Backend& from) const;
+  bool belongs(const Topic& topic, const link::Backend& backend) const;
   bool comes_from_everywhere(const Topic& topic) const;
-  bool has_home(const Topic& topic, const link::Upstream& upstream) const;
+  bool has_home(const Topic& topic, const link::Backend& backend) const;
   bool is_used(uint32_t pool) const;
 
-  Feed& feed_of(const link::Upstream& upstream);
-  bool open_feed(link::Upstream& upstream);
-  void subscribe(link::Upstream& upstream, Feed& feed, const Topic& topic);
-  void send(link::Upstream& upstream, Feed& feed, std::initializer_list<std::string_view> words);
-  bool await_confirmation(Session& session, const link::Upstream& upstream, const Topic& topic);
+  Feed& feed_of(const link::Backend& backend);
+  bool open_feed(link::Backend& backend);
+  void subscribe(link::Backend& backend, Feed& feed, const Topic& topic);
+  void send(link::Backend& backend, Feed& feed, std::initializer_list<std::string_view> words);
+  bool await_confirmation(Session& session, const link::Backend& backend, const Topic& topic);
   void drop_if_unused(Topic& topic, session::Subscriber& last);
   void release_wanted(Session& session);
   void on_answered(Feed& feed, std::string_view error);
-  void on_reply(Feed& feed, const link::Upstream& upstream, std::string_view reply);
+  void on_reply(Feed& feed, const link::Backend& backend, std::string_view reply);
   void deliver(Topic& topic, std::string_view message);
-  void tell_missing(const link::Upstream& upstream);
+  void tell_missing(const link::Backend& backend);
   void end_subscribers(Topic& topic, std::string_view error);
 
   Relay& relay_;
@@ -131,7 +131,7 @@ class Subscriptions {
   std::vector<uint32_t> free_numbers_;
   // A tree, because clients can choose names that all have the same std::hash.
   std::map<std::string, uint32_t> by_name_;   // see key_of()
-  std::vector<std::unique_ptr<Feed>> feeds_;  // by upstream
+  std::vector<std::unique_ptr<Feed>> feeds_;  // by backend
   std::string key_;
   std::string bytes_;
   std::string refusal_;

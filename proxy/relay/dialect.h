@@ -48,16 +48,16 @@ class Dialect {
     return false;
   }
   /// The error for a request that ended without a reply.
-  virtual void append_end(std::string& out, const link::Upstream& upstream,
+  virtual void append_end(std::string& out, const link::Backend& backend,
                           const link::Pending& pending, RequestEnd end) = 0;
   /// The one reply of a split command.
   virtual void render_join(const session::Session& session, const Join& join,
                            base::ByteChain& out) = 0;
 
   /// The answer to a question of Relay::ask(); the session may be gone.
-  virtual void on_answer(session::Session* session, link::Upstream& upstream,
+  virtual void on_answer(session::Session* session, link::Backend& backend,
                          const link::Pending& question, std::string_view answer) = 0;
-  virtual void on_no_answer(session::Session& session, link::Upstream& upstream,
+  virtual void on_no_answer(session::Session& session, link::Backend& backend,
                             const link::Pending& question) = 0;
   /// The connection that the session kept for a state of its own is lost, and the state with it.
   virtual void on_pin_lost(session::Session&) {}

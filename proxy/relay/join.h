@@ -47,7 +47,7 @@ enum class RequestEnd : uint8_t {
 enum class FragmentEnd : uint8_t { kOpen, kAnswered, kNotExecuted, kTimedOut, kUnknown, kTooLarge };
 
 struct Fragment {
-  uint32_t upstream = 0;
+  uint32_t backend = 0;
   FragmentEnd end = FragmentEnd::kOpen;
   std::string reply;
 

@@ -16,7 +16,7 @@ namespace quorate::relay {
 
 namespace {
 
-link::UpstreamRules rules_of(const PoolPlan& plan) {
+link::ConnectionRules rules_of(const PoolPlan& plan) {
   return {.connections = plan.connections,
           .side_connections = plan.side_connections,
           .pinned_connections = plan.pinned_connections,
@@ -49,10 +49,10 @@ Relay::~Relay() {
     session.slots.clear(chunks_);
     drop_backlog(session);
   });
-  for (auto& upstream : upstreams_) {
-    if (upstream == nullptr) continue;
-    upstream->for_each_link([this](link::Link& link) { link.close(chunks_); });
-    for (auto& deferred : upstream->deferred()) deferred.bytes.clear(chunks_);
+  for (auto& backend : backends_) {
+    if (backend == nullptr) continue;
+    backend->for_each_link([this](link::Link& link) { link.close(chunks_); });
+    for (auto& deferred : backend->deferred()) deferred.bytes.clear(chunks_);
   }
   for (HeldRequest& held : held_) held.bytes.clear(chunks_);
 }
@@ -62,31 +62,31 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   plan_ = std::move(plan);
   // A plan ends with the last backend that is left: those behind it are gone, not forgotten.
   pools_.resize(std::max(pools_.size(), plan_->pools.size()));
-  upstreams_.resize(std::max(upstreams_.size(), plan_->backends.size()));
+  backends_.resize(std::max(backends_.size(), plan_->backends.size()));
 
-  std::vector<link::Upstream*> newly_ejected;
-  for (size_t id = 0; id < upstreams_.size(); ++id) {
-    const auto backend = id < plan_->backends.size() ? plan_->backends[id] : nullptr;
-    auto& upstream = upstreams_[id];
-    if (backend == nullptr) {
-      if (upstream != nullptr && !upstream->removed()) remove_upstream(*upstream);
+  std::vector<link::Backend*> newly_ejected;
+  for (size_t id = 0; id < backends_.size(); ++id) {
+    const auto server = id < plan_->backends.size() ? plan_->backends[id] : nullptr;
+    auto& backend = backends_[id];
+    if (server == nullptr) {
+      if (backend != nullptr && !backend->removed()) remove_backend(*backend);
       continue;
     }
-    backend_plans_.resize(upstreams_.size());
-    const auto before = std::exchange(backend_plans_[id], backend);
-    const auto rules = rules_of(*plan_->pools[backend->pool]);
-    if (upstream == nullptr) {
-      upstream = std::make_unique<link::Upstream>(static_cast<uint32_t>(id), backend->pool,
-                                                  backend->label, rules);
+    backend_plans_.resize(backends_.size());
+    const auto before = std::exchange(backend_plans_[id], server);
+    const auto rules = rules_of(*plan_->pools[server->pool]);
+    if (backend == nullptr) {
+      backend = std::make_unique<link::Backend>(static_cast<uint32_t>(id), server->pool,
+                                                server->label, rules);
     } else {
-      upstream->set_rules(rules);
-      if (upstream->removed()) upstream->set_added_again();
+      backend->set_rules(rules);
+      if (backend->removed()) backend->set_added_again();
       // Another process was admitted there: what was held against the old one does not count.
-      if (before->run_id != backend->run_id) upstream->forgive(now_);
+      if (before->run_id != server->run_id) backend->forgive(now_);
     }
-    const bool was_ejected = upstream->ejected();
-    upstream->set_ejected(backend->state == cluster::BackendState::kEjected);
-    if (upstream->ejected() && !was_ejected) newly_ejected.push_back(upstream.get());
+    const bool was_ejected = backend->ejected();
+    backend->set_ejected(server->state == cluster::BackendState::kEjected);
+    if (backend->ejected() && !was_ejected) newly_ejected.push_back(backend.get());
   }
 
   for (size_t id = 0; id < plan_->pools.size(); ++id) {
@@ -110,10 +110,10 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     if (plan_->pools[id]->preconnect) preconnect(*pools_[id]);
     if (plan_->pools[id]->client_idle_timeout > base::Duration::zero()) note_deadline(now_);
   }
-  for (link::Upstream* upstream : newly_ejected) end_waiting(*upstream);
+  for (link::Backend* backend : newly_ejected) end_waiting(*backend);
   replication_->adopt();
-  for (const auto& upstream : upstreams_) {
-    if (upstream != nullptr && upstream->available()) subscriptions_->revive(*upstream);
+  for (const auto& backend : backends_) {
+    if (backend != nullptr && backend->available()) subscriptions_->revive(*backend);
   }
   invalidations_->revive();
   monitors_->revive();
@@ -135,30 +135,30 @@ void Relay::change_users(cluster::PoolId id, const std::shared_ptr<const wire::A
   for (Session* session : gone) kill(*session);
 }
 
-void Relay::remove_upstream(link::Upstream& upstream) {
-  upstream.set_removed();
+void Relay::remove_backend(link::Backend& backend) {
+  backend.set_removed();
   std::vector<link::Link*> links;
-  upstream.for_each_link([&links](link::Link& link) { links.push_back(&link); });
+  backend.for_each_link([&links](link::Link& link) { links.push_back(&link); });
   for (link::Link* link : links) {
     if (link->pendings().empty()) {
       drop_link(*link, LinkLoss::kUnwanted);
     } else if (!link->is_lent() && link->state() == link::LinkState::kReady) {
-      upstream.retire(*link);
+      backend.retire(*link);
     } else if (!link->is_lent() || !link->pendings().back().is_blocking) {
       continue;  // being opened, it retires when it is ready; lent, it goes when it is given back
     } else {
       // Nobody writes there any more, and a primary that was replaced may not say so itself.
       link->pendings().back().arrival = std::min(link->pendings().back().arrival, now_);
-      note_deadline(now_ + upstream.rules().wait_limit());
+      note_deadline(now_ + backend.rules().wait_limit());
     }
   }
 }
 
 // An ejected backend may be frozen, and its connections open: what waits there without a limit
 // would wait for ever.
-void Relay::end_waiting(link::Upstream& upstream) {
+void Relay::end_waiting(link::Backend& backend) {
   std::vector<link::Link*> links;
-  upstream.for_each_link([&](link::Link& link) {
+  backend.for_each_link([&](link::Link& link) {
     const Session* owner = link.is_lent() ? find_live(link.owner) : nullptr;
     const bool listens =
         owner != nullptr && (owner->tracking != nullptr || owner->monitor != nullptr);
@@ -178,61 +178,60 @@ void Relay::end_waiting(link::Upstream& upstream) {
 
 /// What is spoken where no client has asked for anything yet. A memcached that wants a login takes
 /// it in one protocol only: they are tried in turn.
-link::Flavor Relay::first_flavor(const link::Upstream& upstream) const {
-  const PoolPlan& plan = *plan_->pools[upstream.pool()];
+link::Flavor Relay::first_flavor(const link::Backend& backend) const {
+  const PoolPlan& plan = *plan_->pools[backend.pool()];
   if (plan.protocol == cluster::Protocol::kRedis) {
     return plan.replicated ? link::Flavor::kResp3 : link::Flavor::kResp2;
   }
-  const bool wants_login = !backend_plans_[upstream.number()]->password.empty();
-  return wants_login && upstream.counters.failures_in_a_row % 2 == 1
-             ? link::Flavor::kMemcachedBinary
-             : link::Flavor::kMemcachedText;
+  const bool wants_login = !backend_plans_[backend.number()]->password.empty();
+  return wants_login && backend.counters.failures_in_a_row % 2 == 1 ? link::Flavor::kMemcachedBinary
+                                                                    : link::Flavor::kMemcachedText;
 }
 
 void Relay::preconnect(PoolRuntime& pool) {
   for (const cluster::BackendId member : pool.plan->members) {
-    link::Upstream& upstream = *upstreams_[member];
-    if (!upstream.available()) continue;
+    link::Backend& backend = *backends_[member];
+    if (!backend.available()) continue;
     for (uint32_t place = 0; place < pool.plan->connections; ++place) {
-      link::Link& link = upstream.main_link(first_flavor(upstream), place);
+      link::Link& link = backend.main_link(first_flavor(backend), place);
       if (link.state() == link::LinkState::kClosed) open_link(link);
     }
   }
 }
 
-link::Upstream& Relay::any_upstream(PoolRuntime& pool, const Session& session) {
+link::Backend& Relay::any_backend(PoolRuntime& pool, const Session& session) {
   const auto& members = pool.plan->members;
   const size_t count = members.size();
   ASSERT(count > 0);
   for (size_t i = 0; i < count; ++i) {
-    link::Upstream& candidate = *upstreams_[members[(session.id.place + i) % count]];
+    link::Backend& candidate = *backends_[members[(session.id.place + i) % count]];
     if (candidate.available()) return candidate;
   }
-  return *upstreams_[members[session.id.place % count]];
+  return *backends_[members[session.id.place % count]];
 }
 
 void Relay::on_time(base::Instant now) {
   now_ = now;
   next_deadline_ = base::kNever;
-  for (auto& upstream : upstreams_) {
-    if (upstream == nullptr) continue;
+  for (auto& backend : backends_) {
+    if (backend == nullptr) continue;
     std::vector<link::Link*>& links = timed_links_;
     links.clear();
-    upstream->for_each_link([&links](link::Link& link) {
+    backend->for_each_link([&links](link::Link& link) {
       if (link.state() != link::LinkState::kClosed) links.push_back(&link);
     });
-    for (link::Link* link : links) expire_link(*upstream, *link);
-    reclaim_lent(*upstream, links);
-    for (const link::Link* link : links) watch_silence(*upstream, *link);
-    upstream->forget_closed();
-    expire_deferred(*upstream);
-    expire_side_waiters(*upstream);
-    if (!upstream->removed()) subscriptions_->on_time(*upstream);
-    if (upstream->down() && !upstream->removed()) {
-      if (upstream->retry_at() <= now) {
-        try_again(*upstream);
+    for (link::Link* link : links) expire_link(*backend, *link);
+    reclaim_lent(*backend, links);
+    for (const link::Link* link : links) watch_silence(*backend, *link);
+    backend->forget_closed();
+    expire_deferred(*backend);
+    expire_side_waiters(*backend);
+    if (!backend->removed()) subscriptions_->on_time(*backend);
+    if (backend->down() && !backend->removed()) {
+      if (backend->retry_at() <= now) {
+        try_again(*backend);
       } else {
-        note_deadline(upstream->retry_at());
+        note_deadline(backend->retry_at());
       }
     }
   }
@@ -249,8 +248,8 @@ void Relay::on_time(base::Instant now) {
   settle();
 }
 
-void Relay::try_again(link::Upstream& upstream) {
-  link::Link& link = upstream.main_link(first_flavor(upstream), 0);
+void Relay::try_again(link::Backend& backend) {
+  link::Link& link = backend.main_link(first_flavor(backend), 0);
   if (link.state() == link::LinkState::kClosed) open_link(link);
 }
 
@@ -338,9 +337,9 @@ Dialect& Relay::dialect_of(const Session& session) {
   return *redis_;
 }
 
-link::Link* Relay::find_opening(cluster::BackendId backend, uint64_t opening) {
+link::Link* Relay::find_opening(cluster::BackendId server, uint64_t opening) {
   link::Link* found = nullptr;
-  upstreams_[backend]->for_each_link([&](link::Link& link) {
+  backends_[server]->for_each_link([&](link::Link& link) {
     if (link.opening() == opening && link.state() == link::LinkState::kConnecting) found = &link;
   });
   return found;

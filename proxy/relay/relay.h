@@ -70,7 +70,7 @@ struct Through {
 
 enum class LinkLoss : uint8_t {
   kRefused,   ///< could not be connected
-  kGreeting,  ///< the server refused the greeting: Upstream::last_refusal
+  kGreeting,  ///< the server refused the greeting: Backend::last_refusal
   kTimedOut,  ///< could not be connected in time
   kClosed,    ///< by the server, or by the network
   kStuck,     ///< did not answer in time
@@ -101,7 +101,7 @@ struct LinkEvent {
     kReadonly,  ///< a plain backend says that it is a replica: its connections are made anew
     kMismatch,  ///< its replies did not match their requests
   };
-  uint32_t upstream;
+  uint32_t backend;
   Kind kind;
   LinkLoss loss;
   uint32_t failures_in_a_row;  ///< of this worker with this backend
@@ -166,7 +166,7 @@ class Relay {
   /// The link of `backend` that is still being connected by the open() of that number, or nullptr.
   link::Link* find_opening(cluster::BackendId backend, uint64_t opening);
   const PoolPlan* pool_plan_of(const link::Link& link) const {
-    return pools_[upstreams_[link.upstream()]->pool()]->plan.get();
+    return pools_[backends_[link.backend()]->pool()]->plan.get();
   }
   /// Grows when a client begins or ends to be blocked.
   uint64_t blocked_changes() const { return blocked_changes_; }
@@ -212,8 +212,8 @@ class Relay {
 
   base::ChunkPool& chunks() { return chunks_; }
   PoolRuntime& pool(uint32_t id) { return *pools_[id]; }
-  link::Upstream* upstream(uint32_t id) {
-    return id < upstreams_.size() ? upstreams_[id].get() : nullptr;
+  link::Backend* backend(uint32_t id) {
+    return id < backends_.size() ? backends_[id].get() : nullptr;
   }
   uint32_t worker() const { return worker_; }
   ProcessFacts& facts() { return facts_; }
@@ -225,17 +225,17 @@ class Relay {
   Logins& logins() { return logins_; }
   ReplyGuard& guard() { return guard_; }
 
-  [[gnu::always_inline]] link::Upstream& upstream_for(PoolRuntime& pool, std::string_view key) {
+  [[gnu::always_inline]] link::Backend& backend_for(PoolRuntime& pool, std::string_view key) {
     const PoolPlan& plan = *pool.plan;
-    return *upstreams_[plan.members[plan.placement.owner(key, random_)]];
+    return *backends_[plan.members[plan.placement.owner(key, random_)]];
   }
   /// The same for the only key of a command, which is not hashed if the pool has one backend.
-  [[gnu::always_inline]] link::Upstream& upstream_for_one(PoolRuntime& pool, std::string_view key) {
+  [[gnu::always_inline]] link::Backend& backend_for_one(PoolRuntime& pool, std::string_view key) {
     const auto& members = pool.plan->members;
-    return members.size() == 1 ? *upstreams_[members.front()] : upstream_for(pool, key);
+    return members.size() == 1 ? *backends_[members.front()] : backend_for(pool, key);
   }
   /// The first available backend from the session's own place on; the first if none is.
-  link::Upstream& any_upstream(PoolRuntime& pool, const Session& session);
+  link::Backend& any_backend(PoolRuntime& pool, const Session& session);
 
   /// What pick_link() may answer.
   enum class Pick : uint8_t {
@@ -249,11 +249,11 @@ class Relay {
     kUrgent,  ///< the same, though the backend may be ejected
     kShared,  ///< a main link, unless the session has requests on a side link already
   };
-  /// The link that a request of `session` to `upstream` must use so that it overtakes nothing of
+  /// The link that a request of `session` to `backend` must use so that it overtakes nothing of
   /// its own.
-  Pick pick_link(Session& session, link::Upstream& upstream, Use use, link::Link*& link);
-  Pick pick_link_with_care(Session& session, link::Upstream& upstream, Use use, link::Link*& link);
-  /// A connection of its own to `upstream` for the session, to keep until unpin(): session.pin.
+  Pick pick_link(Session& session, link::Backend& backend, Use use, link::Link*& link);
+  Pick pick_link_with_care(Session& session, link::Backend& backend, Use use, link::Link*& link);
+  /// A connection of its own to `backend` for the session, to keep until unpin(): session.pin.
   enum class PinResult : uint8_t {
     kPinned,
     kUnavailable,  ///< the backend is down: refuse
@@ -261,23 +261,23 @@ class Relay {
     kWait,         ///< as Pick::kWait; a session whose command has several steps will go_on()
   };
   /// `own`: slots in flight that may stay so, as they are of the command that pins.
-  PinResult pin(Session& session, link::Upstream& upstream, uint32_t own = 0);
+  PinResult pin(Session& session, link::Backend& backend, uint32_t own = 0);
   /// A pinned connection that is the session's until give_up(). kWait: wait_to_open() tells when to
   /// ask again.
-  PinResult lend(const Session& session, link::Upstream& upstream, link::Flavor flavor,
+  PinResult lend(const Session& session, link::Backend& backend, link::Flavor flavor,
                  link::Link*& link);
-  static void wait_to_open(Session& session, link::Upstream& upstream);
+  static void wait_to_open(Session& session, link::Backend& backend);
   /// Closes a connection that is lent, whatever is in flight there.
   void give_up(link::Link& lent) { drop_link(lent, LinkLoss::kUnwanted); }
   /// While pin() says kAllLent: what the client is told.
-  static std::string all_lent(const link::Upstream& upstream);
+  static std::string all_lent(const link::Backend& backend);
   /// The same as a Redis error.
-  static std::string all_lent_error(const link::Upstream& upstream);
+  static std::string all_lent_error(const link::Backend& backend);
   /// `link` has as much to send as it may: the session waits until some of it has left.
   bool waits_for(Session& session, link::Link& link) {
     if (link.has_room()) [[likely]]
       return false;
-    upstream_of(link).queue_waiters().push_back(session.id);
+    backend_of(link).queue_waiters().push_back(session.id);
     session.wait = Wait::kBackend;
     return true;
   }
@@ -295,9 +295,9 @@ class Relay {
   bool end_unsent(Session& session, std::string_view reply);
   /// Whether a side link is open and free, for who must not wait behind others; if none is, one is
   /// opened where it may be.
-  bool keep_side_ready(const Session& session, link::Upstream& upstream);
+  bool keep_side_ready(const Session& session, link::Backend& backend);
   /// A main link for a question about the server, not about data; nullptr: it is unavailable.
-  link::Link* question_link(link::Upstream& upstream);
+  link::Link* question_link(link::Backend& backend);
 
   struct RequestTraits {
     bool is_write = false;
@@ -421,9 +421,9 @@ class Relay {
   void on_tried(base::SlabId id, bool got_nothing, std::string_view reply);
   /// It goes on when the event at hand has been dealt with, `now` or if its time has come.
   void wake_blocked(base::SlabId id, bool now);
-  /// The link that all versioned requests of this worker to `upstream` take, in order; nullptr: a
+  /// The link that all versioned requests of this worker to `backend` take, in order; nullptr: a
   /// request would certainly not be sent.
-  link::Link* versioned_link(link::Upstream& upstream);
+  link::Link* versioned_link(link::Backend& backend);
   /// `replies`: as many as the bytes are commands.
   void send_versioned(link::Link& link, std::string_view bytes, base::SlabId question,
                       uint32_t replies);
@@ -472,8 +472,8 @@ class Relay {
     Session* session = sessions_.find(id);
     return session != nullptr && !session->dead ? session : nullptr;
   }
-  PoolRuntime& pool_of(const link::Link& link) { return *pools_[upstream_of(link).pool()]; }
-  link::Upstream& upstream_of(const link::Link& link) const { return *upstreams_[link.upstream()]; }
+  PoolRuntime& pool_of(const link::Link& link) { return *pools_[backend_of(link).pool()]; }
+  link::Backend& backend_of(const link::Link& link) const { return *backends_[link.backend()]; }
   Session* session_of(const link::Pending& pending);
   /// Whether it is a command of a client that has been cut off, or has hung up.
   bool is_of_dead(const link::Pending& pending);
@@ -511,7 +511,7 @@ class Relay {
   void end_pauses();
   void check_subscriber_output(Session& session);
   static char type_of_push(const Session& session, std::string_view message);
-  void end_waiting(link::Upstream& upstream);
+  void end_waiting(link::Backend& backend);
   static void forget_waiting(link::Link& link);
 
   // Clients that do not read (relay_pacing.cpp).
@@ -525,8 +525,8 @@ class Relay {
   void ask_postponed(Session& session);
   void report_limit(const Session& session, link::ClientLimit limit, std::string_view effect);
   void check_stalls_soon();
-  void expire_side_waiters(link::Upstream& upstream);
-  void reclaim_lent(link::Upstream& upstream, const std::vector<link::Link*>& links);
+  void expire_side_waiters(link::Backend& backend);
+  void reclaim_lent(link::Backend& backend, const std::vector<link::Link*>& links);
   bool reclaim(Session& holder, link::Link& lent, bool is_needed);
 
   // Requests.
@@ -542,30 +542,30 @@ class Relay {
   bool is_versioned(const link::Link& link);
   void open_link(link::Link& link);
   void change_users(cluster::PoolId id, const std::shared_ptr<const wire::AclUsers>& before);
-  link::Flavor first_flavor(const link::Upstream& upstream) const;
+  link::Flavor first_flavor(const link::Backend& backend) const;
   void preconnect(PoolRuntime& pool);
-  void try_again(link::Upstream& upstream);
-  void remove_upstream(link::Upstream& upstream);
+  void try_again(link::Backend& backend);
+  void remove_backend(link::Backend& backend);
   void drop_link(link::Link& link, LinkLoss loss);
   void lose_lent(Session& session, link::Link& lent);
   base::Instant deadline_of(const link::Pending& pending, const link::Link& link) const;
   bool waits_for_client(const link::Link& link);
-  void expire_link(link::Upstream& upstream, link::Link& link);
-  void expire(link::Upstream& upstream, link::Link& link, link::Pending& pending, bool sent);
-  void expire_deferred(link::Upstream& upstream);
-  void serve_side_waiters(link::Upstream& upstream);
-  void wake_queue_waiters(link::Upstream& upstream);
-  void wake_pin_waiters(link::Upstream& upstream);
-  void refuse_waiters(link::Upstream& upstream);
+  void expire_link(link::Backend& backend, link::Link& link);
+  void expire(link::Backend& backend, link::Link& link, link::Pending& pending, bool sent);
+  void expire_deferred(link::Backend& backend);
+  void serve_side_waiters(link::Backend& backend);
+  void wake_queue_waiters(link::Backend& backend);
+  void wake_pin_waiters(link::Backend& backend);
+  void refuse_waiters(link::Backend& backend);
 
   // Health (relay_health.cpp).
-  void watch_silence(link::Upstream& upstream, const link::Link& link);
+  void watch_silence(link::Backend& backend, const link::Link& link);
   bool skips_replica(const link::Link& link);
-  void reconnect_now(link::Upstream& upstream);
-  void abandon_links(link::Upstream& upstream);
+  void reconnect_now(link::Backend& backend);
+  void abandon_links(link::Backend& backend);
   void look_for_readonly(link::Link& link, std::string_view replies);
-  bool renew_links(link::Upstream& upstream);
-  void close_stale_links(link::Upstream& upstream);
+  bool renew_links(link::Backend& backend);
+  void close_stale_links(link::Backend& backend);
 
   // Replies.
   void read_link(link::Link& link, const char* begin, const char* end);
@@ -594,38 +594,38 @@ class Relay {
   struct HeldRequest {
     link::Pending pending;  // its opcode tells since when it is held
     base::ByteChain bytes;
-    uint32_t upstream;  // who would not have it
+    uint32_t backend;  // who would not have it
     base::Instant retry_at;
     std::string answer;                  // what the client is told when its time is up
     std::optional<uint16_t> key_slot{};  // once it has been held; UINT16_MAX: it has no key
   };
   bool redirect(link::Link& link, const link::ReplyPiece& piece);
   bool refuse_on_pin(link::Link& link, const link::Pending& pending);
-  bool send_again(Session& session, link::Upstream& upstream, link::Pending pending,
+  bool send_again(Session& session, link::Backend& backend, link::Pending pending,
                   base::ByteChain& bytes, bool asking);
   void hold_request(Session& session, HeldRequest held);
   bool overtakes(link::Link& link, const link::ReplyPiece& piece);
   void hold_for_primary(link::Link& link, const link::Pending& pending, uint64_t begin);
   void end_held(HeldRequest& held);
   void ask_held_again(bool all);
-  link::Upstream* server_at(const PoolPlan& plan, std::string_view host, uint16_t port);
-  bool is_replica(const link::Upstream& upstream) const;
+  link::Backend* server_at(const PoolPlan& plan, std::string_view host, uint16_t port);
+  bool is_replica(const link::Backend& backend) const;
   void settle_sessions(cluster::PoolId pool);
 
   // Requests without a reply.
   void end_requests(link::Link& link, bool may_retry, std::vector<link::Pending>& again,
                     base::ByteChain& bytes);
   void requeue(link::Link& link, const std::vector<link::Pending>& again, base::ByteChain& bytes);
-  void end_request(link::Upstream& upstream, const link::Pending& pending, RequestEnd end);
+  void end_request(link::Backend& backend, const link::Pending& pending, RequestEnd end);
 
   void note_deadline(base::Instant deadline) {
     if (deadline < next_deadline_) next_deadline_ = deadline;
   }
-  void note_event(uint32_t upstream, LinkEvent::Kind kind, LinkLoss loss) {
+  void note_event(uint32_t backend, LinkEvent::Kind kind, LinkLoss loss) {
     if (events_.size() >= kKeptEvents) return;
-    const link::Upstream& of = *upstreams_[upstream];
+    const link::Backend& of = *backends_[backend];
     const auto failures = static_cast<uint32_t>(of.counters.failures_in_a_row);
-    events_.push_back({upstream, kind, loss, failures,
+    events_.push_back({backend, kind, loss, failures,
                        loss == LinkLoss::kGreeting ? of.last_refusal : std::string()});
   }
 
@@ -651,7 +651,7 @@ class Relay {
   base::Slab<Join> joins_;
   std::vector<JoinMemory> free_join_memory_;
   std::vector<std::unique_ptr<PoolRuntime>> pools_;
-  std::vector<std::unique_ptr<link::Upstream>> upstreams_;
+  std::vector<std::unique_ptr<link::Backend>> backends_;
   std::vector<std::shared_ptr<const BackendPlan>> backend_plans_;  // also those that were removed
   std::unique_ptr<RedisDialect> redis_;
   std::unique_ptr<MemcachedTextDialect> memcached_text_;
@@ -689,17 +689,16 @@ class Relay {
 
 // What every request and every reply goes through. A call costs as much as what it calls does.
 
-[[gnu::always_inline]] inline Relay::Pick Relay::pick_link(Session& session,
-                                                           link::Upstream& upstream, Use use,
-                                                           link::Link*& link) {
+[[gnu::always_inline]] inline Relay::Pick Relay::pick_link(Session& session, link::Backend& backend,
+                                                           Use use, link::Link*& link) {
   if ((use == Use::kAny || use == Use::kShared) && !session.any_detour()) [[likely]] {
-    link::Link* plain = upstream.plain_link(session.flavor, session.id.place);
+    link::Link* plain = backend.plain_link(session.flavor, session.id.place);
     if (plain != nullptr && plain->has_room()) [[likely]] {
       link = plain;
       return Pick::kLink;
     }
   }
-  return pick_link_with_care(session, upstream, use, link);
+  return pick_link_with_care(session, backend, use, link);
 }
 
 [[gnu::always_inline]] inline void Relay::append_request(link::Link& link, const char* bytes,
@@ -717,11 +716,11 @@ class Relay {
 }
 
 [[gnu::always_inline]] inline void Relay::count_pending(link::Link& link, base::Instant arrival) {
-  link::Upstream& upstream = upstream_of(link);
-  ++upstream.counters.in_flight;
+  link::Backend& backend = backend_of(link);
+  ++backend.counters.in_flight;
   // A blocking command that is asked of another backend may wait for ever there, too.
   if (link.pendings().size() == 1 && arrival != base::kNever) {
-    note_deadline(arrival + upstream.first_check());
+    note_deadline(arrival + backend.first_check());
   }
 }
 
@@ -752,7 +751,7 @@ class Relay {
   pending.needs_fences = false;
   pending.wrong_types = traits.wrong_types;
   count_pending(link, now_);
-  ++upstream_of(link).counters.requests;
+  ++backend_of(link).counters.requests;
   ++pool(session.pool).counters.commands;
   return slot;
 }
@@ -762,7 +761,7 @@ class Relay {
                                                   RequestTraits traits) {
   append_request(link, bytes, count);
   open_request(session, link, traits);
-  upstream_of(link).counters.request_bytes += count;
+  backend_of(link).counters.request_bytes += count;
 }
 
 [[gnu::always_inline]] inline void Relay::after_fill(Session& session, size_t count, bool last) {

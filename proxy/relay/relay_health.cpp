@@ -15,19 +15,19 @@
 
 namespace quorate::relay {
 
+using link::Backend;
 using link::Link;
 using link::LinkState;
-using link::Upstream;
 
 namespace {
 
 /// A replica that is silent for so long gets no new requests while a majority of others answers.
 constexpr base::Duration kSilentReplica = std::chrono::milliseconds(500);
 
-/// A copy, because closing or retiring a link changes the upstream's lists.
-std::vector<Link*> open_links_of(Upstream& upstream) {
+/// A copy, because closing or retiring a link changes the backend's lists.
+std::vector<Link*> open_links_of(Backend& backend) {
   std::vector<Link*> links;
-  upstream.for_each_link([&links](Link& link) {
+  backend.for_each_link([&links](Link& link) {
     if (link.state() != LinkState::kClosed) links.push_back(&link);
   });
   return links;
@@ -37,7 +37,7 @@ std::vector<Link*> open_links_of(Upstream& upstream) {
 
 void Relay::on_backend_news(cluster::BackendId id, BackendNews news, base::Instant now) {
   now_ = now;
-  Upstream* subject = upstream(id);
+  Backend* subject = backend(id);
   if (subject == nullptr || subject->removed()) return;
   switch (news) {
     case BackendNews::kAnswers: reconnect_now(*subject); break;
@@ -51,12 +51,12 @@ void Relay::on_backend_news(cluster::BackendId id, BackendNews news, base::Insta
 // --- dead or silent ---
 
 /// Only a probe can tell a busy server from a host that is gone, so a late reply is reported.
-void Relay::watch_silence(Upstream& upstream, const Link& link) {
+void Relay::watch_silence(Backend& backend, const Link& link) {
   const base::Instant since = link.silent_since();
   if (since == base::kNever || waits_for_client(link)) return;
   if (now_ < since + link::kLateReply) return note_deadline(since + link::kLateReply);
-  if (upstream.may_report_lateness(now_)) {
-    note_event(upstream.number(), LinkEvent::Kind::kLate, LinkLoss::kStuck);
+  if (backend.may_report_lateness(now_)) {
+    note_event(backend.number(), LinkEvent::Kind::kLate, LinkLoss::kStuck);
   }
   note_deadline(now_ + link::kLateReply);
 }
@@ -68,17 +68,17 @@ bool Relay::skips_replica(const Link& link) {
   if (link.silent_since() > long_ago) return false;
   const PoolPlan& plan = *pool_of(link).plan;
   const auto answering = std::ranges::count_if(plan.members, [&](cluster::BackendId id) {
-    Upstream& other = *upstreams_[id];
+    Backend& other = *backends_[id];
     return other.available() && other.main_link(link.flavor(), 0).silent_since() > long_ago;
   });
   return plan.replica_table != nullptr && answering > plan.replica_table->replicas() / 2;
 }
 
-void Relay::reconnect_now(Upstream& upstream) {
-  upstream.forgive(now_);
-  if (!upstream.down()) return;
+void Relay::reconnect_now(Backend& backend) {
+  backend.forgive(now_);
+  if (!backend.down()) return;
   // An attempt from the time of the outage may never be answered.
-  for (Link* link : open_links_of(upstream)) {
+  for (Link* link : open_links_of(backend)) {
     if (link->kind() == link::LinkKind::kMain && link->pendings().empty()) {
       drop_link(*link, LinkLoss::kUnwanted);
     }
@@ -87,14 +87,14 @@ void Relay::reconnect_now(Upstream& upstream) {
 }
 
 /// Nobody closes the connections to a host that is gone, and the backend may never be ejected.
-void Relay::abandon_links(Upstream& upstream) {
-  const auto links = open_links_of(upstream);
+void Relay::abandon_links(Backend& backend) {
+  const auto links = open_links_of(backend);
   const bool answers_here = std::ranges::any_of(
       links, [this](const Link* link) { return link->heard() + link::kLateReply > now_; });
-  if (answers_here || upstream.down()) return;
-  end_waiting(upstream);
-  upstream.set_down(now_);
-  note_event(upstream.number(), LinkEvent::Kind::kDown, LinkLoss::kTimedOut);
+  if (answers_here || backend.down()) return;
+  end_waiting(backend);
+  backend.set_down(now_);
+  note_event(backend.number(), LinkEvent::Kind::kDown, LinkLoss::kTimedOut);
   for (Link* link : links) drop_link(*link, LinkLoss::kUnwanted);
   note_deadline(now_);
 }
@@ -109,12 +109,12 @@ void Relay::look_for_readonly(Link& link, std::string_view replies) {
   const bool is_plain =
       plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers && !plan.replicated;
   if (!is_plain || !redis::has_replica_error(replies)) return;
-  Upstream& upstream = upstream_of(link);
+  Backend& backend = backend_of(link);
   const auto is_stale_lent = [&] {
-    return link.is_lent() && upstream.renewal.is_stale(link.opening());
+    return link.is_lent() && backend.renewal.is_stale(link.opening());
   };
-  if (!is_stale_lent() && renew_links(upstream)) {
-    note_event(upstream.number(), LinkEvent::Kind::kReadonly, LinkLoss::kUnwanted);
+  if (!is_stale_lent() && renew_links(backend)) {
+    note_event(backend.number(), LinkEvent::Kind::kReadonly, LinkLoss::kUnwanted);
   }
   // A client that tracks keys would never give its connection back.
   if (is_stale_lent()) link.retire();
@@ -122,22 +122,22 @@ void Relay::look_for_readonly(Link& link, std::string_view replies) {
 
 /// Returns false if it is too early. Commands in flight are answered on their old connections; a
 /// lent connection is closed when it is given back.
-bool Relay::renew_links(Upstream& upstream) {
-  if (!upstream.renewal.begin(openings_, now_)) return false;
-  for (Link* link : open_links_of(upstream)) {
+bool Relay::renew_links(Backend& backend) {
+  if (!backend.renewal.begin(openings_, now_)) return false;
+  for (Link* link : open_links_of(backend)) {
     if (link->is_feed() || link->owner != base::SlabId{}) continue;
     if (link->pendings().empty()) {
       drop_link(*link, LinkLoss::kUnwanted);
     } else if (link->state() == LinkState::kReady) {
-      upstream.retire(*link);
+      backend.retire(*link);
     }
   }
   return true;
 }
 
-void Relay::close_stale_links(Upstream& upstream) {
-  for (Link* link : open_links_of(upstream)) {
-    if (!upstream.renewal.is_stale(link->opening())) continue;
+void Relay::close_stale_links(Backend& backend) {
+  for (Link* link : open_links_of(backend)) {
+    if (!backend.renewal.is_stale(link->opening())) continue;
     if (link->is_feed()) {
       drop_link(*link, LinkLoss::kClosed);  // its subscribers are told
     } else if (link->kind() == link::LinkKind::kPinned) {

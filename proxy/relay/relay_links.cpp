@@ -11,12 +11,12 @@
 
 namespace quorate::relay {
 
+using link::Backend;
 using link::Link;
 using link::LinkState;
 using link::Pending;
 using link::PendingKind;
 using link::ReplyPiece;
-using link::Upstream;
 
 namespace {
 
@@ -55,8 +55,8 @@ void Relay::open_link(Link& link) {
   link.open(now_, ++openings_);
   link.set_follows(pool_of(link).plan->follows_servers);
   links_to_open_.push_back(&link);
-  if (link.kind() == link::LinkKind::kPinned) upstream_of(link).on_pinned_opening();
-  note_deadline(now_ + upstreams_[link.upstream()]->rules().connect_timeout);
+  if (link.kind() == link::LinkKind::kPinned) backend_of(link).on_pinned_opening();
+  note_deadline(now_ + backends_[link.backend()]->rules().connect_timeout);
 }
 
 void Relay::requeue(Link& link, const std::vector<Pending>& again, base::ByteChain& bytes) {
@@ -82,15 +82,15 @@ bool Relay::is_versioned(const Link& link) {
 
 void Relay::on_link_connected(Link& link, base::Instant now) {
   now_ = now;
-  const BackendPlan& backend = *backend_plans_[link.upstream()];
-  const link::Credentials credentials{.user = backend.user,
-                                      .password = backend.password,
-                                      .database = backend.database,
-                                      .readonly = backend.says_readonly};
+  const BackendPlan& server = *backend_plans_[link.backend()];
+  const link::Credentials credentials{.user = server.user,
+                                      .password = server.password,
+                                      .database = server.database,
+                                      .readonly = server.says_readonly};
   const auto greeting = is_versioned(link) ? Replication::greeting(credentials)
                                            : greeting_for(link.flavor(), credentials);
   link.on_connected(chunks_, greeting.bytes, greeting.replies);
-  note_deadline(link.since() + upstream_of(link).rules().busy_timeout);
+  note_deadline(link.since() + backend_of(link).rules().busy_timeout);
   attend(link);
 }
 
@@ -98,26 +98,26 @@ void Relay::on_link_sent(Link& link, size_t count, base::Instant now) {
   now_ = now;
   link.on_sent(chunks_, count);
   guard_.on_sent(link);
-  Upstream& upstream = *upstreams_[link.upstream()];
-  if (!upstream.queue_waiters().empty() && link.requests().unsent() <= limits::kOutputHighWater / 2)
+  Backend& backend = *backends_[link.backend()];
+  if (!backend.queue_waiters().empty() && link.requests().unsent() <= limits::kOutputHighWater / 2)
       [[unlikely]] {
-    wake_queue_waiters(upstream);
+    wake_queue_waiters(backend);
     settle();
   }
 }
 
-void Relay::wake_queue_waiters(Upstream& upstream) {
-  for (const base::SlabId session : upstream.queue_waiters()) wake_waiter(session);
-  upstream.queue_waiters().clear();
+void Relay::wake_queue_waiters(Backend& backend) {
+  for (const base::SlabId session : backend.queue_waiters()) wake_waiter(session);
+  backend.queue_waiters().clear();
 }
 
 // As many as may open a link now; they ask again, and find one that is free, or open it.
-void Relay::wake_pin_waiters(Upstream& upstream) {
-  const uint32_t opening = upstream.pinned_opening();
+void Relay::wake_pin_waiters(Backend& backend) {
+  const uint32_t opening = backend.pinned_opening();
   uint32_t room = limits::kPinnedOpening > opening ? limits::kPinnedOpening - opening : 1;
-  while (!upstream.pin_waiters().empty() && (room > 0 || !upstream.available())) {
-    Session* session = find_live(upstream.pin_waiters().front());
-    upstream.pin_waiters().pop_front();
+  while (!backend.pin_waiters().empty() && (room > 0 || !backend.available())) {
+    Session* session = find_live(backend.pin_waiters().front());
+    backend.pin_waiters().pop_front();
     if (session == nullptr) continue;
     if (session->has_steps()) {
       go_on_later(*session);
@@ -134,7 +134,7 @@ void Relay::wake_pin_waiters(Upstream& upstream) {
 
 void Relay::on_link_bytes(Link& link, const char* begin, const char* end, base::Instant now) {
   now_ = now;
-  upstreams_[link.upstream()]->counters.reply_bytes +=
+  backends_[link.backend()]->counters.reply_bytes +=
       static_cast<size_t>(end - begin) - link.carry.size();
   link.note_heard(now_);
   if (link.kind() == link::LinkKind::kPinned) [[unlikely]]  // EXEC has errors inside its reply
@@ -206,11 +206,11 @@ void Relay::read_link(Link& link, const char* begin, const char* end) {
     return;
   link.note_progress(now_);
   // Its end is not in sight: nobody else is to wait for it.
-  Upstream& upstream = upstream_of(link);
+  Backend& backend = backend_of(link);
   if (!link.is_lent() && link.takes_requests() && !link.pendings().empty() &&
       link.pendings().front().kind == PendingKind::kDiscard &&
-      upstream.retiring_count() < limits::kRetiringLinks) {
-    upstream.retire(link);
+      backend.retiring_count() < limits::kRetiringLinks) {
+    backend.retire(link);
   }
 }
 
@@ -224,33 +224,32 @@ bool Relay::lists_raw_keys(const Link& link) {
 }
 
 void Relay::on_greeting_reply(Link& link, const ReplyPiece& piece) {
-  Upstream& upstream = *upstreams_[link.upstream()];
+  Backend& backend = *backends_[link.backend()];
   if (!piece.whole()) return drop_link(link, LinkLoss::kProtocol);
-  const auto verdict =
-      is_versioned(link)
-          ? replication_->judge_greeting(*backend_plans_[link.upstream()], link, piece.view())
-          : judge_greeting(link.flavor(), piece.view());
+  const auto verdict = is_versioned(link) ? replication_->judge_greeting(
+                                                *backend_plans_[link.backend()], link, piece.view())
+                                          : judge_greeting(link.flavor(), piece.view());
   if (!verdict.refusal.empty()) {
-    upstream.last_refusal = verdict.refusal;
+    backend.last_refusal = verdict.refusal;
     return drop_link(link, LinkLoss::kGreeting);
   }
-  if (!verdict.server_version.empty()) upstream.server_version = verdict.server_version;
+  if (!verdict.server_version.empty()) backend.server_version = verdict.server_version;
   if (verdict.client_id != 0) link.set_client_id(verdict.client_id);
   link.greeting_answered();
   if (link.greeting_replies_left() != 0) return;
   link.become_ready();
-  if (upstream.removed()) [[unlikely]]
-    upstream.retire(link);  // it does what it was opened for
+  if (backend.removed()) [[unlikely]]
+    backend.retire(link);  // it does what it was opened for
   // What was queued meanwhile counts on the database it was queued for, beginning with 0.
-  const bool was_down = upstream.down();
-  upstream.on_ready();
-  if (was_down) note_event(link.upstream(), LinkEvent::Kind::kUp, LinkLoss::kUnwanted);
-  ++upstream.counters.connects;
-  ++upstream.counters.connected;
+  const bool was_down = backend.down();
+  backend.on_ready();
+  if (was_down) note_event(link.backend(), LinkEvent::Kind::kUp, LinkLoss::kUnwanted);
+  ++backend.counters.connects;
+  ++backend.counters.connected;
   attend(link);
   if (link.kind() == link::LinkKind::kPinned) {
-    upstream.on_pinned_opened();
-    wake_pin_waiters(upstream);
+    backend.on_pinned_opened();
+    wake_pin_waiters(backend);
     Session* owner = find_live(link.owner);
     if (owner != nullptr && owner->wait == Wait::kBlocked) {
       if (!link.pendings().empty() && link.pendings().back().is_blocking) {
@@ -259,7 +258,7 @@ void Relay::on_greeting_reply(Link& link, const ReplyPiece& piece) {
       if (owner->has_left) redis_->stop_waiting(*owner);
     }
   }
-  if (!link.is_feed()) subscriptions_->revive(upstream);
+  if (!link.is_feed()) subscriptions_->revive(backend);
   invalidations_->revive();
   monitors_->revive();
 }
@@ -323,16 +322,16 @@ bool Relay::is_hidden(Session& session, Pending& pending, const ReplyPiece& piec
 void Relay::finish_pending(Link& link) { finish_pending_inline(link); }
 
 [[gnu::always_inline]] inline void Relay::finish_pending_inline(Link& link) {
-  Upstream& upstream = upstream_of(link);
+  Backend& backend = backend_of(link);
   const Pending& pending = link.pendings().front();
   if (!pending.is_timed_out && !pending.is_blocking) [[likely]] {
-    upstream.on_answer();
-    ++upstream.counters.replies;
-    upstream.counters.latency.record(now_ - pending.arrival);
+    backend.on_answer();
+    ++backend.counters.replies;
+    backend.counters.latency.record(now_ - pending.arrival);
   } else if (pending.is_blocking) {
-    ++upstream.counters.replies;
+    ++backend.counters.replies;
   }
-  --upstream.counters.in_flight;
+  --backend.counters.in_flight;
   if (link.is_lent()) [[unlikely]] {
     finish_on_lent(link);
   } else {
@@ -342,9 +341,9 @@ void Relay::finish_pending(Link& link) { finish_pending_inline(link); }
     drop_link(link, LinkLoss::kUnwanted);
     return;
   }
-  if (!upstream.queue_waiters().empty() && link.pendings().size() <= limits::kPendingPerLink / 2)
+  if (!backend.queue_waiters().empty() && link.pendings().size() <= limits::kPendingPerLink / 2)
       [[unlikely]] {
-    wake_queue_waiters(upstream);
+    wake_queue_waiters(backend);
   }
 }
 
@@ -436,7 +435,7 @@ void Relay::update_flow(Session& session, Link& lent) {
     return;
   }
   lent.note_heard(now_);
-  note_deadline(now_ + upstream_of(lent).first_check());
+  note_deadline(now_ + backend_of(lent).first_check());
   if (!lent.carry.empty()) {
     resumable_links_.push_back(&lent);
     unsettled_ = true;
@@ -447,7 +446,7 @@ void Relay::update_flow(Session& session, Link& lent) {
 // take it the server is not to blame. Others' requests behind it wait with it, though not for ever.
 base::Instant Relay::deadline_of(const Pending& pending, const Link& link) const {
   const base::Duration patience = std::chrono::seconds(limits::kSlowReaderSeconds);
-  const link::UpstreamRules& rules = upstream_of(link).rules();
+  const link::ConnectionRules& rules = backend_of(link).rules();
   base::Duration limit = rules.wait_limit();
   // Without a request_timeout a command waits as long as its connection brings replies.
   if (rules.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
@@ -475,15 +474,15 @@ bool Relay::waits_for_client(const Link& link) {
 
 bool Relay::ask_again_aside(Link& link, const Pending& pending, Session& session) {
   const bool later_write = session.has_write_after(pending.slot);
-  Upstream& upstream = *upstreams_[link.upstream()];
+  Backend& backend = *backends_[link.backend()];
   // A session is asked aside by one backend at a time: it has one side link.
-  const auto here = std::ranges::count_if(upstream.deferred(), [&](const link::DeferredAsk& ask) {
+  const auto here = std::ranges::count_if(backend.deferred(), [&](const link::DeferredAsk& ask) {
     return ask.pending.owner == session.id;
   });
   const bool is_aside_elsewhere =
       session.deferred != here ||
       (session.side != nullptr &&
-       (session.side->upstream() != link.upstream() || session.side->flavor() != link.flavor()));
+       (session.side->backend() != link.backend() || session.side->flavor() != link.flavor()));
   if (pending.is_write || pending.is_retry || later_write || is_aside_elsewhere ||
       session.deferred == UINT16_MAX) {
     return false;
@@ -493,24 +492,24 @@ bool Relay::ask_again_aside(Link& link, const Pending& pending, Session& session
   ask.pending.is_retry = true;
   ask.pending.arrival = now_;  // the server has answered in time
   link.requests().copy_range(chunks_, link.front_begin(), pending.end, ask.bytes);
-  ++upstream.counters.retried;
+  ++backend.counters.retried;
   ++session.deferred;
   // Its next commands must not get onto the side link before earlier ones that may still go there.
   session.unsettled = true;
   check_stalls_soon();
-  upstream.deferred().push_back(std::move(ask));
-  serve_side_waiters(upstream);
+  backend.deferred().push_back(std::move(ask));
+  serve_side_waiters(backend);
   return true;
 }
 
-void Relay::serve_side_waiters(Upstream& upstream) {
-  while (!upstream.deferred().empty()) {
-    link::DeferredAsk& ask = upstream.deferred().front();
+void Relay::serve_side_waiters(Backend& backend) {
+  while (!backend.deferred().empty()) {
+    link::DeferredAsk& ask = backend.deferred().front();
     Session* session = find_live(ask.pending.owner);
     if (session != nullptr) {
       Link* side = session->side;
       if (side == nullptr) {
-        side = upstream.take(link::LinkKind::kSide, session->flavor, now_);
+        side = backend.take(link::LinkKind::kSide, session->flavor, now_);
         if (side == nullptr) return;
         side->owner = session->id;
         session->set_side(side);
@@ -528,17 +527,17 @@ void Relay::serve_side_waiters(Upstream& upstream) {
       if (session->wait != Wait::kNone) resume_if_possible(*session);
     }
     ask.bytes.clear(chunks_);
-    upstream.deferred().pop_front();
+    backend.deferred().pop_front();
   }
-  while (!upstream.side_waiters().empty()) {
-    Session* session = sessions_.find(upstream.side_waiters().front());
+  while (!backend.side_waiters().empty()) {
+    Session* session = sessions_.find(backend.side_waiters().front());
     if (session != nullptr && session->wait == Wait::kSideLink) {
-      if (!upstream.has_free(link::LinkKind::kSide, session->flavor)) return;
+      if (!backend.has_free(link::LinkKind::kSide, session->flavor)) return;
       make_runnable(*session);  // it takes the link when it runs
-      upstream.side_waiters().pop_front();
+      backend.side_waiters().pop_front();
       return;  // the next one is served when that link is given back
     }
-    upstream.side_waiters().pop_front();
+    backend.side_waiters().pop_front();
   }
 }
 
@@ -546,8 +545,8 @@ void Relay::release_if_idle(Session& session, Link& lent) {
   if (!lent.pendings().empty()) return;
   if (session.large != nullptr && session.large->link == &lent) return;
   if (&lent == session.pin && session.holds_pin) return;
-  Upstream& upstream = upstream_of(lent);
-  if (upstream.removed() || lent.state() == LinkState::kRetiring || is_for_dump(lent)) {
+  Backend& backend = backend_of(lent);
+  if (backend.removed() || lent.state() == LinkState::kRetiring || is_for_dump(lent)) {
     return drop_link(lent, LinkLoss::kUnwanted);
   }
   if (session.tracking != nullptr && session.tracking->find(lent) != nullptr) {
@@ -555,7 +554,7 @@ void Relay::release_if_idle(Session& session, Link& lent) {
     return;
   }
   if (session.monitor != nullptr && lent.expects_lines()) return;
-  if (upstream.renewal.is_stale(lent.opening())) return drop_link(lent, LinkLoss::kUnwanted);
+  if (backend.renewal.is_stale(lent.opening())) return drop_link(lent, LinkLoss::kUnwanted);
   if (&lent == session.pin) {
     session.set_pin(nullptr);
   } else {
@@ -567,10 +566,10 @@ void Relay::release_if_idle(Session& session, Link& lent) {
     if (!lent.carry.empty()) resumable_links_.push_back(&lent);
   }
   guard_.on_given_back(lent);
-  upstream.give_back(lent);
-  serve_side_waiters(upstream);
-  if (!upstream.pin_waiters().empty()) [[unlikely]]
-    wake_pin_waiters(upstream);
+  backend.give_back(lent);
+  serve_side_waiters(backend);
+  if (!backend.pin_waiters().empty()) [[unlikely]]
+    wake_pin_waiters(backend);
 }
 
 // --- joins and questions ---
@@ -655,15 +654,15 @@ void Relay::deliver_to_question(Link& link, Pending& pending, const ReplyPiece& 
   if (session != nullptr) ReplyGuard::note_answered(link, session->id);
   if (pending.slot == kTrackingQuestion) {
     if (session != nullptr) {
-      invalidations_->on_answer(*session, upstream_of(link), pending, said);
+      invalidations_->on_answer(*session, backend_of(link), pending, said);
     }
   } else if (pending.slot == kMonitorQuestion) {
-    if (session != nullptr) monitors_->on_answer(*session, upstream_of(link), said);
+    if (session != nullptr) monitors_->on_answer(*session, backend_of(link), said);
   } else {
     const bool was_selected = pending.slot == kDatabaseQuestion && said.starts_with('+') &&
                               link.database() == link::kOpenDatabase;
     if (was_selected) link.set_database(static_cast<uint16_t>(pending.detail));
-    redis_->on_answer(session, upstream_of(link), pending, said);
+    redis_->on_answer(session, backend_of(link), pending, said);
   }
   if (session != nullptr && session->wait == Wait::kQuestion) make_runnable(*session);
 }
@@ -713,8 +712,8 @@ void Relay::select_database(Link& link, uint16_t database) {
     return;
   std::string& text = scratch_;
   text.clear();
-  const BackendPlan& backend = *backend_plans_[link.upstream()];
-  redis::append_select(text, database == 0 ? backend.database : database);
+  const BackendPlan& server = *backend_plans_[link.backend()];
+  redis::append_select(text, database == 0 ? server.database : database);
   append_request(link, text.data(), text.size());
   push_pending(link, {.detail = database,
                       .arrival = now_,
@@ -732,9 +731,9 @@ std::optional<uint32_t> Relay::slot_of(const Pending& pending) {
 
 // --- for Replication ---
 
-Link* Relay::versioned_link(Upstream& upstream) {
-  if (!upstream.available()) return nullptr;
-  Link& link = upstream.main_link(link::Flavor::kResp3, 0);
+Link* Relay::versioned_link(Backend& backend) {
+  if (!backend.available()) return nullptr;
+  Link& link = backend.main_link(link::Flavor::kResp3, 0);
   if (link.state() == LinkState::kClosed) {
     if (now_ < link.not_before()) return nullptr;
     open_link(link);
@@ -745,9 +744,9 @@ Link* Relay::versioned_link(Upstream& upstream) {
 void Relay::send_versioned(Link& link, std::string_view bytes, base::SlabId question,
                            uint32_t replies) {
   append_request(link, bytes.data(), bytes.size());
-  Upstream& upstream = upstream_of(link);
-  upstream.counters.request_bytes += bytes.size();
-  ++upstream.counters.requests;
+  Backend& backend = backend_of(link);
+  backend.counters.request_bytes += bytes.size();
+  ++backend.counters.requests;
   // Each ends where the last command ends: none of them counts as sent before all are.
   for (; replies > 0; --replies) {
     push_pending(
@@ -756,9 +755,9 @@ void Relay::send_versioned(Link& link, std::string_view bytes, base::SlabId ques
   }
 }
 
-void Relay::renew_versioned(cluster::BackendId backend, uint64_t opening) {
+void Relay::renew_versioned(cluster::BackendId server, uint64_t opening) {
   Link* broken = nullptr;
-  upstreams_[backend]->for_each_link([&](Link& link) {
+  backends_[server]->for_each_link([&](Link& link) {
     if (link.opening() == opening) broken = &link;
   });
   if (broken != nullptr) drop_link(*broken, LinkLoss::kProtocol);

@@ -9,11 +9,11 @@
 
 namespace quorate::relay {
 
+using link::Backend;
 using link::Link;
 using link::LinkState;
 using link::Pending;
 using link::PendingKind;
-using link::Upstream;
 
 // --- the end of a link ---
 
@@ -25,35 +25,35 @@ void Relay::on_link_closed(Link& link, LinkLoss loss, base::Instant now) {
 
 void Relay::drop_link(Link& link, LinkLoss loss) {
   if (link.state() == LinkState::kClosed) return;
-  Upstream& upstream = upstream_of(link);
+  Backend& backend = backend_of(link);
   const LinkState state = link.state();
   const bool served = state == LinkState::kReady || state == LinkState::kRetiring;
   const bool wanted = loss == LinkLoss::kUnwanted;
-  const bool was_down = upstream.down();
-  if (served) --upstream.counters.connected;
-  if (!served && link.kind() == link::LinkKind::kPinned) upstream.on_pinned_opened();
+  const bool was_down = backend.down();
+  if (served) --backend.counters.connected;
+  if (!served && link.kind() == link::LinkKind::kPinned) backend.on_pinned_opened();
   // Nobody waited for it: a server that is busy for so long is not failing for that.
   const bool was_ahead_of_need =
       !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};
   if (was_ahead_of_need) {
-    link.set_not_before(now_ + upstream.rules().backoff_max);
+    link.set_not_before(now_ + backend.rules().backoff_max);
   } else if (!wanted) {
-    ++(served ? upstream.counters.connections_lost : upstream.counters.connect_failures);
+    ++(served ? backend.counters.connections_lost : backend.counters.connect_failures);
     // Healthy servers close connections, too (idle time-outs, CLIENT KILL). A pause is needed only
     // if the next connection may end as quickly.
     const base::Duration age = now_ - link.since();
     const bool was_useful =
-        loss == LinkLoss::kClosed && (link.has_answered() || age >= upstream.rules().backoff);
-    if (!served || (age < kYoungLink && !was_useful)) upstream.on_failure(link, now_, random_);
-    const auto kind = upstream.down() && !was_down ? LinkEvent::Kind::kDown
-                      : served                     ? LinkEvent::Kind::kLost
-                                                   : LinkEvent::Kind::kFailed;
-    note_event(link.upstream(), kind, loss);
+        loss == LinkLoss::kClosed && (link.has_answered() || age >= backend.rules().backoff);
+    if (!served || (age < kYoungLink && !was_useful)) backend.on_failure(link, now_, random_);
+    const auto kind = backend.down() && !was_down ? LinkEvent::Kind::kDown
+                      : served                    ? LinkEvent::Kind::kLost
+                                                  : LinkEvent::Kind::kFailed;
+    note_event(link.backend(), kind, loss);
   }
 
   if (through_.link == &link) through_ = {};
   const bool may_retry = served && state != LinkState::kRetiring && !link.is_lent() &&
-                         upstream.available() && now_ >= link.not_before();
+                         backend.available() && now_ >= link.not_before();
   std::vector<Pending> again;
   base::ByteChain bytes;
   end_requests(link, may_retry, again, bytes);
@@ -67,23 +67,23 @@ void Relay::drop_link(Link& link, LinkLoss loss) {
   }
   if (link.is_lent()) {
     if (owner != nullptr) lose_lent(*owner, link);
-    if (link.owner != base::SlabId{}) upstream.give_back(link);  // else it lay idle
+    if (link.owner != base::SlabId{}) backend.give_back(link);  // else it lay idle
   } else if (link.is_feed()) {
     const bool misses = !wanted && served;
-    subscriptions_->on_feed_lost(upstream, misses);
+    subscriptions_->on_feed_lost(backend, misses);
   } else if (state == LinkState::kRetiring) {
-    // Upstream::forget_closed() has the last word once the io layer is done with it.
+    // Backend::forget_closed() has the last word once the io layer is done with it.
   } else if (!again.empty()) {
     requeue(link, again, bytes);
-  } else if (upstream.available() && upstream.rules().preconnect && now_ >= link.not_before()) {
+  } else if (backend.available() && backend.rules().preconnect && now_ >= link.not_before()) {
     open_link(link);
   }
 
-  if (!upstream.available()) refuse_waiters(upstream);
-  if (upstream.down()) note_deadline(upstream.retry_at());
-  serve_side_waiters(upstream);
-  wake_queue_waiters(upstream);
-  if (!upstream.pin_waiters().empty()) wake_pin_waiters(upstream);
+  if (!backend.available()) refuse_waiters(backend);
+  if (backend.down()) note_deadline(backend.retry_at());
+  serve_side_waiters(backend);
+  wake_queue_waiters(backend);
+  if (!backend.pin_waiters().empty()) wake_pin_waiters(backend);
 }
 
 void Relay::lose_lent(Session& session, Link& lent) {
@@ -102,25 +102,25 @@ void Relay::lose_lent(Session& session, Link& lent) {
   if (session.wait != Wait::kNone && !session.dead) resume_if_possible(session);
 }
 
-void Relay::refuse_waiters(Upstream& upstream) {
-  auto deferred = std::move(upstream.deferred());
-  upstream.deferred().clear();
+void Relay::refuse_waiters(Backend& backend) {
+  auto deferred = std::move(backend.deferred());
+  backend.deferred().clear();
   for (link::DeferredAsk& ask : deferred) {
     ask.bytes.clear(chunks_);
     if (Session* session = find_live(ask.pending.owner)) --session->deferred;
-    end_request(upstream, ask.pending, RequestEnd::kNotExecuted);
+    end_request(backend, ask.pending, RequestEnd::kNotExecuted);
   }
-  auto waiters = std::move(upstream.side_waiters());
-  upstream.side_waiters().clear();
+  auto waiters = std::move(backend.side_waiters());
+  backend.side_waiters().clear();
   for (const base::SlabId id : waiters) {
     Session* session = sessions_.find(id);
     if (session != nullptr && session->wait == Wait::kSideLink) make_runnable(*session);
   }
 }
 
-void Relay::expire_deferred(Upstream& upstream) {
-  const base::Duration timeout = upstream.rules().side_wait();
-  auto& deferred = upstream.deferred();
+void Relay::expire_deferred(Backend& backend) {
+  const base::Duration timeout = backend.rules().side_wait();
+  auto& deferred = backend.deferred();
   while (!deferred.empty()) {
     const Pending pending = deferred.front().pending;
     if (pending.arrival + timeout > now_) return note_deadline(pending.arrival + timeout);
@@ -131,7 +131,7 @@ void Relay::expire_deferred(Upstream& upstream) {
       report_limit(*session, link::ClientLimit::kSideConnections,
                    "a read failed: none was free in time");
     }
-    end_request(upstream, pending, RequestEnd::kTimedOut);
+    end_request(backend, pending, RequestEnd::kTimedOut);
   }
 }
 
@@ -164,8 +164,8 @@ void Relay::end_requests(Link& link, bool may_retry, std::vector<Pending>& again
                          base::ByteChain& bytes) {
   auto& pendings = link.pendings();
   const auto& requests = link.requests();
-  Upstream& upstream = *upstreams_[link.upstream()];
-  upstream.counters.in_flight -= pendings.size();
+  Backend& backend = *backends_[link.backend()];
+  backend.counters.in_flight -= pendings.size();
 
   // A read may be asked again only if no later write of its session is in doubt: it would see it.
   ++loss_number_;
@@ -180,7 +180,7 @@ void Relay::end_requests(Link& link, bool may_retry, std::vector<Pending>& again
 
   spoil_front(link);
 
-  const bool is_of_replica = link.follows() && is_replica(upstream);
+  const bool is_of_replica = link.follows() && is_replica(backend);
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
@@ -204,10 +204,10 @@ void Relay::end_requests(Link& link, bool may_retry, std::vector<Pending>& again
       again.back().end = begin - first;  // for now: its length
       if (sent) {
         again.back().is_retry = true;
-        ++upstream.counters.retried;
+        ++backend.counters.retried;
       }
     } else {
-      end_request(upstream, pending,
+      end_request(backend, pending,
                   !sent              ? RequestEnd::kNotExecuted
                   : pending.is_write ? RequestEnd::kUnknown
                                      : RequestEnd::kNotExecuted);
@@ -219,24 +219,21 @@ void Relay::end_requests(Link& link, bool may_retry, std::vector<Pending>& again
 void Relay::hold_for_primary(Link& link, const Pending& pending, uint64_t begin) {
   Session* session = session_of(pending);
   if (session == nullptr) return;
-  Upstream& upstream = upstream_of(link);
-  HeldRequest held{.pending = pending,
-                   .bytes = {},
-                   .upstream = upstream.number(),
-                   .retry_at = now_,
-                   .answer = {}};
+  Backend& backend = backend_of(link);
+  HeldRequest held{
+      .pending = pending, .bytes = {}, .backend = backend.number(), .retry_at = now_, .answer = {}};
   link.requests().copy_range(chunks_, begin, pending.end, held.bytes);
   scratch_.clear();
-  dialect_of(*session).append_end(scratch_, upstream, pending, RequestEnd::kNotExecuted);
+  dialect_of(*session).append_end(scratch_, backend, pending, RequestEnd::kNotExecuted);
   held.answer = scratch_;
   hold_request(*session, std::move(held));
 }
 
-void Relay::end_request(Upstream& upstream, const Pending& pending, RequestEnd end) {
+void Relay::end_request(Backend& backend, const Pending& pending, RequestEnd end) {
   switch (end) {
-    case RequestEnd::kNotExecuted: ++upstream.counters.unavailable; break;
-    case RequestEnd::kTimedOut: ++upstream.counters.timed_out; break;
-    case RequestEnd::kUnknown: ++upstream.counters.unknown; break;
+    case RequestEnd::kNotExecuted: ++backend.counters.unavailable; break;
+    case RequestEnd::kTimedOut: ++backend.counters.timed_out; break;
+    case RequestEnd::kUnknown: ++backend.counters.unknown; break;
   }
   switch (pending.kind) {
     case PendingKind::kReply: {
@@ -246,7 +243,7 @@ void Relay::end_request(Upstream& upstream, const Pending& pending, RequestEnd e
       scratch_.clear();
       if (pending.shape != kSilent) {
         if (hang_up(*session)) return;
-        dialect_of(*session).append_end(scratch_, upstream, pending, end);
+        dialect_of(*session).append_end(scratch_, backend, pending, end);
       }
       fill_slot(*session, pending.slot, scratch_.data(), scratch_.size(), true);
       return;
@@ -266,9 +263,9 @@ void Relay::end_request(Upstream& upstream, const Pending& pending, RequestEnd e
       Session* session = find_live(pending.owner);
       if (session == nullptr) return;
       if (pending.slot == kTrackingQuestion) {
-        invalidations_->on_answer(*session, upstream, pending, {});
+        invalidations_->on_answer(*session, backend, pending, {});
       } else if (pending.slot != kMonitorQuestion) {
-        dialect_of(*session).on_no_answer(*session, upstream, pending);
+        dialect_of(*session).on_no_answer(*session, backend, pending);
       }
       if (session->wait == Wait::kQuestion) make_runnable(*session);
       return;
@@ -279,7 +276,7 @@ void Relay::end_request(Upstream& upstream, const Pending& pending, RequestEnd e
       ++pool(session->pool).counters.own_errors;
       if (hang_up(*session)) return;
       scratch_.clear();
-      redis_->append_end(scratch_, upstream, pending, end);
+      redis_->append_end(scratch_, backend, pending, end);
       end_rounds(*session, scratch_);
       return;
     }
@@ -289,7 +286,7 @@ void Relay::end_request(Upstream& upstream, const Pending& pending, RequestEnd e
       Session* session = find_live(pending.owner);
       if (session == nullptr || session->dump == nullptr) return;
       scratch_.clear();
-      dialect_of(*session).append_end(scratch_, upstream, pending, end);
+      dialect_of(*session).append_end(scratch_, backend, pending, end);
       return end_dump(*session, scratch_);
     }
     case PendingKind::kDiscard: return;
@@ -298,8 +295,8 @@ void Relay::end_request(Upstream& upstream, const Pending& pending, RequestEnd e
 
 // --- time-outs ---
 
-void Relay::expire_link(Upstream& upstream, Link& link) {
-  const auto& rules = upstream.rules();
+void Relay::expire_link(Backend& backend, Link& link) {
+  const auto& rules = backend.rules();
   auto& pendings = link.pendings();
   if (link.state() == LinkState::kConnecting || link.state() == LinkState::kHandshake) {
     // A busy server's host accepts the connection, and the greeting waits as a command does.
@@ -336,22 +333,22 @@ void Relay::expire_link(Upstream& upstream, Link& link) {
     expired = true;
     const bool sent = pending.end <= link.requests().sent();
     all_sent = all_sent && sent;
-    expire(upstream, link, pending, sent);
+    expire(backend, link, pending, sent);
   }
   if (!expired) return;
-  upstream.on_timeout();
-  note_event(link.upstream(), LinkEvent::Kind::kFailed, LinkLoss::kStuck);
+  backend.on_timeout();
+  note_event(link.backend(), LinkEvent::Kind::kFailed, LinkLoss::kStuck);
   // What was called "not executed" must not be sent later: then the connection has to go, and so it
   // does when nobody waits for it any more. Else it only takes no more, so that those whose time is
   // not up may still be answered.
   if (link.is_lent() || !live || !all_sent) return drop_link(link, LinkLoss::kStuck);
-  if (link.takes_requests()) upstream.retire(link);
+  if (link.takes_requests()) backend.retire(link);
 }
 
-void Relay::expire(Upstream& upstream, Link& link, Pending& pending, bool sent) {
+void Relay::expire(Backend& backend, Link& link, Pending& pending, bool sent) {
   pending.is_timed_out = true;
   if (&pending == &link.pendings().front()) spoil_front(link);
-  end_request(upstream, pending,
+  end_request(backend, pending,
               !sent              ? RequestEnd::kNotExecuted
               : pending.is_write ? RequestEnd::kUnknown
                                  : RequestEnd::kTimedOut);

@@ -116,7 +116,7 @@ bool Relay::postpone(link::Link& link, const link::Pending& pending, Session& se
   // The session would wait for the reply to an upload whose rest it does not read any more.
   if (session.large != nullptr && session.large->link != nullptr) return false;
   session::PostponedReads::Read read{
-      .pending = pending, .upstream = link.upstream(), .flavor = link.flavor(), .request = {}};
+      .pending = pending, .backend = link.backend(), .flavor = link.flavor(), .request = {}};
   copy_request(link, pending, read.request);
   if (session.postponed == nullptr) session.postponed = std::make_unique<session::PostponedReads>();
   session.postponed->add(std::move(read));
@@ -132,7 +132,7 @@ void Relay::ask_postponed(Session& session) {
   if (!session.slots.is_head(reads.first_slot())) return;
   for (uint32_t left = session.pacing.window(); left > 0 && !reads.empty(); --left) {
     session::PostponedReads::Read read = reads.take_first();
-    link::Upstream& from = *upstreams_[read.upstream];
+    link::Backend& from = *backends_[read.backend];
     link::Link* link = from.available() ? &from.main_link(read.flavor, session.id.place) : nullptr;
     const bool is_closed = link != nullptr && link->state() == link::LinkState::kClosed;
     if (link == nullptr || (is_closed && now_ < link->not_before())) {
@@ -166,8 +166,8 @@ void Relay::report_limit(const Session& session, link::ClientLimit limit, std::s
 
 void Relay::check_stalls_soon() { note_deadline(now_ + kStallCheck); }
 
-void Relay::expire_side_waiters(link::Upstream& upstream) {
-  auto& waiters = upstream.side_waiters();
+void Relay::expire_side_waiters(link::Backend& backend) {
+  auto& waiters = backend.side_waiters();
   for (; !waiters.empty(); waiters.pop_front()) {
     Session* session = find_live(waiters.front());
     if (session == nullptr || session->wait != Wait::kSideLink) continue;
@@ -176,14 +176,14 @@ void Relay::expire_side_waiters(link::Upstream& upstream) {
     make_runnable(*session);
   }
   // A client that was woken for a free connection may not have taken it.
-  serve_side_waiters(upstream);
-  if (!waiters.empty() || !upstream.deferred().empty()) check_stalls_soon();
+  serve_side_waiters(backend);
+  if (!waiters.empty() || !backend.deferred().empty()) check_stalls_soon();
 }
 
 // `links`: the open connections of the backend.
-void Relay::reclaim_lent(link::Upstream& upstream, const std::vector<link::Link*>& links) {
+void Relay::reclaim_lent(link::Backend& backend, const std::vector<link::Link*>& links) {
   // Each waiting client takes one connection away at most.
-  size_t waiting = upstream.side_waiters().size() + upstream.deferred().size();
+  size_t waiting = backend.side_waiters().size() + backend.deferred().size();
   for (link::Link* lent : links) {
     Session* holder = lent->is_lent() ? sessions_.find(lent->owner) : nullptr;
     if (holder == nullptr) continue;
@@ -195,7 +195,7 @@ void Relay::reclaim_lent(link::Upstream& upstream, const std::vector<link::Link*
       check_stalls_soon();
       const bool is_side = lent->kind() == link::LinkKind::kSide;
       const bool is_needed =
-          !upstream.has_free(lent->kind(), lent->flavor()) && (!is_side || waiting > 0);
+          !backend.has_free(lent->kind(), lent->flavor()) && (!is_side || waiting > 0);
       if (reclaim(*holder, *lent, is_needed) && is_needed && is_side) --waiting;
     }
   }

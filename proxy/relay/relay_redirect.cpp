@@ -26,12 +26,12 @@
 
 namespace quorate::relay {
 
+using link::Backend;
 using link::Link;
 using link::LinkState;
 using link::Pending;
 using link::PendingKind;
 using link::ReplyPiece;
-using link::Upstream;
 using redis::Redirection;
 
 namespace {
@@ -73,8 +73,8 @@ bool Relay::redirect(Link& link, const ReplyPiece& piece) {
   if (!piece.whole()) return false;
   const Redirection to = redis::redirection_of(piece.view());
   if (to.kind == Redirection::Kind::kNone) return false;
-  Upstream& upstream = upstream_of(link);
-  if (to.kind == Redirection::Kind::kNotHere && !is_replica(upstream)) return false;
+  Backend& backend = backend_of(link);
+  if (to.kind == Redirection::Kind::kNotHere && !is_replica(backend)) return false;
   const Pending pending = link.pendings().front();
   const bool is_kept = !pending.is_upload && link.front_begin() < pending.end;
   if (is_kept) {
@@ -88,7 +88,7 @@ bool Relay::redirect(Link& link, const ReplyPiece& piece) {
                        piece.view().starts_with("-CLUSTERDOWN ");
   if (is_news && now_ - moved_noted_ >= kNoteEvery) {
     moved_noted_ = now_;
-    note_event(upstream.number(), LinkEvent::Kind::kMoved, LinkLoss::kUnwanted);
+    note_event(backend.number(), LinkEvent::Kind::kMoved, LinkLoss::kUnwanted);
   }
   if (!is_kept) return false;  // only where keys have no slots: no other server is named there
   if (pending.kind == PendingKind::kRound ||
@@ -104,9 +104,9 @@ bool Relay::redirect(Link& link, const ReplyPiece& piece) {
   base::ByteChain bytes;
   link.requests().copy_range(chunks_, link.front_begin(), pending.end, bytes);
   const std::string answer(names_server(to) ? kMovedAway : piece.view());
-  Upstream* target = nullptr;
+  Backend* target = nullptr;
   if (names_server(to)) {
-    const BackendPlan& own = *backend_plans_[link.upstream()];
+    const BackendPlan& own = *backend_plans_[link.backend()];
     target = server_at(*pool_of(link).plan, to.host.empty() ? own.host : to.host, to.port);
   }
   finish_pending(link);
@@ -118,7 +118,7 @@ bool Relay::redirect(Link& link, const ReplyPiece& piece) {
   }
   hold_request(*session, {.pending = pending,
                           .bytes = std::move(bytes),
-                          .upstream = upstream.number(),
+                          .backend = backend.number(),
                           .retry_at = now_ + kPause,
                           .answer = answer});
   return true;
@@ -135,13 +135,13 @@ bool Relay::refuse_on_pin(Link& link, const Pending& pending) {
 }
 
 /// False: not now; the bytes are still the caller's.
-bool Relay::send_again(Session& session, Upstream& upstream, Pending pending,
-                       base::ByteChain& bytes, bool asking) {
-  if (!upstream.available()) return false;
+bool Relay::send_again(Session& session, Backend& backend, Pending pending, base::ByteChain& bytes,
+                       bool asking) {
+  if (!backend.available()) return false;
   Link* link = nullptr;
   if (pending.is_blocking) {
     const Wait wait = session.wait;
-    const auto result = pin(session, upstream, session.slots.in_flight());
+    const auto result = pin(session, backend, session.slots.in_flight());
     session.wait = wait;  // it waits for the reply, whatever pin() would have it wait for
     if (result != PinResult::kPinned) return false;
     link = session.pin;
@@ -149,7 +149,7 @@ bool Relay::send_again(Session& session, Upstream& upstream, Pending pending,
     bytes.copy_out(0, text.size(), text.data());
     pending.arrival = redis_->patience_with(text);  // it waits as long again
   } else {
-    link = &upstream.main_link(session.flavor, session.id.place);
+    link = &backend.main_link(session.flavor, session.id.place);
     if (link->state() == LinkState::kClosed) {
       if (now_ < link->not_before()) return false;
       open_link(*link);
@@ -167,11 +167,11 @@ bool Relay::send_again(Session& session, Upstream& upstream, Pending pending,
   if (through_.link == link) settle_through();
   link->requests().append(chunks_, bytes);
   push_pending(*link, pending);
-  ++upstream.counters.requests;
-  ++upstream.counters.retried;
+  ++backend.counters.requests;
+  ++backend.counters.retried;
   if (pending.kind == PendingKind::kFragment) {
     if (Join* join = joins_.find(pending.owner)) {
-      join->fragments()[pending.slot].upstream = upstream.number();
+      join->fragments()[pending.slot].backend = backend.number();
     }
   }
   attend(*link);
@@ -179,7 +179,7 @@ bool Relay::send_again(Session& session, Upstream& upstream, Pending pending,
 }
 
 void Relay::hold_request(Session& session, HeldRequest held) {
-  const base::Duration limit = upstreams_[held.upstream]->rules().wait_limit();
+  const base::Duration limit = backends_[held.backend]->rules().wait_limit();
   const size_t size = held.bytes.size();
   const uint16_t tick = tick_of(now_);
   if (held.pending.opcode == 0) held.pending.opcode = tick;  // since when
@@ -215,7 +215,7 @@ bool Relay::overtakes(Link& link, const ReplyPiece& piece) {
   const auto own = slot_of(pending);
   if (key_slot == UINT16_MAX || !own) return false;
   const auto is_overtaken = [&](const HeldRequest& held) {
-    if (held.key_slot != key_slot || held.upstream != link.upstream()) return false;
+    if (held.key_slot != key_slot || held.backend != link.backend()) return false;
     const auto slot = session_of(held.pending) == session ? slot_of(held.pending) : std::nullopt;
     return slot && static_cast<int32_t>(*slot - *own) < 0;
   };
@@ -227,7 +227,7 @@ bool Relay::overtakes(Link& link, const ReplyPiece& piece) {
     finish_pending(link);
     hold_request(*session, {.pending = pending,
                             .bytes = std::move(bytes),
-                            .upstream = link.upstream(),
+                            .backend = link.backend(),
                             .retry_at = now_ + kPause,
                             .answer = answer});
     return true;
@@ -289,8 +289,8 @@ void Relay::ask_held_again(bool all) {
     --session->deferred;
     text.resize(held.bytes.size());
     held.bytes.copy_out(0, text.size(), text.data());
-    Upstream* home = redis_->home_of(pool(session->pool), text);
-    if (home == nullptr) home = upstreams_[held.upstream].get();
+    Backend* home = redis_->home_of(pool(session->pool), text);
+    if (home == nullptr) home = backends_[held.backend].get();
     if (send_again(*session, *home, held.pending, held.bytes, false)) continue;
     behind.insert(session->client_id);
     held.retry_at = now_ + kPause;
@@ -298,26 +298,26 @@ void Relay::ask_held_again(bool all) {
   }
 }
 
-Upstream* Relay::server_at(const PoolPlan& plan, std::string_view host, uint16_t port) {
+Backend* Relay::server_at(const PoolPlan& plan, std::string_view host, uint16_t port) {
   const auto is_it = [&](cluster::BackendId id) {
-    const BackendPlan& backend = *backend_plans_[id];
-    return backend.port == port && backend.host == host;
+    const BackendPlan& server = *backend_plans_[id];
+    return server.port == port && server.host == host;
   };
   for (const cluster::BackendId member : plan.members) {
-    if (is_it(member)) return upstreams_[member].get();
+    if (is_it(member)) return backends_[member].get();
   }
   for (const auto& replicas : plan.replicas) {
     for (const cluster::BackendId replica : replicas) {
-      if (is_it(replica)) return upstreams_[replica].get();
+      if (is_it(replica)) return backends_[replica].get();
     }
   }
   return nullptr;
 }
 
-bool Relay::is_replica(const Upstream& upstream) const {
-  const PoolPlan& plan = *pools_[upstream.pool()]->plan;
+bool Relay::is_replica(const Backend& backend) const {
+  const PoolPlan& plan = *pools_[backend.pool()]->plan;
   return std::ranges::any_of(plan.replicas, [&](const auto& replicas) {
-    return std::ranges::find(replicas, upstream.number()) != replicas.end();
+    return std::ranges::find(replicas, backend.number()) != replicas.end();
   });
 }
 

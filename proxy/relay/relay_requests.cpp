@@ -9,19 +9,19 @@ namespace quorate::relay {
 
 // --- where a request may go ---
 
-Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstream, Use use,
+Relay::Pick Relay::pick_link_with_care(Session& session, link::Backend& backend, Use use,
                                        link::Link*& link) {
   const bool large = use == Use::kLarge || use == Use::kUrgent;
   const auto wait = [&session](Wait what) {
     session.wait = what;
     return Pick::kWait;
   };
-  const auto refuse = [&upstream] {
-    ++upstream.counters.unavailable;
+  const auto refuse = [&backend] {
+    ++backend.counters.unavailable;
     return Pick::kUnavailable;
   };
-  const bool may_pass = use == Use::kUrgent && upstream.merely_ejected();
-  if (!upstream.available() && !may_pass) [[unlikely]]
+  const bool may_pass = use == Use::kUrgent && backend.merely_ejected();
+  if (!backend.available() && !may_pass) [[unlikely]]
     return refuse();
 
   if (session.unsettled) [[unlikely]] {
@@ -29,7 +29,7 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstrea
     session.unsettled = false;
   }
   if (session.tracking != nullptr) [[unlikely]] {
-    switch (invalidations_->pick(session, upstream, link)) {
+    switch (invalidations_->pick(session, backend, link)) {
       case Invalidations::Verdict::kReady: return Pick::kLink;
       case Invalidations::Verdict::kWait: return Pick::kWait;
       case Invalidations::Verdict::kUnavailable:
@@ -37,14 +37,14 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstrea
     }
   }
   link::Link* chosen = nullptr;
-  if (session.pin != nullptr && session.pin->upstream() == upstream.number()) [[unlikely]] {
+  if (session.pin != nullptr && session.pin->backend() == backend.number()) [[unlikely]] {
     chosen = session.pin;  // what it does there, it does in order, large or small
   } else if (session.side != nullptr || session.deferred != 0) [[unlikely]] {
     // While some of its requests are on a side link, those to the same backend follow them there.
     if (session.side == nullptr || session.deferred != 0) return wait(Wait::kAnswered);
-    if (session.side->upstream() == upstream.number() && session.side->flavor() == session.flavor) {
+    if (session.side->backend() == backend.number() && session.side->flavor() == session.flavor) {
       // A long pipeline gives the link back when others wait for one.
-      const bool is_needed = !upstream.side_waiters().empty() || !upstream.deferred().empty();
+      const bool is_needed = !backend.side_waiters().empty() || !backend.deferred().empty();
       if (is_needed && session.slots.in_flight() != 0) return wait(Wait::kAnswered);
       chosen = session.side;
     } else if (large) {
@@ -52,13 +52,13 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstrea
     }
   } else if (large || (session.bulky > 0 && use == Use::kAny)) [[unlikely]] {
     if (session.slots.in_flight() == 0) {
-      chosen = upstream.take(link::LinkKind::kSide, session.flavor, now_);
+      chosen = backend.take(link::LinkKind::kSide, session.flavor, now_);
       if (chosen != nullptr) {
         chosen->owner = session.id;
         session.set_side(chosen);
       } else if (large) {
-        const bool just_failed = upstream.has_free(link::LinkKind::kSide, session.flavor);
-        if (just_failed || upstream.side_waiters().size() >= limits::kSideWaiters) {
+        const bool just_failed = backend.has_free(link::LinkKind::kSide, session.flavor);
+        if (just_failed || backend.side_waiters().size() >= limits::kSideWaiters) {
           return Pick::kUnavailable;
         }
         if (session.side_deadline == now_) {
@@ -66,9 +66,9 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstrea
                        "a command was refused: none was free in time");
           return Pick::kUnavailable;
         }
-        session.side_deadline = now_ + upstream.rules().side_wait();
+        session.side_deadline = now_ + backend.rules().side_wait();
         check_stalls_soon();
-        upstream.side_waiters().push_back(session.id);
+        backend.side_waiters().push_back(session.id);
         return wait(Wait::kSideLink);
       }
     } else if (large) {
@@ -76,10 +76,10 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstrea
     }
   }
   if (chosen == nullptr) {
-    if (upstream.has_retiring() && session.slots.in_flight() != 0) [[unlikely]] {
+    if (backend.has_retiring() && session.slots.in_flight() != 0) [[unlikely]] {
       return wait(Wait::kAnswered);
     }
-    chosen = &upstream.main_link(session.flavor, session.id.place);
+    chosen = &backend.main_link(session.flavor, session.id.place);
   }
   if (chosen->state() == link::LinkState::kClosed) [[unlikely]] {
     if (now_ < chosen->not_before()) return refuse();
@@ -91,16 +91,16 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Upstream& upstrea
   return Pick::kLink;
 }
 
-Relay::PinResult Relay::pin(Session& session, link::Upstream& upstream, uint32_t own) {
+Relay::PinResult Relay::pin(Session& session, link::Backend& backend, uint32_t own) {
   if (session.pin != nullptr) {
-    if (session.pin->upstream() == upstream.number()) return PinResult::kPinned;
+    if (session.pin->backend() == backend.number()) return PinResult::kPinned;
     session.wait = Wait::kAnswered;  // it is given back when what is in flight there is answered
     return PinResult::kWait;
   }
   link::Link* link = nullptr;
   if (session.tracking != nullptr &&
-      upstream.available()) {  // what it says there it says on one connection
-    const auto verdict = invalidations_->pick(session, upstream, link);
+      backend.available()) {  // what it says there it says on one connection
+    const auto verdict = invalidations_->pick(session, backend, link);
     if (verdict == Invalidations::Verdict::kWait) return PinResult::kWait;
     if (verdict != Invalidations::Verdict::kReady) return PinResult::kUnavailable;
     session.set_pin(link);
@@ -110,26 +110,26 @@ Relay::PinResult Relay::pin(Session& session, link::Upstream& upstream, uint32_t
     session.wait = Wait::kAnswered;
     return PinResult::kWait;
   }
-  const auto result = lend(session, upstream, session.flavor, link);
-  if (result == PinResult::kWait) wait_to_open(session, upstream);
+  const auto result = lend(session, backend, session.flavor, link);
+  if (result == PinResult::kWait) wait_to_open(session, backend);
   if (result == PinResult::kPinned) session.set_pin(link);
   return result;
 }
 
-Relay::PinResult Relay::lend(const Session& session, link::Upstream& upstream, link::Flavor flavor,
+Relay::PinResult Relay::lend(const Session& session, link::Backend& backend, link::Flavor flavor,
                              link::Link*& link) {
-  if (!upstream.available()) {
-    ++upstream.counters.unavailable;
+  if (!backend.available()) {
+    ++backend.counters.unavailable;
     return PinResult::kUnavailable;
   }
-  link::Link* free = upstream.take(link::LinkKind::kPinned, flavor, now_);
+  link::Link* free = backend.take(link::LinkKind::kPinned, flavor, now_);
   if (free == nullptr) {
-    const bool just_failed = upstream.has_free(link::LinkKind::kPinned, flavor);
+    const bool just_failed = backend.has_free(link::LinkKind::kPinned, flavor);
     return just_failed ? PinResult::kUnavailable : PinResult::kAllLent;
   }
   if (free->state() == link::LinkState::kClosed) {
-    if (upstream.pinned_opening() >= limits::kPinnedOpening) {
-      upstream.give_back(*free);
+    if (backend.pinned_opening() >= limits::kPinnedOpening) {
+      backend.give_back(*free);
       return PinResult::kWait;
     }
     open_link(*free);
@@ -139,18 +139,18 @@ Relay::PinResult Relay::lend(const Session& session, link::Upstream& upstream, l
   return PinResult::kPinned;
 }
 
-void Relay::wait_to_open(Session& session, link::Upstream& upstream) {
-  upstream.pin_waiters().push_back(session.id);
+void Relay::wait_to_open(Session& session, link::Backend& backend) {
+  backend.pin_waiters().push_back(session.id);
   if (!session.has_steps()) session.wait = Wait::kBackend;
 }
 
-std::string Relay::all_lent(const link::Upstream& upstream) {
-  return "all " + std::to_string(upstream.rules().pinned_connections) +
-         " pinned_connections to backend " + upstream.label() + " are in use";
+std::string Relay::all_lent(const link::Backend& backend) {
+  return "all " + std::to_string(backend.rules().pinned_connections) +
+         " pinned_connections to backend " + backend.label() + " are in use";
 }
 
-std::string Relay::all_lent_error(const link::Upstream& upstream) {
-  return "ERR " + all_lent(upstream) +
+std::string Relay::all_lent_error(const link::Backend& backend) {
+  return "ERR " + all_lent(backend) +
          " by blocked clients, transactions, CLIENT TRACKING and MONITOR";
 }
 
@@ -159,18 +159,18 @@ void Relay::unpin(Session& session) {
   if (session.pin != nullptr) release_if_idle(session, *session.pin);
 }
 
-bool Relay::keep_side_ready(const Session& session, link::Upstream& upstream) {
-  if (!upstream.available()) return false;
-  link::Link* link = upstream.take(link::LinkKind::kSide, session.flavor, now_);
+bool Relay::keep_side_ready(const Session& session, link::Backend& backend) {
+  if (!backend.available()) return false;
+  link::Link* link = backend.take(link::LinkKind::kSide, session.flavor, now_);
   if (link == nullptr) return false;
   if (link->state() == link::LinkState::kClosed) open_link(*link);
-  upstream.give_back(*link);
+  backend.give_back(*link);
   return link->state() == link::LinkState::kReady;
 }
 
-link::Link* Relay::question_link(link::Upstream& upstream) {
-  if (!upstream.available()) return nullptr;
-  link::Link& link = upstream.main_link(link::Flavor::kResp2, 0);
+link::Link* Relay::question_link(link::Backend& backend) {
+  if (!backend.available()) return nullptr;
+  link::Link& link = backend.main_link(link::Flavor::kResp2, 0);
   if (link.state() == link::LinkState::kClosed) {
     if (now_ < link.not_before()) return nullptr;
     open_link(link);
@@ -252,8 +252,8 @@ void Relay::begin_rounds(Session& session, bool is_write) {
 void Relay::forward_round(Session& session, std::string_view bytes, RequestTraits traits) {
   link::Link& link = *session.pin;
   append_request(link, bytes.data(), bytes.size());
-  upstream_of(link).counters.request_bytes += bytes.size();
-  ++upstream_of(link).counters.requests;
+  backend_of(link).counters.request_bytes += bytes.size();
+  ++backend_of(link).counters.requests;
   push_pending(link, {.owner = session.id,
                       .slot = session.blocked->slot,
                       .detail = traits.detail,
@@ -286,8 +286,8 @@ void Relay::forward_dump(Session& session) {
   link::Link& link = *session.pin;
   const session::Dump& dump = *session.dump;
   append_request(link, dump.request.data(), dump.request.size());
-  upstream_of(link).counters.request_bytes += dump.request.size();
-  ++upstream_of(link).counters.requests;
+  backend_of(link).counters.request_bytes += dump.request.size();
+  ++backend_of(link).counters.requests;
   push_pending(link, {.owner = session.id,
                       .slot = dump.slot,
                       .arrival = base::kNever,
@@ -349,8 +349,8 @@ void Relay::forward_fragment(Session& session, link::Link& link, Join& join, uin
                       .kind = link::PendingKind::kFragment,
                       .is_write = is_write,
                       .wrong_types = wrong_types});
-  ++upstreams_[link.upstream()]->counters.requests;
-  join.fragments()[fragment].upstream = link.upstream();
+  ++backends_[link.backend()]->counters.requests;
+  join.fragments()[fragment].backend = link.backend();
   attend(link);
 }
 

@@ -157,7 +157,7 @@ size_t Relay::consume_large(Session& session, const char* begin, const char* end
   session::LargeInput& large = *session.large;
   if (large.sink == Sink::kLink && large.link->requests().unsent() > limits::kOutputHighWater) {
     session.wait = Wait::kBackend;
-    upstream_of(*large.link).queue_waiters().push_back(session.id);
+    backend_of(*large.link).queue_waiters().push_back(session.id);
     return 0;
   }
   const auto part = dialect_of(session).feed_large(session, begin, end);
@@ -199,7 +199,7 @@ void Relay::finish_large(Session& session) {
       if (!large.answered) {
         link.pendings().back().end = link.requests().end();
         link.pendings().back().arrival = now_;
-        upstream_of(link).counters.request_bytes += large.uploaded;
+        backend_of(link).counters.request_bytes += large.uploaded;
       }
       session.large.reset();
       release_if_idle(session, link);

@@ -30,11 +30,11 @@ bool has_unfenced_requests(const Link& link) { return link.pushed() != link.fenc
 
 FenceForm ReplyGuard::form_for(const Link& link, FencePurpose purpose) const {
   if (link.speaks_resp()) {
-    const link::Upstream& upstream = relay_.upstream_of(link);
+    const link::Backend& backend = relay_.backend_of(link);
     // A refusal of such a fence closes the link, which may have its next client by then.
     const bool is_at_risk = purpose == FencePurpose::kHandover && link.fences.ran_unknown &&
-                            relay_.now() < upstream.may_refuse_echo_until;
-    return upstream.refuses_echo || is_at_risk ? FenceForm::kUnknownCommand : FenceForm::kEcho;
+                            relay_.now() < backend.may_refuse_echo_until;
+    return backend.refuses_echo || is_at_risk ? FenceForm::kUnknownCommand : FenceForm::kEcho;
   }
   if (link.flavor() == link::Flavor::kMemcachedBinary) return FenceForm::kNoop;
   return purpose == FencePurpose::kCommand ? FenceForm::kManyVersions : FenceForm::kVersion;
@@ -91,9 +91,9 @@ void ReplyGuard::on_time() {
   if (relay_.now() < due_) return relay_.wake_at(due_);
   is_timed_ = false;
   base::release(released_);
-  for (const auto& upstream : relay_.upstreams_) {
-    if (upstream == nullptr) continue;
-    upstream->for_each_link([this](Link& link) {
+  for (const auto& backend : relay_.backends_) {
+    if (backend == nullptr) continue;
+    backend->for_each_link([this](Link& link) {
       if (link.state() < link::LinkState::kReady) return;
       if (link.kind() == link::LinkKind::kMain) add_fence(link, FencePurpose::kCheck);
       if (link.unsent() > 0) relay_.attend(link);
@@ -138,8 +138,8 @@ ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiec
   const auto refusal =
       piece.whole() ? link::fence_refusal(piece.view()) : link::FenceRefusal::kNone;
   if (refusal != link::FenceRefusal::kNone) {
-    if (refusal == link::FenceRefusal::kForGood) relay_.upstream_of(link).refuses_echo = true;
-    relay_.upstream_of(link).may_refuse_echo_until = relay_.now() + kRefusalMemory;
+    if (refusal == link::FenceRefusal::kForGood) relay_.backend_of(link).refuses_echo = true;
+    relay_.backend_of(link).may_refuse_echo_until = relay_.now() + kRefusalMemory;
     if (fence.follows_unknown) {  // the last client may have made this error itself
       relay_.give_up(link);
       return Outcome::kClosed;
@@ -203,13 +203,13 @@ uint32_t ReplyGuard::close_client(base::SlabId id) {
 }
 
 void ReplyGuard::report(const Link& link, std::string_view why, uint32_t closed_clients) {
-  link::Upstream& upstream = relay_.upstream_of(link);
-  ++upstream.counters.reply_mismatches;
-  if (closed_clients == 0 && relay_.now() < upstream.next_mismatch_log) return;
+  link::Backend& backend = relay_.backend_of(link);
+  ++backend.counters.reply_mismatches;
+  if (closed_clients == 0 && relay_.now() < backend.next_mismatch_log) return;
   if (relay_.events().size() >= Relay::kKeptEvents) return;
-  upstream.next_mismatch_log = relay_.now() + kMismatchLogInterval;
+  backend.next_mismatch_log = relay_.now() + kMismatchLogInterval;
   LinkEvent event{};
-  event.upstream = link.upstream();
+  event.backend = link.backend();
   event.kind = LinkEvent::Kind::kMismatch;
   event.loss = LinkLoss::kUnwanted;
   event.mismatch = why;

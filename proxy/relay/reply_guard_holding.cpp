@@ -80,7 +80,7 @@ bool may_lack_fence(HeldReplies& held, uint32_t expected) {
 size_t ReplyGuard::find_reply(const Link& link, const Fence& fence, std::string_view bytes,
                               size_t searched) {
   scratch_.clear();
-  fence.append_mark(relay_.upstream_of(link).server_version, scratch_);
+  fence.append_mark(relay_.backend_of(link).server_version, scratch_);
   const size_t from = searched - std::min(searched, scratch_.size());
   const void* mark =
       memmem(bytes.data() + from, bytes.size() - from, scratch_.data(), scratch_.size());
@@ -147,7 +147,7 @@ ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
     const link::Pending pending = link.pendings().front();
     link.pendings().front().kind = link::PendingKind::kDiscard;
     if (pending.kind != link::PendingKind::kDiscard) {
-      relay_.end_request(relay_.upstream_of(link), pending, RequestEnd::kUnknown);
+      relay_.end_request(relay_.backend_of(link), pending, RequestEnd::kUnknown);
     }
     relay_.finish_pending(link);
     if (link.opening() != opening || link.state() == link::LinkState::kClosed) {
@@ -166,7 +166,7 @@ ReplyGuard::Outcome ReplyGuard::release_up_to_probe(Link& link, HeldReplies& hel
   for (uint32_t i = 0; fences[i].begin != probe.begin; ++i, ++count) fences[i].held = 0;
   const std::string_view bytes = std::string_view(held.bytes).substr(0, size);
   if (held.is_cut || !are_replies(link.flavor(), bytes, count)) {
-    relay_.upstream_of(link).refuses_echo = true;  // the next connection then needs no probe
+    relay_.backend_of(link).refuses_echo = true;  // the next connection then needs no probe
     close_out_of_step(link, "a fence was not answered");
     return Outcome::kClosed;
   }

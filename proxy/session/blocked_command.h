@@ -20,7 +20,7 @@ struct BlockedCommand {
 
   /// Keys that follow each other and may be named by one command; of WAIT, a backend and no keys.
   struct Run {
-    uint32_t upstream = 0;
+    uint32_t backend = 0;
     uint32_t group = 0;          ///< PoolPlan::group_of() of each of them
     std::vector<uint32_t> keys;  ///< into `words`
   };

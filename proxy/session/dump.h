@@ -11,9 +11,9 @@
 namespace quorate::session {
 
 struct Dump {
-  std::string request;              ///< what each of them is asked, with its line end
-  std::vector<uint32_t> upstreams;  ///< in the order of the parts
-  size_t next = 0;                  ///< the one that is asked, or is to be asked
+  std::string request;             ///< what each of them is asked, with its line end
+  std::vector<uint32_t> backends;  ///< in the order of the parts
+  size_t next = 0;                 ///< the one that is asked, or is to be asked
   uint32_t slot = 0;
   bool is_raw = false;     ///< keys are told as they are, and may hold line ends
   bool has_begun = false;  ///< some of it has gone to the client

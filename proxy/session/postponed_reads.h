@@ -17,7 +17,7 @@ class PostponedReads {
  public:
   struct Read {
     link::Pending pending;
-    uint32_t upstream;
+    uint32_t backend;
     link::Flavor flavor;
     std::string request;
   };

@@ -243,9 +243,9 @@ struct Session : link::Channel, Detours {
   void for_each_lent(Visit&& visit) const {
     if (side != nullptr) visit(*side);
     if (tracking != nullptr) {
-      for (const Tracking::Backend& backend : tracking->backends) {
-        if (backend.resp2.link != nullptr) visit(*backend.resp2.link);
-        if (backend.resp3.link != nullptr) visit(*backend.resp3.link);
+      for (const Tracking::Source& source : tracking->sources) {
+        if (source.resp2.link != nullptr) visit(*source.resp2.link);
+        if (source.resp3.link != nullptr) visit(*source.resp3.link);
       }
     } else if (pin != nullptr) {
       visit(*pin);

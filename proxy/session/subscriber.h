@@ -25,7 +25,7 @@ struct Subscriber {
   /// Messages of those that came before it was answered.
   std::vector<std::string> early;
   size_t early_bytes = 0;
-  /// What was sent to backends (by number of upstream, of the request there) and has to be answered
+  /// What was sent to backends (by number of backend, of the request there) and has to be answered
   /// before UNSUBSCRIBE goes on: first a PING, behind which no message is left that was published
   /// before; then UNSUBSCRIBEs, before `farewell`, the reply, is said.
   std::vector<std::pair<uint32_t, uint64_t>> unconfirmed;

@@ -35,8 +35,8 @@ struct Tracking {
     bool is_asked = false;  ///< something that it has not answered
   };
   /// The session's connections to one backend.
-  struct Backend {
-    uint32_t upstream = 0;
+  struct Source {
+    uint32_t backend = 0;
     Connection resp2;       ///< what the session says in RESP2; its changes come on the other one
     Connection resp3;       ///< what it says in RESP3, and where all changes are told
     uint64_t resp3_id = 0;  ///< what the backend calls that; 0: it is yet to say so
@@ -65,15 +65,15 @@ struct Tracking {
   bool caching = false;      ///< CLIENT CACHING was said: of the next command, or transaction
   bool lost_target = false;  ///< the client that was to be told is gone
   bool keeps_exec = false;   ///< a reply of EXEC has come that its client has yet to be told
-  std::vector<Backend> backends;
+  std::vector<Source> sources;
   std::deque<Invalidation> waiting;
   size_t waiting_bytes = 0;
   std::unique_ptr<Change> change;
   std::string refusal;  ///< why the command at hand cannot be sent: an error without its "-"
 
-  Backend* find(const link::Link& link) {
-    for (Backend& backend : backends) {
-      if (backend.has(link)) return &backend;
+  Source* find(const link::Link& link) {
+    for (Source& source : sources) {
+      if (source.has(link)) return &source;
     }
     return nullptr;
   }

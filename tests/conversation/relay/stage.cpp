@@ -240,7 +240,7 @@ bool Stage::speak(std::string_view who, std::string_view text, bool raw) {
         const auto& fences = socket->link->fences.in_flight;
         const auto index = static_cast<uint32_t>(size_of(part.substr(6)) - 1);
         if (index >= fences.size()) return false;
-        bytes += reply_to(fences[index], loop_->relay().upstream(socket->backend)->server_version);
+        bytes += reply_to(fences[index], loop_->relay().backend(socket->backend)->server_version);
         continue;
       }
       if (part.starts_with("bin ")) part.remove_prefix(4);
@@ -370,7 +370,7 @@ std::string Stage::name_for(const Socket& socket) const {
     }
   }
   for (uint32_t place = 1; place < settings_.connections; ++place) {
-    if (&loop_->relay().upstream(socket.backend)->main_link(link.flavor(), place) == &link) {
+    if (&loop_->relay().backend(socket.backend)->main_link(link.flavor(), place) == &link) {
       base += ":" + std::to_string(place + 1);
       break;
     }
@@ -427,7 +427,7 @@ void Stage::answer_fences() {
   loop_->for_each_socket([&](Socket& socket) {
     if (socket.link == nullptr) return;
     fences_[socket.number].take_from(socket,
-                                     loop_->relay().upstream(socket.backend)->server_version);
+                                     loop_->relay().backend(socket.backend)->server_version);
   });
 }
 
@@ -474,12 +474,12 @@ void Stage::show() {
                    {"own_errors", pool.own_errors},
                    {"cut_off", pool.clients_cut_off}});
   for (uint32_t id = 0; id < 26; ++id) {
-    if (relay.upstream(id) == nullptr) continue;
-    const auto& upstream = *relay.upstream(id);
-    const auto& c = upstream.counters;
+    if (relay.backend(id) == nullptr) continue;
+    const auto& backend = *relay.backend(id);
+    const auto& c = backend.counters;
     std::string name(1, static_cast<char>('A' + id));
-    if (upstream.down()) name += " down";
-    if (upstream.removed()) name += " removed";
+    if (backend.down()) name += " down";
+    if (backend.removed()) name += " removed";
     line_of(std::move(name), {{"requests", c.requests},
                               {"replies", c.replies},
                               {"unavailable", c.unavailable},

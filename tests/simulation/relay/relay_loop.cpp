@@ -247,7 +247,7 @@ void RelayLoop::flush() {
     opening.swap(relay_->links_to_open());
     for (link::Link* link : opening) {
       if (link->state() != LinkState::kConnecting) continue;
-      dials_.push_back({link->upstream(), link->opening(), link});
+      dials_.push_back({link->backend(), link->opening(), link});
     }
     flush_sessions();
   } while (!relay_->attention_links().empty() || !relay_->attention_sessions().empty() ||
@@ -430,11 +430,11 @@ void RelayLoop::check_invariants() {
   ASSERT(relay_->pool(0).counters.blocked == blocked[0]);
   constexpr uint32_t kMostBackends = 32;
   for (uint32_t id = 0; id < kMostBackends; ++id) {
-    link::Upstream* upstream = relay_->upstream(id);
-    if (upstream == nullptr) continue;
+    link::Backend* backend = relay_->backend(id);
+    if (backend == nullptr) continue;
     uint64_t pendings = 0;
     uint64_t connected = 0;
-    upstream->for_each_link([&](link::Link& link) {
+    backend->for_each_link([&](link::Link& link) {
       pendings += link.pendings().size();
       connected += link.state() == LinkState::kReady || link.state() == LinkState::kRetiring;
       if (link.state() == LinkState::kClosed) ASSERT(link.pendings().empty());
@@ -445,8 +445,8 @@ void RelayLoop::check_invariants() {
         ASSERT(link.pendings().empty());
       }
     });
-    ASSERT(upstream->counters.in_flight == pendings);
-    ASSERT(upstream->counters.connected == connected);
+    ASSERT(backend->counters.in_flight == pendings);
+    ASSERT(backend->counters.connected == connected);
   }
 }
 
