@@ -7,7 +7,7 @@
 
 namespace quorate::io {
 
-// Lives until neither its timer nor its name request can call back any more; then frees itself.
+// An attempt frees itself once neither its timer nor its DNS request can call back.
 class Dialer::Attempt final : public Stream::Listener {
  public:
   Attempt(Dialer& dialer, Endpoint endpoint, Done done)
@@ -41,7 +41,7 @@ class Dialer::Attempt final : public Stream::Listener {
     resolve();
   }
 
-  /// Nobody is told. Safe at any time.
+  /// Ends the attempt without calling `done`. Safe at any time.
   void abandon() {
     done_ = nullptr;
     finish(nullptr);
@@ -111,7 +111,7 @@ class Dialer::Attempt final : public Stream::Listener {
     finish_soon();
   }
 
-  // By the timer, as `done` is never called from within dial().
+  // Uses the timer, because `done` must not be called from within dial().
   void finish_soon() {
     uv_timer_start(
         &timer_, [](uv_timer_t* timer) { of(timer).finish(nullptr); }, 0, 0);
@@ -140,10 +140,10 @@ class Dialer::Attempt final : public Stream::Listener {
   Dialer& dialer_;
   const Endpoint endpoint_;
   Done done_;
-  std::string why_;  // of the address tried last
+  std::string why_;  // the error for the last address tried
   uv_timer_t timer_{};
   uv_getaddrinfo_t request_{};
-  std::vector<sockaddr_storage> untried_;  // the next one at the back
+  std::vector<sockaddr_storage> untried_;  // the next address is at the back
   Stream* stream_ = nullptr;
   bool resolving_ = false;
   bool finished_ = false;

@@ -1,6 +1,6 @@
-// Dialer: from an endpoint's name to a connected stream. Names resolve on libuv's thread pool, anew
-// each time; every address of a name is tried in turn (localhost has two) until one connects or
-// time is up. Everything else about a connection is its owner's business.
+// Dialer: connects a stream to an endpoint. Every attempt resolves the name again, on libuv's
+// thread pool. The addresses of a name (localhost has two) are tried in turn until a connection
+// succeeds or the timeout ends. The caller then owns the connection.
 #pragma once
 
 #include <uv.h>
@@ -16,14 +16,15 @@
 namespace quorate::io {
 
 struct Endpoint {
-  std::string host;  ///< a name, or a numeric address without brackets; empty: `path`
+  std::string host;  ///< a name, or a numeric address without brackets; empty if `path` is used
   uint16_t port = 0;
-  std::string path;  ///< of a unix socket
+  std::string path;  ///< the path of a unix socket
 };
 
 class Dialer {
  public:
-  /// A connected stream that tells `listener` from now on; nullptr: nobody answered, and `why`.
+  /// Receives a connected stream that reports to `listener`, or nullptr and the reason for the
+  /// failure.
   using Done = std::function<void(Stream*, std::string why)>;
 
   Dialer(uv_loop_t* loop, Stream::Listener& listener, ReadBuffer& buffer)
@@ -33,7 +34,7 @@ class Dialer {
 
   /// `done` is called once, later, never from within dial().
   void dial(const Endpoint& endpoint, base::Duration timeout, Done done);
-  /// Gives up every attempt; no Done is called any more. The loop has to run until handles are
+  /// Abandons all attempts without calling their Done. The loop must run until the handles are
   /// closed.
   void close();
 

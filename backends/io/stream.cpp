@@ -104,7 +104,7 @@ ssize_t Stream::try_write(const uv_buf_t* buffers, unsigned count) {
       written = ::send(descriptor_, buffers->base, buffers->len, MSG_NOSIGNAL | MSG_DONTWAIT);
     } else {
       msghdr message{};
-      // libuv lays its buffers out as the system's, and hands them over like this itself.
+      // uv_buf_t has the layout of iovec; libuv makes the same cast.
       message.msg_iov = reinterpret_cast<iovec*>(const_cast<uv_buf_t*>(buffers));
       message.msg_iovlen = count;
       written = ::sendmsg(descriptor_, &message, MSG_NOSIGNAL | MSG_DONTWAIT);

@@ -1,11 +1,11 @@
-// Stream: a connected TCP or unix socket on a libuv loop, and the one way bytes leave it: what a
-// channel has unsent is gathered and tried once per turn of the loop; only if the socket does not
-// take it all does libuv watch for room.
+// Stream: a connected TCP or unix socket on a libuv loop. A channel's unsent bytes are gathered and
+// written once per turn of the loop. libuv polls for writability only if the socket does not take
+// all bytes.
 //
-// Bytes are read into one buffer per worker (ReadBuffer), behind what the channel carried over.
+// Bytes are read into one buffer per worker (ReadBuffer), behind the channel's carried-over bytes.
 //
-// Owned by the loop: a Stream is freed in libuv's close callback and nowhere else. Whoever it
-// served may die before, inside its own callback; after detach() no callback reaches anyone.
+// The loop owns the Stream, which is freed only in libuv's close callback. The stream's user may be
+// destroyed earlier, even inside its own callback: after close() the listener is not called.
 #pragma once
 
 #include <uv.h>
@@ -20,7 +20,7 @@
 
 namespace quorate::io {
 
-/// One per worker: [space for what was carried over | what is read].
+/// A worker's buffer for all reads: [space for carried-over bytes | bytes read].
 class ReadBuffer {
  public:
   ReadBuffer() : bytes_(std::make_unique_for_overwrite<char[]>(kCarry + kRead)) {}
@@ -34,17 +34,17 @@ class ReadBuffer {
 
 class Stream {
  public:
-  /// What a stream tells. Called from libuv's callbacks only, never from within a call to the
+  /// Receives a stream's events. Only libuv's callbacks call the listener, never a method of the
   /// stream.
   class Listener {
    public:
     virtual ~Listener() = default;
     virtual void on_connected(Stream& stream, int status) = 0;
-    /// Puts what the stream's owner carried over in front of the buffer's read_begin().
+    /// The listener may put carried-over bytes in front of `bytes`, the buffer's read_begin().
     virtual void on_read(Stream& stream, const char* bytes, size_t count) = 0;
-    /// UV_EOF, or why the socket is of no more use.
+    /// `status` is UV_EOF or the socket's error.
     virtual void on_end(Stream& stream, int status) = 0;
-    /// The socket has room again: `count` bytes that start_write() was given have left.
+    /// Reports that the `count` bytes given to start_write() were written.
     virtual void on_written(Stream& stream, size_t count) = 0;
   };
 
@@ -55,39 +55,38 @@ class Stream {
   Stream& operator=(const Stream&) = delete;
 
   uv_stream_t* handle() { return &handle_.stream; }
-  /// From now on another listener is told.
   void set_listener(Listener& listener) { listener_ = &listener; }
   bool is_tcp() const { return handle_.stream.type == UV_TCP; }
 
-  /// The numeric address of the other end; empty if it has none (a unix socket).
+  /// Returns the peer's numeric address, or an empty string for a unix socket.
   std::string peer_ip() const;
 
   int connect_tcp(const sockaddr* address);
   void connect_pipe(const std::string& path);
-  /// No Nagle; keep-alive after `keepalive_seconds` of silence, 0: none.
+  /// Turns Nagle's algorithm off. Starts keep-alive after `keepalive_seconds` of silence, unless 0.
   void tune(unsigned keepalive_seconds);
-  /// The socket takes no more while so many bytes have not left it, so that what is urgent does not
-  /// wait behind megabytes.
+  /// Limits the unsent bytes in the kernel, so that an urgent message does not wait behind
+  /// megabytes.
   void limit_unsent(int bytes);
 
   /// Starts or stops reading; idempotent.
   void want_reading(bool wanted);
-  /// A large value is coming: read as much at once as there is.
+  /// Uses larger reads while a large value arrives.
   void read_in_bulk(bool wanted) { reads_in_bulk_ = wanted; }
 
-  /// True while libuv holds bytes to be written: then try_write() must wait for on_written().
+  /// Returns true while libuv holds bytes to write. try_write() must then wait for on_written().
   bool is_writing() const { return write_ != nullptr; }
-  /// Bytes taken at once; 0 if none; negative: the socket is of no more use. Straight to the
-  /// socket, where libuv's way to it costs a tenth of a request's instructions.
+  /// Returns the number of bytes that the socket took, possibly 0, or a negative error. Bypasses
+  /// libuv, whose write path costs a tenth of a request's instructions.
   ssize_t try_write(const uv_buf_t* buffers, unsigned count);
-  /// Hands bytes to libuv, to leave when there is room. Copied if `copy`; otherwise they stay where
-  /// they are until on_written(), or until close().
+  /// Hands bytes to libuv, which writes them when the socket has room. Without `copy`, the bytes
+  /// must stay valid until on_written() or close().
   int start_write(const uv_buf_t* buffers, unsigned count, bool copy);
 
-  /// Nobody is told anything any more, and the socket closes. The stream frees itself.
+  /// Closes the socket and stops all calls to the listener. The stream frees itself.
   void close();
 
-  void* owner = nullptr;  ///< the listener's
+  void* owner = nullptr;  ///< for the listener's use
 
  private:
   struct Write {
@@ -116,7 +115,7 @@ class Stream {
   Listener* listener_;  // nullptr once closed
   ReadBuffer& buffer_;
   Write* write_ = nullptr;
-  int descriptor_ = -1;  // once it was asked for
+  int descriptor_ = -1;  // cached by the first try_write()
   bool reading_ = false;
   bool reads_in_bulk_ = false;
 };

@@ -17,8 +17,7 @@ Link& Backend::main_link(Flavor flavor, uint32_t place) {
 
 Link* Backend::take(LinkKind kind, Flavor flavor, base::Instant now) {
   Lendable& lendable = links_of(flavor).of(kind);
-  // The one used last is the warmest, if it is open; one that failed just now is left alone for its
-  // pause.
+  // Prefer the open link that was used last. Skip a link that has failed until its backoff ends.
   auto usable = std::find_if(lendable.free.rbegin(), lendable.free.rend(),
                              [](const Link* link) { return link->state() != LinkState::kClosed; });
   if (usable == lendable.free.rend()) {
@@ -66,8 +65,7 @@ void Backend::forget_closed() {
 void Backend::on_failure(Link& link, base::Instant now, base::Random& random) {
   ++counters.failures_in_a_row;
   set(kDown, counters.connected == 0);
-  // Half of the pause is certain, half is jitter, so that workers and proxies do not return
-  // together.
+  // Half of the backoff is jitter, so that workers and proxies do not reconnect at the same time.
   const int64_t half = std::max<int64_t>(backoff_.count() / 2, 1);
   retry_at_ = now + base::Duration{half + random.between(0, half)};
   link.set_not_before(retry_at_);

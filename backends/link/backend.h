@@ -1,16 +1,16 @@
-// Backend: one backend as one worker sees it: its links, whether it is worth trying, who waits for
-// it.
+// Backend: one worker's view of one backend: its links, its availability, and the sessions that
+// wait for it.
 //
-// Of each flavor in use there are `connections` main links, shared by all sessions, and links that
-// are lent to one session at a time: up to `side_connections` side links for values above 64 KiB,
-// up to `pinned_connections` pinned ones for transactions and blocking commands. One more, the
-// feed, is the worker's own: the messages of all channels that its clients have subscribed to.
+// For each flavor in use, all sessions share `connections` main links. Other links are lent to one
+// session at a time: up to `side_connections` side links for values above 64 KiB, and up to
+// `pinned_connections` pinned links for transactions and blocking commands. One more link, the
+// feed, receives the messages for all subscribers of the worker.
 //
-// A backend whose connection could not be made is *down*: its commands fail at once, while a new
-// attempt is made in the background with a growing, jittered pause. A connection lost after it
-// served is made again at once, once.
+// A backend is *down* if connecting to it failed. Its commands then fail at once, and the worker
+// reconnects in the background with a growing, jittered backoff. A connection that is lost after it
+// has served requests gets one immediate reconnect.
 //
-// Pure: opening a link means putting it on the list that open_requests() returns.
+// The class does no I/O: the relay asks the io layer to open links.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,7 @@
 
 namespace quorate::link {
 
-/// A backend is probed when it owes a reply and has sent nothing for so long.
+/// A backend gets a health check when it owes a reply and has sent nothing for this long.
 inline constexpr base::Duration kLateReply = std::chrono::milliseconds(100);
 
 struct ConnectionRules {
@@ -35,25 +35,25 @@ struct ConnectionRules {
   uint32_t side_connections = 32;
   uint32_t pinned_connections = 1024;
   base::Duration connect_timeout{};
-  base::Duration busy_timeout{};     ///< how long a backend may be silent; never zero
-  base::Duration request_timeout{};  ///< zero: none
+  base::Duration busy_timeout{};     ///< the longest allowed silence of a backend; never zero
+  base::Duration request_timeout{};  ///< zero means no timeout
   base::Duration backoff{};
   base::Duration backoff_max{};
   bool preconnect = true;
 
-  /// How long a command may wait for a side connection.
+  /// Returns how long a command may wait for a side connection.
   base::Duration side_wait() const {
     const bool is_sooner =
         request_timeout > base::Duration::zero() && request_timeout < busy_timeout;
     return is_sooner ? request_timeout : busy_timeout;
   }
-  /// How long a command waits for a backend that does nothing for it. Never zero.
+  /// Returns how long a command waits for a backend that makes no progress. Never zero.
   base::Duration wait_limit() const {
     return request_timeout > base::Duration::zero() ? request_timeout : busy_timeout;
   }
 };
 
-/// A read that waits for a side link, to be asked there (again).
+/// A read that waits for a side link, to be sent or retried there.
 struct DeferredAsk {
   Pending pending;
   base::ByteChain bytes;
@@ -74,63 +74,65 @@ class Backend {
     rules_ = rules;
     first_check_ = std::min(kLateReply, rules.wait_limit());
   }
-  /// So long after a request's arrival its link is first checked for silence and time-outs.
+  /// Returns the delay from a request's arrival to the first check for silence and timeouts.
   base::Duration first_check() const { return first_check_; }
 
-  /// Down, ejected or removed: commands fail at once.
+  /// Returns false if the backend is down, ejected or removed. Commands then fail at once.
   bool available() const { return (obstacles_ & (kDown | kEjected | kRemoved)) == 0; }
-  /// It can be connected to, as far as is known, but is to get no commands.
+  /// Returns true if the backend is ejected, but neither down nor removed.
   bool merely_ejected() const { return (obstacles_ & (kDown | kEjected | kRemoved)) == kEjected; }
   bool down() const { return (obstacles_ & kDown) != 0; }
-  /// The backend is down until a new connection is ready; the first attempt is due at `retry`.
+  /// Marks the backend down until a new connection is ready. The first attempt is due at `retry`.
   void set_down(base::Instant retry) {
     set(kDown, true);
     retry_at_ = retry;
   }
   bool ejected() const { return (obstacles_ & kEjected) != 0; }
-  /// When it comes back, what failed before is not held against it.
+  /// Readmitting a backend resets its count of failures.
   void set_ejected(bool ejected) {
     if (this->ejected() && !ejected) counters.failures_in_a_row = 0;
     set(kEjected, ejected);
   }
   bool removed() const { return (obstacles_ & kRemoved) != 0; }
   void set_removed() { set(kRemoved, true); }
-  /// It is configured again: nothing is held against it.
+  /// Puts a removed backend back into service and resets its backoff.
   void set_added_again() {
     set(kRemoved | kDown, false);
     backoff_ = rules_.backoff;
   }
 
-  /// Whatever failed may be tried at once.
+  /// Ends the backoff of the backend and of all its links.
   void forgive(base::Instant now) {
     backoff_ = rules_.backoff;
     retry_at_ = now;
     for_each_link([now](Link& link) { link.set_not_before(now); });
   }
 
-  /// The main link that the session at `place` uses. REQUIRES: available(). It may have to be
-  /// opened.
+  /// Returns the main link for the session at `place`. The link may be closed.
+  /// REQUIRES: available().
   Link& main_link(Flavor flavor, uint32_t place);
-  /// A free side or pinned link, perhaps one to be opened; nullptr: all are lent, or failed just
-  /// now.
+  /// Returns a free side or pinned link, which may be closed. Returns nullptr if all links are lent
+  /// or in backoff.
   Link* take(LinkKind kind, Flavor flavor, base::Instant now);
   void give_back(Link& link);
-  /// Some link of the kind is not lent, though it may have failed just now.
+  /// Returns true if a link of this kind is not lent. That link may be in backoff.
   bool has_free(LinkKind kind, Flavor flavor) const;
 
-  /// The link that messages come on. It may have to be opened.
+  /// Returns the link for pub/sub messages. The link may be closed.
   Link& feed() {
     if (feed_ == nullptr) feed_ = std::make_unique<Link>(number_, Flavor::kResp2, LinkKind::kFeed);
     return *feed_;
   }
 
-  /// `link` will be replaced in its place and close once it is empty.
+  /// Frees the place of `link` for a new link. The old link closes once it is empty.
   void retire(Link& link);
-  /// Links that were replaced and still hold requests; a session must not overtake its own there.
+  /// Returns true if replaced links still hold requests. A session must not overtake its own
+  /// requests on those links.
   bool has_retiring() const { return (obstacles_ & kRetiring) != 0; }
   size_t retiring_count() const { return retiring_.size(); }
 
-  /// main_link() if it is open and nothing stands against using it; nullptr: ask in detail.
+  /// The fast path of main_link(). Returns nullptr if the link does not exist yet, or if the
+  /// backend is unavailable or has retiring links.
   Link* plain_link(Flavor flavor, uint32_t place) {
     const auto& main = links_of(flavor).main;
     if (obstacles_ != 0 || place_of(place) >= main.size()) [[unlikely]]
@@ -138,10 +140,9 @@ class Backend {
     return main[place_of(place)].get();
   }
 
-  /// `link` could not be connected, or died before it was of use. The backend is down if it was the
-  /// last one.
+  /// Records that `link` failed to connect or broke before its first use. The backend is down if no
+  /// other link is connected.
   void on_failure(Link& link, base::Instant now, base::Random& random);
-  /// A request was not answered in time.
   void on_timeout() { ++counters.failures_in_a_row; }
   /// Returns true at most once in kLateReply.
   bool may_report_lateness(base::Instant now) {
@@ -154,7 +155,7 @@ class Backend {
     if (counters.failures_in_a_row != 0) [[unlikely]]
       counters.failures_in_a_row = 0;
   }
-  /// When the next attempt is due. kNever while the backend is not down.
+  /// Returns the time of the next reconnect, or kNever if the backend is not down.
   base::Instant retry_at() const { return down() ? retry_at_ : base::kNever; }
 
   template <class Visit>
@@ -170,7 +171,7 @@ class Backend {
     for (auto& link : retiring_) visit(*link);
     if (feed_ != nullptr) visit(*feed_);
   }
-  /// A retiring link is closed. It goes once forget_closed() finds that no list has it any more.
+  /// Frees the retiring links that are closed and that no list refers to.
   void forget_closed();
 
   bool knows_database(uint16_t database) const;
@@ -179,7 +180,7 @@ class Backend {
   std::deque<base::SlabId>& side_waiters() { return side_waiters_; }
   std::deque<DeferredAsk>& deferred() { return deferred_; }
   std::vector<base::SlabId>& queue_waiters() { return queue_waiters_; }
-  /// Who waits until fewer pinned links are being opened.
+  /// Returns the sessions that wait until fewer pinned links are connecting.
   std::deque<base::SlabId>& pin_waiters() { return pin_waiters_; }
   uint32_t pinned_opening() const { return pinned_opening_; }
   void on_pinned_opening() { ++pinned_opening_; }
@@ -187,12 +188,13 @@ class Backend {
 
   BackendCounters counters;
   Renewal renewal;
-  std::string server_version;  ///< learned in a handshake; empty: not yet
-  std::string last_refusal;    ///< why the last handshake was refused
+  std::string server_version;  ///< from a handshake; empty until known
+  std::string last_refusal;    ///< the error that ended the last handshake
 
   bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately
-  base::Instant next_mismatch_log{};      ///< a mismatch that closes no client is not logged before
+  /// rate limit for logging mismatches that close no client
+  base::Instant next_mismatch_log{};
 
  private:
   struct Lendable {
@@ -206,7 +208,7 @@ class Backend {
     Lendable& of(LinkKind kind) { return lendable[kind == LinkKind::kSide ? 0 : 1]; }
     const Lendable& of(LinkKind kind) const { return lendable[kind == LinkKind::kSide ? 0 : 1]; }
   };
-  // Bits of obstacles_: one look tells that there is none.
+  // Bits of obstacles_, so that one comparison checks them all.
   static constexpr uint8_t kDown = 1;
   static constexpr uint8_t kEjected = 2;
   static constexpr uint8_t kRemoved = 4;
@@ -240,7 +242,7 @@ class Backend {
   base::Instant retry_at_{};
   base::Instant next_lateness_report_{};
 
-  std::vector<uint16_t> databases_;  // proven to exist; 0 always does
+  std::vector<uint16_t> databases_;  // databases known to exist, besides 0
   std::deque<base::SlabId> side_waiters_;
   std::deque<DeferredAsk> deferred_;
   std::vector<base::SlabId> queue_waiters_;

@@ -1,8 +1,8 @@
-// Channel: what the io layer needs to know of a session or a link, and nothing else.
+// Channel: the part of a session or a link that the io layer sees.
 //
-// The core never writes and never reads: it says what it wants here and puts the channel on its
-// attention list; once per turn of the loop the io layer goes through the list, writes what is
-// unsent in one write, starts or stops reading, closes.
+// The core never reads or writes a socket. It sets these fields and puts the channel on an
+// attention list. Once per turn of the loop, the io layer goes through that list: it sends the
+// unsent bytes in one write, starts or stops reading, or closes the socket.
 #pragma once
 
 #include "consensus/base/carry.h"
@@ -10,11 +10,11 @@
 namespace quorate::link {
 
 struct Channel {
-  void* io = nullptr;         ///< the io layer's handle; nullptr: none (yet, or any more)
-  bool listed = false;        ///< is on an attention list already
-  bool wants_reading = true;  ///< false: leave incoming bytes in the kernel (back-pressure)
-  bool wants_close = false;   ///< close it; what is unsent is not sent any more
-  base::Carry carry;          ///< to be put in front of the next bytes read
+  void* io = nullptr;         ///< the io layer's handle; nullptr without a socket
+  bool listed = false;        ///< the channel is on an attention list
+  bool wants_reading = true;  ///< if false, incoming bytes stay in the kernel (back-pressure)
+  bool wants_close = false;   ///< close the socket and drop the unsent bytes
+  base::Carry carry;          ///< bytes to put in front of the next read
 };
 
 }  // namespace quorate::link

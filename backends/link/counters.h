@@ -1,5 +1,5 @@
-// Counters: what happened on one worker. Plain numbers: the worker that counts is the only one that
-// reads, and hands copies to whoever asks.
+// The counters of one worker. They are not atomic: only that worker reads them, and other threads
+// get copies.
 #pragma once
 
 #include <algorithm>
@@ -16,7 +16,7 @@ namespace quorate::link {
 /// Latencies in buckets that double: up to 16 µs, 32 µs, … 16.8 s, and longer.
 struct LatencyHistogram {
   static constexpr size_t kBounds = 21;
-  /// Upper bound of bucket `i`, in microseconds.
+  /// Returns the upper bound of bucket `i`, in microseconds.
   static constexpr uint64_t bound_us(size_t i) { return uint64_t{16} << i; }
 
   void record(base::Duration latency) {
@@ -26,7 +26,7 @@ struct LatencyHistogram {
     sum_us += us;
   }
 
-  std::array<uint64_t, kBounds + 1> buckets{};  ///< the last one: longer than every bound
+  std::array<uint64_t, kBounds + 1> buckets{};  ///< the last bucket has no upper bound
   uint64_t sum_us = 0;
 };
 
@@ -38,14 +38,14 @@ struct BackendCounters {
   uint64_t unavailable = 0;       ///< refused: certainly not executed
   uint64_t unknown = 0;           ///< writes sent and not answered
   uint64_t timed_out = 0;         ///< reads not answered in time
-  uint64_t retried = 0;           ///< reads asked a second time
+  uint64_t retried = 0;           ///< reads sent a second time
   uint64_t connects = 0;          ///< connections that became ready
   uint64_t reply_mismatches = 0;  ///< times that replies did not match their requests
   uint64_t connect_failures = 0;
   uint64_t connections_lost = 0;
-  uint64_t failures_in_a_row = 0;  ///< now: connections, time-outs; an answer resets it
-  uint64_t in_flight = 0;          ///< now: requests without a reply
-  uint64_t connected = 0;          ///< now: ready connections
+  uint64_t failures_in_a_row = 0;  ///< gauge: failed connections and timeouts since the last reply
+  uint64_t in_flight = 0;          ///< gauge: requests without a reply
+  uint64_t connected = 0;          ///< gauge: ready connections
   LatencyHistogram latency;
 };
 
@@ -55,8 +55,8 @@ inline constexpr std::array<std::string_view, 3> kClientLimitKeys = {
     "max_client_output", "side_connections", "pinned_connections"};
 
 struct PoolCounters {
-  uint64_t clients = 0;  ///< now
-  uint64_t blocked = 0;  ///< of them, in a blocking command
+  uint64_t clients = 0;  ///< gauge: connected clients
+  uint64_t blocked = 0;  ///< gauge: clients in a blocking command
   uint64_t clients_accepted = 0;
   uint64_t clients_refused = 0;  ///< above max_clients
   uint64_t clients_cut_off = 0;  ///< closed because too much was held for them

@@ -12,7 +12,7 @@ namespace {
 constexpr std::string_view kWordHeader = "$24\r\n";
 static_assert(sizeof(Fence::letters) == 24);
 
-/// The last eight hex digits of the word.
+/// Returns the value of the word's last eight hex digits.
 uint32_t opaque_of(std::string_view word) {
   uint32_t opaque = 0;
   std::from_chars(word.data() + word.size() - 8, word.data() + word.size(), opaque, 16);

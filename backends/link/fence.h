@@ -1,9 +1,9 @@
-// Fence: a request of quorate's own whose reply is known beforehand. If that reply comes at its
-// place, the server has sent as many replies as it got requests. This file says how fences are
-// written and recognized; proxy/relay/reply_guard.h says when they are sent.
+// Fence: a request that quorate adds and whose reply is known in advance. If that reply arrives at
+// the expected position, the server has sent as many replies as it got requests. This file writes
+// and recognizes fences; proxy/relay/reply_guard.h decides when to send them.
 //
-// Fences are no Pendings: they have no time limit, are never sent again, and no counter has them.
-// (They have nothing to do with the fences of slots in replicated pools.)
+// A fence is not a Pending: it has no timeout, is never retried and is not counted. These fences
+// are unrelated to the fences of slots in replicated pools.
 #pragma once
 
 #include <array>
@@ -18,31 +18,32 @@ namespace quorate::link {
 
 enum class FenceForm : uint8_t {
   kEcho,  ///< Redis: ECHO of a random word
-  /// Redis: the random word as a command. The error repeats it, also where ECHO is refused (ACL,
+  /// Redis: the random word as a command. The error repeats the word even if ECHO is refused (ACL,
   /// rename-command, -BUSY, -LOADING). The server counts the error, so ECHO is preferred.
   kUnknownCommand,
   kNoop,     ///< memcached binary: NOOP with a random opaque
-  kVersion,  ///< memcached text: `version`, as no command of all servers repeats a word
+  kVersion,  ///< memcached text: `version`, because no command echoes a word on all servers
   /// memcached text: `version` so many times that the replies do not fit into a key.
   kManyVersions,
 };
 
 enum class FencePurpose : uint8_t {
-  kCheck,     ///< the replies before it are passed on at once
-  kCommand,   ///< the reply before it is held until the fence is right
-  kBatch,     ///< the same for the replies to requests of a replicated pool
+  kCheck,     ///< the replies before the fence are passed on at once
+  kCommand,   ///< the reply before the fence is held until the fence's reply matches
+  kBatch,     ///< like kCommand, for a batch of requests of a replicated pool
   kHandover,  ///< ends one client's use of a lent link
 };
 
 struct Fence {
-  /// Every word begins with this. It is in capitals, as some servers repeat a command's name so.
+  /// The start of every word. Some servers repeat a command's name in capitals, so the prefix is in
+  /// capitals.
   static constexpr std::string_view kWordPrefix = "QUORATE-";
   static constexpr size_t kManyVersions = 32;
 
-  uint64_t begin = 0;     ///< offset of its first byte in the link's requests
-  uint64_t end = 0;       ///< offset behind its last byte
-  uint32_t position = 0;  ///< the number of Pendings that the link had before it; wraps
-  uint32_t held = 0;      ///< how many of these, the last ones, have their replies held
+  uint64_t begin = 0;     ///< offset of the first byte in the link's requests
+  uint64_t end = 0;       ///< offset behind the last byte
+  uint32_t position = 0;  ///< the number of Pendings on the link before the fence; wraps
+  uint32_t held = 0;      ///< the number of replies just before the fence that are held
   base::SlabId client{};  ///< kHandover: the session that had the link
   FenceForm form{};
   FencePurpose purpose{};
@@ -55,10 +56,10 @@ struct Fence {
   std::string_view word() const { return {letters.data(), letters.size()}; }
 
   void append_request(std::string& out) const;
-  /// Appends the bytes that mark its reply: the whole reply, or for kUnknownCommand the word.
-  /// `version` is what a memcached text server said in the greeting.
+  /// Appends the bytes that identify the fence's reply: the whole reply, or the word for
+  /// kUnknownCommand. `version` comes from the handshake with a memcached text server.
   void append_mark(std::string_view version, std::string& out) const;
-  /// Returns where its reply begins, given that the mark is at `mark` in `bytes`.
+  /// Returns the offset of the fence's reply in `bytes`, given the offset of the mark.
   size_t reply_begin(std::string_view bytes, size_t mark) const;
   /// Returns true if `reply`, which is whole, answers this fence.
   bool is_answered_by(std::string_view reply) const;
@@ -66,7 +67,8 @@ struct Fence {
 
 enum class FenceRefusal : uint8_t { kNone, kForNow, kForGood };
 
-/// Returns whether `reply` is an error that Redis may give to a fence, and how long it lasts.
+/// Returns kNone unless `reply` is an error with which Redis refuses a fence, temporarily or
+/// permanently.
 FenceRefusal fence_refusal(std::string_view reply);
 
 }  // namespace quorate::link

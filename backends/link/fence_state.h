@@ -1,5 +1,5 @@
-// FenceState: what one link remembers for its fences: those in flight, the bytes that are held for
-// the first of them, and the clients that were answered since the last right one.
+// FenceState: one link's fences in flight, the bytes that are held for the first fence, and the
+// clients that got replies since the last matching fence.
 #pragma once
 
 #include <cstddef>
@@ -37,8 +37,8 @@ class AnsweredClients {
   }
 
  private:
-  uint32_t size_ = 0;                  // of generations_: every reply asks for it
-  std::vector<uint32_t> generations_;  // by place; 0: not in the set
+  uint32_t size_ = 0;                  // generations_.size(), cached because every reply needs it
+  std::vector<uint32_t> generations_;  // by place; 0 if the place is not in the set
   std::vector<uint32_t> places_;
 };
 
@@ -46,10 +46,10 @@ class AnsweredClients {
 struct HeldReplies {
   std::string bytes;
   base::Instant since{};
-  bool is_cut = false;  ///< nobody wants the reply any more, and only the last bytes are kept
-  /// Redis: a later fence that cannot be refused, sent because the first one may have been.
+  bool is_cut = false;  ///< the reply is no longer needed, and only its last bytes are kept
+  /// Redis: a second fence that cannot be refused, sent if the first fence may have been refused.
   std::optional<Fence> probe;
-  // Redis: how far the bytes were looked at to decide on a probe.
+  // Redis: the progress of the scan that decides on a probe.
   wire::ReplyScanner scanner;
   size_t scanned = 0;
   size_t reply_begin = 0;
@@ -57,20 +57,21 @@ struct HeldReplies {
 };
 
 struct FenceState {
-  /// In the order sent. Bounded by the link's requests: there are at most three for each.
+  /// The fences in the order sent, at most three per request on the link.
   base::RingBuffer<Fence> in_flight;
-  uint32_t last_position = 0;  ///< of the last fence that was queued
+  uint32_t last_position = 0;  ///< position of the last queued fence
   bool ran_unknown = false;    ///< a lent link: its client has sent a command of an unknown form
-  AnsweredClients answered;    ///< a shared link: since the last right fence
+  /// a shared link: clients that got replies since the last matching fence
+  AnsweredClients answered;
   std::optional<HeldReplies> held;
 
-  /// A lent link: returns true if the next bytes may answer a command of an unknown form.
+  /// Returns true if the next bytes on a lent link may answer a command of an unknown form.
   bool may_get_anything() const {
     return ran_unknown || (!in_flight.empty() && in_flight.front().follows_unknown);
   }
 
-  /// Returns the first offset from `offset` on at which no fence begins. Fences before it are
-  /// forgotten, so this is only for a link that is being closed.
+  /// Returns the first offset from `offset` on at which no fence begins. Drops all earlier fences,
+  /// so call this only for a link that is being closed.
   uint64_t skip(uint64_t offset) {
     for (; !in_flight.empty() && in_flight.front().begin <= offset; in_flight.pop_front()) {
       if (in_flight.front().end > offset) offset = in_flight.front().end;

@@ -1,5 +1,5 @@
-// The first words on a connection to a backend: who we are, and a question that must be answered
-// before any request is spent on the connection. What they are: backends/redis, backends/memcached.
+// Greeting: the handshake on a new backend connection. The proxy logs in and waits for a reply
+// before it sends any client's request. backends/redis and backends/memcached build the bytes.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +11,8 @@ namespace quorate::link {
 struct Credentials {
   std::string_view user;
   std::string_view password;
-  uint16_t database = 0;  ///< redis: the backend's own; what clients see as 0
-  bool readonly = false;  ///< redis: say READONLY, so that a cluster's replica answers reads
+  uint16_t database = 0;  ///< redis: the server's database that clients see as 0
+  bool readonly = false;  ///< redis: send READONLY, so that a cluster's replica answers reads
 };
 
 struct Greeting {
@@ -20,11 +20,11 @@ struct Greeting {
   uint32_t replies = 0;
 };
 
-/// What one answer to the greeting means.
+/// The meaning of one reply in the handshake.
 struct GreetingVerdict {
-  std::string refusal;         ///< not empty: the connection cannot be used, and why
-  std::string server_version;  ///< if this answer told it
-  uint64_t client_id = 0;      ///< redis: of the connection, if this answer told it
+  std::string refusal;         ///< the reason why the connection is unusable, or empty
+  std::string server_version;  ///< empty unless this reply has the version
+  uint64_t client_id = 0;      ///< redis: the connection's id; 0 unless this reply has it
 };
 
 }  // namespace quorate::link

@@ -29,7 +29,7 @@ void Link::close(base::ChunkPool& pool) {
 
 std::string_view Link::copy_front_request(base::ChunkPool& pool, std::string& room) {
   const Pending& front = pendings_.front();
-  // An upload that was answered before its end leaves no offset behind.
+  // An upload that was answered before its end leaves no valid offset.
   if (front.is_upload || answered_ < requests_.kept() || answered_ > front.end) return {};
   requests_.release(pool, front_begin());  // the next requests then lie in the first chunk
   room.resize(static_cast<size_t>(front.end - answered_));
@@ -59,7 +59,7 @@ Link::Scan Link::scan(const char* begin, const char* end) {
           static_cast<size_t>(resp_.bulk_left())};
 }
 
-/// A line in pieces may end between its last two bytes.
+/// A piece of a line may end between CR and LF, so a trailing CR is not consumed.
 Link::Scan Link::scan_line(const char* begin, const char* end) {
   const std::string_view bytes(begin, static_cast<size_t>(end - begin));
   const size_t line_end = bytes.find("\r\n");
@@ -89,7 +89,7 @@ ReadResult Link::scan_piece(ReplyPiece& piece) {
   const size_t seen = scanned_ + progress.consumed;
   const bool first = !in_large_;
   if (!progress.done) [[unlikely]] {
-    // Wait for the rest of a reply that fits; hand on what there is of one that does not.
+    // Wait for the rest of a small reply. Pass a large reply on in pieces.
     const bool large = in_large_ || seen + progress.missing > limits::kReadBytes ||
                        static_cast<size_t>(end_ - cursor_) >= limits::kReadBytes;
     if (!large || seen == 0) {

@@ -1,18 +1,17 @@
-// Link: one pipelined connection to a backend, as a pure machine. Bytes, time and the socket's fate
-// go in; bytes to write and framed replies come out. The socket itself belongs to backends/io.
+// Link: one pipelined connection to a backend, as a pure state machine. Bytes, time and socket
+// events go in; bytes to write and framed replies come out. The socket belongs to backends/io.
 //
 //   kClosed --open()--> kConnecting --on_connected()--> kHandshake --last reply--> kReady
 //      ^                     |                              |                        |
-//      +-------- on_closed() +------------------------------+------------------------+
+//      +------------ close() +------------------------------+------------------------+
 //                                                            kReady --retire()--> kRetiring
 //
-// Requests queue while the link connects; they leave once the handshake was answered, so a server
-// that accepts connections but does not answer is found out before a command is spent on it.
-// kRetiring takes no new request and closes when the last reply is in (or dropped).
+// Requests queue while the link connects and are sent after the handshake. So no command is lost to
+// a server that accepts connections but does not reply. A retiring link takes no new request and
+// closes when its last reply has arrived or was dropped.
 //
-// Invariants: pendings are in the order of their bytes; a reply belongs to the front; request bytes
-// are kept until answered. What a reply means, and what becomes of a lost request, the owner
-// decides.
+// Invariants: pendings are in the order of their bytes; a reply belongs to the front pending;
+// request bytes are kept until answered. The caller interprets replies and handles lost requests.
 #pragma once
 
 #include <algorithm>
@@ -37,20 +36,20 @@ enum class Flavor : uint8_t { kResp2, kResp3, kMemcachedText, kMemcachedBinary }
 
 enum class LinkKind : uint8_t {
   kMain,    ///< shared by all sessions
-  kFeed,    ///< the worker's own, for messages of channels; answers no request
+  kFeed,    ///< receives the worker's pub/sub messages; has no pendings
   kSide,    ///< lent to one session for a value above 64 KiB
-  kPinned,  ///< lent to one session for a state that lasts there: a transaction, a blocked command
+  kPinned,  ///< lent to one session for server-side state: a transaction, a blocked command
 };
 
 enum class LinkState : uint8_t { kClosed, kConnecting, kHandshake, kReady, kRetiring };
 
-/// A reply, or a part of one that is too large to be held.
+/// A whole reply, or a part of a reply that is too large to be held.
 struct ReplyPiece {
   const char* bytes = nullptr;
   size_t size = 0;
   bool first = false;     ///< begins the reply
-  bool last = false;      ///< ends it
-  bool is_plain = false;  ///< it is whole, and holds at most one value
+  bool last = false;      ///< ends the reply
+  bool is_plain = false;  ///< the reply is whole and holds at most one value
 
   bool whole() const { return first && last; }
   std::string_view view() const { return {bytes, size}; }
@@ -58,11 +57,11 @@ struct ReplyPiece {
 
 enum class ReadResult : uint8_t {
   kPiece,   ///< `piece` is filled
-  kMore,    ///< everything usable was used; the rest is to be carried over
-  kBroken,  ///< the server does not speak its protocol: close the link
+  kMore,    ///< more bytes are needed; the rest must be carried over
+  kBroken,  ///< the server violated the protocol: close the link
 };
 
-/// No session's: of a link that has been asked for a database, and not answered yet.
+/// The database of a link whose SELECT is not answered yet. No session has this number.
 inline constexpr uint16_t kOpenDatabase = UINT16_MAX;
 
 class Link : public Channel {
@@ -90,31 +89,31 @@ class Link : public Channel {
     client_id_ = 0;
     progress_ = heard_ = {};
   }
-  /// The socket is connected: `greeting` leaves first, and `replies` answers are the handshake's.
+  /// Starts the handshake: sends `greeting` and expects `replies` replies to it.
   void on_connected(base::ChunkPool& pool, std::string_view greeting, uint32_t replies);
-  /// The handshake is over: queued requests may leave.
+  /// Ends the handshake, so that queued requests may be sent.
   void become_ready() { state_ = LinkState::kReady; }
-  /// Errors on it may be redirections, which the owner follows.
+  /// Returns true if errors on this link may be redirections that the relay follows.
   bool follows() const { return follows_; }
   void set_follows(bool follows) { follows_ = follows; }
-  /// What comes from now on, until it is closed, is lines of any length, as MONITOR has them.
+  /// Frames all further input as lines of any length, for MONITOR, until the link closes.
   void expect_lines() { expects_lines_ = true; }
   bool expects_lines() const { return expects_lines_; }
-  /// No new requests; the owner closes it when pendings() is empty.
+  /// Stops taking requests. The caller closes the link when pendings() is empty.
   void retire() { state_ = LinkState::kRetiring; }
-  /// The connection is gone. The owner has dealt with the pendings.
+  /// Resets the link after its connection is gone. REQUIRES: the caller has ended the pendings.
   void close(base::ChunkPool& pool);
 
-  base::Instant since() const { return since_; }  ///< of open()
-  /// The number of the last open(): tells whether the connection is still the same one.
+  base::Instant since() const { return since_; }  ///< the time of open()
+  /// Returns the number of the last open(), which identifies the connection.
   uint64_t opening() const { return opening_; }
-  /// After a failure: no attempt on behalf of a command before this.
+  /// Returns the end of the backoff after a failure. No command reopens the link earlier.
   base::Instant not_before() const { return not_before_; }
   void set_not_before(base::Instant instant) { not_before_ = instant; }
   uint32_t greeting_replies_left() const { return greeting_replies_left_; }
   void greeting_answered() { --greeting_replies_left_; }
 
-  /// Open, or being opened, and not full.
+  /// Returns true if the link is open or connecting, and is not full.
   bool has_room() const {
     return state_ != LinkState::kClosed && requests_.unsent() <= limits::kRequestHighWater &&
            pendings_.size() < limits::kPendingPerLink;
@@ -125,29 +124,30 @@ class Link : public Channel {
   base::RingBuffer<Pending>& pendings() { return pendings_; }
   const base::RingBuffer<Pending>& pendings() const { return pendings_; }
 
-  /// The request whose bytes were just appended. `pending.end` is filled in.
+  /// Queues the Pending for the request whose bytes were just appended, and sets its `end`.
   [[gnu::always_inline]] void push(const Pending& pending) {
     pendings_.push_back(pending).end = requests_.end();
   }
-  /// The same for one that is filled in where it lies; all but `end` is the caller's.
+  /// Like push(), but the caller fills in the returned Pending, except for `end`.
   [[gnu::always_inline]] Pending& push_blank() {
     Pending& pending = pendings_.push_blank();
     pending.end = requests_.end();
     return pending;
   }
-  /// The front's reply is complete: forget the request. Its bytes go with end_bytes().
+  /// Removes the front request after its reply is complete. end_bytes() frees the request's bytes.
   void pop() {
     answered_ = pendings_.front().end;
     pendings_.pop_front();
     ++popped_;
     partly_delivered_ = false;
   }
-  /// The same for the first fence in flight.
+  /// Removes the first fence in flight after its reply is complete.
   void pop_fence() {
     answered_ = fences.in_flight.front().end;
     fences.in_flight.pop_front();
   }
-  /// How many Pendings this connection has had, and how many of them are answered. Both wrap.
+  /// Returns the number of Pendings that this connection has had. The number wraps, as popped()
+  /// does.
   uint32_t pushed() const { return popped_ + pendings_.size(); }
   uint32_t popped() const { return popped_; }
   /// Returns the bytes of the front's request, empty if they are not kept. They are copied to
@@ -157,7 +157,7 @@ class Link : public Channel {
     return !bytes.empty() ? bytes : copy_front_request(pool, room);
   }
 
-  /// Bytes that may be written now, piece by piece.
+  /// Visits the bytes that may be written now, piece by piece.
   template <class Visit>
   void visit_unsent(Visit&& visit) const {
     bool more = true;
@@ -178,7 +178,7 @@ class Link : public Channel {
     requests_.on_sent(count);
   }
 
-  /// New bytes: what was carried over, with the bytes just read behind it.
+  /// Sets the input: the carried-over bytes, followed by the bytes just read.
   void begin_bytes(const char* begin, const char* end) {
     cursor_ = begin;
     end_ = end;
@@ -200,43 +200,44 @@ class Link : public Channel {
     }
     return scan_piece(piece);
   }
-  /// The bytes that next_piece() has not given out yet.
+  /// Returns the bytes that next_piece() has not given out yet.
   std::string_view unread() const { return {cursor_, static_cast<size_t>(end_ - cursor_)}; }
-  /// Replaces them; a reply begins at the first of `bytes`. REQUIRES: not in_large_reply().
+  /// Replaces the unread bytes. A reply starts at the first of `bytes`.
+  /// REQUIRES: !in_large_reply().
   void read_from(std::string_view bytes) {
     begin_bytes(bytes.data(), bytes.data() + bytes.size());
     reset_scanner();
     scanned_ = 0;
   }
-  /// Keeps what next_piece() left, and lets go of the requests that were answered.
+  /// Carries the unread bytes over to the next read, and frees the answered requests.
   void end_bytes(base::ChunkPool& pool) {
     carry.keep(cursor_, static_cast<size_t>(end_ - cursor_));
     const uint64_t front = front_begin();
     if (front > requests_.kept()) requests_.release(pool, front);
   }
-  /// Offset of the front's first byte in the requests.
+  /// Returns the offset of the front request's first byte.
   uint64_t front_begin() const {
     return std::max(requests_.kept(), std::min(answered_, requests_.sent()));
   }
-  /// A reply's first pieces are out, its end is not in yet.
+  /// Returns true between the first and the last piece of a reply.
   bool in_large_reply() const { return in_large_; }
-  /// Bytes of the reply whose first piece was just given, if its first line tells; else SIZE_MAX.
+  /// Returns the size of the current large reply if its first line states the size, else SIZE_MAX.
   size_t announced() const { return announced_; }
-  /// The last piece belongs to a push (RESP3), which answers no request.
+  /// Returns true if the last piece belongs to a RESP3 push, which answers no request.
   bool piece_is_push() const { return is_push_; }
-  /// Some of the front's reply has gone on to its client.
+  /// Returns true if a part of the front reply was passed to its client.
   bool partly_delivered() const { return partly_delivered_; }
-  /// A lent link: when some of a large reply last came, or was taken by its client. What counts as
-  /// standing still is counted from here.
+  /// Returns when a piece of a large reply on a lent link last arrived or was read by the client. A
+  /// stall is measured from this time.
   base::Instant progress() const { return progress_; }
   void note_progress(base::Instant now) { progress_ = now; }
   void mark_partly_delivered() { partly_delivered_ = true; }
 
-  /// When the server last sent anything on this connection, or reading was resumed.
+  /// Returns when the server last sent bytes on this connection, or when reading resumed.
   base::Instant heard() const { return heard_; }
   void note_heard(base::Instant now) { heard_ = now; }
-  /// Since when the server owes a reply and has sent nothing. kNever if it owes none, or if the
-  /// link is not read; in the future while a command may still block.
+  /// Returns the time since which the server owes a reply and has sent nothing. Returns kNever if
+  /// no reply is owed or the link is not read. The time is in the future while a command may block.
   base::Instant silent_since() const {
     if (pendings_.empty() || !wants_reading) return base::kNever;
     return std::max(pendings_.front().arrival, heard_);
@@ -244,16 +245,16 @@ class Link : public Channel {
   /// Returns true if a request was answered on this connection.
   bool has_answered() const { return answered_ != 0; }
 
-  /// Redis: the database the last queued request selected; kOpenDatabase until it is known whether
-  /// the server has it.
+  /// Returns the Redis database of the last queued request, or kOpenDatabase until the server has
+  /// confirmed that the database exists.
   uint16_t database() const { return database_; }
   void set_database(uint16_t database) { database_ = database; }
 
-  /// Redis: what the server calls this connection (CLIENT ID); 0: it did not say.
+  /// Returns the Redis server's CLIENT ID for this connection, or 0 if it is unknown.
   uint64_t client_id() const { return client_id_; }
   void set_client_id(uint64_t id) { client_id_ = id; }
 
-  base::SlabId owner{};  ///< of a lent link: the session that has it, or nobody
+  base::SlabId owner{};  ///< the session that a lent link is lent to, if any
   FenceState fences;
 
  private:
@@ -261,7 +262,7 @@ class Link : public Channel {
     size_t consumed;
     bool done;
     bool broken;
-    size_t missing;  // of the bulk, block or body that is not complete
+    size_t missing;  // bytes that the incomplete bulk, block or body still needs
   };
   ReadResult scan_piece(ReplyPiece& piece);
   Scan scan(const char* begin, const char* end);
@@ -293,7 +294,7 @@ class Link : public Channel {
   base::RingBuffer<Pending> pendings_;
   base::ByteChain greeting_;
 
-  // One of them is in use, by flavor.
+  // The flavor selects one of these scanners.
   wire::ReplyScanner resp_;
   wire::TextReplyScanner text_;
   wire::BinaryReplyScanner binary_;

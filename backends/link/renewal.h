@@ -1,6 +1,6 @@
-// Renewal: when the connections to a backend were last made anew because it said that it is a
-// replica. A backend may really be a replica, and a script can imitate the error, so renewals are
-// at least a second apart. Pure; each Backend has one.
+// Renewal: limits how often a worker reconnects to a backend that replies READONLY. The backend may
+// really be a replica, and a script can imitate the error, so renewals are at least a second apart.
+// Each Backend has one Renewal.
 #pragma once
 
 #include <cstdint>

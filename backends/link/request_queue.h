@@ -1,10 +1,10 @@
-// RequestQueue: the request bytes of one backend connection, from the first unanswered one to the
-// last unsent one.
+// RequestQueue: the request bytes of one backend connection, from the first unanswered byte to the
+// last unsent byte.
 //
-// Offsets count the bytes of one connection from its first. kept <= sent <= end:
-//   [kept, sent)  handed to the socket, kept until answered, so that a read can be asked again
+// Offsets count from the first byte of the connection, and kept <= sent <= end:
+//   [kept, sent)  handed to the socket, kept until answered, so that a read can be retried
 //   [sent, end)   not yet taken by the socket: certainly not executed
-// An upload that streams gives up what was sent (release_sent), as 512 MiB cannot be kept.
+// A streaming upload frees its bytes once sent (release_sent), because 512 MiB cannot be kept.
 #pragma once
 
 #include <cstddef>
@@ -39,20 +39,20 @@ class RequestQueue {
     }
   }
 
-  /// The socket took `count` more bytes. REQUIRES: count <= unsent().
+  /// Records that the socket took `count` more bytes. REQUIRES: count <= unsent().
   void on_sent(size_t count);
 
-  /// Bytes before `offset` are answered. REQUIRES: kept() <= offset <= sent().
+  /// Frees the bytes before `offset`. REQUIRES: kept() <= offset <= sent().
   void release(base::ChunkPool& pool, uint64_t offset) {
     if (offset == kept_) return;
     const base::Chunk* tail_before = cursor_;
     const bool frees_cursor = tail_before != nullptr && offset == sent_;
-    if (frees_cursor) cursor_ = nullptr;  // what is unsent then begins at the head
+    if (frees_cursor) cursor_ = nullptr;  // the unsent bytes then begin at the head
     chain_.consume(pool, static_cast<size_t>(offset - kept_));
     kept_ = offset;
   }
   void release_sent(base::ChunkPool& pool) { release(pool, sent_); }
-  /// `count` bytes went to the socket without being queued. REQUIRES: the queue is empty.
+  /// Records that `count` bytes went to the socket directly. REQUIRES: the queue is empty.
   void skip(size_t count) {
     ASSERT(chain_.empty());
     kept_ += count;
@@ -66,18 +66,18 @@ class RequestQueue {
                            static_cast<size_t>(end - begin), target);
   }
 
-  /// The same for `count` bytes from `begin` on.
+  /// Copies `count` bytes from offset `begin` to `target`.
   void copy_out(uint64_t begin, size_t count, char* target) const {
     chain_.copy_out(static_cast<size_t>(begin - kept_), count, target);
   }
-  /// Returns the bytes [begin, end); nothing if they do not all lie in the first chunk.
+  /// Returns the bytes [begin, end), or an empty view if they are not all in the first chunk.
   std::string_view in_first_chunk(uint64_t begin, uint64_t end) const {
     const base::Chunk* first = chain_.head();
     if (first == nullptr || begin < kept_ || begin > end || end - kept_ > first->size()) return {};
     return {first->data() + first->begin + (begin - kept_), static_cast<size_t>(end - begin)};
   }
 
-  /// A new connection: offsets begin at 0, nothing is queued.
+  /// Empties the queue for a new connection. Offsets restart at 0.
   void reset(base::ChunkPool& pool) {
     chain_.clear(pool);
     cursor_ = nullptr;
@@ -86,8 +86,8 @@ class RequestQueue {
 
  private:
   base::ByteChain chain_;
-  // Where the sent bytes end: inside or at the end of cursor_, at cursor_end_. nullptr: at the
-  // head.
+  // The sent bytes end in the chunk cursor_, at cursor_end_. If cursor_ is nullptr, they end at the
+  // head of the chain.
   const base::Chunk* cursor_ = nullptr;
   uint32_t cursor_end_ = 0;
   uint64_t kept_ = 0;

@@ -11,7 +11,7 @@ namespace {
 
 using wire::BinaryOpcode;
 
-/// A request without extras: header, key, value.
+/// Appends a request without extras: header, key, value.
 void append_request(std::string& out, BinaryOpcode opcode, std::string_view key,
                     std::string_view value) {
   std::array<char, wire::kBinaryHeaderBytes> header{};
@@ -36,7 +36,7 @@ link::Greeting greeting(link::Flavor flavor, const link::Credentials& credential
       append_request(result.bytes, BinaryOpcode::kSaslAuth, "PLAIN", secret);
     } else {
       secret.append(credentials.user).append(" ").append(credentials.password);
-      // A server that wants no login stores this as an item. So the item has expired already.
+      // A server without authentication stores this as an item, so the item is sent as expired.
       result.bytes.append("set quorate 0 -1 ").append(std::to_string(secret.size()));
       result.bytes.append("\r\n").append(secret).append("\r\n");
     }

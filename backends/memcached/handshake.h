@@ -1,8 +1,7 @@
-// The first words on a connection to a memcached server: authentication if there are credentials
-// (ASCII for text, SASL PLAIN for binary), and `version`, which must be answered before a request
-// is sent.
+// The handshake with a memcached server: a login if there are credentials (ASCII for text, SASL
+// PLAIN for binary), then `version`. The server must reply before any request is sent.
 //
-// Pure: bytes to send, and what an answer means.
+// These functions build and interpret bytes, and do no I/O.
 #pragma once
 
 #include <string_view>

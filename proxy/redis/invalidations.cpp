@@ -18,7 +18,7 @@ using session::TrackingOptions;
 namespace {
 
 constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
-/// A connection that BCAST has lost is tried again after so long, if nothing happens before.
+/// The longest time between two attempts to reopen a lost BCAST connection.
 constexpr base::Duration kReviveEvery = std::chrono::milliseconds(100);
 
 std::string_view text_of_line(std::string_view reply) {
@@ -46,7 +46,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
   for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
     Backend& backend = *relay_.backend(member);
     Source& source = source_of(session, backend);
-    // Once one has refused, what the others were asked before is still to be answered.
+    // After a refusal, only wait for the requests that are in flight already.
     if (!tracking.refusal.empty() && !source.is_asked()) continue;
     switch (prepare(session, source)) {
       case Step::kReady: is_anywhere = true; break;
@@ -79,7 +79,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
   return Verdict::kReady;
 }
 
-/// It goes on as before: without those connections that know better already.
+/// Restores the previous options, and closes the connections that have accepted the new options.
 void Invalidations::undo(Session& session) {
   Tracking& tracking = *session.tracking;
   tracking.change.reset();
@@ -103,8 +103,8 @@ void Invalidations::turn_off(Session& session) {
   }
 }
 
-/// The backend remembers what was read on it: nobody else is to have it. But for what a WATCH
-/// keeps.
+/// Closes the connection, because the backend tracks its reads and no other session may reuse it. A
+/// connection with an open WATCH stays, with tracking turned off.
 void Invalidations::give_up(Session& session, const Connection& connection) {
   Link* link = connection.link;
   if (link == nullptr) return;
@@ -124,7 +124,7 @@ Invalidations::Source& Invalidations::source_of(Session& session, const Backend&
   return sources.back();
 }
 
-/// The next step on the way to a connection that tracks as the client wants it now.
+/// Takes the next step towards a connection that tracks with the client's current options.
 Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
   const bool is_resp3 = session.flavor == Flavor::kResp3;
   Connection& connection = is_resp3 ? source.resp3 : source.resp2;
@@ -153,7 +153,7 @@ Invalidations::Step Invalidations::open(Session& session, const Source& source, 
                                         Connection& connection) {
   if (connection.link != nullptr) return Step::kReady;
   Backend& backend = *relay_.backend(source.backend);
-  // What the session says there it says on this one already, as long as it watches a key.
+  // While the session watches a key, its commands must stay on the pinned connection.
   if (session.holds_pin && session.pin->backend() == backend.number() &&
       session.pin->flavor() == flavor) {
     connection.link = session.pin;
@@ -218,7 +218,7 @@ void Invalidations::on_tracked(Session& session, Source& source, Connection& con
   connection.told = connection.asked;
   const auto& options = tracking.change != nullptr ? tracking.change->options : tracking.options;
   if (!options.broadcasts) return;
-  // The client has changed its protocol: the other one would tell everything a second time.
+  // If the client has changed its protocol, the other connection would repeat every invalidation.
   Connection& other = &connection == &source.resp2 ? source.resp3 : source.resp2;
   if (std::exchange(other.told, 0) != 0) {
     bytes_.clear();
@@ -253,7 +253,7 @@ Invalidations::Verdict Invalidations::pick(Session& session, const Backend& back
 void Invalidations::say_caching(Session& session, Link& link) {
   if (session.tracking == nullptr || !session.tracking->caching) return;
   Source* source = session.tracking->find(link);
-  // It may have been said already: the command had to wait after all.
+  // CLIENT CACHING was sent already if the command had to wait and is dispatched again.
   if (source == nullptr || source->caching_at == link.requests().end()) return;
   bytes_.clear();
   wire::append_command(bytes_,
@@ -268,7 +268,7 @@ void Invalidations::end_caching(Session& session) {
     const auto said_at = std::exchange(source.caching_at, std::nullopt);
     for (Link* link : {source.resp2.link, source.resp3.link}) {
       if (!said_at || link == nullptr || link->requests().end() != *said_at) continue;
-      // The command was refused. It is not to be about the next one.
+      // The command was refused. A PING keeps CLIENT CACHING from applying to the next command.
       bytes_.clear();
       wire::append_command(bytes_, {"PING"});
       relay_.forward_quietly(session, *link, bytes_, session.database);
@@ -276,13 +276,13 @@ void Invalidations::end_caching(Session& session) {
   }
 }
 
-// --- what backends tell ---
+// --- replies and pushes from backends ---
 
 void Invalidations::on_reply(Session& session, const Link& link, uint32_t slot) {
   if (Source* source = session.tracking->find(link)) source->last_slot = slot;
 }
 
-/// The last reply that may have what a change is about that is told now.
+/// Returns the slot of the last reply that may carry a value that is invalidated now.
 std::optional<uint32_t> Invalidations::slot_behind(const Source& source) const {
   if (source.resp2.link != nullptr) {
     const auto& pendings = source.resp2.link->pendings();
@@ -302,7 +302,7 @@ void Invalidations::on_push(const Link& link, const link::ReplyPiece& piece) {
   std::string_view message = piece.view();
   std::string whole;
   if (!piece.whole()) {
-    // So many keys that it may as well be all of them.
+    // A message above the limit is treated as an invalidation of all keys.
     if (source->held.size() <= limits::kSubscriberOutput) source->held.append(message);
     if (!piece.last) return;
     whole = std::exchange(source->held, {});
@@ -310,7 +310,7 @@ void Invalidations::on_push(const Link& link, const link::ReplyPiece& piece) {
     if (whole.size() > limits::kSubscriberOutput) message = message.substr(0, kInvalidate.size());
   }
   if (!message.starts_with(kInvalidate)) return;
-  if (!session->tracking->is_on) return;  // what it reads from now on is newer
+  if (!session->tracking->is_on) return;  // the client's later reads are newer than this change
   message.remove_prefix(kInvalidate.size());
   const bool names_keys = message.starts_with('*') && !message.starts_with("*-1");
   invalidate(*session, slot_behind(*source), names_keys ? message : std::string_view{});
@@ -326,7 +326,7 @@ void Invalidations::on_link_lost(Session& session, const Link& link) {
   if (heard) {
     source->resp3_id = 0;
     source->held.clear();
-    // What changes of what was read on the other one would be told to nobody.
+    // The invalidations for the RESP2 connection arrived on the lost link, so close both.
     if (source->resp2.link != nullptr) relay_.give_up(*source->resp2.link);
   }
   if (lost.told == 0 || !session.tracking->is_on) return;
@@ -352,8 +352,8 @@ void Invalidations::on_keys_moved(uint32_t pool) {
   });
 }
 
-/// But for a command that the server lets wait: what is in flight may have been read from whoever
-/// had the keys before.
+/// Returns the slot of the last command in flight, not counting a blocked command. The replies up
+/// to this slot may come from the previous owners of the keys.
 std::optional<uint32_t> Invalidations::last_opened(const Session& session) {
   const uint32_t blocked = session.wait == session::Wait::kBlocked ? 1 : 0;
   const uint32_t count = session.slots.in_flight();
@@ -378,7 +378,7 @@ void Invalidations::revive() {
     const Backend& backend = *relay_.backend(entry.second);
     if (session == nullptr || session->dead || session->tracking == nullptr) return true;
     if (!session->tracking->options.broadcasts || backend.removed()) return true;
-    if (!backend.available()) return false;  // once it is, this is called
+    if (!backend.available()) return false;  // revive() runs again when the backend is ready
     is_any_there = true;
     if (session->tracking->change != nullptr) return false;
     return prepare(*session, source_of(*session, backend)) == Step::kReady;
@@ -386,11 +386,11 @@ void Invalidations::revive() {
   if (is_any_there && !deaf_.empty()) relay_.wake_in(kReviveEvery);
 }
 
-// --- what clients are told ---
+// --- invalidations to clients ---
 
 bool Invalidations::may_leave(const Session& session, std::optional<uint32_t> behind) {
   if (session.tracking->keeps_exec || (behind && session.slots.is_open(*behind))) return false;
-  // Nor into the middle of a reply.
+  // A push must not interrupt a reply.
   return session.tracking->options.redirect != 0 || !session.slots.front_has_begun();
 }
 
@@ -404,7 +404,7 @@ void Invalidations::invalidate(Session& session, std::optional<uint32_t> behind,
   if (tracking.waiting.empty()) waiting_.push_back(session.id);
   tracking.waiting_bytes += keys.size();
   if (keys.empty() || tracking.waiting_bytes > limits::kSubscriberOutput) {
-    // All keys, once: behind all that the others wait for.
+    // Merge into one invalidation of all keys, behind the last slot that any of them waits for.
     for (const auto& other : tracking.waiting) {
       if (session.slots.is_open(other.behind)) {
         slot = head + std::max(slot - head, other.behind - head);
@@ -438,7 +438,7 @@ bool Invalidations::deliver_due() {
 void Invalidations::tell(Session& session, std::string_view keys) {
   const TrackingOptions& options = session.tracking->options;
   if (options.redirect == 0) {
-    if (session.flavor != Flavor::kResp3) return;  // a server could not tell it, either
+    if (session.flavor != Flavor::kResp3) return;  // RESP2 has no pushes; Redis sends none either
     bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
     relay_.push_now(session, bytes_);
   } else if (options.target.worker != relay_.worker()) {
@@ -450,7 +450,7 @@ void Invalidations::tell(Session& session, std::string_view keys) {
   }
 }
 
-/// False: there is no such client any more.
+/// Returns false if the target client is gone.
 bool Invalidations::tell_target(const ClientPlace& target, std::string_view keys) {
   const Session* session = relay_.find_session(target.session);
   if (session == nullptr || session->dead || session->closing) return false;
@@ -460,7 +460,7 @@ bool Invalidations::tell_target(const ClientPlace& target, std::string_view keys
     bytes_.assign("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n");
     bytes_.append(keys.empty() ? "$-1\r\n" : keys);
   } else {
-    return true;  // it would take it for a reply
+    return true;  // the client would mistake the message for a reply
   }
   relay_.push(target.session, bytes_);
   return true;

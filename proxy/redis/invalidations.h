@@ -1,25 +1,26 @@
-// Invalidations: CLIENT TRACKING. The backends remember what a client has read, and tell it when
-// that has changed. The rule that all here serves:
+// Invalidations: CLIENT TRACKING. The backends remember the keys that a client has read, and send
+// an invalidation when such a key changes. This class keeps one rule:
 //
-//   an invalidation leaves for the client behind the reply that carried the old value
+//   The client receives an invalidation after the reply that carried the old value.
 //
-// else the client would keep that for ever. A backend sends both in this order, but only on one
-// connection. So a session that tracks has connections of its own, and says everything there. If a
-// reply has to wait for another backend's, what came behind it waits, too.
+// Otherwise the client would cache the old value forever. A backend keeps this order only within
+// one connection. So a tracking session has its own connections and sends all commands on them. If
+// a reply waits for another backend's reply, the invalidations behind it wait, too.
 //
 //   RESP3   GET k ──► the session's connection ───► A   replies, and pushes between them
-//   RESP2   GET k ──► one in RESP2 ───────────────► A   replies only; by REDIRECT what has changed
-//                     one in RESP3 ◄─────────────── A   comes here, and waits for replies that are
-//                                                       on their way on the first
+//   RESP2   GET k ──► a RESP2 connection ─────────► A   replies only
+//                     a RESP3 connection ◄───────── A   invalidations (by REDIRECT); they wait for
+//                                                       the RESP2 replies in flight
 //
-// A client that was named in REDIRECT may be any worker's (notice.h); it has to expect, as with a
-// server, an invalidation before the reply that the other one gets.
+// The REDIRECT target may be a client of any worker (relay/notice.h). As with a Redis server, the
+// target may get an invalidation before the tracking client gets its reply.
 //
-// Where nobody could tell what has changed all keys are invalid: a connection is lost, keys have
-// other owners. With BCAST lost connections are made again at once, and all keys are invalid then.
+// All keys are invalidated when changes may have been missed: after a connection is lost, or after
+// keys move to other backends. With BCAST, a lost connection is reopened at once, and all keys are
+// invalidated again when it is ready.
 //
-// Bounded by pinned_connections, and by what a subscriber may have unsent: more than that waits as
-// "all keys". Called by RedisDialect and Relay only.
+// pinned_connections limits the connections. Waiting invalidations above a subscriber's output
+// limit are merged into one invalidation of all keys.
 #pragma once
 
 #include <optional>
@@ -47,46 +48,46 @@ class Invalidations {
     kReady,
     kWait,         ///< session.wait is set: dispatch the command again later
     kUnavailable,  ///< the backend is down
-    kRefused,      ///< refusal() says why, an error without its "-"
+    kRefused,      ///< refusal() has the error, without its "-"
   };
-  /// CLIENT TRACKING ON: kReady once all backends that are there have confirmed it. `prefixes`:
-  /// what the client adds to those it has. Refused, or unavailable: all is as it was before.
+  /// Runs CLIENT TRACKING ON. Returns kReady once all available backends have confirmed. After
+  /// kRefused or kUnavailable, the previous options still apply. `prefixes` are added to the
+  /// client's prefixes.
   Verdict turn_on(Session& session, session::TrackingOptions options,
                   const std::vector<std::string>& prefixes);
   const std::string& refusal() const { return refusal_; }
-  /// CLIENT TRACKING OFF, RESET, or the session is gone.
+  /// Ends tracking after CLIENT TRACKING OFF or RESET, or when the session closes.
   void turn_off(Session& session);
 
-  // Of sessions that track.
-  /// The connection that its next command to `backend` takes. kRefused: tracking->refusal says
-  /// why.
+  // Sets `link` to the connection for a tracking session's next command to `backend`. After
+  // kRefused, tracking->refusal has the error.
   Verdict pick(Session& session, const link::Backend& backend, link::Link*& link);
-  /// Before a command is sent there: CLIENT CACHING, if the client has said it.
+  /// Sends the client's CLIENT CACHING, if any, on `link`. Call this before sending a command.
   void say_caching(Session& session, link::Link& link);
-  /// The command, or the transaction, that it was about has been sent, or refused.
+  /// Ends CLIENT CACHING after its command or transaction was sent or refused.
   void end_caching(Session& session);
 
-  /// A question of this class was answered; nothing: it will not be.
+  /// Handles the reply to a setup request. An empty `answer` means that no reply will come.
   void on_answer(Session& session, const link::Backend& backend, const link::Pending& question,
                  std::string_view answer);
-  /// A reply to the command of that slot, or a part of it, came on `link`.
+  /// Records that the reply for `slot`, or a part of that reply, arrived on `link`.
   static void on_reply(Session& session, const link::Link& link, uint32_t slot);
-  /// A push, or a piece of one, on a connection that is lent.
+  /// Handles a push, or a piece of a push, on a lent link.
   void on_push(const link::Link& link, const link::ReplyPiece& piece);
   void on_link_lost(Session& session, const link::Link& link);
-  /// The pool's keys may have other owners now.
+  /// Invalidates all keys for the pool's clients, because keys may have moved to other backends.
   void on_keys_moved(uint32_t pool);
   void on_notice(const Notice& notice);
-  /// Makes the connections again that BCAST has lost, as far as that is possible now.
+  /// Reopens the lost connections of BCAST sessions to the backends that are available.
   void revive();
-  /// What waited for replies that have left. True: something still waits; look again when anything
-  /// has happened.
+  /// Sends the invalidations whose replies have left. Returns true if some still wait; the caller
+  /// must then call again after the next event.
   bool deliver_due();
 
  private:
   using Source = Tracking::Source;
   using Connection = Tracking::Connection;
-  /// What a backend is asked: Pending::detail.
+  /// The kind of a setup request, stored in Pending::detail.
   enum Question : uint32_t { kTrackResp2, kTrackResp3, kClientId };
   enum class Step : uint8_t { kReady, kAsked, kCrowded, kUnavailable, kRefused };
 
@@ -108,8 +109,8 @@ class Invalidations {
   void on_target_lost(Session& session);
 
   Relay& relay_;
-  std::vector<base::SlabId> waiting_;  // sessions that are to be told something later
-  // BCAST: sessions, and the backends that tell them nothing now.
+  std::vector<base::SlabId> waiting_;  // sessions with waiting invalidations
+  // BCAST: the (session, backend) pairs that have no tracking connection now.
   std::vector<std::pair<base::SlabId, uint32_t>> deaf_;
   std::string bytes_;
   std::string refusal_;

@@ -13,9 +13,8 @@ using session::Monitor;
 
 namespace {
 
-/// What proxies say of their own, all the time: how connections begin, which database is meant
-/// (each line says it, too), whether a command is known, the probes (redis::kProbe), and the fences
-/// (link::Fence).
+/// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
+/// command lookups, health checks (redis::kProbe) and fences (link::Fence).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",           "\"AUTH\"", "\"SELECT\"", "\"COMMAND\" \"INFO\"", "\"Ping\"",
     "\"ECHO\" \"QUORATE-",
@@ -59,8 +58,8 @@ Monitors::Verdict Monitors::begin(Session& session) {
   return refusal_.empty() ? Verdict::kUnavailable : Verdict::kRefused;
 }
 
-/// True: some of them have not confirmed it yet, or there is no room for more new connections. If
-/// the session is to wait for that, it does.
+/// Returns true if a backend has not confirmed MONITOR yet, or too many links are connecting. The
+/// session then waits, unless its MONITOR was answered already.
 bool Monitors::listen_to_all(Session& session) {
   Monitor& monitor = *session.monitor;
   bool waits = false;

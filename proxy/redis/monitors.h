@@ -1,14 +1,11 @@
-// Monitors: MONITOR. A client that says it gets the lines of every backend of the pool, each on a
-// connection of its own, put together as they come: what the servers are told by anybody, and what
-// scripts do there. So the addresses in them are of connections to the servers. Most of what
-// proxies say of their own is left out; what a proxy answers alone reaches no server, and is not
-// shown either.
+// Monitors: MONITOR. The client gets its own connection to every backend of the pool, and receives
+// their lines in order of arrival. The lines show the commands of all clients and scripts on the
+// servers, so their addresses are those of server connections. Most of the proxies' own requests
+// are filtered out. A command that a proxy answers itself reaches no server and is not shown.
 //
-// A connection that is lost ends it, after an error that says so: there would be a gap. A backend
-// that comes later, or is back, is joined in. A client that does not read is closed as a subscriber
-// is.
-//
-// Called by RedisDialect and Relay only.
+// A lost connection would leave a gap, so the client gets an error and is closed. A backend that is
+// added or comes back joins the output. A client that does not read is closed, like a slow
+// subscriber.
 #pragma once
 
 #include <string>
@@ -31,21 +28,22 @@ class Monitors {
   enum class Verdict : uint8_t {
     kReady,
     kWait,         ///< session.wait is set: dispatch the command again later
-    kUnavailable,  ///< no backend is there
-    kRefused,      ///< refusal() says why, an error without its "-"
+    kUnavailable,  ///< no backend is available
+    kRefused,      ///< refusal() has the error, without its "-"
   };
-  /// MONITOR: kReady once all backends that are there have confirmed it.
+  /// Runs MONITOR. Returns kReady once all available backends have confirmed.
   Verdict begin(Session& session);
   const std::string& refusal() const { return refusal_; }
-  /// RESET, or the session is gone.
+  /// Ends monitoring after RESET, or when the session closes.
   void end(Session& session);
 
-  /// A backend's answer to MONITOR; nothing: there will be none.
+  /// Handles a backend's reply to MONITOR. An empty `answer` means that no reply will come.
   void on_answer(Session& session, const link::Backend& backend, std::string_view answer);
-  /// A line, or a piece of one, on a connection that is lent. False: it is of no monitor.
+  /// Returns false if the lent link belongs to no monitor. Otherwise handles a line or a piece of a
+  /// line.
   bool on_line(const link::Link& link, const link::ReplyPiece& piece);
   void on_link_lost(Session& session, const link::Link& link);
-  /// Some backend may be there (again).
+  /// Connects all monitors to the backends that have become available.
   void revive();
 
  private:

@@ -1,11 +1,10 @@
 // Publications: the messages of scripts and transactions of replicated pools, from the moment their
 // change is chosen until they are sent to a server.
 //
-// A message goes to the channel's home, or to another server if the home has no connection: proxies
-// subscribe on all servers (subscriptions.h). It waits while no server can take it. It is sent once
-// and never again, so it is lost if the connection breaks just then, as any message of Redis is.
-//
-// Called by Replication only.
+// A message goes to the channel's home. If the home has no connection, any other server will do,
+// because proxies subscribe on all servers (subscriptions.h). A message waits while no server can
+// take it. There is no retry: like any Redis message, it is lost if the connection breaks just
+// then.
 #pragma once
 
 #include <cstddef>
@@ -24,9 +23,10 @@ class Publications {
  public:
   Publications(Relay& relay, cluster::PoolId pool) : relay_(relay), pool_(pool) {}
 
-  /// `messages`: for redis::take_message(). They are dropped if kMostBytes are waiting already.
+  /// Queues `messages`, in the format of redis::take_message(). Drops them if kMostBytes are
+  /// waiting.
   void add(const std::string& messages);
-  /// Sends what waits, in order. If something is left, the relay is woken a moment later.
+  /// Sends the waiting messages in order. Schedules another attempt if some cannot be sent.
   void send();
 
  private:

@@ -26,14 +26,14 @@ bool is_of_keyspace(std::string_view channel) {
   return channel.starts_with("__keyspace@") || channel.starts_with("__keyevent@");
 }
 
-/// The bulk strings at the beginning of what a feed sends: "message", the channel …
+/// Reads the bulk strings at the start of a feed's reply: "message", the channel, and so on.
 class BulkReader {
  public:
   explicit BulkReader(std::string_view reply) : rest_(reply) {
     const size_t line_end = rest_.find("\r\n");
     rest_.remove_prefix(line_end == std::string_view::npos ? rest_.size() : line_end + 2);
   }
-  /// Empty, too, if there is none (UNSUBSCRIBE of nothing says nil).
+  /// Returns an empty view if no bulk string follows. (UNSUBSCRIBE without topics replies nil.)
   std::string_view next() {
     const size_t line_end = rest_.find("\r\n");
     if (!rest_.starts_with('$') || line_end == std::string_view::npos) return {};
@@ -79,7 +79,7 @@ Subscriptions::Topic& Subscriptions::find_or_add(uint32_t pool, Kind kind, std::
   return *topics_[number];
 }
 
-/// The node that has the channel says the same.
+/// Returns true if the message is a cluster's copy, which the channel's own node also sends.
 bool Subscriptions::is_broadcast(uint32_t pool, std::string_view channel,
                                  const Backend& from) const {
   PoolRuntime& runtime = relay_.pool(pool);
@@ -87,7 +87,7 @@ bool Subscriptions::is_broadcast(uint32_t pool, std::string_view channel,
   return &relay_.backend_for(runtime, channel) != &from;
 }
 
-/// Whether the topic is to be subscribed to there.
+/// Returns true if the backend's feed must subscribe to the topic.
 bool Subscriptions::belongs(const Topic& topic, const Backend& backend) const {
   PoolRuntime& pool = relay_.pool(topic.pool);
   if (!pool.plan->by_slot || topic.kind != Kind::kShard) return true;
@@ -125,7 +125,7 @@ void Subscriptions::drop_if_unused(Topic& topic, Subscriber& last) {
   topics_[topic.number].reset();
 }
 
-// --- what sessions want ---
+// --- subscribing and unsubscribing ---
 
 Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
                                               std::span<const std::string_view> names) {
@@ -135,7 +135,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
   if (subscriber.wanted.empty()) {
     for (const std::string_view name : names) {
       Topic& topic = find_or_add(session.pool, kind, name);
-      // (A name that is said twice.)
+      // The command may repeat a name.
       if (!topic.candidates.empty() && topic.candidates.back() == session.id) continue;
       topic.candidates.push_back(session.id);
       subscriber.wanted.push_back(topic.number);
@@ -173,7 +173,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
   return Verdict::kReady;
 }
 
-/// True: the session waits for it.
+/// Returns true if the session must wait for the backend to confirm the topic.
 bool Subscriptions::await_confirmation(Session& session, const Backend& backend,
                                        const Topic& topic) {
   Feed& feed = feed_of(backend);
@@ -192,7 +192,7 @@ void Subscriptions::release_wanted(Session& session) {
   }
   session.subscriber->early.clear();
   session.subscriber->early_bytes = 0;
-  session.subscriber->unconfirmed.clear();  // nobody waits for the end of what never began
+  session.subscriber->unconfirmed.clear();  // the client never subscribed, so it need not wait
 }
 
 bool Subscriptions::add(Session& session, Kind kind, std::string_view name) {
@@ -241,7 +241,7 @@ bool Subscriptions::remove(Session& session, Kind kind, std::string_view name) {
   auto& topics = session.subscriber->topics[index_of(kind)];
   const auto found = topics.find(topic->number);
   if (found == topics.end()) return false;
-  // The last one takes the place that becomes free.
+  // The last subscriber moves into the free place.
   const uint32_t place = found->second;
   const base::SlabId last = topic->subscribers.back();
   topic->subscribers[place] = last;
@@ -263,7 +263,7 @@ bool Subscriptions::await_removals(Session& session) {
   while (!unconfirmed.empty()) {
     const auto [backend, number] = unconfirmed.back();
     Feed& feed = *feeds_[backend];
-    // A feed that was lost begins to count anew.
+    // The request numbers restart when a feed is lost.
     if (feed.answered < number && number <= feed.asked) {
       feed.waiters.emplace_back(feed.asked, session.id);
       session.wait = session::Wait::kQuestion;
@@ -306,13 +306,13 @@ Subscriptions::Feed& Subscriptions::feed_of(const Backend& backend) {
   return *feed;
 }
 
-/// False: there is none now.
+/// Returns false if the feed cannot be opened now.
 bool Subscriptions::open_feed(Backend& backend) {
   if (!backend.available()) return false;
   link::Link& link = backend.feed();
   if (link.state() != LinkState::kClosed) return true;
   Feed& feed = feed_of(backend);
-  // Who waited for the one that is lost is told so, and does not wait again.
+  // Sessions that waited for the lost connection get an error and do not wait again.
   if (relay_.now() < link.not_before() || relay_.now() == feed.lost_at) return false;
   relay_.open_feed(link);
   for (const auto& topic : topics_) {
@@ -333,7 +333,7 @@ void Subscriptions::revive(Backend& backend) {
     const bool is_shard = topic != nullptr && topic->kind == Kind::kShard;
     if (!is_shard || topic->pool != backend.pool()) continue;
     if (!belongs(*topic, backend)) {
-      feed.topics.erase(topic->number);  // the server forgets it with the slot
+      feed.topics.erase(topic->number);  // the server drops the subscription with the slot
       feed.errors.erase(topic->number);
     } else if (!feed.topics.contains(topic->number) || feed.errors.contains(topic->number)) {
       subscribe(backend, feed, *topic);
@@ -348,8 +348,7 @@ void Subscriptions::subscribe(Backend& backend, Feed& feed, const Topic& topic) 
   feed.errors.erase(topic.number);
 }
 
-// One topic at a time, so that a backend answers once for each: an error is about the one it
-// answers.
+// Each request names one topic, so that it has one reply and an error identifies its topic.
 void Subscriptions::send(Backend& backend, Feed& feed,
                          std::initializer_list<std::string_view> words) {
   bytes_.clear();
@@ -404,14 +403,14 @@ void Subscriptions::end_subscribers(Topic& topic, std::string_view error) {
   for (const base::SlabId id : topic.subscribers) relay_.end_session(id, bytes_, true);
 }
 
-// --- what feeds say ---
+// --- replies and messages on feeds ---
 
 void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
   Feed& feed = feed_of(*relay_.backend(link.backend()));
   const Backend& backend = *relay_.backend(link.backend());
   link.requests().release_sent(relay_.chunks());
   if (piece.whole()) return on_reply(feed, backend, piece.view());
-  // No more is held of a message than a subscriber may be sent; more would close it anyway.
+  // Hold no more than a subscriber's output limit. A longer message closes the subscriber anyway.
   if (!feed.is_too_long) feed.held.append(piece.bytes, piece.size);
   if (feed.held.size() > limits::kSubscriberOutput) feed.is_too_long = true;
   if (!piece.last) return;
@@ -448,7 +447,7 @@ void Subscriptions::on_reply(Feed& feed, const Backend& backend, std::string_vie
 }
 
 void Subscriptions::on_answered(Feed& feed, std::string_view error) {
-  if (feed.answered == feed.asked) return;  // (a server that says more than it was asked)
+  if (feed.answered == feed.asked) return;  // the server sent a reply without a request
   ++feed.answered;
   feed.oldest = relay_.now();
   if (!feed.subscribing.empty() && feed.subscribing.front().first == feed.answered) {

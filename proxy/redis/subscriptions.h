@@ -1,26 +1,23 @@
-// Subscriptions: the channels and patterns that this worker's clients have subscribed to, and the
-// feeds that their messages come on: one connection per backend, subscribed once to each topic
-// however many clients want it.
+// Subscriptions: the channels and patterns (topics) that this worker's clients have subscribed to.
+// Messages arrive on feeds. A feed is one connection per backend, and subscribes to each topic once
+// for all clients.
 //
-// Every topic is subscribed to on every backend of the pool. PUBLISH goes to one of them, which the
-// pool's placement names (the channel's home); but a script, a transaction or a keyspace event
-// publishes where it happens, and a channel moves when the ring changes. A message is published on
-// one backend, so it still comes once.
+// The worker subscribes to every topic on every backend of the pool. PUBLISH goes to the channel's
+// home, the backend that the pool's placement selects. But scripts, transactions and keyspace
+// events publish on the backend where they run, and a home moves when the ring changes. Each
+// message is published on one backend, so it still arrives once.
 //
-// A feed that is lost may have lost messages with it. Whom that may concern is told so and closed,
-// as if the server were gone: subscribers of channels whose home it is, of patterns, and of
-// keyspace events, which come from everywhere. The others stay, and the feed is made again.
+// Messages may be lost with a feed. The affected clients get an error and are closed, as if the
+// server were gone. These are the subscribers of patterns, of keyspace events, and of channels
+// whose home is that backend. Other clients stay, and the feed reconnects.
 //
-// A SUBSCRIBE is answered once the backends have confirmed it, so that what is published after its
-// reply arrives: it waits, unread, and is dispatched again (dialect.h). What comes meanwhile is
-// told right behind the reply. So does an UNSUBSCRIBE wait, before for what was published before
-// it, and after, so that who publishes after its reply is not told of a receiver.
+// SUBSCRIBE is answered after the backends have confirmed it, so every message published after the
+// reply arrives. Until then the command waits and is dispatched again (relay/dialect.h). Messages
+// that arrive meanwhile follow the reply. UNSUBSCRIBE waits twice: first for the messages published
+// earlier, then for the confirmations, so that a later PUBLISH does not count this client.
 //
-// A Redis Cluster tells each message of a channel to every node, which one server does not: there a
-// message counts from the node that has the channel's slot only. Its shard channels are subscribed
-// to on that node alone.
-//
-// Called by RedisDialect and Relay only.
+// A Redis Cluster broadcasts each message to all nodes, so only the copy from the node with the
+// channel's slot is delivered. A shard channel is subscribed to on that node only.
 #pragma once
 
 #include <deque>
@@ -50,33 +47,35 @@ class Subscriptions {
   enum class Verdict : uint8_t {
     kReady,    ///< the backends send messages of all topics
     kWait,     ///< session.wait is set: dispatch the command again later
-    kRefused,  ///< `refusal()`, an error without its "-", says why
-    kLost,     ///< the same: a backend is not there
+    kRefused,  ///< refusal() has the error, without its "-"
+    kLost,     ///< a backend is unavailable; refusal() has the error
   };
-  /// Before add() of any of them.
+  /// Subscribes the feeds to `names`. Must return kReady before add() is called for these names.
   Verdict prepare(Session& session, Kind kind, std::span<const std::string_view> names);
   const std::string& refusal() const { return refusal_; }
 
-  /// False: it was subscribed (was not, for remove()) already.
+  /// Returns false if the session was subscribed already.
   bool add(Session& session, Kind kind, std::string_view name);
+  /// Returns false if the session was not subscribed.
   bool remove(Session& session, Kind kind, std::string_view name);
-  /// SUBSCRIBE is answered: what came since it was said.
+  /// Sends the messages that arrived while SUBSCRIBE waited. Call this after the reply.
   void tell_early(Session& session);
-  /// Before remove(): whether all is there that backends have sent. If not, session.wait is set.
+  /// Returns true if all messages published so far have arrived. Otherwise sets session.wait. Call
+  /// this before remove().
   bool has_heard_all(Session& session);
-  /// What remove() sent for it is not confirmed: session.wait is set.
+  /// Returns true, and sets session.wait, if a backend has not confirmed a remove() yet.
   bool await_removals(Session& session);
-  /// What it has subscribed to. Views, until the next call of anything here.
+  /// Returns the session's topics. The views are valid until the next call to this class.
   std::vector<std::string_view> names(const Session& session, Kind kind) const;
-  /// The session is gone, or RESET.
+  /// Removes all subscriptions of a session that has closed or sent RESET.
   void forget(Session& session);
 
-  /// A reply, or a part of one, on a feed.
+  /// Handles a reply, or a part of a reply, on a feed.
   void on_piece(link::Link& feed, const link::ReplyPiece& piece);
-  /// The feed's connection is gone. `misses`: messages may be lost with it.
+  /// Handles the loss of a feed's connection. `misses` is true if messages may have been lost.
   void on_feed_lost(link::Backend& backend, bool misses);
-  /// Opens the feed, if anybody has subscribed to anything there, and subscribes to what has come
-  /// there meanwhile.
+  /// Opens the backend's feed if its pool has subscribers. Subscribes to the shard channels that
+  /// have moved to this backend.
   void revive(link::Backend& backend);
   void on_time(link::Backend& backend);
 
@@ -89,19 +88,19 @@ class Subscriptions {
     std::vector<base::SlabId> subscribers;
     std::vector<base::SlabId> candidates{};  // sessions whose SUBSCRIBE is not answered
   };
-  // One backend's feed: what was asked there, in order, and how far that was answered.
+  // One backend's feed. Requests are numbered in the order sent.
   struct Feed {
     uint64_t asked = 0;
     uint64_t answered = 0;
-    base::Instant oldest{};                            // of what is not answered
-    base::Instant lost_at = base::kNever;              // the connection before this one
-    std::unordered_map<uint32_t, uint64_t> topics;     // number of its SUBSCRIBE, in `asked`
-    std::unordered_map<uint32_t, std::string> errors;  // instead of a confirmation
-    // Each SUBSCRIBE that is not answered: its number in `asked`, and its topic.
+    base::Instant oldest{};                            // start of the wait for the next reply
+    base::Instant lost_at = base::kNever;              // end of the previous connection
+    std::unordered_map<uint32_t, uint64_t> topics;     // topic -> number of its SUBSCRIBE
+    std::unordered_map<uint32_t, std::string> errors;  // topic -> error reply to its SUBSCRIBE
+    // The request number and the topic of each unanswered SUBSCRIBE.
     std::deque<std::pair<uint64_t, uint32_t>> subscribing;
     std::deque<std::pair<uint64_t, base::SlabId>> waiters;
-    std::string held;          // a message that comes in pieces
-    bool is_too_long = false;  // it is longer than any subscriber may be sent
+    std::string held;          // a message that arrives in pieces
+    bool is_too_long = false;  // that message exceeds a subscriber's output limit
   };
 
   Topic* find(uint32_t pool, Kind kind, std::string_view name);
@@ -127,7 +126,7 @@ class Subscriptions {
   void end_subscribers(Topic& topic, std::string_view error);
 
   Relay& relay_;
-  std::vector<std::unique_ptr<Topic>> topics_;  // by number; nullptr: free
+  std::vector<std::unique_ptr<Topic>> topics_;  // by number; nullptr if the number is free
   std::vector<uint32_t> free_numbers_;
   // A tree, because clients can choose names that all have the same std::hash.
   std::map<std::string, uint32_t> by_name_;   // see key_of()

@@ -1,4 +1,5 @@
-// BackendNews: what the control thread tells every worker about a backend, beside the plan.
+// BackendNews: events about a backend that the control thread sends to every worker, outside the
+// plan.
 #pragma once
 
 #include <cstdint>
@@ -6,10 +7,10 @@
 namespace quorate::relay {
 
 enum class BackendNews : uint8_t {
-  kAnswers,      ///< a probe is answered again after an outage
-  kUnreachable,  ///< open connections get no answer, and new ones cannot be made
+  kAnswers,      ///< a health check succeeds again after an outage
+  kUnreachable,  ///< open connections get no reply, and new connections fail
   kReadonly,     ///< a worker has reported LinkEvent::Kind::kReadonly
-  kReplaced,     ///< after kReadonly, its address leads to another process
+  kReplaced,     ///< after kReadonly, the backend's address leads to another process
 };
 
 }  // namespace quorate::relay

@@ -15,7 +15,7 @@ namespace {
 /// Reads the elements of one fragment's array, in order.
 class ElementReader {
  public:
-  /// False: not an array.
+  /// Returns false if `reply` is not an array.
   bool open(std::string_view reply) {
     if (reply.size() < 4 || (reply[0] != '*' && reply[0] != '~')) return false;
     const size_t line_end = reply.find("\r\n");
@@ -28,7 +28,8 @@ class ElementReader {
   size_t left() const { return left_; }
   std::string_view rest() const { return rest_; }
 
-  /// The next element's bytes. REQUIRES: left() > 0. Empty: the reply is not what it should be.
+  /// Returns the next element's bytes, or an empty view if the reply is malformed.
+  /// REQUIRES: left() > 0.
   [[gnu::always_inline]] std::string_view next() {
     if (rest_.empty()) return {};
     const char* end = rest_.data() + rest_.size();
@@ -118,7 +119,7 @@ bool render_minimum(const Join& join, base::ChunkPool& pool, base::ByteChain& ou
 
 bool is_nil(std::string_view reply) { return reply == "$-1\r\n" || reply == "_\r\n"; }
 
-/// The first fragment that is not of the unwanted kind, else the first of all.
+/// Renders the first reply that is not unwanted, or the first reply if all are unwanted.
 template <class Unwanted>
 bool render_first_but(const Join& join, base::ChunkPool& pool, base::ByteChain& out,
                       Unwanted&& unwanted) {

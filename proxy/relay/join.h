@@ -1,8 +1,8 @@
-// Join: the replies of a command that was split over several backends, made one again.
+// Join: combines the replies to a command that was split over several backends.
 //
-// Holds what the fragments answered, in order of arrival, and renders the reply once all are in.
-// Its size is bounded by the pool's max_split; above that the command fails and the rest is
-// dropped. Pure; the relay sends the fragments and delivers their replies.
+// A join holds the replies of its fragments and renders the client's reply once all have arrived.
+// The pool's max_split limits its size; above the limit the command fails and further replies are
+// dropped. A join does no I/O: the relay sends the fragments and delivers their replies.
 #pragma once
 
 #include <cstdint>
@@ -15,33 +15,33 @@
 namespace quorate::relay {
 
 enum class JoinKind : uint8_t {
-  kElements,      ///< MGET: arrays; element i of the reply is the next one of fragment order[i]
-  kFirst,         ///< MSET, FLUSHALL, SCRIPT LOAD: all say the same, or one an error
+  kElements,      ///< MGET: arrays; element i is the next element of fragment order[i]
+  kFirst,         ///< MSET, FLUSHALL, SCRIPT LOAD: the first error, or else the first reply
   kSum,           ///< DEL, EXISTS, DBSIZE: integers
   kMinimum,       ///< LASTSAVE: integers
-  kEachMinimum,   ///< SCRIPT EXISTS: arrays of integers, the least of each place, or order[i]
-  kConcat,        ///< KEYS: arrays, one behind the other
-  kFirstNonNil,   ///< RANDOMKEY: nil only if all are; begins to look at `opaque`
-  kReceivers,     ///< PUBLISH: an integer, to which the dialect adds
-  kFirstSuccess,  ///< SCRIPT KILL: an error only if all are
-  kScan,          ///< SCAN of one backend, with a cursor that names it: the dialect's
-  kValues,        ///< MGET over replicas: fragment i is element i; the dialect's
-  kParts,         ///< DEL over replicas: integers of no backend in particular; the dialect's
-  kExec,          ///< EXEC, which the dialect goes on with
+  kEachMinimum,   ///< SCRIPT EXISTS: integer arrays; the minimum per index, at least order[i]
+  kConcat,        ///< KEYS: arrays, concatenated
+  kFirstNonNil,   ///< RANDOMKEY: the first reply that is not nil, starting at fragment `opaque`
+  kReceivers,     ///< PUBLISH: an integer; the dialect adds the receivers that the server missed
+  kFirstSuccess,  ///< SCRIPT KILL: an error only if all replies are errors
+  kScan,          ///< SCAN on one backend: the dialect encodes the backend in the cursor
+  kValues,        ///< MGET in a replicated pool: the dialect makes fragment i element i
+  kParts,         ///< DEL in a replicated pool: the dialect adds up one integer per key
+  kExec,          ///< EXEC: the dialect completes the reply
   kSettings,      ///< CONFIG GET of one backend: the dialect masks the passwords
-  kInfo,          ///< INFO of all backends that answer: the dialect's
-  kTextValues,    ///< memcached get: VALUE blocks in the order of the keys asked for, one END
-  kTextFirst,     ///< memcached flush_all, verbosity, lru_crawler: one line, if none is an error
+  kInfo,          ///< INFO: the dialect merges the replies that arrived
+  kTextValues,    ///< memcached get: VALUE blocks in the order of the keys, then one END
+  kTextFirst,     ///< memcached flush_all, verbosity, lru_crawler: one line; an error wins
   kTextStats,     ///< memcached stats: STAT lines, numbers added up
-  kBinaryFirst,   ///< the same, binary
-  kBinaryStats,   ///< the same, binary
+  kBinaryFirst,   ///< kTextFirst for the binary protocol
+  kBinaryStats,   ///< kTextStats for the binary protocol
 };
 
-/// How a request to a backend ended when no reply came.
+/// The outcome of a backend request that got no reply.
 enum class RequestEnd : uint8_t {
-  kNotExecuted,  ///< certainly
-  kTimedOut,     ///< a read; harmless
-  kUnknown,      ///< a write that may have been executed, or may still be
+  kNotExecuted,  ///< the request certainly did not run
+  kTimedOut,     ///< a read timed out; no data was changed
+  kUnknown,      ///< a write may have run, or may still run
 };
 
 enum class FragmentEnd : uint8_t { kOpen, kAnswered, kNotExecuted, kTimedOut, kUnknown, kTooLarge };
@@ -51,7 +51,7 @@ struct Fragment {
   FragmentEnd end = FragmentEnd::kOpen;
   std::string reply;
 
-  /// REQUIRES: it ended without a reply.
+  /// REQUIRES: the fragment ended without a reply.
   RequestEnd request_end() const {
     return end == FragmentEnd::kUnknown    ? RequestEnd::kUnknown
            : end == FragmentEnd::kTimedOut ? RequestEnd::kTimedOut
@@ -59,12 +59,11 @@ struct Fragment {
   }
 };
 
-/// What a Join needs memory for; handed on from one to the next, so that a warm relay allocates
-/// none.
+/// The buffers of a Join. Later joins reuse them, so that a warm relay does not allocate.
 struct JoinMemory {
   std::vector<Fragment> fragments;
-  std::vector<uint16_t> order;  ///< kElements, kTextValues: the fragment of each key; see above
-  std::string keys;             ///< kTextValues: the keys asked for, one behind the other
+  std::vector<uint16_t> order;  ///< kElements, kTextValues: the fragment of each key; see JoinKind
+  std::string keys;             ///< kTextValues: the requested keys, concatenated
   std::vector<uint8_t> key_sizes;
 };
 
@@ -77,22 +76,22 @@ struct Join {
   JoinKind kind{};
   bool is_write = false;
   bool is_silent = false;
-  uint16_t opcode = 0;  ///< memcached binary: the client's, and its opaque
-  uint32_t opaque = 0;  ///< also kFirstNonNil: any number
+  uint16_t opcode = 0;  ///< memcached binary: the client's opcode
+  uint32_t opaque = 0;  ///< memcached binary: the client's opaque; kFirstNonNil: any number
   uint32_t open_fragments = 0;
   size_t held_bytes = 0;
   JoinMemory memory;
 
   std::vector<Fragment>& fragments() { return memory.fragments; }
 
-  /// Redis: the reply of a join whose fragments were all answered. REQUIRES: open_fragments == 0.
-  /// False: the backends' replies do not fit together; nothing was appended.
+  /// Appends the Redis reply of a join whose fragments were all answered. Returns false, and
+  /// appends nothing, if the replies do not fit together. REQUIRES: open_fragments == 0.
   bool render(base::ChunkPool& pool, base::ByteChain& out) const;
 
-  /// Redis: the first fragment that was answered with an error, or nullptr.
+  /// Returns the first fragment with a Redis error reply, or nullptr.
   const Fragment* first_error() const;
-  /// The fragment that says most about what went wrong without a reply: one whose outcome is
-  /// unknown, else one that got none; nullptr if all were answered.
+  /// Returns the first fragment with an unknown outcome, or else the first fragment without a
+  /// reply. Returns nullptr if all fragments were answered.
   const Fragment* first_without_reply() const;
   bool is_too_large() const;
 };

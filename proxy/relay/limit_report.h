@@ -9,9 +9,9 @@ namespace quorate::relay {
 
 struct LimitReport {
   std::string pool;
-  std::string client;       ///< its address
+  std::string client;       ///< the client's address
   std::string_view limit;   ///< the key of quorate.toml; a literal
-  std::string_view effect;  ///< what happened to the client; a literal
+  std::string_view effect;  ///< the consequence for the client; a literal
 };
 
 }  // namespace quorate::relay

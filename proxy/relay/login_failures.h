@@ -1,8 +1,8 @@
-// LoginFailures: the wrong passwords that all workers have seen lately. Workers ask it whether a
-// password is being guessed (logins.h); the control thread takes its reports for the log.
+// LoginFailures: the recent failed logins on all workers. Workers use it to detect password
+// guessing (logins.h), and the control thread logs its reports.
 //
-// Any thread may call it. Only a failure and a report take the lock. The table has a fixed size, so
-// two sources can share a counter.
+// The class is thread-safe. Only add() and take_reports() take the lock. The table has a fixed
+// size, so two sources can share a counter.
 #pragma once
 
 #include <array>
@@ -19,7 +19,7 @@ namespace quorate::relay {
 
 class LoginFailures {
  public:
-  /// The failures in one pool since its last report. `client` and `user` are those of the last one.
+  /// The failures in one pool since its last report. `client` and `user` describe the last failure.
   struct Report {
     std::string pool;
     std::string client;
@@ -27,7 +27,7 @@ class LoginFailures {
     uint64_t count = 1;
   };
 
-  /// `source`: a hash of the pool, the client's host and the user.
+  /// Records a failure. `source` is a hash of the pool, the client's host and the user.
   void add(uint64_t source, Report failure, base::Instant now);
   /// Returns true while `source` fails more than once a second, after a burst of ten failures.
   bool is_guessing(uint64_t source, base::Instant now) const;

@@ -1,6 +1,5 @@
-// Notice: what one worker's client is told of keys that another worker's client tracks (CLIENT
-// TRACKING ON REDIRECT), on its way between the two; or back, that there is no such client any
-// more.
+// Notice: an invalidation for a client of another worker (CLIENT TRACKING ON REDIRECT). If that
+// client is gone, a notice goes back to the tracking client.
 #pragma once
 
 #include <string>
@@ -12,8 +11,8 @@ namespace quorate::relay {
 struct Notice {
   session::ClientPlace to;
   session::ClientPlace from;
-  std::string keys;              ///< that have changed, as an array of RESP; empty: all keys
-  bool says_it_is_gone = false;  ///< `from` was to be told, and `to` tracks
+  std::string keys;              ///< the changed keys as a RESP array; empty means all keys
+  bool says_it_is_gone = false;  ///< the target `from` is gone; `to` is the tracking client
 };
 
 }  // namespace quorate::relay

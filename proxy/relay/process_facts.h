@@ -1,5 +1,6 @@
-// ProcessFacts: what the workers share: what INFO and HELLO tell about the whole process, written
-// by the control thread and, as relaxed sums, by the workers; and the scripts that clients loaded.
+// ProcessFacts: the state that all workers share: the process-wide figures for INFO and HELLO, and
+// the scripts that clients have loaded. The control thread writes the figures; workers add to the
+// counters with relaxed atomics.
 #pragma once
 
 #include <array>
@@ -16,7 +17,7 @@
 
 namespace quorate::relay {
 
-/// How this proxy stands to its group (proxy/member/membership.h), for QUORATE STATUS.
+/// This proxy's state in its group (proxy/member/membership.h), for QUORATE STATUS.
 struct GroupFacts {
   std::string role;
   std::string member;
@@ -31,7 +32,7 @@ struct GroupFacts {
 };
 
 struct ProcessFacts {
-  std::string version;  ///< quorate's own
+  std::string version;  ///< quorate's version
   std::string run_id;   ///< 40 hexadecimal digits, new for every process
   std::string os;
   int64_t process_id = 0;
@@ -40,15 +41,15 @@ struct ProcessFacts {
   /// The cluster's time minus the monotonic clock (peer/cluster_clock.h); 0 outside a cluster.
   std::atomic<int64_t> cluster_offset_us{0};
 
-  /// Replaced whole by the control thread; never nullptr.
+  /// The control thread replaces the whole value. Never nullptr.
   std::atomic<std::shared_ptr<const GroupFacts>> group{std::make_shared<const GroupFacts>()};
-  std::atomic<bool> in_touch{true};  ///< as in `group`, for workers that ask often
+  std::atomic<bool> in_touch{true};  ///< a copy of group->in_touch that is cheap to read
 
   std::atomic<uint64_t> connections_received{0};
   std::atomic<uint64_t> commands_processed{0};
   std::atomic<uint64_t> bytes_in{0};
   std::atomic<uint64_t> bytes_out{0};
-  /// What they were at the last CONFIG RESETSTAT: INFO tells what came after it, metrics all.
+  /// The counters at the last CONFIG RESETSTAT. INFO subtracts these values; metrics do not.
   struct Before {
     std::atomic<uint64_t> connections_received{0};
     std::atomic<uint64_t> commands_processed{0};
@@ -61,13 +62,13 @@ struct ProcessFacts {
   std::array<std::atomic<uint32_t>, limits::kPools> pool_clients{};   ///< connected now, by PoolId
   std::array<std::atomic<uint32_t>, limits::kPools> pool_blocked{};   ///< in a blocking command
   std::array<std::atomic<uint32_t>, limits::kPools> pool_tracking{};  ///< CLIENT TRACKING is on
-  std::array<std::atomic<uint32_t>, limits::kPools> pool_monitors{};  ///< said MONITOR
-  mutable SubscriberCounts subscriber_counts;  ///< of all workers; guards itself
+  std::array<std::atomic<uint32_t>, limits::kPools> pool_monitors{};  ///< running MONITOR
+  mutable SubscriberCounts subscriber_counts;  ///< for all workers; has its own lock
 
   ScriptShelf scripts;
   LoginFailures login_failures;
 
-  /// CONFIG RESETSTAT.
+  /// Runs CONFIG RESETSTAT.
   void reset_statistics() {
     before.connections_received = connections_received.load();
     before.commands_processed = commands_processed.load();

@@ -8,7 +8,7 @@
 
 namespace quorate::relay {
 
-/// What a script takes besides its body, about.
+/// The approximate memory that a script needs besides its body.
 constexpr size_t kBytesBesides = 256;
 
 std::string script_name(std::string_view body) {

@@ -1,9 +1,9 @@
-// ScriptShelf: the Lua scripts that clients showed to the proxy (SCRIPT LOAD, EVAL), so that
-// EVALSHA works on every backend of a pool and after a backend has lost them.
+// ScriptShelf: the Lua scripts that clients have sent (SCRIPT LOAD, EVAL). With these copies,
+// EVALSHA works on every backend of a pool, even after a backend has lost its scripts.
 //
-// One shelf for the process, behind a lock: it is asked only when a script is new to a worker, or
-// new to a backend. Bounded: the oldest scripts of a pool are given up first. Forgets nothing by
-// itself otherwise; SCRIPT FLUSH empties it, pool by pool.
+// The process has one shelf, behind a lock. A worker uses the shelf only when a script is new to
+// the worker or to a backend. Above kMaxBytes, a pool's oldest scripts are evicted. Otherwise only
+// SCRIPT FLUSH removes a pool's scripts.
 #pragma once
 
 #include <atomic>
@@ -19,20 +19,21 @@
 namespace quorate::relay {
 
 inline constexpr size_t kScriptNameSize = 40;
-/// SHA-1 in lower-case hexadecimal, as EVALSHA names a script.
+/// Returns the script's name for EVALSHA: its SHA-1 in lower-case hexadecimal.
 std::string script_name(std::string_view body);
 
 class ScriptShelf {
  public:
-  static constexpr size_t kMaxBytes = size_t{16} << 20;  ///< of the scripts of one pool
+  static constexpr size_t kMaxBytes = size_t{16} << 20;  ///< per pool
 
   void put(uint32_t pool, std::string_view body);
-  /// `name`: 40 lower-case hexadecimal digits. nullptr: not known.
+  /// Returns nullptr if the script is unknown. `name` has 40 lower-case hexadecimal digits.
   std::shared_ptr<const std::string> find(uint32_t pool, const std::string& name) const;
   void flush(uint32_t pool);
-  /// Grows with every script that is new.
+  /// Returns the number of new scripts stored so far.
   uint64_t puts() const { return puts_.load(std::memory_order_acquire); }
-  /// Grows with every flush: what a worker has noted before is void.
+  /// Returns the number of flushes so far. A worker drops its cached names when this number
+  /// changes.
   uint64_t flushes() const { return flushes_.load(std::memory_order_acquire); }
 
  private:

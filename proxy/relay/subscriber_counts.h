@@ -1,10 +1,10 @@
-// SubscriberCounts: who has subscribed to what, over all workers. A worker subscribes to a channel
-// once for all its clients, so what a backend counts is workers; this is what is missing to tell
-// PUBLISH and PUBSUB how many clients that are.
+// SubscriberCounts: the number of subscribers of each topic, over all workers. A worker subscribes
+// to a channel once for all its clients, so a backend counts only workers. PUBLISH and PUBSUB use
+// these counts to report clients.
 //
-// One lock, taken when a client (un)subscribes, when PUBSUB asks, and when PUBLISH is answered
-// while some worker has several clients on one topic: never by other commands. Clients of another
-// quorate process are not known here: its workers count as one client each.
+// One lock guards the counts. Only subscribing, unsubscribing and PUBSUB take the lock, and PUBLISH
+// while a worker has several clients on one topic. Each worker of another quorate process counts as
+// one client.
 #pragma once
 
 #include <array>
@@ -26,23 +26,23 @@ class SubscriberCounts {
  public:
   using Kind = session::TopicKind;
 
-  /// A client of a worker has subscribed; `first`: as the first of that worker.
+  /// Counts a subscription. `first` is true for a worker's first subscriber to the topic.
   void add(uint32_t pool, Kind kind, std::string_view topic, bool first);
   void remove(uint32_t pool, Kind kind, std::string_view topic, bool last);
 
-  /// Whether any topic has more clients than a backend knows of.
+  /// Returns true if any topic has more clients than the backends count.
   bool any_unseen() const { return unseen_.load(std::memory_order_acquire) != 0; }
-  /// Receivers of a message on `channel` that no backend has counted. The count is too low if the
-  /// patterns take too many steps.
+  /// Returns the number of receivers on `channel` that no backend has counted. The number is too
+  /// low if matching the patterns takes too many steps.
   uint64_t unseen_receivers(uint32_t pool, std::string_view channel, bool is_shard) const;
 
-  /// PUBSUB CHANNELS, SHARDCHANNELS: those that match; no pattern: all. In any order.
-  /// Returns nothing if the pattern takes too many steps (wire::GlobBudget).
+  /// Returns the topics that match `pattern` (all for nullptr) in any order, for PUBSUB CHANNELS
+  /// and SHARDCHANNELS. Returns nothing if matching takes too many steps (wire::GlobBudget).
   std::optional<std::vector<std::string>> names(uint32_t pool, Kind kind,
                                                 const std::string_view* pattern) const;
-  /// PUBSUB NUMSUB, SHARDNUMSUB.
+  /// Returns the number of subscribers, for PUBSUB NUMSUB and SHARDNUMSUB.
   uint64_t clients(uint32_t pool, Kind kind, std::string_view topic) const;
-  /// PUBSUB NUMPAT.
+  /// Returns the number of topics, for PUBSUB NUMPAT.
   uint64_t topics(uint32_t pool, Kind kind) const;
 
  private:

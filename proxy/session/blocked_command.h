@@ -1,8 +1,7 @@
-// BlockedCommand: a command that waits on several backends in turn, one at a time (BLPOP over keys
-// of different backends; WAIT), or that is tried again and again (pops in a pool that keeps
-// replicas). What the dialect remembers between two steps; how it goes on is told in
-// relay/redis_blocking.cpp and relay/redis_replicated_blocking.cpp. A command that waits on one
-// backend needs none of this.
+// BlockedCommand: the state of a blocking command between two steps. Such a command either waits on
+// several backends in turn (BLPOP with keys on different backends, WAIT) or is retried until it
+// succeeds (pops in a replicated pool). The steps are in proxy/redis. A command that waits on a
+// single backend needs no such state.
 #pragma once
 
 #include <cstddef>
@@ -18,11 +17,11 @@ namespace quorate::session {
 struct BlockedCommand {
   enum class Unblock : uint8_t { kNo, kTimeout, kError };
 
-  /// Keys that follow each other and may be named by one command; of WAIT, a backend and no keys.
+  /// Consecutive keys that one request may name together. For WAIT: a backend and no keys.
   struct Run {
     uint32_t backend = 0;
-    uint32_t group = 0;          ///< PoolPlan::group_of() of each of them
-    std::vector<uint32_t> keys;  ///< into `words`
+    uint32_t group = 0;          ///< PoolPlan::group_of() of every key
+    std::vector<uint32_t> keys;  ///< indexes into `words`
   };
 
   std::vector<std::string> words;  ///< the command
@@ -30,17 +29,17 @@ struct BlockedCommand {
   uint32_t slot = 0;
   bool is_silent = false;     ///< CLIENT REPLY OFF
   bool is_wait = false;       ///< WAIT
-  size_t next = 0;            ///< the run to ask; all were asked: block on one of them
-  size_t turn = 0;            ///< which one: each in turn
-  base::Instant deadline{};   ///< the client's; kNever: none
-  std::string refusal;        ///< what the backend said when the command was queued there
-  int64_t least = INT64_MAX;  ///< WAIT: replicas of the backend that has fewest
+  size_t next = 0;            ///< the next run to poll; after the last run, the command blocks
+  size_t turn = 0;            ///< selects the run to block on, round robin
+  base::Instant deadline{};   ///< the client's timeout; kNever if there is none
+  std::string refusal;        ///< the backend's error when the command was queued there
+  int64_t least = INT64_MAX;  ///< WAIT: the lowest replica count of all backends
   Unblock unblock = Unblock::kNo;
 
-  // In a pool that keeps replicas.
-  std::vector<redis::ReplicatedCommand> pops;  ///< of one key each, in the client's order
-  bool is_asked = false;                       ///< pops[next], and it is not answered yet
-  base::Instant again_at{};                    ///< pops[next] is not tried before
+  // Replicated pools only.
+  std::vector<redis::ReplicatedCommand> pops;  ///< one pop per key, in the client's order
+  bool is_asked = false;                       ///< pops[next] is in flight
+  base::Instant again_at{};                    ///< the earliest time to try pops[next]
 };
 
 }  // namespace quorate::session

@@ -13,7 +13,7 @@ using base::append_number;
 std::string PeerAddress::text(const std::string& local) const {
   std::string out;
   if (ip_bytes == 0) {
-    // "unix:/path" as configured, "/path:0" as the server says.
+    // The configuration has "unix:/path"; redis-server prints "/path:0".
     constexpr std::string_view kUnix = "unix:";
     out = local.starts_with(kUnix) ? local.substr(kUnix.size()) : local;
     return out + ":0";

@@ -1,6 +1,5 @@
-// Which clients a CLIENT LIST or CLIENT KILL is about, and who a client is: for commands that
-// concern the clients of every worker. Plain values, as they travel from one worker's thread to
-// another's.
+// Types for commands that concern the clients of every worker, such as CLIENT LIST and CLIENT KILL.
+// The types are plain values, because they are passed between worker threads.
 #pragma once
 
 #include <array>
@@ -17,9 +16,10 @@ namespace quorate::session {
 struct PeerAddress {
   std::array<uint8_t, 16> ip{};
   uint16_t port = 0;
-  uint8_t ip_bytes = 0;  ///< 4 or 16; 0: a unix socket
+  uint8_t ip_bytes = 0;  ///< 4 or 16; 0 for a unix socket
 
-  /// "127.0.0.1:40312", "[::1]:40312"; of a unix socket "/path:0", as redis-server says.
+  /// Returns "127.0.0.1:40312" or "[::1]:40312". For a unix socket it returns "/path:0", as
+  /// redis-server does.
   std::string text(const std::string& local) const;
 };
 
@@ -33,16 +33,16 @@ struct ClientPlace {
 
 struct ClientFilter {
   uint32_t pool = 0;
-  std::vector<uint64_t> ids;  ///< ascending; empty: any
+  std::vector<uint64_t> ids;  ///< ascending; empty matches every client
   std::optional<std::string> address;
   std::optional<std::string> local_address;
   std::optional<std::string> user;
-  bool other_types_only = false;   ///< TYPE master or replica: nobody here is one
-  std::optional<bool> subscribed;  ///< TYPE pubsub, or normal: who is not subscribed
-  std::optional<uint64_t> skip;    ///< the client that asks
+  bool other_types_only = false;   ///< TYPE master or replica, which matches no client
+  std::optional<bool> subscribed;  ///< true for TYPE pubsub, false for TYPE normal
+  std::optional<uint64_t> skip;    ///< the id of the calling client
 };
 
-/// What one worker is asked about its clients, and answers.
+/// A request to one worker about its clients.
 struct ClientQuestion {
   enum class Kind : uint8_t { kList, kKill, kPause, kUnpause, kUnblock, kLocate };
   Kind kind{};
@@ -50,9 +50,9 @@ struct ClientQuestion {
   int64_t pause_ms = 0;
   bool pause_writes_only = false;
   bool unblock_with_error = false;
-  bool is_silent = false;  ///< whoever asks wants no reply
-  uint64_t asker = 0;      ///< the client that asks
-  size_t asker_bytes = 0;  ///< its command's
+  bool is_silent = false;  ///< the calling client wants no reply
+  uint64_t asker = 0;      ///< the id of the calling client
+  size_t asker_bytes = 0;  ///< the size of the caller's command
 };
 
 struct ClientAnswer {

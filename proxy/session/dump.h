@@ -1,6 +1,6 @@
-// Dump: a list that every backend of a pool adds its part to, one after the other, and that streams
-// to the client as it comes (memcached's "lru_crawler metadump", "stats cachedump"). What the
-// dialect remembers between two parts; how it goes on is told in relay/memcached_dump.cpp.
+// Dump: the state of a memcached key listing ("lru_crawler metadump", "stats cachedump"). The
+// backends of the pool send their parts one after the other, and each part streams to the client.
+// The steps are in proxy/memcached/key_dumps.h.
 #pragma once
 
 #include <cstddef>
@@ -11,12 +11,12 @@
 namespace quorate::session {
 
 struct Dump {
-  std::string request;             ///< what each of them is asked, with its line end
+  std::string request;             ///< the request for every backend, with its line end
   std::vector<uint32_t> backends;  ///< in the order of the parts
-  size_t next = 0;                 ///< the one that is asked, or is to be asked
+  size_t next = 0;                 ///< index of the backend whose part is in flight or due
   uint32_t slot = 0;
-  bool is_raw = false;     ///< keys are told as they are, and may hold line ends
-  bool has_begun = false;  ///< some of it has gone to the client
+  bool is_raw = false;     ///< keys are not URL-encoded and may contain line ends
+  bool has_begun = false;  ///< the client has been sent some bytes
 };
 
 }  // namespace quorate::session

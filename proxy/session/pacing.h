@@ -1,8 +1,8 @@
 // Pacing: how far the commands of one client may run ahead of what that client has read.
 //
-// Many client libraries write a whole pipeline before they read the first reply. The proxy must go
-// on reading, and so it must hold either the commands or their replies. Two numbers keep that
-// small.
+// Many client libraries write a whole pipeline before they read the first reply. The proxy must
+// keep reading, so it must hold either the commands or their replies. Two numbers limit the memory
+// for this.
 //
 // The *window* limits the commands in flight, because a shared connection cannot wait for one
 // client. It begins small, grows with small replies and shrinks with large ones.
@@ -25,11 +25,11 @@ namespace quorate::session {
 
 class Pacing {
  public:
-  /// Commands that may be in flight; at least 1.
+  /// Returns the number of commands that may be in flight, at least 1.
   uint32_t window() const { return window_; }
   void limit_window(uint32_t max_pipeline) { window_ = std::min(window_, max_pipeline); }
-  /// For commands that cannot be asked again: begins with a smaller window, unless the sizes of
-  /// some replies are known already.
+  /// Shrinks the first window, unless some reply sizes are known already. Used for commands that
+  /// cannot be retried.
   void begin_carefully() {
     if (largest_ == 0) [[unlikely]]
       limit_window(kCarefulWindow);
@@ -42,7 +42,7 @@ class Pacing {
     const uint64_t fitting = std::max(budget / std::max(largest_, 1U), kSmallestWindow);
     window_ = static_cast<uint32_t>(std::min<uint64_t>({window_ + kGrowth, fitting, max_pipeline}));
   }
-  /// The same for a reply that comes in pieces.
+  /// Like on_value(), for a reply that arrives in pieces.
   void on_piece(size_t size, bool last, uint64_t max_client_output, uint32_t max_pipeline) {
     pieces_ += size;
     if (!last) return;
@@ -50,22 +50,24 @@ class Pacing {
     pieces_ = 0;
   }
 
-  /// Above so many unsent bytes no command is begun, and no lent connection is read.
+  /// Returns the number of unsent bytes above which no command starts and no lent link is read.
   size_t high_water() const { return credit_ + limits::kOutputHighWater; }
-  /// At so many unsent bytes both go on. Above it, the session may depend on its client.
+  /// Returns the number of unsent bytes at which commands and lent links resume. Above this mark
+  /// the session may be waiting for its client.
   size_t low_water() const { return credit_ + limits::kOutputHighWater / 2; }
-  /// The client sent `count` bytes while replies waited for it.
+  /// Records that the client sent `count` bytes while it had unread replies.
   void on_sent_without_reading(size_t count) { credit_ += count; }
-  /// Drops credit that was not used. `held`: bytes of commands and replies that are held now.
+  /// Drops unused credit. `held` is the size of the commands and replies that are held now.
   void limit_credit(size_t held) { credit_ = std::min(credit_, held + limits::kOutputHighWater); }
-  /// The client read `count` bytes.
+  /// Records that the client read `count` bytes.
   void on_read(size_t count) {
     credit_ -= std::min(credit_, count);
     pause_ends_ = base::kNever;
   }
 
-  /// Returns true if a client that is near its bound is not to be read now. A client that writes
-  /// and reads at the same time is slowed down by this. For one that reads nothing the pause ends.
+  /// Returns true if a client near its limit must not be read now. The pause slows down a client
+  /// that writes and reads at the same time. If the client reads nothing, the pause ends after
+  /// kPause.
   bool pauses(base::Instant now) {
     if (pause_ends_ == base::kNever) pause_ends_ = now + kPause;
     return now < pause_ends_;
@@ -75,14 +77,14 @@ class Pacing {
   static constexpr uint32_t kFirstWindow = 16;
   static constexpr uint32_t kCarefulWindow = 4;
   static constexpr uint64_t kSmallestWindow = 2;
-  static constexpr uint32_t kGrowth = 3;       // for each reply: four times for each round trip
+  static constexpr uint32_t kGrowth = 3;       // per reply: the window quadruples per round trip
   static constexpr uint32_t kWindowShare = 8;  // a window's replies take 1/8 of max_client_output
-  static constexpr uint32_t kMemory = 256;     // replies during which a large one is remembered
+  static constexpr uint32_t kMemory = 256;     // a large reply is remembered for this many replies
   static constexpr base::Duration kPause = std::chrono::seconds(1);
 
   uint32_t window_ = kFirstWindow;
-  uint32_t largest_ = 0;  // bytes of the largest recent value; it decays. 0: none was seen yet
-  uint64_t pieces_ = 0;   // bytes of replies that are not whole yet
+  uint32_t largest_ = 0;  // size of the largest recent value, decaying; 0 before the first value
+  uint64_t pieces_ = 0;   // bytes of incomplete replies
   size_t credit_ = 0;
   base::Instant pause_ends_ = base::kNever;
 };

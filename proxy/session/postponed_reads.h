@@ -27,7 +27,7 @@ class PostponedReads {
     const uint32_t slot = read.pending.slot;
     by_slot_.emplace(slot, std::move(read));
   }
-  /// The reply slot of the oldest read. REQUIRES: !empty().
+  /// Returns the reply slot of the oldest read. REQUIRES: !empty().
   uint32_t first_slot() const { return by_slot_.begin()->first; }
   /// REQUIRES: !empty().
   Read take_first() { return std::move(by_slot_.extract(by_slot_.begin()).mapped()); }

@@ -64,7 +64,7 @@ void ReplySlots::drain(base::ChunkPool& pool, base::ByteChain& output) {
     const bool held_was_empty = held.bytes.empty();
     held_bytes_ -= held.bytes.size();
     output.splice(pool, held.bytes);
-    if (!held.complete) {  // the new front; the rest of it goes straight to the output
+    if (!held.complete) {  // the rest of the new front reply goes straight to the output
       if (!held_was_empty) begin_front();
       return;
     }

@@ -1,8 +1,8 @@
-// ReplySlots: replies leave in the order in which commands came, whoever answers first.
+// ReplySlots: keeps a client's replies in command order, whichever backend replies first.
 //
-// Every command opens a slot. What fills the slot at the front goes straight to the output; what
-// comes early is held until all slots before it have left. With one backend connection nothing ever
-// comes early, and holding costs nothing.
+// Every command opens a slot. The reply for the front slot goes straight to the output. A reply
+// that arrives early is held until all earlier slots are complete. With one backend connection no
+// reply arrives early, so nothing is allocated.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ class ReplySlots {
   uint32_t open() { return tail_++; }
   bool is_open(uint32_t slot) const { return slot - head_ < in_flight(); }
 
-  /// Adds bytes to the reply of `slot`; with `last` it is complete. The front's bytes go to
+  /// Adds bytes to the reply of `slot`; `last` completes the reply. Bytes for the front slot go to
   /// `output`.
   [[gnu::always_inline]] void fill(base::ChunkPool& pool, uint32_t slot, const char* bytes,
                                    size_t count, bool last, base::ByteChain& output) {
@@ -35,25 +35,26 @@ class ReplySlots {
     }
     hold(pool, slot, bytes, count, last);
   }
-  /// The same for bytes that are in a chain already.
+  /// Like the other fill(), for bytes that are in a chain already.
   void fill(base::ChunkPool& pool, uint32_t slot, base::ByteChain& bytes, bool last,
             base::ByteChain& output);
-  /// The front's reply went to the output by another way and is complete.
+  /// Completes the front slot, whose reply is in the output already.
   void advance(base::ChunkPool& pool, base::ByteChain& output) {
     ++head_;
     if (held_ != nullptr) [[unlikely]]
       drain(pool, output);
   }
 
-  /// Some of the front's reply is in the output, and not its end: nothing may come between.
+  /// Returns true if the front reply is partly in the output. No other bytes may be inserted then.
   bool front_has_begun() const { return begun_ == head_ && in_flight() != 0; }
-  /// Some of it went there by another way.
+  /// Records that a part of the front reply was sent without fill().
   void begin_front() { begun_ = head_; }
-  /// Forgets what was added to a reply that is not complete. False: it has begun to leave.
+  /// Returns false if `slot` is the front, whose bytes may have been sent. Otherwise discards the
+  /// slot's incomplete reply.
   bool take_back(base::ChunkPool& pool, uint32_t slot);
 
   bool holds_any() const { return held_ != nullptr; }
-  /// Bytes held behind the front.
+  /// Returns the number of bytes held behind the front slot.
   size_t held_bytes() const { return held_bytes_; }
   void clear(base::ChunkPool& pool);
 
@@ -67,12 +68,12 @@ class ReplySlots {
   void drain(base::ChunkPool& pool, base::ByteChain& output);
   Held& held_at(uint32_t slot);
 
-  uint32_t head_ = 0;  // free-running
+  uint32_t head_ = 0;  // wraps around
   uint32_t tail_ = 0;
-  uint32_t begun_ = UINT32_MAX;  // the slot at the front when it last began to leave
+  uint32_t begun_ = UINT32_MAX;  // the last front slot whose reply was partly output
   uint32_t held_mask_ = 0;
   size_t held_bytes_ = 0;
-  std::unique_ptr<Held[]> held_;  // by slot; exists only while something is held
+  std::unique_ptr<Held[]> held_;  // by slot; allocated only while a reply is held
 };
 
 }  // namespace quorate::session

@@ -1,8 +1,8 @@
-// Session: one client connection, as a pure state. Its bytes are framed and dispatched by the
-// relay; this is what the relay remembers of it between two events.
+// Session: the state of one client connection between two events. A session does no I/O; the relay
+// frames and dispatches its bytes.
 //
-// Small on purpose (an idle client costs this and its socket handle): what most clients never need
-// is behind a pointer.
+// An idle client costs one Session and one socket handle, so the struct is kept small: rarely used
+// state is behind pointers.
 #pragma once
 
 #include <bit>
@@ -36,52 +36,52 @@
 
 namespace quorate::session {
 
-/// Why a session's next command waits. The command stays in the carry or the backlog, and is
-/// dispatched again.
+/// The reason why a session's next command waits. The command stays in the carry or the backlog,
+/// and is dispatched again.
 enum class Wait : uint8_t {
   kNone,
-  kAnswered,  ///< until everything in flight is answered
-  kPipeline,  ///< until half of its window is answered
-  kOutput,    ///< until its unsent replies are at the low water mark (pacing.h)
+  kAnswered,  ///< until all commands in flight are answered
+  kPipeline,  ///< until half of the window is answered
+  kOutput,    ///< until the unsent replies are at the low water mark (pacing.h)
   kSideLink,  ///< until a side connection is free
-  kBackend,   ///< until a backend connection has taken what is queued
+  kBackend,   ///< until a backend connection has sent its queued requests
   kPaused,    ///< until CLIENT PAUSE is over
   kLogin,     ///< until the delay for wrong passwords is over (relay/logins.h)
-  kQuestion,  ///< until a backend answered what the relay asked on its behalf
-  kBlocked,   ///< until the blocking command before it is answered; it is still read from
+  kQuestion,  ///< until a backend answers a request that the proxy made for this command
+  kBlocked,   ///< until the previous, blocking command is answered; the client is still read
 };
 
-/// MULTI and WATCH: what of them is not in the backend.
+/// The proxy's share of the state of MULTI and WATCH. The backend has the rest.
 struct Transaction {
-  bool open = false;        ///< MULTI was said,
-  std::string multi;        ///< in these words: MONITOR shows them
-  bool aborted = false;     ///< a command was refused: EXEC will be, too
-  bool begun = false;       ///< the backend has been told MULTI
-  bool writes = false;      ///< a command that CLIENT PAUSE WRITE holds up was queued
+  bool open = false;        ///< the client has sent MULTI
+  std::string multi;        ///< MULTI in the client's spelling, which MONITOR shows
+  bool aborted = false;     ///< a command was refused, so EXEC will fail
+  bool begun = false;       ///< MULTI was sent to the backend
+  bool writes = false;      ///< a queued command is subject to CLIENT PAUSE WRITE
   bool watching = false;    ///< keys are watched on the pinned connection
-  bool watch_lost = false;  ///< that connection is gone: as if a watched key had changed
-  std::unique_ptr<redis::ReplicatedCommand> replicated;  ///< what is queued, in such a pool
-  // WATCH in such a pool: of one key.
+  bool watch_lost = false;  ///< the pinned connection was lost, which counts as a changed key
+  std::unique_ptr<redis::ReplicatedCommand> replicated;  ///< a replicated pool's queued commands
+  // In a replicated pool, WATCH is limited to one key.
   std::optional<std::string> watched_key;
   redis::Watched watched;
-  std::optional<base::SlabId> watch;  ///< the operation that looks at it, until that has ended
+  std::optional<base::SlabId> watch;  ///< the running operation that reads the key's version
   /// An element of EXEC's reply that the proxy makes itself, or changes.
   struct Own {
     size_t place;         ///< the number of commands that were queued before it
-    std::string command;  ///< the proxy answers it; empty: the backend answers a CONFIG GET
+    std::string command;  ///< a command that the proxy answers; empty for a backend's CONFIG GET
 
     bool is_config_get() const { return command.empty(); }
   };
   std::vector<Own> own;
   size_t queue_length = 0;
   std::vector<std::string> queued;  ///< commands without keys, before a key has chosen the backend
-  std::set<std::string> scripts;    ///< names of those that `queued` calls
-  size_t held_bytes = 0;            ///< of `own` and `queued`
+  std::set<std::string> scripts;    ///< names of the scripts that `queued` calls
+  size_t held_bytes = 0;            ///< size of `own` and `queued`
   uint32_t first_watch = 0;         ///< the slot of the first WATCH
-  uint32_t watches = 0;             ///< WATCH commands that were not refused, or not yet
+  uint32_t watches = 0;             ///< WATCH commands that have not been refused so far
 };
 
-/// What CLIENT SETNAME and the like leave behind.
+/// The values set by CLIENT SETNAME and similar commands.
 struct ClientDetails {
   std::string name;
   std::string library_name;
@@ -89,17 +89,17 @@ struct ClientDetails {
   std::string user = "default";
 };
 
-/// The rest of a refused or streaming memcached request, by its length alone.
+/// The remaining length of a refused or streaming memcached request.
 struct CountedBytes {
   int64_t left;
 };
 
-/// A command that is too large to be held: where its bytes go.
+/// A command that is larger than one read, and the destination of its bytes.
 struct LargeInput {
   enum class Sink : uint8_t {
-    kLink,     ///< a backend connection, as they come
-    kHold,     ///< `held`, as the command must be seen whole (it is split, its keys are at the end)
-    kNowhere,  ///< it was refused already; the rest is swallowed
+    kLink,     ///< the bytes stream to a backend connection
+    kHold,     ///< the bytes collect in `held`: the command is split, or has its keys at the end
+    kNowhere,  ///< the command was refused, and its remaining bytes are dropped
   };
   using Scanner =
       std::variant<wire::RequestScanner, wire::TextDataScanner, wire::TextKeyScanner, CountedBytes>;
@@ -109,31 +109,31 @@ struct LargeInput {
   Scanner scanner;
   Sink sink;
   link::Link* link = nullptr;      ///< kLink; cleared when the link is lost
-  bool answered = false;           ///< kLink: the server answered before it had all of it
+  bool answered = false;           ///< kLink: the server replied before the upload ended
   uint64_t uploaded = 0;           ///< kLink: bytes so far
-  bool complete = false;           ///< kHold: all of it is here, it waits to be dispatched
+  bool complete = false;           ///< kHold: the command is complete and awaits dispatch
   bool echoes = false;             ///< kNowhere, memcached text: every line is answered ERROR
   std::string held;                ///< kHold
-  std::vector<uint8_t> key_sizes;  ///< kHold, memcached text: of the keys in `held`
+  std::vector<uint8_t> key_sizes;  ///< kHold, memcached text: the size of each key in `held`
   std::string head;                ///< kHold, memcached text: the line up to its keys
 
   size_t held_bytes() const { return held.size() + key_sizes.size() * kBytesOfKey; }
 
  private:
-  /// Of each key there is more while it is split and joined: where it is, whose it is.
+  /// The bookkeeping per key while a command is split and joined: position and backend.
   static constexpr size_t kBytesOfKey = 32;
 };
 
-/// What keeps a session's commands from the shortest way: all of it in eight bytes, so that one
-/// look tells that there is none of it.
+/// The conditions that keep a session's commands off the fast path. The fields fill eight bytes, so
+/// one comparison checks them all.
 struct Detours {
-  bool restricted = false;       ///< not every command goes the usual way: see restrict_commands()
+  bool restricted = false;       ///< commands need extra checks: see restrict_commands()
   bool replies_off = false;      ///< CLIENT REPLY OFF
   bool skip_next_reply = false;  ///< CLIENT REPLY SKIP
-  bool has_lent = false;         ///< connections are lent to it
+  bool has_lent = false;         ///< connections are lent to the session
   uint8_t bulky = 0;             ///< > 0: recent replies were large; prefer a side connection
-  bool unsettled = false;  ///< keys have moved while it had commands in flight: they come first
-  uint16_t deferred = 0;   ///< its requests that wait to be asked again
+  bool unsettled = false;        ///< keys have moved; the commands in flight must finish first
+  uint16_t deferred = 0;         ///< requests that wait for a retry
 
   bool any_detour() const { return std::bit_cast<uint64_t>(*this) != 0; }
 };
@@ -145,55 +145,56 @@ struct Session : link::Channel, Detours {
       : id(session_id), client_id(client), created(now), pool(pool_id), flavor(first_flavor) {}
 
   const base::SlabId id;
-  const uint64_t client_id;  ///< unique in the process; what CLIENT ID says
+  const uint64_t client_id;  ///< unique in the process; the reply to CLIENT ID
   const base::Instant created;
   base::Instant last_input{};
   const uint32_t pool;
   link::Flavor flavor;
   Wait wait = Wait::kNone;
 
-  bool flavor_known = false;           ///< memcached: the first byte has told text from binary
-  bool authenticated = false;          ///< no password is asked for, or it was given
-  bool input_ended = false;            ///< the client sent all it will; close when it is answered
-  bool has_left = false;               ///< the client ended its input itself: it waits for no key
-  bool counts_as_blocked = false;      ///< in CLIENT LIST and INFO: it waits, having found nothing
-  bool closing = false;                ///< takes no more commands; close when it is answered
-  bool runnable = false;               ///< on the relay's list of sessions to go on with
-  bool replicated = false;             ///< its pool keeps replicas: relay/redis_replicated.cpp
-  bool reads_replicas = false;         ///< redis: its pool's commands that only read go to replicas
-  bool dead = false;                   ///< is about to be closed; nothing reaches it any more
+  bool flavor_known = false;           ///< memcached: the first byte has selected text or binary
+  bool authenticated = false;          ///< the client has logged in, or needs no password
+  bool input_ended = false;            ///< no more input will come; close after the last reply
+  bool has_left = false;               ///< the client ended its input, so its commands do not block
+  bool counts_as_blocked = false;      ///< CLIENT LIST and INFO show the client as blocked
+  bool closing = false;                ///< accepts no more commands; close after the last reply
+  bool runnable = false;               ///< on the relay's list of sessions to resume
+  bool replicated = false;             ///< the pool is replicated: commands go to a coordinator
+  bool reads_replicas = false;         ///< redis: the pool sends read-only commands to replicas
+  bool dead = false;                   ///< about to be closed; receives no more output
   uint16_t database = 0;               ///< redis: SELECTed
-  uint16_t last_command = UINT16_MAX;  ///< redis: what CLIENT LIST shows; an index of the table
+  uint16_t last_command = UINT16_MAX;  ///< redis: index into the command table, for CLIENT LIST
 
   ReplySlots slots;
   base::ByteChain output;
   Pacing pacing;
-  base::Instant side_deadline = base::kNever;  ///< when its last wait for a side connection ends
-  size_t joined_bytes = 0;       ///< held of split commands' replies that are not whole yet
-  uint32_t last_write_slot = 0;  ///< of the last command that may change data
+  base::Instant side_deadline = base::kNever;  ///< end of the last wait for a side connection
+  size_t joined_bytes = 0;       ///< bytes held for incomplete replies to split commands
+  uint32_t last_write_slot = 0;  ///< slot of the last command that may change data
   bool has_written = false;
   uint8_t failed_logins = 0;
-  bool has_waited_to_log_in = false;  ///< since its last wrong password
-  uint32_t loss_number = 0;           ///< of the lost link that left a write of its in doubt
+  bool has_waited_to_log_in = false;  ///< since the last wrong password
+  uint32_t loss_number = 0;           ///< identifies the last link loss that left a write in doubt
 
-  link::Link* side = nullptr;  ///< the side connection it has now: set_side()
-  link::Link* pin = nullptr;   ///< the pinned connection it has now: set_pin()
-  bool holds_pin = false;      ///< a transaction or a WATCH lasts there: keep it even when idle
-  bool buffers_lent = false;   ///< its lent connections are read even if the client does not read
+  link::Link* side = nullptr;  ///< the current side connection; see set_side()
+  link::Link* pin = nullptr;   ///< the current pinned connection; see set_pin()
+  bool holds_pin = false;      ///< a transaction or WATCH is open: keep `pin` even when idle
+  bool buffers_lent = false;   ///< lent connections are read even if the client does not read
   PeerAddress peer;
-  const std::string* listener = nullptr;  ///< the address it connected to; outlives the session
+  const std::string* listener = nullptr;  ///< the listening address; outlives the session
   std::unique_ptr<LargeInput> large;
-  /// Commands that were read while it waited; then `carry` is empty. Exists while there is any.
+  /// Commands that were read while the session waited, or nullptr. With a backlog, `carry` is
+  /// empty.
   std::unique_ptr<base::ByteChain> backlog;
-  std::unique_ptr<PostponedReads> postponed;  ///< exists while there are any
-  std::shared_ptr<const wire::AclUser> user;  ///< nullptr: the default, who may do what is usual
+  std::unique_ptr<PostponedReads> postponed;  ///< nullptr if no read is postponed
+  std::shared_ptr<const wire::AclUser> user;  ///< nullptr for the default user with default rights
   std::unique_ptr<ClientDetails> details;
   std::unique_ptr<Transaction> transaction;  ///< exists between MULTI or WATCH and their end
-  std::unique_ptr<BlockedCommand> blocked;   ///< exists while it waits on several backends in turn
-  std::unique_ptr<Subscriber> subscriber;    ///< exists once it is sent what it did not ask for
-  std::unique_ptr<Tracking> tracking;        ///< exists while CLIENT TRACKING is on, or turned on
-  std::unique_ptr<Monitor> monitor;          ///< exists once it said MONITOR
-  std::unique_ptr<Dump> dump;                ///< exists until the last of it has come
+  std::unique_ptr<BlockedCommand> blocked;   ///< exists while a blocking command runs in steps
+  std::unique_ptr<Subscriber> subscriber;    ///< exists once the client may receive pushes
+  std::unique_ptr<Tracking> tracking;        ///< exists while CLIENT TRACKING is on or starting
+  std::unique_ptr<Monitor> monitor;          ///< exists after MONITOR
+  std::unique_ptr<Dump> dump;                ///< exists while a key listing streams
 
   ClientDetails& own_details() {
     if (details == nullptr) details = std::make_unique<ClientDetails>();
@@ -206,30 +207,31 @@ struct Session : link::Channel, Detours {
   }
 
   size_t backlog_bytes() const { return backlog != nullptr ? backlog->size() : 0; }
-  /// Bytes of commands and replies together; max_client_output bounds them.
+  /// Returns the size of the held commands and replies, which max_client_output limits.
   size_t held_bytes() const { return backlog_bytes() + output.size() + slots.held_bytes(); }
-  /// Returns true if the session may stand still until its client reads, or sends more.
+  /// Returns true if the session may stall until its client reads, or sends more.
   bool is_output_full() const { return output.size() > pacing.low_water(); }
   bool has_write_after(uint32_t slot) const {
     return has_written && static_cast<int32_t>(last_write_slot - slot) > 0;
   }
 
-  /// Its command asks several backends, one after the other: it has a next step to go on with.
+  /// Returns true if the current command visits several backends, one per step.
   bool has_steps() const { return blocked != nullptr || dump != nullptr; }
-  /// Its command blocks, or may yet. CLIENT PAUSE blocks, too.
+  /// Returns true if the current command blocks or may still block, also by CLIENT PAUSE.
   bool is_blocked() const { return wait == Wait::kBlocked || wait == Wait::kPaused; }
-  /// The client sends no more, but may read what it need not wait for. (Else it is gone, or it is
-  /// quorate that is to end.)
+  /// Returns true if the client has ended its input but can still read replies. Returns false if
+  /// the client is gone, or if the proxy ended the input to shut down.
   bool reads_on() const { return has_left && io != nullptr; }
   bool is_subscribed() const { return subscriber != nullptr && subscriber->any(); }
-  /// It may be sent what it did not ask for, at any time.
+  /// Returns true if the client may receive a push at any time.
   bool listens() const {
     return is_subscribed() || tracking != nullptr || monitor != nullptr ||
            (subscriber != nullptr && subscriber->hears_of_keys);
   }
-  /// In RESP2 a subscribed client may do little else: its replies could not be told from messages.
+  /// Returns true for a subscribed RESP2 client. Such a client may run few commands, because
+  /// replies would look like messages.
   bool in_subscriber_mode() const { return is_subscribed() && flavor == link::Flavor::kResp2; }
-  /// To be called when what it depends on has changed.
+  /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
   void restrict_commands() {
     restricted = replicated || !authenticated || user != nullptr || transaction != nullptr ||
                  in_subscriber_mode() || reads_replicas;
@@ -238,7 +240,7 @@ struct Session : link::Channel, Detours {
     has_lent = side != nullptr || pin != nullptr || tracking != nullptr || monitor != nullptr;
     if (!has_lent) buffers_lent = false;
   }
-  /// Those that its commands travel on.
+  /// Visits the lent links that carry the session's commands.
   template <class Visit>
   void for_each_lent(Visit&& visit) const {
     if (side != nullptr) visit(*side);

@@ -1,5 +1,5 @@
-// Subscriber: what a session has subscribed to, and what else it is sent without asking. Topics are
-// named by their number among the worker's (relay/subscriptions.h).
+// Subscriber: a session's subscriptions and the state of its pushes. A topic is identified by its
+// number within the worker (proxy/redis/subscriptions.h).
 #pragma once
 
 #include <array>
@@ -18,29 +18,30 @@ enum class TopicKind : uint8_t { kChannel, kPattern, kShard };
 inline constexpr size_t kTopicKinds = 3;
 
 struct Subscriber {
-  /// By kind: the topic's number, and the session's place among its subscribers.
+  /// For each kind: maps a topic's number to the session's index among the topic's subscribers.
   std::array<std::unordered_map<uint32_t, uint32_t>, kTopicKinds> topics;
-  /// Topics that a SUBSCRIBE which waits for the backends has asked for.
+  /// The topics of a SUBSCRIBE that waits for the backends.
   std::deque<uint32_t> wanted;
-  /// Messages of those that came before it was answered.
+  /// Messages for the `wanted` topics that arrived before SUBSCRIBE was answered.
   std::vector<std::string> early;
   size_t early_bytes = 0;
-  /// What was sent to backends (by number of backend, of the request there) and has to be answered
-  /// before UNSUBSCRIBE goes on: first a PING, behind which no message is left that was published
-  /// before; then UNSUBSCRIBEs, before `farewell`, the reply, is said.
+  /// The requests that an UNSUBSCRIBE waits for, as (backend, request number on its feed). First
+  /// these are PINGs, which flush all messages published earlier. Then they are the UNSUBSCRIBEs,
+  /// after which the client gets its reply, `farewell`.
   std::vector<std::pair<uint32_t, uint64_t>> unconfirmed;
   bool has_pinged = false;
   std::string farewell;
-  /// The last message that had to wait for replies before it, if any: no other may overtake it.
+  /// The slot of the last message that was queued behind replies. Later messages must not overtake
+  /// it.
   uint32_t queued_slot = 0;
   bool has_queued = false;
-  /// Another client has named it in CLIENT TRACKING ON REDIRECT.
+  /// Another client has named this client in CLIENT TRACKING ON REDIRECT.
   bool hears_of_keys = false;
-  /// Since when more is unsent than a subscriber may have for long.
+  /// The time when the unsent output rose above the soft limit for subscribers.
   base::Instant slow_since = base::kNever;
 
   size_t count(TopicKind kind) const { return topics[static_cast<size_t>(kind)].size(); }
-  /// What SUBSCRIBE and PSUBSCRIBE count.
+  /// Returns the count that replies to SUBSCRIBE and PSUBSCRIBE report.
   size_t count() const { return count(TopicKind::kChannel) + count(TopicKind::kPattern); }
   bool any() const { return count() + count(TopicKind::kShard) > 0; }
 };

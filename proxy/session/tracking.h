@@ -1,6 +1,6 @@
-// Tracking: what a session has once it said CLIENT TRACKING ON: how its keys are to be tracked, and
-// connections of its own to the backends, which track them. Monitor: the same of one that said
-// MONITOR. How they are used is told in relay/invalidations.h and relay/monitors.h.
+// Tracking: a session's state after CLIENT TRACKING ON: the options, and the session's own backend
+// connections, on which the servers track its keys (proxy/redis/invalidations.h).
+// Monitor: a session's state after MONITOR (proxy/redis/monitors.h).
 #pragma once
 
 #include <array>
@@ -22,54 +22,54 @@ struct TrackingOptions {
   bool opts_in = false;
   bool opts_out = false;
   bool skips_own = false;             ///< NOLOOP
-  std::vector<std::string> prefixes;  ///< of BCAST; "": all keys
-  uint64_t redirect = 0;              ///< the client that is told of changes; 0: the session itself
-  ClientPlace target;                 ///< where that client is
+  std::vector<std::string> prefixes;  ///< for BCAST; "" matches all keys
+  uint64_t redirect = 0;              ///< the client that gets the invalidations; 0 for this client
+  ClientPlace target;                 ///< the worker and session of the `redirect` client
 };
 
 struct Tracking {
   struct Connection {
     link::Link* link = nullptr;
-    uint32_t told = 0;      ///< the `version` that the backend has confirmed; 0: none
-    uint32_t asked = 0;     ///< the one that it was asked for last
-    bool is_asked = false;  ///< something that it has not answered
+    uint32_t told = 0;      ///< the `version` that the backend has confirmed, or 0
+    uint32_t asked = 0;     ///< the `version` that was last sent to the backend
+    bool is_asked = false;  ///< a setup request is in flight
   };
   /// The session's connections to one backend.
   struct Source {
     uint32_t backend = 0;
-    Connection resp2;       ///< what the session says in RESP2; its changes come on the other one
-    Connection resp3;       ///< what it says in RESP3, and where all changes are told
-    uint64_t resp3_id = 0;  ///< what the backend calls that; 0: it is yet to say so
-    std::optional<uint32_t> last_slot;   ///< of the last reply that came from there
-    std::optional<uint64_t> caching_at;  ///< where CLIENT CACHING ends in what was said there
-    bool is_deaf = false;                ///< BCAST: changes there are told to nobody
-    std::string held;                    ///< a message that comes in pieces
+    Connection resp2;       ///< carries RESP2 commands; their invalidations arrive on `resp3`
+    Connection resp3;       ///< carries RESP3 commands and all invalidations
+    uint64_t resp3_id = 0;  ///< the backend's CLIENT ID for `resp3`; 0 until known
+    std::optional<uint32_t> last_slot;   ///< slot of the last reply from this backend
+    std::optional<uint64_t> caching_at;  ///< request offset just behind CLIENT CACHING
+    bool is_deaf = false;                ///< BCAST: this backend sends no invalidations now
+    std::string held;                    ///< a message that arrives in pieces
 
     bool is_asked() const { return resp2.is_asked || resp3.is_asked; }
     bool has(const link::Link& link) const { return resp2.link == &link || resp3.link == &link; }
   };
-  /// An invalidation that must not leave before a reply which may have what it is about.
+  /// An invalidation that waits behind a reply, because that reply may carry the old value.
   struct Invalidation {
     uint32_t behind;
-    std::string keys;  ///< an array of RESP; empty: all keys
+    std::string keys;  ///< a RESP array; empty means all keys
   };
   /// A CLIENT TRACKING ON that not all backends have confirmed.
   struct Change {
     TrackingOptions options;
-    std::vector<std::string> prefixes;  ///< that it adds
+    std::vector<std::string> prefixes;  ///< the prefixes that the command adds
   };
 
   TrackingOptions options;
-  uint32_t version = 0;      ///< of the options, with those of `change`
-  bool is_on = false;        ///< the client has been told so
-  bool caching = false;      ///< CLIENT CACHING was said: of the next command, or transaction
-  bool lost_target = false;  ///< the client that was to be told is gone
-  bool keeps_exec = false;   ///< a reply of EXEC has come that its client has yet to be told
+  uint32_t version = 0;      ///< counts changes of the options, including `change`
+  bool is_on = false;        ///< the client has received the OK for CLIENT TRACKING ON
+  bool caching = false;      ///< CLIENT CACHING applies to the next command or transaction
+  bool lost_target = false;  ///< the `redirect` client is gone
+  bool keeps_exec = false;   ///< a reply to EXEC has arrived and is not yet passed on
   std::vector<Source> sources;
   std::deque<Invalidation> waiting;
   size_t waiting_bytes = 0;
   std::unique_ptr<Change> change;
-  std::string refusal;  ///< why the command at hand cannot be sent: an error without its "-"
+  std::string refusal;  ///< the error for the current command, without its "-"
 
   Source* find(const link::Link& link) {
     for (Source& source : sources) {
@@ -83,11 +83,11 @@ struct Monitor {
   struct Feed {
     link::Link* link = nullptr;
     bool is_told = false;  ///< the backend has confirmed MONITOR
-    std::string held;      ///< a line that comes in pieces
+    std::string held;      ///< a line that arrives in pieces
   };
   std::vector<Feed> feeds;
-  std::string refusal;     ///< a backend's: an error without its "-"
-  bool has_begun = false;  ///< the client was told so
+  std::string refusal;     ///< a backend's error, without its "-"
+  bool has_begun = false;  ///< the client has received the OK for MONITOR
 };
 
 }  // namespace quorate::session
