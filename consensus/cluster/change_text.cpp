@@ -83,7 +83,7 @@ class Teller {
            (c.back ? " stay where they were" : " have moved");
   }
   std::string operator()(const ThawSlots& c) const {
-    return "the frozen slots of " + name_of(c.pool) + " go on with what is left of them";
+    return "recover the frozen slots of " + name_of(c.pool) + " from the copies that are left";
   }
 
  private:

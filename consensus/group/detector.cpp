@@ -78,7 +78,8 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
     watch.failure.clear();
     watch.run_id = result.run_id.substr(0, cluster::kMaxNameBytes);
     if (watch.answers == watch.rules.readmit_count) {
-      news_.push_back(watch.address + " answers steadily");
+      news_.push_back(
+          {EventKind::kOpinion, watch.address + " answers steadily", Condition::kHealthy});
     }
     return;
   }
@@ -86,7 +87,8 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   watch.failures = std::min(watch.failures, UINT32_MAX - 1) + 1;
   watch.failure = result.failure;
   if (watch.failures == watch.rules.count) {
-    news_.push_back(watch.address + " fails: " + watch.failure);
+    news_.push_back(
+        {EventKind::kOpinion, watch.address + " fails: " + watch.failure, Condition::kUnhealthy});
   }
 }
 

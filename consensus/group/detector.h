@@ -15,6 +15,7 @@
 #include "consensus/base/random.h"
 #include "consensus/group/group.h"
 #include "consensus/group/messages.h"
+#include "consensus/group/output.h"
 
 namespace quorate::group {
 
@@ -35,7 +36,7 @@ class Detector {
   std::vector<ProbeOrder> take_orders() { return std::exchange(orders_, {}); }
   /// One line for each opinion that has changed: a backend seen to fail, or to be back. The leader
   /// should be told.
-  std::vector<std::string> take_news() { return std::exchange(news_, {}); }
+  std::vector<Event> take_news() { return std::exchange(news_, {}); }
 
   /// Of those that were probed at least once.
   std::vector<Sight> sights(Instant now) const;
@@ -68,7 +69,7 @@ class Detector {
   uint64_t last_probe_ = 0;
   Instant next_ = base::kNever;  ///< nothing is to be done before
   std::vector<ProbeOrder> orders_;
-  std::vector<std::string> news_;
+  std::vector<Event> news_;
 };
 
 }  // namespace quorate::group

@@ -191,7 +191,11 @@ void Jury::judge_backends(const cluster::ClusterMap& map, const raft::Configurat
     if (!change) change = identify(backend, one, now);
     if (!change) continue;
     if (const auto refusal = cluster::validate(map, *change)) {
-      if (!std::exchange(one.held, true)) held_.push_back(refusal->text);
+      if (std::exchange(one.held, true)) continue;
+      const bool resyncs = std::holds_alternative<cluster::ReadyBackend>(*change) &&
+                           backend.state == cluster::BackendState::kJoining && backend.incarnation;
+      held_.push_back(
+          {EventKind::kHeld, refusal->text, resyncs ? Condition::kResyncing : Condition::kNone});
       continue;
     }
     proposed_.insert(serial);

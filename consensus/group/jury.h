@@ -23,6 +23,7 @@
 #include "consensus/group/group.h"
 #include "consensus/group/messages.h"
 #include "consensus/group/options.h"
+#include "consensus/group/output.h"
 #include "consensus/raft/configuration.h"
 
 namespace quorate::group {
@@ -60,7 +61,7 @@ class Jury {
   /// Whose processes have been heard, as this leader knows.
   std::vector<SessionStatus> sessions() const;
   /// Backends that would be ejected but may not, in words.
-  std::vector<std::string> take_held() { return std::exchange(held_, {}); }
+  std::vector<Event> take_held() { return std::exchange(held_, {}); }
 
  private:
   struct Testimony {
@@ -101,7 +102,7 @@ class Jury {
   std::map<cluster::LeaseId, Instant> renewed_;
   std::set<Subject> proposed_;
   Instant next_deadline_ = base::kNever;
-  std::vector<std::string> held_;
+  std::vector<Event> held_;
 };
 
 }  // namespace quorate::group

@@ -101,9 +101,13 @@ enum class EventKind : uint8_t {
   kUpgradeNeeded,  ///< a committed change that this program does not know
 };
 
+/// The condition of the backend that a kOpinion or kHeld event is about.
+enum class Condition : uint8_t { kNone, kHealthy, kUnhealthy, kResyncing };
+
 struct Event {
   EventKind kind{};
   std::string text;
+  Condition condition = Condition::kNone;
 };
 
 // ---- Outputs.

@@ -76,7 +76,7 @@ void Group::State::deliberate() {
   for (Jury::Proposal& proposal : jury_.deliberate(map_, raft_.configuration(), now_)) {
     start(proposal.about, std::move(proposal.change));
   }
-  for (std::string& text : jury_.take_held()) note(EventKind::kHeld, std::move(text));
+  for (Event& event : jury_.take_held()) events_.push_back(std::move(event));
 }
 
 }  // namespace quorate::group

@@ -174,8 +174,8 @@ void Group::State::read(raft::ReadId id, Instant now) {
 void Group::State::settle() {
   watch_leader();
   watch_configuration();
-  for (std::string& line : detector_.take_news()) {
-    note(EventKind::kOpinion, std::move(line));
+  for (Event& event : detector_.take_news()) {
+    events_.push_back(std::move(event));
     report_wanted_ = deliberate_wanted_ = true;
   }
   detector_.on_time(now_);

@@ -6,14 +6,18 @@ namespace quorate::member {
 
 namespace {
 
-std::string_view name_of(group::EventKind kind) {
-  switch (kind) {
+std::string_view name_of(const group::Event& event) {
+  switch (event.kind) {
     case group::EventKind::kLeader: return "leader";
     case group::EventKind::kApplied: return "change applied";
     case group::EventKind::kRejected: return "change rejected";
     case group::EventKind::kSession: return "session";
-    case group::EventKind::kOpinion: return "backend judged";
-    case group::EventKind::kHeld: return "backend kept";
+    case group::EventKind::kOpinion:
+      return event.condition == group::Condition::kHealthy ? "backend healthy"
+                                                           : "backend unhealthy";
+    case group::EventKind::kHeld:
+      return event.condition == group::Condition::kResyncing ? "backend resyncing"
+                                                             : "backend change refused";
     case group::EventKind::kFollowing: return "following";
     case group::EventKind::kMembership: return "members changed";
     case group::EventKind::kProtocol: return "message refused";
@@ -32,9 +36,9 @@ bool is_warning(group::EventKind kind) {
 void log_events(const std::vector<group::Event>& events) {
   for (const group::Event& event : events) {
     if (is_warning(event.kind)) {
-      io::log_warn(name_of(event.kind), {{"what", event.text}});
+      io::log_warn(name_of(event), {{"what", event.text}});
     } else {
-      io::log_info(name_of(event.kind), {{"what", event.text}});
+      io::log_info(name_of(event), {{"what", event.text}});
     }
   }
 }
