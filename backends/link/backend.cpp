@@ -69,7 +69,7 @@ void Backend::on_failure(Link& link, base::Instant now, base::Random& random) {
   const int64_t half = std::max<int64_t>(backoff_.count() / 2, 1);
   retry_at_ = now + base::Duration{half + random.between(0, half)};
   link.set_not_before(retry_at_);
-  backoff_ = std::min(backoff_ * 2, rules_.backoff_max);
+  backoff_ = std::min(backoff_ * 2, limits_.reconnect_backoff_max);
   databases_.clear();
 }
 
@@ -77,7 +77,7 @@ void Backend::on_ready() {
   set(kDown, false);
   last_refusal.clear();
   on_answer();
-  backoff_ = rules_.backoff;
+  backoff_ = limits_.reconnect_backoff;
 }
 
 bool Backend::knows_database(uint16_t database) const {

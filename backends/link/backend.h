@@ -22,6 +22,7 @@
 
 #include "backends/link/counters.h"
 #include "backends/link/link.h"
+#include "backends/link/pool_limits.h"
 #include "backends/link/renewal.h"
 #include "consensus/base/random.h"
 
@@ -29,29 +30,6 @@ namespace quorate::link {
 
 /// A backend gets a health check when it owes a reply and has sent nothing for this long.
 inline constexpr base::Duration kLateReply = std::chrono::milliseconds(100);
-
-struct ConnectionRules {
-  uint32_t connections = 1;
-  uint32_t side_connections = 32;
-  uint32_t pinned_connections = 1024;
-  base::Duration connect_timeout{};
-  base::Duration busy_timeout{};     ///< the longest allowed silence of a backend; never zero
-  base::Duration request_timeout{};  ///< zero means no timeout
-  base::Duration backoff{};
-  base::Duration backoff_max{};
-  bool preconnect = true;
-
-  /// Returns how long a command may wait for a side connection.
-  base::Duration side_wait() const {
-    const bool is_sooner =
-        request_timeout > base::Duration::zero() && request_timeout < busy_timeout;
-    return is_sooner ? request_timeout : busy_timeout;
-  }
-  /// Returns how long a command waits for a backend that makes no progress. Never zero.
-  base::Duration wait_limit() const {
-    return request_timeout > base::Duration::zero() ? request_timeout : busy_timeout;
-  }
-};
 
 /// A read that waits for a side link, to be sent or retried there.
 struct DeferredAsk {
@@ -61,18 +39,18 @@ struct DeferredAsk {
 
 class Backend {
  public:
-  Backend(uint32_t number, uint32_t pool, std::string label, const ConnectionRules& rules)
-      : number_(number), pool_(pool), label_(std::move(label)), backoff_(rules.backoff) {
-    set_rules(rules);
+  Backend(uint32_t number, uint32_t pool, std::string label, const PoolLimits& limits)
+      : number_(number), pool_(pool), label_(std::move(label)), backoff_(limits.reconnect_backoff) {
+    set_limits(limits);
   }
 
   uint32_t number() const { return number_; }
   uint32_t pool() const { return pool_; }
   const std::string& label() const { return label_; }
-  const ConnectionRules& rules() const { return rules_; }
-  void set_rules(const ConnectionRules& rules) {
-    rules_ = rules;
-    first_check_ = std::min(kLateReply, rules.wait_limit());
+  const PoolLimits& limits() const { return limits_; }
+  void set_limits(const PoolLimits& limits) {
+    limits_ = limits;
+    first_check_ = std::min(kLateReply, limits.wait_limit());
   }
   /// Returns the delay from a request's arrival to the first check for silence and timeouts.
   base::Duration first_check() const { return first_check_; }
@@ -98,12 +76,12 @@ class Backend {
   /// Puts a removed backend back into service and resets its backoff.
   void set_added_again() {
     set(kRemoved | kDown, false);
-    backoff_ = rules_.backoff;
+    backoff_ = limits_.reconnect_backoff;
   }
 
   /// Ends the backoff of the backend and of all its links.
   void forgive(base::Instant now) {
-    backoff_ = rules_.backoff;
+    backoff_ = limits_.reconnect_backoff;
     retry_at_ = now;
     for_each_link([now](Link& link) { link.set_not_before(now); });
   }
@@ -217,10 +195,10 @@ class Backend {
     obstacles_ = static_cast<uint8_t>(on ? obstacles_ | obstacles : obstacles_ & ~obstacles);
   }
   uint32_t place_of(uint32_t place) const {
-    return rules_.connections == 1 ? 0 : place % rules_.connections;
+    return limits_.connections == 1 ? 0 : place % limits_.connections;
   }
   uint32_t most(LinkKind kind) const {
-    return kind == LinkKind::kSide ? rules_.side_connections : rules_.pinned_connections;
+    return kind == LinkKind::kSide ? limits_.side_connections : limits_.pinned_connections;
   }
   FlavorLinks& links_of(Flavor flavor) { return flavors_[static_cast<size_t>(flavor) & 1]; }
   const FlavorLinks& links_of(Flavor flavor) const {
@@ -230,7 +208,7 @@ class Backend {
   const uint32_t number_;
   const uint32_t pool_;
   const std::string label_;
-  ConnectionRules rules_;
+  PoolLimits limits_;
   base::Duration first_check_{};
 
   std::array<FlavorLinks, 2> flavors_;

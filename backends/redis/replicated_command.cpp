@@ -350,8 +350,8 @@ std::optional<std::string> ReplicatedCommand::add_to_transaction(
   if (refusal) return undo(std::move(*refusal));
   if (first_key == 0) return std::nullopt;
   if (part(key_part_) != part(first_key)) {
-    return undo("CROSSSLOT a transaction in pool '" + std::string(pool) +
-                "', whose consistency is \"quorum\", is about one key");
+    return undo("CROSSSLOT a transaction in " +
+                cluster::describe_pool(pool, cluster::Consistency::kQuorum) + ", is about one key");
   }
   key_part_ = first_key;
   return std::nullopt;
@@ -364,8 +364,8 @@ std::optional<std::string> ReplicatedCommand::assign_script(std::string_view bod
   clear();
   const auto one = key_of_script(body, keys, args);
   if (!one) {
-    return "CROSSSLOT a script in pool '" + std::string(pool) +
-           "', whose consistency is \"quorum\", is about exactly one key";
+    return "CROSSSLOT a script in " + cluster::describe_pool(pool, cluster::Consistency::kQuorum) +
+           ", is about exactly one key";
   }
   if (keys.size() + args.size() + 1 > acceptor::kMaxArguments) return std::string(kTooMany);
   if (auto refusal = take_shebang(body, read_only)) return refusal;

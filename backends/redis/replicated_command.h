@@ -21,6 +21,7 @@
 #include "backends/redis/watched.h"
 #include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_downgrade.h"
+#include "consensus/cluster/consistency.h"
 
 namespace quorate::redis {
 

@@ -291,8 +291,8 @@ bool is_classified(const wire::CommandSpec& spec) {
 std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replication,
                          std::string_view pool) {
   std::string text = replication == Class::kTransaction ? "CROSSSLOT '" : "ERR '";
-  text.append(spec.name).append("' is not supported in pool '").append(pool);
-  text.append("', whose consistency is \"quorum\"");
+  text.append(spec.name).append("' is not supported in ");
+  text.append(cluster::describe_pool(pool, cluster::Consistency::kQuorum));
   if (replication == Class::kTransaction) {
     text.append(": what it does to several keys could not be one change");
   }

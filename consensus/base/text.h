@@ -29,6 +29,10 @@ constexpr bool equal_ignoring_case(std::string_view a, std::string_view b) {
 }
 
 constexpr bool is_digit(char c) { return c >= '0' && c <= '9'; }
+/// Returns true for A-Z, a-z, 0-9, '_' and '-': the characters of pool names and bare TOML keys.
+constexpr bool is_name_character(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || is_digit(c) || c == '_' || c == '-';
+}
 /// As isspace() in the C locale.
 constexpr bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 

@@ -71,7 +71,7 @@ class Inspection {
   }
 
   void inspect_slots(const Pool& pool) {
-    require(pool.slots.empty() == !pool.rules.replicated(), "slots of a pool without replicas");
+    require(pool.slots.empty() == !pool.rules.versioned(), "slots of a pool without replicas");
     uint32_t next = 0;
     const SlotRun* before = nullptr;
     for (const SlotRun& run : pool.slots) {
@@ -239,17 +239,6 @@ const char* to_string(MemberRole role) {
     case MemberRole::kVoter: return "voter";
     case MemberRole::kLearner: return "learner";
     case MemberRole::kObserver: return "observer";
-  }
-  return "?";
-}
-
-const char* to_string(Consistency consistency) {
-  switch (consistency) {
-    case Consistency::kNone: return "none";
-    case Consistency::kAsync: return "async";
-    case Consistency::kAll: return "all";
-    case Consistency::kQuorum: return "quorum";
-    case Consistency::kByzantine: return "byzantine";
   }
   return "?";
 }

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
+#include "consensus/cluster/consistency.h"
 #include "consensus/cluster/topology.h"
 #include "consensus/raft/ids.h"
 
@@ -75,7 +76,6 @@ struct Session {
   bool operator==(const Session&) const = default;
 };
 
-enum class Consistency : uint8_t { kNone, kAsync, kAll, kQuorum, kByzantine };
 enum class OnEject : uint8_t {
   kKeep,    ///< its keys get prompt errors
   kRehash,  ///< its keys move to the next one on the ring
@@ -106,7 +106,7 @@ struct PoolRules {
   PlacementRules placement;
   DetectionRules detection;
 
-  bool replicated() const { return consistency != Consistency::kNone; }
+  bool versioned() const { return cluster::versioned(consistency); }
   bool operator==(const PoolRules&) const = default;
 };
 
@@ -245,7 +245,7 @@ bool holds_slots(const Pool& pool, BackendSerial backend);
 /// Whether a majority has lost its memory that the slot cannot do without: nothing is read or
 /// written there, and it does not move (ThawSlots).
 bool is_frozen(const Pool& pool, const SlotRun& run);
-/// The run that `slot` is in. REQUIRES: pool.rules.replicated(), slot < kSlots.
+/// The run that `slot` is in. REQUIRES: pool.rules.versioned(), slot < kSlots.
 const SlotRun& run_of(const Pool& pool, uint16_t slot);
 
 /// What must hold between two changes and does not; nothing if all does. For maps from outside.
@@ -254,7 +254,6 @@ std::optional<std::string> problem_with(const ClusterMap& map);
 void check_invariants(const ClusterMap& map);
 
 const char* to_string(MemberRole role);
-const char* to_string(Consistency consistency);
 const char* to_string(OnEject on_eject);
 const char* to_string(BackendState state);
 

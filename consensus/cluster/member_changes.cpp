@@ -77,7 +77,7 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
   map.epoch += change.raise_epochs_by;
   for (auto& [serial, pool] : map.pools) {
     pool.epoch = ++map.epoch;
-    if (pool.rules.replicated()) {
+    if (pool.rules.versioned()) {
       raise_configurations(pool, 0, kSlots, change.raise_configurations_by);
     }
   }

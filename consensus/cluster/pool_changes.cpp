@@ -9,6 +9,7 @@
 #include <set>
 
 #include "consensus/base/assert.h"
+#include "consensus/base/text.h"
 #include "consensus/cluster/change_steps.h"
 #include "consensus/cluster/mutation.h"
 #include "consensus/cluster/reconfiguration.h"
@@ -55,7 +56,7 @@ Backend* free_spare(ClusterMap& map, const Backend& target) {
 bool needs_stand_in(const ClusterMap& map, const Backend& backend) {
   const PoolRules& rules = rules_of(map, backend);
   return backend.state == BackendState::kEjected && !backend.rules.spare &&
-         rules.on_eject == OnEject::kSpare && !rules.replicated();
+         rules.on_eject == OnEject::kSpare && !rules.versioned();
 }
 
 /// Sends home the stand-ins that are not needed or not able any more, and fills places.
@@ -126,7 +127,7 @@ Verdict check_floor(const ClusterMap& map, const Backend& backend, BackendState 
 /// Whether the others are enough for the replicas that it holds.
 Verdict check_replicas(const ClusterMap& map, const Backend& backend) {
   const PoolRules& rules = rules_of(map, backend);
-  if (!rules.replicated() || backend.rules.spare) return std::nullopt;
+  if (!rules.versioned() || backend.rules.spare) return std::nullopt;
   const auto others = std::ranges::count_if(map.backends, [&](const auto& entry) {
     const Backend& other = entry.second;
     return other.pool == backend.pool && other.serial != backend.serial && !other.rules.spare &&
@@ -191,11 +192,7 @@ Verdict check_witnesses(Cause cause, const std::vector<MemberId>& witnesses) {
 // ---- What an operator says.
 
 bool is_pool_name(const std::string& name) {
-  const auto allowed = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '-';
-  };
-  return !name.empty() && name.size() <= 64 && std::ranges::all_of(name, allowed);
+  return !name.empty() && name.size() <= 64 && std::ranges::all_of(name, base::is_name_character);
 }
 
 std::optional<std::string> problem_with(const DetectionRules& rules) {
@@ -314,7 +311,7 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
     return refuse(RefusalKind::kConflict, "protocol and consistency of pool " + before.name +
                                               " cannot change: it takes a new pool");
   }
-  if (!before.replicated()) return std::nullopt;
+  if (!before.versioned()) return std::nullopt;
   if (before.placement != after.placement) {
     return refuse(RefusalKind::kConflict, "the placement of a replicated pool cannot change");
   }
@@ -387,7 +384,7 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
     pool.epoch = ++map.epoch;
   }
   // A replicated pool's backends count only once they are admitted.
-  const bool first_up = created && !change.rules.replicated();
+  const bool first_up = created && !change.rules.versioned();
   const uint64_t epoch = change_ring(map, serial, [&] {
     map.pools.at(serial).rules = change.rules;
     std::set<std::string_view> named;
@@ -406,7 +403,7 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
              !named.contains(backend.rules.name);
     });
   });
-  if (created && change.rules.replicated()) lay_out_slots(map, map.pools.at(serial));
+  if (created && change.rules.versioned()) lay_out_slots(map, map.pools.at(serial));
   return {number(serial), epoch};
 }
 
@@ -446,7 +443,8 @@ namespace {
 Verdict check_address(const ClusterMap& map, const PoolRules& pool, const std::string& address) {
   for (const auto& [serial, other] : map.backends) {
     if (other.state == BackendState::kRemoved || other.rules.address != address) continue;
-    if (!pool.replicated() && !rules_of(map, other).replicated()) continue;
+    if (!keeps_copies(pool.consistency) && !keeps_copies(rules_of(map, other).consistency))
+      continue;
     return conflict(map, other, "has this address: replicas need a server of their own");
   }
   return std::nullopt;
@@ -466,7 +464,7 @@ Verdict advise(const ClusterMap& map, const DefinePool& change) {
 
 Verdict advise(const ClusterMap& map, const AddBackend& change) {
   const PoolRules& pool = map.pools.at(change.pool).rules;
-  if (pool.replicated() && change.rules.spare) {
+  if (pool.versioned() && change.rules.spare) {
     return refuse(RefusalKind::kInvalid, "with replicas no backend waits to stand in");
   }
   return check_address(map, pool, change.rules.address);
@@ -527,7 +525,7 @@ Verdict check(const ClusterMap& map, const ReadyBackend& change) {
   if (!waits && backend->state != BackendState::kDraining) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   }
-  const bool replicated = rules_of(map, *backend).replicated();
+  const bool replicated = rules_of(map, *backend).versioned();
   if (replicated && !backend->incarnation) {
     return conflict(map, *backend, "is not admitted yet");
   }
@@ -638,7 +636,7 @@ Verdict check(const ClusterMap& map, const NoteIdentity& change) {
 Applied carry_out(ClusterMap& map, const NoteIdentity& change) {
   Backend& backend = map.backends.at(change.backend);
   const bool another =
-      !backend.run_id.empty() && rules_of(map, backend).replicated() && !is_new(map, backend);
+      !backend.run_id.empty() && rules_of(map, backend).versioned() && !is_new(map, backend);
   const uint64_t epoch = change_ring(map, backend.pool, [&] {
     backend.run_id = change.run_id;
     if (another) forget_memory(map, backend);
@@ -650,7 +648,7 @@ Verdict check(const ClusterMap& map, const AdmitBackend& change) {
   const Backend* backend = find(map, change.backend);
   if (backend == nullptr) return no_such("backend");
   if (!change.incarnation) return refuse(RefusalKind::kInvalid, "an incarnation is not zero");
-  if (!rules_of(map, *backend).replicated()) {
+  if (!rules_of(map, *backend).versioned()) {
     return conflict(map, *backend, "is in a pool without replicas, which admits nobody");
   }
   if (backend->state == BackendState::kRemoved) return conflict(map, *backend, "is removed");

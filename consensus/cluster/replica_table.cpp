@@ -30,7 +30,7 @@ Members turned(const SlotMembers& from, uint16_t slot,
 }  // namespace
 
 std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, const Pool& pool) {
-  ASSERT(pool.rules.replicated());
+  ASSERT(pool.rules.versioned());
   std::shared_ptr<ReplicaTable> table(new ReplicaTable());
   table->cluster_ = map.cluster;
   table->index_ = map.index;

@@ -106,7 +106,7 @@ void settle_owners(const ClusterMap& map, std::vector<SlotRun>& slots) {
 Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, uint16_t count) {
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return refuse(RefusalKind::kNotFound, "there is no such pool");
-  if (!pool->second.rules.replicated()) {
+  if (!pool->second.rules.versioned()) {
     return refuse(RefusalKind::kInvalid,
                   "pool " + pool->second.rules.name + " has no replicas, and so no slots");
   }

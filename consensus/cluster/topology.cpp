@@ -10,8 +10,8 @@ bool is_on_ring(const Backend& backend, const PoolRules& rules) {
     case BackendState::kUp: return true;
     case BackendState::kEjected:
       // The members of a replicated pool change by reconfiguration only.
-      return rules.replicated() || rules.on_eject != OnEject::kRehash;
-    case BackendState::kDraining: return rules.replicated();
+      return rules.versioned() || rules.on_eject != OnEject::kRehash;
+    case BackendState::kDraining: return rules.versioned();
     case BackendState::kJoining:
     case BackendState::kRemoved: return false;
   }
@@ -30,7 +30,7 @@ BackendView view_of(const Backend& backend, const Backend& server, const PoolRul
                  .on_ring = is_on_ring(backend, rules),
                  .zone = backend.rules.zone};
   view.refuses = backend.state == BackendState::kEjected && view.member.on_ring &&
-                 &server == &backend && !rules.replicated();
+                 &server == &backend && !rules.versioned();
   return view;
 }
 

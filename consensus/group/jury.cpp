@@ -150,10 +150,10 @@ std::optional<cluster::Change> Jury::judge(const cluster::ClusterMap& map,
   const bool comes_back = backend.state == BackendState::kEjected && !backend.by_operator;
   // Who is to keep replicas has to be admitted, and filled: validate() says whether it is.
   const bool joins =
-      backend.state == BackendState::kJoining && (!pool.replicated() || backend.incarnation);
+      backend.state == BackendState::kJoining && (!pool.versioned() || backend.incarnation);
   if (!comes_back && !joins) return std::nullopt;
   // A replica that answers is needed at once: without it the next one that fails costs a majority.
-  const bool at_once = joins || pool.replicated();
+  const bool at_once = joins || pool.versioned();
   const Instant not_before = one.since + (at_once ? Duration(0) : time_off(rules, backend.flaps));
   if (now < not_before) {
     wake_at(not_before);

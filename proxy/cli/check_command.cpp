@@ -89,13 +89,13 @@ std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
 Inspection inspect(const Visit& visit) {
   const config::PoolSettings& pool = *visit.pool;
   if (pool.protocol != config::Protocol::kRedis) {
-    return inspect_memcached(visit.backend, pool.connect_timeout);
+    return inspect_memcached(visit.backend, pool.limits.connect_timeout);
   }
   if (pool.discovery != config::Discovery::kNone && !visit.named_as) {
     return inspect_seed(pool, visit.backend.address);
   }
   return inspect_redis(visit.backend, visit.named_as.value_or(RedisRole::kPrimary),
-                       pool.connect_timeout);
+                       pool.limits.connect_timeout);
 }
 
 // A few at a time, so that one backend that does not answer costs its time-out only once.

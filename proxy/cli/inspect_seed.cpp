@@ -43,11 +43,12 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
     seed.password = pool.sentinel_password;
     seed.db = 0;
   }
-  Inspection inspection = inspect_redis(
-      seed, is_cluster ? RedisRole::kClusterNode : RedisRole::kSentinel, pool.connect_timeout);
+  Inspection inspection =
+      inspect_redis(seed, is_cluster ? RedisRole::kClusterNode : RedisRole::kSentinel,
+                    pool.limits.connect_timeout);
   if (!inspection.ok()) return inspection;
   ServerConnection server(address, pool.protocol, {.user = seed.user, .password = seed.password},
-                          pool.connect_timeout);
+                          pool.limits.connect_timeout);
   auto answer = is_cluster ? ask_node(server, address) : ask_sentinel(server, pool.sentinel_name);
   inspection.problem = server.ok() ? answer.problem : server.problem();
   if (inspection.ok() && !answer.certain) inspection.problem = "its cluster_state is not ok";

@@ -54,9 +54,7 @@ bool is_host_name(std::string_view host) {
   if (host.empty() || host.size() > kLongestHost) return false;
   size_t label = 0;
   for (char c : host) {
-    const char lower = base::ascii_lower(c);
-    const bool allowed = (lower >= 'a' && lower <= 'z') || is_digit(c) || c == '-' || c == '_';
-    if (c == '.' ? label == 0 : !allowed) return false;
+    if (c == '.' ? label == 0 : !base::is_name_character(c)) return false;
     label = c == '.' ? 0 : label + 1;
     if (label > kLongestLabel) return false;
   }

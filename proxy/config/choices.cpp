@@ -102,8 +102,8 @@ std::span<const Choice<Reads>> choices<Reads>() {
 template <>
 std::span<const Choice<Consistency>> choices<Consistency>() {
   static constexpr std::array<Choice<Consistency>, 2> kChoices{{
-      {"none", Consistency::kNone},
-      {"quorum", Consistency::kQuorum},
+      {to_string(Consistency::kNone), Consistency::kNone},
+      {to_string(Consistency::kQuorum), Consistency::kQuorum},
   }};
   return kChoices;
 }

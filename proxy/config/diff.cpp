@@ -57,8 +57,8 @@ class Comparison {
 
   template <class Owner>
   void compare(const Owner& before, const Owner& after, const std::string& path);
-  template <class Owner, class T>
-  void compare_member(const Owner& before, const Owner& after, T Owner::*member, const Line& line);
+  template <class Owner, class Member>
+  void compare_member(const Owner& before, const Owner& after, Member member, const Line& line);
   template <class Owner>
   void compare_member(const Owner& before, const Owner& after, std::vector<Address> Owner::*member,
                       const Line& line);
@@ -83,16 +83,16 @@ void Comparison::compare(const Owner& before, const Owner& after, const std::str
   }
 }
 
-template <class Owner, class T>
-void Comparison::compare_member(const Owner& before, const Owner& after, T Owner::*member,
+template <class Owner, class Member>
+void Comparison::compare_member(const Owner& before, const Owner& after, Member member,
                                 const Line& line) {
-  if (before.*member == after.*member) return;
-  std::string what = text_of(before.*member) + " -> " + text_of(after.*member);
+  if (field_of(before, member) == field_of(after, member)) return;
+  std::string what = text_of(field_of(before, member)) + " -> " + text_of(field_of(after, member));
   if (line.secret) {
     what = "changed (secret)";
-    if constexpr (std::is_same_v<T, std::string>) {
-      if ((before.*member).empty()) what = "set (secret)";
-      if ((after.*member).empty()) what = "removed (secret)";
+    if constexpr (std::is_same_v<Member, std::string Owner::*>) {
+      if (field_of(before, member).empty()) what = "set (secret)";
+      if (field_of(after, member).empty()) what = "removed (secret)";
     }
   }
   add(line.path, std::move(what), line.traits.reload, line.traits.moves_keys);
@@ -101,8 +101,8 @@ void Comparison::compare_member(const Owner& before, const Owner& after, T Owner
 template <class Owner>
 void Comparison::compare_member(const Owner& before_owner, const Owner& after_owner,
                                 std::vector<Address> Owner::*member, const Line& line) {
-  const std::vector<Address>& before = before_owner.*member;
-  const std::vector<Address>& after = after_owner.*member;
+  const std::vector<Address>& before = field_of(before_owner, member);
+  const std::vector<Address>& after = field_of(after_owner, member);
   const Reload reload = line.traits.reload;
   if (before == after) return;
   if (line.secret) return add(line.path, "changed (secret)", reload);

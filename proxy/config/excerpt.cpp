@@ -30,11 +30,7 @@ std::vector<Glyph> glyphs_of(std::string_view line) {
   return glyphs;
 }
 
-bool is_key_character(std::string_view glyph) {
-  const char c = glyph[0];
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-         c == '-';
-}
+bool is_key_character(std::string_view glyph) { return base::is_name_character(glyph[0]); }
 
 size_t skip_blanks(const std::vector<Glyph>& glyphs, size_t at) {
   while (at < glyphs.size() && glyphs[at].text == " ") ++at;

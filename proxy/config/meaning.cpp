@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "backends/wire/acl.h"
+#include "consensus/base/text.h"
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/raft/configuration.h"
 #include "proxy/config/address.h"
@@ -25,10 +26,8 @@ struct Listener {
 };
 
 bool plain_name(std::string_view name) {
-  return !name.empty() && std::ranges::all_of(name, [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '-' || c == '.';
-  });
+  return !name.empty() &&
+         std::ranges::all_of(name, [](char c) { return base::is_name_character(c) || c == '.'; });
 }
 
 /// One pool, its findings and its paths.
@@ -101,11 +100,12 @@ class PoolCheck {
 
 void PoolCheck::check_times() {
   if (sound({"reconnect_backoff", "reconnect_backoff_max"}) &&
-      pool_.reconnect_backoff > pool_.reconnect_backoff_max) {
+      pool_.limits.reconnect_backoff > pool_.limits.reconnect_backoff_max) {
     findings_.error(place(set_one("reconnect_backoff", "reconnect_backoff_max")),
-                    "reconnect_backoff (" + shown("reconnect_backoff", pool_.reconnect_backoff) +
+                    "reconnect_backoff (" +
+                        shown("reconnect_backoff", pool_.limits.reconnect_backoff) +
                         ") is longer than reconnect_backoff_max (" +
-                        shown("reconnect_backoff_max", pool_.reconnect_backoff_max) + ")");
+                        shown("reconnect_backoff_max", pool_.limits.reconnect_backoff_max) + ")");
   }
   if (sound({"probe_timeout", "probe_interval"}) && pool_.probe_timeout > pool_.probe_interval) {
     findings_.error(place(set_one("probe_timeout", "probe_interval")),
@@ -113,15 +113,15 @@ void PoolCheck::check_times() {
                         ") is longer than probe_interval (" +
                         shown("probe_interval", pool_.probe_interval) + ")");
   }
-  if (sound({"keepalive"}) && pool_.keepalive % 1s != 0s) {
+  if (sound({"keepalive"}) && pool_.limits.keepalive % 1s != 0s) {
     findings_.error(place("keepalive"), "keepalive: the kernel takes whole seconds");
   }
-  if (sound({"connect_timeout", "request_timeout"}) && pool_.request_timeout > 0s &&
-      pool_.connect_timeout > pool_.request_timeout) {
+  if (sound({"connect_timeout", "request_timeout"}) && pool_.limits.request_timeout > 0s &&
+      pool_.limits.connect_timeout > pool_.limits.request_timeout) {
     findings_.warning(place(set_one("connect_timeout", "request_timeout")),
-                      "connect_timeout (" + shown("connect_timeout", pool_.connect_timeout) +
+                      "connect_timeout (" + shown("connect_timeout", pool_.limits.connect_timeout) +
                           ") is longer than request_timeout (" +
-                          shown("request_timeout", pool_.request_timeout) +
+                          shown("request_timeout", pool_.limits.request_timeout) +
                           "): commands give up before the connection does");
   }
 }
@@ -377,7 +377,7 @@ void PoolCheck::check_unused() {
 // What replicas promise stands on all of this: none of it can be made up for later.
 void PoolCheck::check_replication() {
   if (!sound({"consistency", "replicas", "protocol"})) return;
-  if (!pool_.replicated()) {
+  if (!keeps_copies(pool_.consistency)) {
     if (pool_.replicas != 1) {
       findings_.error(place("replicas"),
                       "replicas: with consistency \"none\" a key is in one "
@@ -510,9 +510,9 @@ void check_bounds(const Settings& settings, const Places& places, Findings& find
 /// To be given replicas a server is emptied: nobody else's keys may be there.
 void check_shared_servers(const Settings& settings, const Places& places, Findings& findings) {
   for (const PoolSettings& pool : settings.pools) {
-    if (!pool.replicated()) continue;
+    if (!keeps_copies(pool.consistency)) continue;
     for (const PoolSettings& other : settings.pools) {
-      if (&other == &pool || (other.replicated() && &other > &pool)) continue;
+      if (&other == &pool || (keeps_copies(other.consistency) && &other > &pool)) continue;
       for (size_t i = 0; i < pool.backends.size(); ++i) {
         const std::string path = "pool." + pool.name + ".backends." + std::to_string(i);
         const bool is_shared = std::ranges::any_of(other.backends, [&](const BackendSettings& one) {

@@ -50,18 +50,18 @@ std::string shown(const BackendSettings& backend, Distribution distribution) {
     std::visit(
         [&](auto member) {
           const bool secret = backend.secrets.contains(key.name);
-          if (!secret && backend.*member == defaults.*member) return;
+          if (!secret && field_of(backend, member) == field_of(defaults, member)) return;
           text += (text.empty() ? "" : ", ") + std::string(key.name) + " = " +
-                  shown(backend.*member, key.traits, secret);
+                  shown(field_of(backend, member), key.traits, secret);
         },
         key.member);
   }
   return "{ " + text + " }";
 }
 
-template <class Owner, class T>
-std::string shown_member(const Owner& owner, T Owner::*member, const Key<Owner>& key) {
-  return shown(owner.*member, key.traits, owner.secrets.contains(key.name));
+template <class Owner, class Member>
+std::string shown_member(const Owner& owner, Member member, const Key<Owner>& key) {
+  return shown(field_of(owner, member), key.traits, owner.secrets.contains(key.name));
 }
 
 std::string shown_member(const PoolSettings& pool, std::vector<BackendSettings> PoolSettings::*list,

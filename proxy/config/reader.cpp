@@ -44,10 +44,7 @@ constexpr std::array<std::string_view, 4> kTables{"log", "admin", "cluster", "po
 
 bool is_pool_name(std::string_view name) {
   return !name.empty() && name.size() <= kLongestPoolName &&
-         std::all_of(name.begin(), name.end(), [](char c) {
-           return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                  c == '_' || c == '-';
-         });
+         std::ranges::all_of(name, base::is_name_character);
 }
 
 class SettingsReader {
@@ -146,13 +143,14 @@ void SettingsReader::read_entry(const Entry& entry, const Key<Owner>& key, Owner
   places_.set(full, entry.value.place);
   std::visit(
       [&](auto member) {
-        auto& target = owner.*member;
+        auto& target = field_of(owner, member);
         using T = std::remove_reference_t<decltype(target)>;
         std::string example;
         if constexpr (!std::is_same_v<T, std::vector<Address>> &&
                       !std::is_same_v<T, std::vector<Founder>> &&
                       !std::is_same_v<T, std::vector<BackendSettings>>) {
-          example = toml_of(Owner{}.*member);
+          const Owner defaults{};
+          example = toml_of(field_of(defaults, member));
         }
         read(entry.value, Slot{key.name, key.traits, full, example}, owner.secrets, target);
       },
@@ -264,7 +262,7 @@ void SettingsReader::fill_dependent_defaults(PoolSettings& pool, const std::stri
   const PoolSettings defaults = default_pool(pool.protocol, pool.distribution);
   if (!places_.is_set(path + ".hash")) pool.hash = defaults.hash;
   if (!places_.is_set(path + ".hash_tag")) pool.hash_tag = defaults.hash_tag;
-  if (!places_.is_set(path + ".replicas") && pool.replicated()) pool.replicas = 3;
+  if (!places_.is_set(path + ".replicas") && pool.versioned()) pool.replicas = 3;
   for (size_t i = 0; i < pool.backends.size(); ++i) {
     BackendSettings& backend = pool.backends[i];
     if (places_.is_set(path + ".backends." + std::to_string(i) + ".name")) continue;

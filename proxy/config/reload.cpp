@@ -13,7 +13,8 @@ template <class Owner>
 void keep_restart_keys(const Owner& running, Owner& wanted) {
   for (const Key<Owner>& key : keys_of<Owner>()) {
     if (key.traits.reload != Reload::kRestart) continue;
-    std::visit([&](auto member) { wanted.*member = running.*member; }, key.member);
+    std::visit([&](auto member) { field_of(wanted, member) = field_of(running, member); },
+               key.member);
   }
 }
 

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "backends/wire/acl.h"
+#include "consensus/base/text.h"
 #include "proxy/config/host_pattern.h"
 
 namespace quorate::config {
@@ -100,10 +101,8 @@ constexpr std::array<Key<A>, 2> kAdminKeys{{
 
 std::string member_name(std::string_view text) {
   constexpr size_t kLongest = 64;
-  const bool plain = std::ranges::all_of(text, [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '-' || c == '.';
-  });
+  const bool plain =
+      std::ranges::all_of(text, [](char c) { return base::is_name_character(c) || c == '.'; });
   if (text.size() <= kLongest && plain) return {};
   return "is at most 64 of A-Z a-z 0-9 \"_\" \"-\" \".\"";
 }
@@ -148,7 +147,7 @@ constexpr std::array<Key<P>, 46> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kRestart, .required = true}},
     {"consistency", &P::consistency, restarted()},
     {"replicas", &P::replicas, restarted({1, 5})},
-    {"sweep_rate", &P::sweep_rate, restarted({1, 10'000'000})},
+    {"sweep_rate", &PoolLimits::sweep_rate, restarted({1, 10'000'000})},
     {"listen", &P::listen, {.reload = Reload::kRestart, .required = true}},
     {"backends", &P::backends, {.required = true, .moves_keys = true}},
     {"password_hosts",
@@ -179,18 +178,18 @@ constexpr std::array<Key<P>, 46> kPoolKeys{{
     {"emulate_cluster", &P::emulate_cluster, {.only = Protocol::kRedis}},
     {"close_on_failure", &P::close_on_failure, {.only = Protocol::kRedis}},
 
-    {"connect_timeout", &P::connect_timeout, live(between(1ms, 1h))},
-    {"busy_timeout", &P::busy_timeout, live(between(1ms, 24h))},
-    {"request_timeout", &P::request_timeout, live(zero_or_between(1ms, 24h))},
-    {"keepalive", &P::keepalive, drained(zero_or_between(1s, 9h))},
-    {"client_idle_timeout", &P::client_idle_timeout, live(zero_or_between(1ms, 8760h))},
+    {"connect_timeout", &PoolLimits::connect_timeout, live(between(1ms, 1h))},
+    {"busy_timeout", &PoolLimits::busy_timeout, live(between(1ms, 24h))},
+    {"request_timeout", &PoolLimits::request_timeout, live(zero_or_between(1ms, 24h))},
+    {"keepalive", &PoolLimits::keepalive, drained(zero_or_between(1s, 9h))},
+    {"client_idle_timeout", &PoolLimits::client_idle_timeout, live(zero_or_between(1ms, 8760h))},
 
-    {"connections", &P::connections, drained({1, 64})},
-    {"side_connections", &P::side_connections, live({1, 1024})},
-    {"pinned_connections", &P::pinned_connections, live({1, 65536})},
-    {"preconnect", &P::preconnect, live()},
-    {"reconnect_backoff", &P::reconnect_backoff, live(between(1ms, 1h))},
-    {"reconnect_backoff_max", &P::reconnect_backoff_max, live(between(1ms, 1h))},
+    {"connections", &PoolLimits::connections, drained({1, 64})},
+    {"side_connections", &PoolLimits::side_connections, live({1, 1024})},
+    {"pinned_connections", &PoolLimits::pinned_connections, live({1, 65536})},
+    {"preconnect", &PoolLimits::preconnect, live()},
+    {"reconnect_backoff", &PoolLimits::reconnect_backoff, live(between(1ms, 1h))},
+    {"reconnect_backoff_max", &PoolLimits::reconnect_backoff_max, live(between(1ms, 1h))},
 
     {"eject_after", &P::eject_after, live({0, 1'000'000})},
     {"on_eject", &P::on_eject, live()},
@@ -199,11 +198,11 @@ constexpr std::array<Key<P>, 46> kPoolKeys{{
     {"readmit_after", &P::readmit_after, live({1, 100})},
     {"min_up", &P::min_up, live({0, 1'000'000})},
 
-    {"max_clients", &P::max_clients, live({1, 1'000'000})},
-    {"max_pipeline", &P::max_pipeline, live({1, 65536})},
-    {"max_value", &P::max_value, live({1, 512 * kMebibyte})},
-    {"max_split", &P::max_split, live({kKibibyte, 4096 * kMebibyte})},
-    {"max_client_output", &P::max_client_output, live({64 * kKibibyte, 4096 * kMebibyte})},
+    {"max_clients", &PoolLimits::max_clients, live({1, 1'000'000})},
+    {"max_pipeline", &PoolLimits::max_pipeline, live({1, 65536})},
+    {"max_value", &PoolLimits::max_value, live({1, 512 * kMebibyte})},
+    {"max_split", &PoolLimits::max_split, live({kKibibyte, 4096 * kMebibyte})},
+    {"max_client_output", &PoolLimits::max_client_output, live({64 * kKibibyte, 4096 * kMebibyte})},
     {"password", &P::password, {.rule = credential, .secret = true, .only = Protocol::kRedis}},
     {"users", &P::users, {.rule = acl_users, .secret = true}},
     {"operator_commands", &P::operator_commands, {.only = Protocol::kMemcached}},

@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <variant>
 #include <vector>
 
@@ -68,15 +69,29 @@ struct Members<ClusterSettings> {
 };
 template <>
 struct Members<PoolSettings> {
+  template <class... Types>
+  using LimitOrMember =
+      std::variant<bool PoolLimits::*, uint32_t PoolLimits::*, uint64_t PoolLimits::*,
+                   Duration PoolLimits::*, Types PoolSettings::*...>;
   using Type =
-      MemberOf<PoolSettings, bool, uint32_t, uint64_t, Duration, FileMode, std::string, Protocol,
-               Consistency, HashKind, Distribution, OnEject, Discovery, Reads, std::vector<Address>,
-               std::vector<BackendSettings>, std::vector<std::string>>;
+      LimitOrMember<bool, uint32_t, Duration, FileMode, std::string, Protocol, Consistency,
+                    HashKind, Distribution, OnEject, Discovery, Reads, std::vector<Address>,
+                    std::vector<BackendSettings>, std::vector<std::string>>;
 };
 template <>
 struct Members<BackendSettings> {
   using Type = MemberOf<BackendSettings, bool, uint32_t, std::string, Address>;
 };
+
+/// Returns the field of `owner` that `member` points to. A pool's limits lie one level deeper.
+template <class Owner, class T, class Holder>
+auto& field_of(Owner& owner, T Holder::*member) {
+  if constexpr (std::is_same_v<Holder, PoolLimits>) {
+    return owner.limits.*member;
+  } else {
+    return owner.*member;
+  }
+}
 
 /// What is known of a key whatever table it stands in.
 struct KeyTraits {

@@ -13,22 +13,25 @@
 #include <string_view>
 #include <vector>
 
+#include "backends/link/pool_limits.h"
 #include "consensus/base/time.h"
+#include "consensus/cluster/consistency.h"
 #include "consensus/cluster/placement.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::config {
 
 using base::Duration;
+using cluster::Consistency;
 using cluster::Distribution;
 using cluster::HashKind;
 using cluster::Protocol;
+using link::PoolLimits;
 using namespace std::chrono_literals;
 
 enum class LogLevel : uint8_t { kTrace, kDebug, kInfo, kWarn, kError };
 enum class LogFormat : uint8_t { kLogfmt, kJson };
 enum class OnEject : uint8_t { kKeep, kRehash, kSpare };
-enum class Consistency : uint8_t { kNone, kQuorum };
 /// Who says which servers a pool has.
 enum class Discovery : uint8_t {
   kNone,      ///< the file, or the group
@@ -90,8 +93,7 @@ struct PoolSettings {
   std::string name{};  ///< [A-Za-z0-9_-], 1..64 bytes
   Protocol protocol = Protocol::kRedis;
   Consistency consistency = Consistency::kNone;
-  uint32_t replicas = 1;         ///< of each key; 3 unless set, where `consistency` is not kNone
-  uint32_t sweep_rate = 20'000;  ///< keys a second and worker
+  uint32_t replicas = 1;  ///< of each key; 3 unless set, where `consistency` is not kNone
   std::vector<ListenAddress> listen{};      ///< at least one
   std::vector<BackendSettings> backends{};  ///< at least one
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
@@ -113,18 +115,7 @@ struct PoolSettings {
   bool emulate_cluster = false;     ///< to cluster clients: one node that has every slot
   bool close_on_failure = false;    ///< of a backend; else an error says what became of the command
 
-  Duration connect_timeout = 500ms;
-  Duration busy_timeout = 5s;       ///< how long a backend may be silent; never zero
-  Duration request_timeout{0};      ///< zero: none
-  Duration keepalive = 60s;         ///< zero: none; otherwise whole seconds
-  Duration client_idle_timeout{0};  ///< zero: never
-
-  uint32_t connections = 1;            ///< of each worker to each backend
-  uint32_t side_connections = 32;      ///< the same, for large values
-  uint32_t pinned_connections = 1024;  ///< the same, lent for transactions and blocking commands
-  bool preconnect = true;
-  Duration reconnect_backoff = 50ms;
-  Duration reconnect_backoff_max = 2s;
+  PoolLimits limits{};
 
   uint32_t eject_after = 3;  ///< zero: never
   OnEject on_eject = OnEject::kKeep;
@@ -133,11 +124,6 @@ struct PoolSettings {
   uint32_t readmit_after = 2;
   uint32_t min_up = 1;  ///< zero only with OnEject::kKeep
 
-  uint32_t max_clients = 10'000;
-  uint32_t max_pipeline = 1024;
-  uint64_t max_value = 512 * kMebibyte;
-  uint64_t max_split = 64 * kMebibyte;
-  uint64_t max_client_output = 64 * kMebibyte;
   std::string password{};          ///< redis only; empty: no AUTH needed
   std::string users{};             ///< the lines of an ACL file: wire::parse_acl_users()
   bool operator_commands = false;  ///< memcached only: clients may operate the backends
@@ -145,7 +131,7 @@ struct PoolSettings {
   SecretKeys secrets{};
   bool operator==(const PoolSettings&) const = default;
 
-  bool replicated() const { return consistency != Consistency::kNone; }
+  bool versioned() const { return cluster::versioned(consistency); }
   cluster::PlacementRules placement_rules() const { return {hash, distribution, hash_tag, points}; }
 };
 

@@ -4,6 +4,7 @@
 #include <initializer_list>
 #include <set>
 
+#include "consensus/base/text.h"
 #include "consensus/cluster/ring_name.h"
 #include "proxy/config/text_of.h"
 #include "proxy/config/twemproxy_pool.h"
@@ -25,9 +26,7 @@ std::string milliseconds(uint32_t count) { return toml_string(std::to_string(cou
 std::string allowed_name(std::string_view name) {
   std::string allowed(name.substr(0, kLongestPoolName));
   for (char& c : allowed) {
-    const bool fine = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                      c == '_' || c == '-';
-    if (!fine) c = '-';
+    if (!base::is_name_character(c)) c = '-';
   }
   return allowed;
 }

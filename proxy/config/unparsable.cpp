@@ -1,6 +1,7 @@
 #include "proxy/config/unparsable.h"
 
 #include "consensus/base/assert.h"
+#include "consensus/base/text.h"
 #include "proxy/config/utf8.h"
 
 namespace quorate::config {
@@ -12,8 +13,7 @@ bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; 
 
 /// True for what can stand between two dots of a key.
 bool in_key(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-         c == '-' || c == '"' || c == '\'' || c == ' ' || c == '\t';
+  return base::is_name_character(c) || c == '"' || c == '\'' || c == ' ' || c == '\t';
 }
 
 }  // namespace

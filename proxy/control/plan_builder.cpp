@@ -14,24 +14,8 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   auto pool = std::make_shared<relay::PoolPlan>();
   pool->name = from.name;
   pool->protocol = from.protocol;
-  pool->replicated = from.replicated();
-  pool->sweep_rate = from.sweep_rate;
-  pool->connect_timeout = from.connect_timeout;
-  pool->busy_timeout = from.busy_timeout;
-  pool->request_timeout = from.request_timeout;
-  pool->client_idle_timeout = from.client_idle_timeout;
-  pool->reconnect_backoff = from.reconnect_backoff;
-  pool->reconnect_backoff_max = from.reconnect_backoff_max;
-  pool->keepalive = from.keepalive;
-  pool->connections = from.connections;
-  pool->side_connections = from.side_connections;
-  pool->pinned_connections = from.pinned_connections;
-  pool->preconnect = from.preconnect;
-  pool->max_clients = from.max_clients;
-  pool->max_pipeline = from.max_pipeline;
-  pool->max_value = from.max_value;
-  pool->max_split = from.max_split;
-  pool->max_client_output = from.max_client_output;
+  pool->consistency = from.consistency;
+  pool->limits = from.limits;
   pool->password = from.password;
   pool->operator_commands = from.operator_commands;
   pool->follows_servers = from.discovery != config::Discovery::kNone;
@@ -119,19 +103,19 @@ cluster::BackendId PlanBuilder::add(relay::ServingPlan& plan, relay::BackendPlan
 void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                         const config::PoolSettings& from, const cluster::ClusterMap& map,
                         const cluster::Pool& agreed) {
-  if (agreed.rules.replicated()) {
+  if (agreed.rules.versioned()) {
     // Whatever the file says: who takes it for another pool would write past its replicas.
-    pool.replicated = true;
+    pool.consistency = agreed.rules.consistency;
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
     // A replicated command must end though replicas do not answer.
-    if (pool.request_timeout == base::Duration::zero()) pool.request_timeout = pool.busy_timeout;
+    pool.limits.request_timeout = pool.limits.wait_limit();
   }
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != agreed.serial || backend.state == cluster::BackendState::kRemoved) continue;
     relay::BackendPlan one = backend_of(from, pool.id, backend);
     one.label = label_of(map, backend);
-    if (agreed.rules.replicated()) one.database = 0;
+    if (agreed.rules.versioned()) one.database = 0;
     ids[serial] = add(plan, std::move(one), backend.rules.name);
   }
   const cluster::PoolView view = cluster::view_of(map, agreed);
@@ -143,7 +127,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.epoch = view.epoch;
   pool.placement = placement_of(pool.id, map, view);
   if (pool.placement.empty()) place_nobody(plan, pool, from);
-  if (!agreed.rules.replicated()) return;
+  if (!agreed.rules.versioned()) return;
   auto table = cluster::ReplicaTable::build(map, agreed);
   auto& last = replicas_[pool.id];
   if (last == nullptr || !last->says_the_same_as(*table)) last = std::move(table);
@@ -261,8 +245,8 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     pool->id = pool_id(from);
     const cluster::Pool* agreed = map.find_pool(from.name);
     const auto servers = found.find(from.name);
-    const bool is_replicated = agreed != nullptr && agreed->rules.replicated();
-    if (pool->follows_servers && !is_replicated) {
+    const bool is_versioned = agreed != nullptr && agreed->rules.versioned();
+    if (pool->follows_servers && !is_versioned) {
       if (servers != found.end()) {
         place_found(*plan, *pool, from, servers->second);
       } else {

@@ -22,14 +22,6 @@ cluster::OnEject on_eject_of(config::OnEject on_eject) {
   return cluster::OnEject::kKeep;
 }
 
-cluster::Consistency consistency_of(config::Consistency consistency) {
-  switch (consistency) {
-    case config::Consistency::kNone: return cluster::Consistency::kNone;
-    case config::Consistency::kQuorum: return cluster::Consistency::kQuorum;
-  }
-  return cluster::Consistency::kNone;
-}
-
 }  // namespace
 
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
@@ -39,7 +31,7 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   cluster::PoolRules& rules = seed.rules;
   rules.name = pool.name;
   rules.protocol = pool.protocol;
-  rules.consistency = consistency_of(pool.consistency);
+  rules.consistency = pool.consistency;
   rules.replicas = pool.replicas;
   rules.on_eject = on_eject_of(pool.on_eject);
   rules.min_up = pool.min_up;

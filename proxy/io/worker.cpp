@@ -272,11 +272,11 @@ void Worker::accept(ListenHandle& listener) {
   facts_.connections_received.fetch_add(1, std::memory_order_relaxed);
   const relay::PoolPlan& plan = *relay_.pool(listener.pool).plan;
   auto& clients = facts_.pool_clients[listener.pool];
-  if (clients.fetch_add(1, std::memory_order_relaxed) >= plan.max_clients) {
+  if (clients.fetch_add(1, std::memory_order_relaxed) >= plan.limits.max_clients) {
     clients.fetch_sub(1, std::memory_order_relaxed);
     return refuse(*stream, listener.pool);
   }
-  const auto keepalive = std::chrono::duration_cast<std::chrono::seconds>(plan.keepalive);
+  const auto keepalive = std::chrono::duration_cast<std::chrono::seconds>(plan.limits.keepalive);
   stream->tune(static_cast<unsigned>(keepalive.count()));
   Session& session = relay_.open_session(
       listener.pool, facts_.next_client_id.fetch_add(1, std::memory_order_relaxed), now());
@@ -337,7 +337,7 @@ void Worker::open_link(link::Link& link) {
   const relay::BackendPlan& backend = relay_.backend_plan(link.backend());
   const relay::PoolPlan& pool = *relay_.pool_plan_of(link);
   dialer_.dial({.host = backend.host, .port = backend.port, .path = backend.path},
-               pool.connect_timeout,
+               pool.limits.connect_timeout,
                [this, id = backend.id, opening = link.opening()](
                    Stream* stream, const std::string&) { on_dialed(id, opening, stream); });
 }
@@ -350,8 +350,8 @@ void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* str
     return;
   }
   if (stream == nullptr) return relay_.on_link_closed(*link, LinkLoss::kRefused, now());
-  const auto keepalive =
-      std::chrono::duration_cast<std::chrono::seconds>(relay_.pool_plan_of(*link)->keepalive);
+  const auto keepalive = std::chrono::duration_cast<std::chrono::seconds>(
+      relay_.pool_plan_of(*link)->limits.keepalive);
   stream->tune(static_cast<unsigned>(keepalive.count()));
   stream->owner = link;
   link->io = stream;

@@ -122,7 +122,7 @@ void Observer::pump() {
 
 void Observer::know_owners() {
   const bool replicated = std::ranges::any_of(
-      map_->pools, [](const auto& one) { return one.second.rules.replicated(); });
+      map_->pools, [](const auto& one) { return one.second.rules.versioned(); });
   std::map<raft::MemberId, std::string> voters;
   for (const auto& [id, member] : map_->members) {
     if (replicated && member.role == cluster::MemberRole::kVoter) voters[id] = member.address;

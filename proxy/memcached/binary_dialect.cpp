@@ -41,7 +41,7 @@ BinaryStatusCode status_of(std::string_view reply) {
 
 size_t MemcachedBinaryDialect::step(Session& session, const char* begin, const char* end) {
   const wire::MemcachedLimits limits{
-      .value = static_cast<int64_t>(relay_.pool(session.pool).plan->max_value)};
+      .value = static_cast<int64_t>(relay_.pool(session.pool).plan->limits.max_value)};
   switch (wire::frame_binary_request(begin, end, limits, request_)) {
     case wire::MemcachedStatus::kComplete: return dispatch(session, begin) ? request_.size : 0;
     case wire::MemcachedStatus::kIncomplete: return 0;

@@ -59,7 +59,7 @@ size_t MemcachedTextDialect::step(Session& session, const char* begin, const cha
   if (!session.authenticated) [[unlikely]]
     return log_in(session, begin, end);
   const wire::MemcachedLimits limits{
-      .value = static_cast<int64_t>(relay_.pool(session.pool).plan->max_value)};
+      .value = static_cast<int64_t>(relay_.pool(session.pool).plan->limits.max_value)};
   switch (wire::frame_text_request(begin, end, limits, request_)) {
     case wire::MemcachedStatus::kComplete: return dispatch(session, begin) ? request_.size : 0;
     case wire::MemcachedStatus::kIncomplete: return 0;

@@ -49,7 +49,7 @@ void Admission::on_tick(member::Membership& membership,
   const auto map = membership.map();
   std::erase_if(seen_, [&](const auto& entry) { return !map->backends.contains(entry.first); });
   for (const auto& [serial, backend] : map->backends) {
-    if (!map->pools.at(backend.pool).rules.replicated()) continue;
+    if (!map->pools.at(backend.pool).rules.versioned()) continue;
     if (backend.state == cluster::BackendState::kRemoved) continue;
     if (!leads && backend.incarnation) {
       seen_.erase(serial);
@@ -182,7 +182,7 @@ std::string Admission::twin_of(const cluster::ClusterMap& map, const cluster::Ba
     if (serial == backend.serial || other.state == cluster::BackendState::kRemoved) continue;
     if (!other.run_id.starts_with(run_id)) continue;
     const cluster::Pool& pool = map.pools.at(other.pool);
-    const bool has_keys = !pool.rules.replicated() || other.incarnation;
+    const bool has_keys = !pool.rules.versioned() || other.incarnation;
     if (has_keys || serial < backend.serial)
       return other.rules.name + " of pool " + pool.rules.name;
   }

@@ -150,7 +150,7 @@ void Discoverer::ask(Pool& pool, const control::ServerAddress& address) {
   asker.partial.clear();
   ++asker.round;
   const base::Duration patience =
-      std::max(pool.settings.probe_timeout, pool.settings.connect_timeout);
+      std::max(pool.settings.probe_timeout, pool.settings.limits.connect_timeout);
   uv_update_time(loop_);
   uv_timer_start(
       &asker.timer,

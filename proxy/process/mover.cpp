@@ -30,7 +30,7 @@ void Mover::on_tick(member::Membership& membership, uint32_t moving_slots, const
   }
   std::erase_if(pools_, [&](const auto& one) { return !map->pools.contains(one.first); });
   for (const auto& [serial, pool] : map->pools) {
-    if (pool.rules.replicated()) look(membership, *map, pool, moving_slots, answers, now);
+    if (pool.rules.versioned()) look(membership, *map, pool, moving_slots, answers, now);
   }
 }
 

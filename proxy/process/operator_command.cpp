@@ -120,7 +120,7 @@ class Parser {
     if (noun == "backend") problem = backend(verb, problem);
     if (noun == "member") problem = member(verb, problem);
     if (noun == "pool" && verb == "replicas") problem = replicas();
-    if (noun == "pool" && verb == "set") problem = set_rules();
+    if (noun == "pool" && verb == "set") problem = set_limits();
     if (noun == "pool" && verb == "recover") problem = recover();
     if (!problem.empty()) return Failure{problem};
     return std::move(command_);
@@ -171,7 +171,7 @@ class Parser {
 
   std::string eject(const cluster::Backend& backend, cluster::Cause cause) {
     const cluster::PoolRules& rules = map_.pools.at(backend.pool).rules;
-    if (!rules.replicated() && rules.on_eject == cluster::OnEject::kKeep) {
+    if (!rules.versioned() && rules.on_eject == cluster::OnEject::kKeep) {
       command_.consequences.emplace_back("its keys get errors until it is back (on_eject: keep)");
     }
     return change(cluster::EjectBackend{backend.serial, cause, false, {}});
@@ -221,7 +221,7 @@ class Parser {
     const cluster::Pool& pool = map_.pools.at(old.pool);
     const auto parsed = config::parse_address(text("address"));
     if (!parsed.ok()) return parsed.error();
-    if (!pool.rules.replicated()) return take_place(old, parsed.value());
+    if (!pool.rules.versioned()) return take_place(old, parsed.value());
     cluster::BackendRules rules = old.rules;
     rules.address = parsed.value().text();
     rules.name = text("new_name").empty() ? config::default_backend_name(
@@ -277,7 +277,7 @@ class Parser {
     if (!named.ok()) return named.error();
     const cluster::PoolSerial pool = named.value()->serial;
     const cluster::PoolRules& rules = named.value()->rules;
-    if (!rules.replicated()) return "pool " + rules.name + " has no replicas";
+    if (!rules.versioned()) return "pool " + rules.name + " has no replicas";
     cluster::ThawSlots thaw{.pool = pool, .returned = {}};
     for (const cluster::ThawSlots::Returned& one : returned_) {
       if (map_.backends.at(one.backend).pool == pool) thaw.returned.push_back(one);
@@ -356,7 +356,7 @@ class Parser {
   }
 
   /// How failures are judged. The text names what differs.
-  std::string set_rules() {
+  std::string set_limits() {
     const auto pool = pool_named(map_, text("pool"));
     if (!pool.ok()) return pool.error();
     cluster::DefinePool definition = as_it_is(*pool.value());
@@ -380,7 +380,7 @@ class Parser {
     set("readmit_after", rules.detection.readmit_count);
     set("min_up", rules.min_up);
     if (const std::string word = text("on_eject"); !word.empty()) {
-      if (rules.replicated()) {
+      if (rules.versioned()) {
         return "pool " + rules.name +
                " keeps replicas: an ejected backend's keys stay where they are";
       }
@@ -425,7 +425,7 @@ class Parser {
     if (weight != body_.end() && weight->is_number_unsigned()) rules.weight = *weight;
     rules.spare = flag("spare");
     command_.consequences.emplace_back(
-        pool.value()->rules.replicated()
+        pool.value()->rules.versioned()
             ? "it has to be empty; its slots move to it, and then it is ready"
             : "it joins the ring when it has answered steadily");
     const cluster::AddBackend add{pool.value()->serial, rules};
@@ -435,7 +435,7 @@ class Parser {
 
   /// Without replicas: what moves when it has joined the ring.
   void tell_share_of(const cluster::AddBackend& add) {
-    if (map_.pools.at(add.pool).rules.replicated()) return;
+    if (map_.pools.at(add.pool).rules.versioned()) return;
     cluster::ClusterMap after = map_;
     const auto added = cluster::apply(after, after.index + 1, cluster::Change(add));
     if (!added) return;
@@ -505,7 +505,7 @@ class Parser {
     cluster::ClusterMap after = map_;
     if (!cluster::apply(after, after.index + 1, change)) return {};
     for (const auto& [serial, pool] : map_.pools) {
-      if (pool.rules.replicated()) {
+      if (pool.rules.versioned()) {
         const Moves moves = moves_between(map_, after, pool);
         if (!moves.any) continue;
         command_.moves_slots_of = pool.rules.name;

@@ -277,7 +277,7 @@ std::string ring_json(const cluster::ClusterMap& map) {
                                  {"server", server.rules.name},
                                  {"address", server.rules.address}});
     }
-    if (pool.rules.replicated()) {
+    if (pool.rules.versioned()) {
       json["replicas"] = pool.rules.replicas;
       json["slots"] = slots_json(map, pool);
     }

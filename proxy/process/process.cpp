@@ -276,7 +276,7 @@ bool Process::start_membership() {
     membership_ = std::move(voter).value();
   }
   forwarding_.set_membership(membership_.get());
-  if (std::ranges::any_of(settings_.pools, &config::PoolSettings::replicated)) {
+  if (std::ranges::any_of(settings_.pools, &config::PoolSettings::versioned)) {
     admission_.emplace(&loop_, buffer_);
   }
   tell_facts();

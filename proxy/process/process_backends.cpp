@@ -44,7 +44,7 @@ std::string_view why(const relay::LinkEvent& event) {
 
 bool Process::keeps_replicas(const cluster::ClusterMap& map) {
   return std::ranges::any_of(map.pools,
-                             [](const auto& entry) { return entry.second.rules.replicated(); });
+                             [](const auto& entry) { return entry.second.rules.versioned(); });
 }
 
 void Process::on_agreed(std::shared_ptr<const cluster::ClusterMap> map) {
@@ -110,7 +110,7 @@ void Process::update_targets() {
                                            ? base::Duration::zero()
                                            : pool.probe_interval,
                            .timeout = pool.probe_timeout,
-                           .busy_timeout = pool.busy_timeout});
+                           .busy_timeout = pool.limits.busy_timeout});
       }
       health_.set_pool(plan->id, health_rules(pool, alone_ != nullptr), backends);
     }
@@ -138,7 +138,7 @@ void Process::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
                        .protocol = pool.rules.protocol,
                        .interval = base::Duration::zero(),
                        .timeout = base::Duration::zero(),
-                       .busy_timeout = config::PoolSettings().busy_timeout});
+                       .busy_timeout = config::PoolSettings().limits.busy_timeout});
   }
 }
 
@@ -160,7 +160,7 @@ cluster::BackendSerial Process::serial_of(cluster::BackendId id) const {
 std::map<cluster::PoolSerial, cluster::PoolMotion> Process::motions() {
   std::map<cluster::PoolSerial, cluster::PoolMotion> motions;
   for (const auto& [serial, pool] : map_->pools) {
-    if (pool.rules.replicated()) motions[serial] = reconfiguration_.motion_of(*map_, pool);
+    if (pool.rules.versioned()) motions[serial] = reconfiguration_.motion_of(*map_, pool);
   }
   return motions;
 }
@@ -186,7 +186,7 @@ void Process::on_probe_order(const group::ProbeOrder& order) {
 std::string Process::run_id_for_map(const ProbeResult& result) const {
   const auto agreed = map_->backends.find(serial_of(result.backend));
   const bool admitted =
-      agreed == map_->backends.end() || map_->pools.at(agreed->second.pool).rules.replicated();
+      agreed == map_->backends.end() || map_->pools.at(agreed->second.pool).rules.versioned();
   return admitted ? std::string() : result.run_id;
 }
 
@@ -383,7 +383,7 @@ void Process::grant_wishes() {
     const auto pool = map_->pools.find(where.first);
     const bool raise = wish.wish.kind == Kind::kRaiseConfiguration;
     const bool is_so =
-        pool == map_->pools.end() || !pool->second.rules.replicated() ||
+        pool == map_->pools.end() || !pool->second.rules.versioned() ||
         (!raise && cluster::run_of(pool->second, where.second).owner == wish.wish.owner);
     if (!is_so) {
       cluster::Change change = cluster::SetSlotOwner{where.first, where.second, 1, wish.wish.owner};

@@ -107,7 +107,7 @@ void StrayJob::begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finde
   SweepOrder order{.protocol = pool.protocol, .deletes = deletes_, .timeout = kSweepPatience};
   if (is_for_plan) {  // an operator waits, perhaps to remove a server that has failed
     order.most_keys = kKeysForPlan / std::max<size_t>(finders.size(), 1);
-    order.timeout = std::max<base::Duration>(pool.connect_timeout, std::chrono::seconds(2));
+    order.timeout = std::max<base::Duration>(pool.limits.connect_timeout, std::chrono::seconds(2));
   }
   thread_ = std::jthread([this, order, all = std::move(finders)](std::stop_token stop) mutable {
     order.interruption = [&]() -> std::string {

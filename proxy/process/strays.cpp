@@ -9,7 +9,7 @@ namespace quorate::process {
 
 bool StrayFinder::applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map) {
   const cluster::Pool* agreed = map.find_pool(pool.name);
-  return agreed != nullptr && !pool.replicated && !pool.follows_servers &&
+  return agreed != nullptr && !pool.versioned() && !pool.follows_servers &&
          agreed->rules.placement.distribution != cluster::Distribution::kRandom;
 }
 

@@ -213,7 +213,7 @@ bool RedisDialect::dispatch_by_circumstances(Session& session, const wire::Comma
 
 bool RedisDialect::dispatch_permitted(Session& session, const CommandSpec& spec,
                                       std::string_view raw) {
-  if (session.replicated) return dispatch_replicated(session, spec, raw);
+  if (session.versioned()) return dispatch_replicated(session, spec, raw);
   if (session.reads_replicas && reads_only(session, spec)) return to_replica(session, spec, raw);
   session.last_command = static_cast<uint16_t>(spec.id);
   if (relay_.is_paused(relay_.pool(session.pool)) && is_held_up(session, spec)) [[unlikely]] {
@@ -379,7 +379,7 @@ size_t RedisDialect::begin_large(Session& session, const char* begin, const char
         wire::RequestScanner(
             {.count = request_.declared_count - static_cast<int64_t>(arguments.size()),
              .bulk = session.authenticated
-                         ? static_cast<int64_t>(relay_.pool(session.pool).plan->max_value)
+                         ? static_cast<int64_t>(relay_.pool(session.pool).plan->limits.max_value)
                          : limits::kUnauthenticatedBulk,
              .authenticated = session.authenticated}),
         sink);

@@ -130,7 +130,7 @@ void RedisDialect::append_info(const Session& session, const std::vector<std::st
   number("connected_clients", facts.pool_clients[session.pool].load(std::memory_order_relaxed));
   number("blocked_clients", facts.pool_blocked[session.pool].load(std::memory_order_relaxed));
   number("tracking_clients", facts.pool_tracking[session.pool].load(std::memory_order_relaxed));
-  number("maxclients", plan.max_clients);
+  number("maxclients", plan.limits.max_clients);
   const auto since = [&number](std::string_view name, const std::atomic<uint64_t>& before,
                                const std::atomic<uint64_t>& value) {
     const uint64_t sum = value.load(std::memory_order_relaxed);

@@ -59,7 +59,7 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
       return true;
     case RedisCommand::kTime: {
       const int64_t now =
-          (session.replicated ? relay_.replication().now().wall : relay_.wall_time()).count();
+          (session.versioned() ? relay_.replication().now().wall : relay_.wall_time()).count();
       wire::append_array(text_, 2);
       wire::append_bulk(text_, std::to_string(now / 1'000'000));
       wire::append_bulk(text_, std::to_string(now % 1'000'000));
@@ -106,7 +106,7 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
 // is one: while a script runs none may be had.
 std::optional<Relay::Use> RedisDialect::use_for_ping(const Session& session) {
   const PoolPlan& plan = *relay_.pool(session.pool).plan;
-  const bool is_plain = plan.members.size() == 1 && !plan.by_slot && !session.replicated;
+  const bool is_plain = plan.members.size() == 1 && !plan.by_slot && !session.versioned();
   if (!is_plain || session.in_subscriber_mode() || session.slots.in_flight() != 0) {
     return std::nullopt;
   }

@@ -89,7 +89,7 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
     return true;
   }
   const std::string_view pool = relay_.pool(session.pool).plan->name;
-  if (session.replicated) {
+  if (session.versioned()) {
     if (const auto refusal = redis::refusal_of_newer(request_.name(), pool)) {
       abort_transaction(session);
       return refuse(session, *refusal);
@@ -114,7 +114,7 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
        spec->categories.has(wire::AclCategory::kConnection))) {
     return refuse_unknown(session);
   }
-  if (session.replicated) {
+  if (session.versioned()) {
     abort_transaction(session);
     return refuse(session, redis::refusal_text(*spec, redis::ReplicationClass::kUnsupported, pool));
   }

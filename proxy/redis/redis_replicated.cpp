@@ -111,7 +111,7 @@ bool RedisDialect::split_replicated(Session& session, const CommandSpec& spec) {
   const bool elements = spec.id == RedisCommand::kMget;
   if (arguments.size() == 2 && !elements) return replicate(session, spec);
   const auto keys = std::span(arguments).subspan(1);
-  if (keys.size() * kBytesOfPart > relay_.pool(session.pool).plan->max_split) {
+  if (keys.size() * kBytesOfPart > relay_.pool(session.pool).plan->limits.max_split) {
     return refuse(session, "ERR more keys than max_split has room for: say it in several commands");
   }
   Replication& replication = relay_.replication();

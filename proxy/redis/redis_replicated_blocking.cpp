@@ -62,7 +62,7 @@ bool RedisDialect::block_replicated(Session& session, const CommandSpec& spec) {
     if (!seen.insert(arguments[key.index]).second) continue;
     const auto pop = redis::for_key(spec.id, arguments, arguments[key.index]);
     for (const std::string_view word : pop) bytes += word.size();
-    if (bytes > relay_.pool(session.pool).plan->max_split)
+    if (bytes > relay_.pool(session.pool).plan->limits.max_split)
       return refuse(session, kWaitsWithTooMuch);
     auto refusal = replicated_.assign(spec, pop, pool);
     if (!refusal && spec.id == RedisCommand::kXread && redis::reads_from_now(pop)) {

@@ -22,8 +22,8 @@ using wire::RedisCommand;
 namespace {
 
 std::string another_key(std::string_view pool) {
-  return "CROSSSLOT a transaction in pool '" + std::string(pool) +
-         "', whose consistency is \"quorum\", is about one key";
+  return "CROSSSLOT a transaction in " +
+         cluster::describe_pool(pool, cluster::Consistency::kQuorum) + ", is about one key";
 }
 
 bool is_script(RedisCommand id) {
@@ -102,7 +102,7 @@ bool RedisDialect::enqueue_replicated(Session& session, const CommandSpec& spec)
   if (watched && !queued.touches_no_key() && queued.key() != *watched) {
     return refuse_in_transaction(session, another_key(pool.plan->name));
   }
-  if (queued.size() > pool.plan->max_split) {
+  if (queued.size() > pool.plan->limits.max_split) {
     return refuse_in_transaction(session, "ERR transaction is larger than max_split");
   }
   session.transaction->writes = session.transaction->writes || may_replicate(session, spec);

@@ -263,7 +263,7 @@ bool RedisDialect::hold_in_transaction(Session& session, const CommandSpec& spec
     return true;
   }
   transaction.held_bytes += sizeof(std::string) + raw.size();
-  if (transaction.held_bytes > relay_.pool(session.pool).plan->max_split) {
+  if (transaction.held_bytes > relay_.pool(session.pool).plan->limits.max_split) {
     return refuse_in_transaction(session, kTooLarge);
   }
   if (is_own(session, spec)) {

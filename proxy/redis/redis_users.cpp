@@ -117,7 +117,7 @@ bool RedisDialect::authenticate(Session& session, std::string_view user,
 /// A large command of a limited user goes on as it comes if what is there of it is permitted.
 bool RedisDialect::may_stream(const Session& session, const CommandSpec& spec) const {
   if (!session.restricted) return true;
-  if (session.replicated || !session.authenticated || session.in_subscriber_mode()) return false;
+  if (session.versioned() || !session.authenticated || session.in_subscriber_mode()) return false;
   if (session.user == nullptr || spec.single_key == 0) return false;
   // Whether these read, or write, is said behind what is there.
   const bool may_do_both = spec.id == RedisCommand::kSet || spec.id == RedisCommand::kBitfield;

@@ -87,10 +87,10 @@ void Replication::adopt() {
           relay_, pool->id,
           replicate::Options{.worker = relay_.worker(),
                              .workers = relay_.facts().workers,
-                             .request_timeout = pool->request_timeout,
+                             .request_timeout = pool->limits.request_timeout,
                              .seed = relay_.random().next(),
                              .pool = pool->replica_table->pool(),
-                             .sweep_rate = pool->sweep_rate});
+                             .sweep_rate = pool->limits.sweep_rate});
     }
     replicate::Coordinator& coordinator = coordinator_of(*replicas);
     replicas->backends.clear();

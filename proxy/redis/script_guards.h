@@ -19,7 +19,7 @@ class ScriptGuards {
     if (session.user == nullptr) return {};
     if (const auto found = guards_.find(session.user); found != guards_.end()) return found->second;
     if (guards_.size() >= kMostUsers) guards_.clear();
-    return guards_[session.user] = redis::script_guard(*session.user, session.replicated);
+    return guards_[session.user] = redis::script_guard(*session.user, session.versioned());
   }
 
  private:

@@ -356,7 +356,7 @@ void Subscriptions::send(Backend& backend, Feed& feed,
   relay_.append_fragment(backend.feed(), bytes_);
   if (feed.asked == feed.answered) {
     feed.oldest = relay_.now();
-    relay_.wake_in(backend.rules().wait_limit());
+    relay_.wake_in(backend.limits().wait_limit());
   }
   ++feed.asked;
 }
@@ -370,7 +370,7 @@ void Subscriptions::on_time(Backend& backend) {
     return relay_.wake_in(link.not_before() - relay_.now());
   }
   const Feed& feed = feed_of(backend);
-  const base::Duration timeout = backend.rules().wait_limit();
+  const base::Duration timeout = backend.limits().wait_limit();
   if (feed.asked == feed.answered) return;
   if (feed.oldest + timeout <= relay_.now()) return relay_.drop_stuck(link);
   relay_.wake_in(feed.oldest + timeout - relay_.now());

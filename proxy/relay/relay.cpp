@@ -14,22 +14,6 @@
 
 namespace quorate::relay {
 
-namespace {
-
-link::ConnectionRules rules_of(const PoolPlan& plan) {
-  return {.connections = plan.connections,
-          .side_connections = plan.side_connections,
-          .pinned_connections = plan.pinned_connections,
-          .connect_timeout = plan.connect_timeout,
-          .busy_timeout = plan.busy_timeout,
-          .request_timeout = plan.request_timeout,
-          .backoff = plan.reconnect_backoff,
-          .backoff_max = plan.reconnect_backoff_max,
-          .preconnect = plan.preconnect};
-}
-
-}  // namespace
-
 Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
     : worker_(worker),
       facts_(facts),
@@ -74,12 +58,12 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     }
     backend_plans_.resize(backends_.size());
     const auto before = std::exchange(backend_plans_[id], server);
-    const auto rules = rules_of(*plan_->pools[server->pool]);
+    const link::PoolLimits& limits = plan_->pools[server->pool]->limits;
     if (backend == nullptr) {
       backend = std::make_unique<link::Backend>(static_cast<uint32_t>(id), server->pool,
-                                                server->label, rules);
+                                                server->label, limits);
     } else {
-      backend->set_rules(rules);
+      backend->set_limits(limits);
       if (backend->removed()) backend->set_added_again();
       // Another process was admitted there: what was held against the old one does not count.
       if (before->run_id != server->run_id) backend->forgive(now_);
@@ -94,8 +78,8 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     if (pools_[id] == nullptr) pools_[id] = std::make_unique<PoolRuntime>();
     const auto users_before = pools_[id]->plan != nullptr ? pools_[id]->plan->users : nullptr;
     const auto epoch_before = pools_[id]->plan != nullptr ? pools_[id]->plan->epoch : 0;
-    const uint32_t max_pipeline = plan_->pools[id]->max_pipeline;
-    if (pools_[id]->plan != nullptr && max_pipeline < pools_[id]->plan->max_pipeline) {
+    const uint32_t max_pipeline = plan_->pools[id]->limits.max_pipeline;
+    if (pools_[id]->plan != nullptr && max_pipeline < pools_[id]->plan->limits.max_pipeline) {
       sessions_.for_each([&](Session& session) {
         if (session.pool == id) session.pacing.limit_window(max_pipeline);
       });
@@ -106,9 +90,9 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
       invalidations_->on_keys_moved(static_cast<cluster::PoolId>(id));
     }
     change_users(static_cast<cluster::PoolId>(id), users_before);
-    pools_[id]->request_limits.bulk = static_cast<int64_t>(plan_->pools[id]->max_value);
-    if (plan_->pools[id]->preconnect) preconnect(*pools_[id]);
-    if (plan_->pools[id]->client_idle_timeout > base::Duration::zero()) note_deadline(now_);
+    pools_[id]->request_limits.bulk = static_cast<int64_t>(plan_->pools[id]->limits.max_value);
+    if (plan_->pools[id]->limits.preconnect) preconnect(*pools_[id]);
+    if (plan_->pools[id]->limits.client_idle_timeout > base::Duration::zero()) note_deadline(now_);
   }
   for (link::Backend* backend : newly_ejected) end_waiting(*backend);
   replication_->adopt();
@@ -149,7 +133,7 @@ void Relay::remove_backend(link::Backend& backend) {
     } else {
       // Nobody writes there any more, and a primary that was replaced may not say so itself.
       link->pendings().back().arrival = std::min(link->pendings().back().arrival, now_);
-      note_deadline(now_ + backend.rules().wait_limit());
+      note_deadline(now_ + backend.limits().wait_limit());
     }
   }
 }
@@ -181,7 +165,7 @@ void Relay::end_waiting(link::Backend& backend) {
 link::Flavor Relay::first_flavor(const link::Backend& backend) const {
   const PoolPlan& plan = *plan_->pools[backend.pool()];
   if (plan.protocol == cluster::Protocol::kRedis) {
-    return plan.replicated ? link::Flavor::kResp3 : link::Flavor::kResp2;
+    return plan.versioned() ? link::Flavor::kResp3 : link::Flavor::kResp2;
   }
   const bool wants_login = !backend_plans_[backend.number()]->password.empty();
   return wants_login && backend.counters.failures_in_a_row % 2 == 1 ? link::Flavor::kMemcachedBinary
@@ -192,7 +176,7 @@ void Relay::preconnect(PoolRuntime& pool) {
   for (const cluster::BackendId member : pool.plan->members) {
     link::Backend& backend = *backends_[member];
     if (!backend.available()) continue;
-    for (uint32_t place = 0; place < pool.plan->connections; ++place) {
+    for (uint32_t place = 0; place < pool.plan->limits.connections; ++place) {
       link::Link& link = backend.main_link(first_flavor(backend), place);
       if (link.state() == link::LinkState::kClosed) open_link(link);
     }
@@ -257,8 +241,8 @@ void Relay::sweep_idle_sessions() {
   base::Instant next = base::kNever;
   bool any = false;
   for (const auto& runtime : pools_) {
-    any =
-        any || (runtime != nullptr && runtime->plan->client_idle_timeout > base::Duration::zero());
+    any = any || (runtime != nullptr &&
+                  runtime->plan->limits.client_idle_timeout > base::Duration::zero());
   }
   if (!any) return;
   if (now_ < next_idle_sweep_ && next_idle_sweep_ != base::kNever) {
@@ -267,7 +251,7 @@ void Relay::sweep_idle_sessions() {
   }
   // A whole sweep every now and then instead of a timer for each client: up to an eighth late.
   sessions_.for_each([&](Session& session) {
-    const base::Duration timeout = pool(session.pool).plan->client_idle_timeout;
+    const base::Duration timeout = pool(session.pool).plan->limits.client_idle_timeout;
     if (timeout == base::Duration::zero() || session.slots.in_flight() != 0) return;
     if (session.is_subscribed() || session.monitor != nullptr) return;  // it has nothing to send
     if (session.last_input + timeout <= now_) {

@@ -769,7 +769,7 @@ class Relay {
   if (session.wait != Wait::kNone) [[unlikely]]
     after_fill_of_waiting(session, count, last);
   if (session.output.size() + session.slots.held_bytes() >
-      pool(session.pool).plan->max_client_output) [[unlikely]] {
+      pool(session.pool).plan->limits.max_client_output) [[unlikely]] {
     cut_off(session);
   }
 }

@@ -107,7 +107,7 @@ void Relay::look_for_readonly(Link& link, std::string_view replies) {
   if (link.in_large_reply()) return;  // the bytes may begin in the middle of a value
   const PoolPlan& plan = *pool_of(link).plan;
   const bool is_plain =
-      plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers && !plan.replicated;
+      plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers && !plan.versioned();
   if (!is_plain || !redis::has_replica_error(replies)) return;
   Backend& backend = backend_of(link);
   const auto is_stale_lent = [&] {

@@ -56,7 +56,7 @@ void Relay::open_link(Link& link) {
   link.set_follows(pool_of(link).plan->follows_servers);
   links_to_open_.push_back(&link);
   if (link.kind() == link::LinkKind::kPinned) backend_of(link).on_pinned_opening();
-  note_deadline(now_ + backends_[link.backend()]->rules().connect_timeout);
+  note_deadline(now_ + backends_[link.backend()]->limits().connect_timeout);
 }
 
 void Relay::requeue(Link& link, const std::vector<Pending>& again, base::ByteChain& bytes) {
@@ -77,7 +77,7 @@ void Relay::requeue(Link& link, const std::vector<Pending>& again, base::ByteCha
 // admitted.
 bool Relay::is_versioned(const Link& link) {
   return link.kind() == link::LinkKind::kMain && link.flavor() == link::Flavor::kResp3 &&
-         pool_of(link).plan->replicated;
+         pool_of(link).plan->versioned();
 }
 
 void Relay::on_link_connected(Link& link, base::Instant now) {
@@ -90,7 +90,7 @@ void Relay::on_link_connected(Link& link, base::Instant now) {
   const auto greeting = is_versioned(link) ? Replication::greeting(credentials)
                                            : greeting_for(link.flavor(), credentials);
   link.on_connected(chunks_, greeting.bytes, greeting.replies);
-  note_deadline(link.since() + backend_of(link).rules().busy_timeout);
+  note_deadline(link.since() + backend_of(link).limits().busy_timeout);
   attend(link);
 }
 
@@ -423,7 +423,7 @@ void Relay::update_flow(Session& session, Link& lent) {
   }
   if (!wants && session.buffers_lent) {
     wants = session.held_bytes() + 2 * limits::kBulkReadBytes <=
-            pool(session.pool).plan->max_client_output;
+            pool(session.pool).plan->limits.max_client_output;
   }
   if (wants == lent.wants_reading) return;
   lent.note_progress(now_);
@@ -446,10 +446,10 @@ void Relay::update_flow(Session& session, Link& lent) {
 // take it the server is not to blame. Others' requests behind it wait with it, though not for ever.
 base::Instant Relay::deadline_of(const Pending& pending, const Link& link) const {
   const base::Duration patience = std::chrono::seconds(limits::kSlowReaderSeconds);
-  const link::ConnectionRules& rules = backend_of(link).rules();
-  base::Duration limit = rules.wait_limit();
+  const link::PoolLimits& limits = backend_of(link).limits();
+  base::Duration limit = limits.wait_limit();
   // Without a request_timeout a command waits as long as its connection brings replies.
-  if (rules.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
+  if (limits.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
       link.wants_reading) {
     return std::max(pending.arrival, link.heard()) + limit;
   }
@@ -599,7 +599,7 @@ void Relay::deliver_to_join(Link& link, Pending& pending, const ReplyPiece& piec
 // max_client_output. For a client that is gone nothing is held.
 void Relay::hold_joined(Session* session, Join& join, Fragment& fragment, std::string_view bytes) {
   join.held_bytes += bytes.size();
-  if (session == nullptr || join.held_bytes > pool(session->pool).plan->max_split) {
+  if (session == nullptr || join.held_bytes > pool(session->pool).plan->limits.max_split) {
     base::release(fragment.reply);
     fragment.end = FragmentEnd::kTooLarge;
   } else {
@@ -608,7 +608,8 @@ void Relay::hold_joined(Session* session, Join& join, Fragment& fragment, std::s
   if (session == nullptr) return;
   session->joined_bytes += bytes.size();
   const size_t held = session->joined_bytes + session->output.size() + session->slots.held_bytes();
-  if (held - join.held_bytes > pool(session->pool).plan->max_client_output) cut_off(*session);
+  if (held - join.held_bytes > pool(session->pool).plan->limits.max_client_output)
+    cut_off(*session);
 }
 
 void Relay::finish_join(Join& join) {

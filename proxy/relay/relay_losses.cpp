@@ -36,14 +36,14 @@ void Relay::drop_link(Link& link, LinkLoss loss) {
   const bool was_ahead_of_need =
       !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};
   if (was_ahead_of_need) {
-    link.set_not_before(now_ + backend.rules().backoff_max);
+    link.set_not_before(now_ + backend.limits().reconnect_backoff_max);
   } else if (!wanted) {
     ++(served ? backend.counters.connections_lost : backend.counters.connect_failures);
     // Healthy servers close connections, too (idle time-outs, CLIENT KILL). A pause is needed only
     // if the next connection may end as quickly.
     const base::Duration age = now_ - link.since();
-    const bool was_useful =
-        loss == LinkLoss::kClosed && (link.has_answered() || age >= backend.rules().backoff);
+    const bool was_useful = loss == LinkLoss::kClosed &&
+                            (link.has_answered() || age >= backend.limits().reconnect_backoff);
     if (!served || (age < kYoungLink && !was_useful)) backend.on_failure(link, now_, random_);
     const auto kind = backend.down() && !was_down ? LinkEvent::Kind::kDown
                       : served                    ? LinkEvent::Kind::kLost
@@ -75,7 +75,7 @@ void Relay::drop_link(Link& link, LinkLoss loss) {
     // Backend::forget_closed() has the last word once the io layer is done with it.
   } else if (!again.empty()) {
     requeue(link, again, bytes);
-  } else if (backend.available() && backend.rules().preconnect && now_ >= link.not_before()) {
+  } else if (backend.available() && backend.limits().preconnect && now_ >= link.not_before()) {
     open_link(link);
   }
 
@@ -119,7 +119,7 @@ void Relay::refuse_waiters(Backend& backend) {
 }
 
 void Relay::expire_deferred(Backend& backend) {
-  const base::Duration timeout = backend.rules().side_wait();
+  const base::Duration timeout = backend.limits().side_wait();
   auto& deferred = backend.deferred();
   while (!deferred.empty()) {
     const Pending pending = deferred.front().pending;
@@ -296,13 +296,13 @@ void Relay::end_request(Backend& backend, const Pending& pending, RequestEnd end
 // --- time-outs ---
 
 void Relay::expire_link(Backend& backend, Link& link) {
-  const auto& rules = backend.rules();
+  const auto& limits = backend.limits();
   auto& pendings = link.pendings();
   if (link.state() == LinkState::kConnecting || link.state() == LinkState::kHandshake) {
     // A busy server's host accepts the connection, and the greeting waits as a command does.
     base::Instant deadline = link.state() == LinkState::kConnecting
-                                 ? link.since() + rules.connect_timeout
-                                 : std::max(link.since(), link.heard()) + rules.busy_timeout;
+                                 ? link.since() + limits.connect_timeout
+                                 : std::max(link.since(), link.heard()) + limits.busy_timeout;
     if (!pendings.empty() && pendings.front().arrival != base::kNever) {
       deadline = std::min(deadline, deadline_of(pendings.front(), link));
     }
@@ -310,7 +310,7 @@ void Relay::expire_link(Backend& backend, Link& link) {
     return note_deadline(deadline);
   }
   if (waits_for_client(link)) {
-    if (rules.request_timeout == base::Duration::zero()) return;  // reclaim_lent() has a limit
+    if (limits.request_timeout == base::Duration::zero()) return;  // reclaim_lent() has a limit
     const base::Instant deadline = deadline_of(pendings.front(), link);
     if (deadline <= now_)
       return drop_link(link, LinkLoss::kUnwanted);  // no failure of the server's

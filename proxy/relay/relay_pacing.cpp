@@ -38,7 +38,7 @@ void Relay::decide_on_reading(Session& session) {
     wants = session.backlog_bytes() <= limits::kOutputHighWater;
   } else if (!wants && (session.wait == Wait::kBlocked || session.is_output_full())) {
     const bool is_near_bound =
-        session.held_bytes() > pool(session.pool).plan->max_client_output / 2;
+        session.held_bytes() > pool(session.pool).plan->limits.max_client_output / 2;
     wants = !is_near_bound || session.backlog == nullptr || !session.pacing.pauses(now_);
     if (!wants) {
       next_pause_check_ = std::min(next_pause_check_, now_ + kStallCheck);
@@ -79,20 +79,20 @@ void Relay::consume_with_care(Session& session, const char* begin, const char* e
 
 void Relay::after_fill_of_waiting(Session& session, size_t count, bool last) {
   const PoolPlan& plan = *pool(session.pool).plan;
-  session.pacing.on_piece(count, last, plan.max_client_output, plan.max_pipeline);
+  session.pacing.on_piece(count, last, plan.limits.max_client_output, plan.limits.max_pipeline);
   pace(session);
 }
 
 void Relay::note_large_value(Session& session, uint64_t size) {
   const PoolPlan& plan = *pool(session.pool).plan;
-  session.pacing.on_value(size, plan.max_client_output, plan.max_pipeline);
+  session.pacing.on_value(size, plan.limits.max_client_output, plan.limits.max_pipeline);
 }
 
 // Enforces the bound, and restarts everything that the session has room for again.
 void Relay::pace(Session& session) {
   // During CLIENT PAUSE a client is not read any more long before that.
   if (session.wait != Wait::kPaused &&
-      session.held_bytes() > pool(session.pool).plan->max_client_output) {
+      session.held_bytes() > pool(session.pool).plan->limits.max_client_output) {
     cut_off(session);
   }
   if (session.dead) return;
@@ -107,7 +107,8 @@ void Relay::pace(Session& session) {
 // The window comes too late where large replies follow many small ones. Returns false if the reply
 // has to be held.
 bool Relay::postpone(link::Link& link, const link::Pending& pending, Session& session) {
-  const size_t most = session.pacing.high_water() + pool(session.pool).plan->max_client_output / 4;
+  const size_t most =
+      session.pacing.high_water() + pool(session.pool).plan->limits.max_client_output / 4;
   if (session.output.size() + session.slots.held_bytes() <= most) return false;
   if (pending.is_write || pending.is_retry || session.has_write_after(pending.slot)) return false;
   if (session.is_blocked() || session.wait == Wait::kQuestion || session.wait == Wait::kLogin) {
@@ -207,7 +208,7 @@ bool Relay::reclaim(Session& holder, link::Link& lent, bool is_needed) {
   const base::Duration stalled = now_ - (is_unread ? lent.progress() : holder.last_input);
   if (!is_needed && stalled < kStallWhenNotNeeded) return false;
   const bool cannot_fit = lent.in_large_reply() && lent.announced() != SIZE_MAX &&
-                          lent.announced() > pool(holder.pool).plan->max_client_output;
+                          lent.announced() > pool(holder.pool).plan->limits.max_client_output;
   if (is_unread && !holder.buffers_lent && !cannot_fit) {
     holder.buffers_lent = true;
     update_flow(holder, lent);

@@ -179,7 +179,7 @@ bool Relay::send_again(Session& session, Backend& backend, Pending pending, base
 }
 
 void Relay::hold_request(Session& session, HeldRequest held) {
-  const base::Duration limit = backends_[held.backend]->rules().wait_limit();
+  const base::Duration limit = backends_[held.backend]->limits().wait_limit();
   const size_t size = held.bytes.size();
   const uint16_t tick = tick_of(now_);
   if (held.pending.opcode == 0) held.pending.opcode = tick;  // since when

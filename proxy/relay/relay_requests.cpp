@@ -66,7 +66,7 @@ Relay::Pick Relay::pick_link_with_care(Session& session, link::Backend& backend,
                        "a command was refused: none was free in time");
           return Pick::kUnavailable;
         }
-        session.side_deadline = now_ + backend.rules().side_wait();
+        session.side_deadline = now_ + backend.limits().side_wait();
         check_stalls_soon();
         backend.side_waiters().push_back(session.id);
         return wait(Wait::kSideLink);
@@ -145,7 +145,7 @@ void Relay::wait_to_open(Session& session, link::Backend& backend) {
 }
 
 std::string Relay::all_lent(const link::Backend& backend) {
-  return "all " + std::to_string(backend.rules().pinned_connections) +
+  return "all " + std::to_string(backend.limits().pinned_connections) +
          " pinned_connections to backend " + backend.label() + " are in use";
 }
 

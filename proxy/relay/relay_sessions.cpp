@@ -14,9 +14,9 @@ Session& Relay::open_session(cluster::PoolId pool_id, uint64_t client_id, base::
   Session& session = sessions_.emplace(
       pool_id, redis ? link::Flavor::kResp2 : link::Flavor::kMemcachedText, client_id, now);
   session.last_input = now;
-  session.replicated = runtime.plan->replicated;
-  session.pacing.limit_window(runtime.plan->max_pipeline);
-  if (session.replicated) session.pacing.begin_carefully();
+  session.consistency = runtime.plan->consistency;
+  session.pacing.limit_window(runtime.plan->limits.max_pipeline);
+  if (session.versioned()) session.pacing.begin_carefully();
   if (redis) {
     redis_->begin(session);
   } else {
@@ -174,7 +174,7 @@ size_t Relay::consume_large(Session& session, const char* begin, const char* end
       break;
     case Sink::kHold:
       large.held.append(begin, part.passed_on);
-      if (large.held_bytes() > pool(session.pool).plan->max_split) {
+      if (large.held_bytes() > pool(session.pool).plan->limits.max_split) {
         dialect_of(session).refuse_held(session);
         large.sink = Sink::kNowhere;
         base::release(large.held);
@@ -335,7 +335,7 @@ void Relay::on_client_closed(Session& session, base::Instant now) {
   }
   if (has_work_left(session) && leavers_.size() < limits::kLeavers) {
     session.wants_close = true;
-    const base::Duration timeout = runtime.plan->request_timeout;
+    const base::Duration timeout = runtime.plan->limits.request_timeout;
     const base::Instant until = now_ + (timeout > base::Duration::zero() ? timeout : kLongestLeave);
     leavers_.push_back({.session = session.id, .until = until});
     note_deadline(until);
@@ -410,7 +410,8 @@ void Relay::forget(Session& session) {
 void Relay::cut_off(Session& session) {
   if (session.dead) return;
   ++pool(session.pool).counters.clients_cut_off;
-  if (session.held_bytes() + session.joined_bytes > pool(session.pool).plan->max_client_output) {
+  if (session.held_bytes() + session.joined_bytes >
+      pool(session.pool).plan->limits.max_client_output) {
     report_limit(session, link::ClientLimit::kMaxClientOutput,
                  "it was closed: too many bytes of commands and replies were held for it");
   }
@@ -605,7 +606,7 @@ char Relay::type_of_push(const Session& session, std::string_view message) {
 
 void Relay::check_subscriber_output(Session& session) {
   const size_t unsent = session.output.size() + session.slots.held_bytes();
-  const size_t most_for_any = pool(session.pool).plan->max_client_output;
+  const size_t most_for_any = pool(session.pool).plan->limits.max_client_output;
   // Who only tracks keys reads them, too: most of it are replies.
   if (!session.is_subscribed() && session.monitor == nullptr) {
     if (unsent > most_for_any) cut_off(session);

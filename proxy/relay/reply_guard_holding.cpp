@@ -202,7 +202,7 @@ ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
     note_large_reply(link, held.bytes.size());
     if (may_go_aside && relay_.ask_again_aside(link, pending, *session)) {
       pending.kind = link::PendingKind::kDiscard;
-    } else if (held.bytes.size() <= relay_.pool_of(link).plan->max_client_output) {
+    } else if (held.bytes.size() <= relay_.pool_of(link).plan->limits.max_client_output) {
       return Outcome::kWait;
     } else if (session != nullptr) {
       relay_.cut_off(*session);

@@ -12,8 +12,10 @@
 #include <string>
 #include <vector>
 
+#include "backends/link/pool_limits.h"
 #include "backends/wire/acl.h"
 #include "consensus/base/time.h"
+#include "consensus/cluster/consistency.h"
 #include "consensus/cluster/placement.h"
 #include "consensus/cluster/replica_table.h"
 #include "consensus/cluster/topology.h"
@@ -44,8 +46,7 @@ struct PoolPlan {
   std::string name;
   cluster::Protocol protocol{};
   uint64_t epoch{};  ///< the group's: grows with every change of the ring
-  bool replicated = false;
-  uint32_t sweep_rate = 0;  ///< keys a second and worker, that a sweep looks at
+  cluster::Consistency consistency{};
   /// Where its keys live, and whose they are; nullptr: not replicated, or not known yet.
   std::shared_ptr<const cluster::ReplicaTable> replica_table;
   cluster::Placement placement;
@@ -55,22 +56,7 @@ struct PoolPlan {
   /// ejected.
   std::set<cluster::BackendId> holders;
 
-  base::Duration connect_timeout{};
-  base::Duration busy_timeout{};     ///< how long a backend may be silent; never zero
-  base::Duration request_timeout{};  ///< zero: none
-  base::Duration client_idle_timeout{};
-  base::Duration reconnect_backoff{};
-  base::Duration reconnect_backoff_max{};
-  base::Duration keepalive{};
-  uint32_t connections = 1;
-  uint32_t side_connections = 32;
-  uint32_t pinned_connections = 1024;
-  bool preconnect = true;
-  uint32_t max_clients = 10000;
-  uint32_t max_pipeline = 1024;
-  uint64_t max_value{};
-  uint64_t max_split{};
-  uint64_t max_client_output{};
+  link::PoolLimits limits;
   std::string password;                         ///< of clients; empty: none is asked for
   std::shared_ptr<const wire::AclUsers> users;  ///< nullptr: only the unlimited default
   bool operator_commands = false;               ///< memcached: clients may operate the backends
@@ -87,6 +73,7 @@ struct PoolPlan {
   /// By member: those that have a copy of what it has. Empty: nobody is known to.
   std::vector<std::vector<cluster::BackendId>> replicas;
 
+  bool versioned() const { return cluster::versioned(consistency); }
   /// Keys that have the same one may be named by one command.
   uint32_t group_of(std::string_view key, cluster::BackendId backend) const {
     return by_slot ? cluster::redis_cluster_slot(key) : backend;

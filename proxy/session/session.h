@@ -25,6 +25,7 @@
 #include "consensus/base/slab.h"
 #include "consensus/base/time.h"
 #include "consensus/base/version.h"
+#include "consensus/cluster/consistency.h"
 #include "proxy/session/blocked_command.h"
 #include "proxy/session/client_filter.h"
 #include "proxy/session/dump.h"
@@ -159,7 +160,7 @@ struct Session : link::Channel, Detours {
   bool counts_as_blocked = false;      ///< CLIENT LIST and INFO show the client as blocked
   bool closing = false;                ///< accepts no more commands; close after the last reply
   bool runnable = false;               ///< on the relay's list of sessions to resume
-  bool replicated = false;             ///< the pool is replicated: commands go to a coordinator
+  cluster::Consistency consistency{};  ///< the pool's mode
   bool reads_replicas = false;         ///< redis: the pool sends read-only commands to replicas
   bool dead = false;                   ///< about to be closed; receives no more output
   uint16_t database = 0;               ///< redis: SELECTed
@@ -228,12 +229,13 @@ struct Session : link::Channel, Detours {
     return is_subscribed() || tracking != nullptr || monitor != nullptr ||
            (subscriber != nullptr && subscriber->hears_of_keys);
   }
+  bool versioned() const { return cluster::versioned(consistency); }
   /// Returns true for a subscribed RESP2 client. Such a client may run few commands, because
   /// replies would look like messages.
   bool in_subscriber_mode() const { return is_subscribed() && flavor == link::Flavor::kResp2; }
   /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
   void restrict_commands() {
-    restricted = replicated || !authenticated || user != nullptr || transaction != nullptr ||
+    restricted = versioned() || !authenticated || user != nullptr || transaction != nullptr ||
                  in_subscriber_mode() || reads_replicas;
   }
   void note_lent() {

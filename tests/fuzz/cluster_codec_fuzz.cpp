@@ -26,7 +26,7 @@ const ClusterMap& one_of_everything() {
                     .backends = {{.name = "a", .address = "a:1", .zone = "x"},
                                  {.name = "b", .address = "b:1", .zone = "x"},
                                  {.name = "s", .address = "s:1", .spare = true}}});
-    must(DefinePool{.rules = {.name = "store", .consistency = Consistency::kAll, .replicas = 2},
+    must(DefinePool{.rules = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
                     .backends = {{.name = "a", .address = "a:2"}}});
     must(TakeLease{.nonce = {3, 3}, .ttl_ms = 1});
     must(EjectBackend{BackendSerial{1}, Cause::kEvidence, false, {MemberId{1}}});

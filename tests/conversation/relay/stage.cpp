@@ -102,37 +102,37 @@ bool Stage::understand(std::string_view line) {
 bool Stage::set_option(std::string_view name, std::string_view value) {
   const auto number = [value] { return base::parse_integer<uint32_t>(value).value_or(0); };
   if (name == "connections")
-    settings_.connections = number();
+    settings_.limits.connections = number();
   else if (name == "side_connections")
-    settings_.side_connections = number();
+    settings_.limits.side_connections = number();
   else if (name == "pinned_connections")
-    settings_.pinned_connections = number();
+    settings_.limits.pinned_connections = number();
   else if (name == "connect_timeout")
-    settings_.connect_timeout = duration_of(value);
+    settings_.limits.connect_timeout = duration_of(value);
   else if (name == "busy_timeout")
-    settings_.busy_timeout = duration_of(value);
+    settings_.limits.busy_timeout = duration_of(value);
   else if (name == "request_timeout")
-    settings_.request_timeout = duration_of(value);
+    settings_.limits.request_timeout = duration_of(value);
   else if (name == "backoff")
-    settings_.reconnect_backoff = duration_of(value);
+    settings_.limits.reconnect_backoff = duration_of(value);
   else if (name == "backoff_max")
-    settings_.reconnect_backoff_max = duration_of(value);
+    settings_.limits.reconnect_backoff_max = duration_of(value);
   else if (name == "idle")
-    settings_.client_idle_timeout = duration_of(value);
+    settings_.limits.client_idle_timeout = duration_of(value);
   else if (name == "preconnect")
-    settings_.preconnect = value == "yes";
+    settings_.limits.preconnect = value == "yes";
   else if (name == "close_on_failure")
     settings_.closes_on_failure = value == "yes";
   else if (name == "max_pipeline")
-    settings_.max_pipeline = number();
+    settings_.limits.max_pipeline = number();
   else if (name == "max_clients")
-    settings_.max_clients = number();
+    settings_.limits.max_clients = number();
   else if (name == "max_value")
-    settings_.max_value = number();
+    settings_.limits.max_value = number();
   else if (name == "max_split")
-    settings_.max_split = number();
+    settings_.limits.max_split = number();
   else if (name == "max_client_output")
-    settings_.max_client_output = number();
+    settings_.limits.max_client_output = number();
   else if (name == "password")
     settings_.password = value;
   else if (name == "follows")
@@ -369,7 +369,7 @@ std::string Stage::name_for(const Socket& socket) const {
       if (!is_used(name)) return name;
     }
   }
-  for (uint32_t place = 1; place < settings_.connections; ++place) {
+  for (uint32_t place = 1; place < settings_.limits.connections; ++place) {
     if (&loop_->relay().backend(socket.backend)->main_link(link.flavor(), place) == &link) {
       base += ":" + std::to_string(place + 1);
       break;

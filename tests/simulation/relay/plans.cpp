@@ -1,7 +1,5 @@
 #include "tests/simulation/relay/plans.h"
 
-#include "consensus/base/limits.h"
-
 namespace quorate::simulation {
 
 using namespace std::chrono_literals;
@@ -10,14 +8,7 @@ relay::PoolPlan default_settings(cluster::Protocol protocol) {
   relay::PoolPlan plan;
   plan.name = "pool";
   plan.protocol = protocol;
-  plan.connect_timeout = 500ms;
-  plan.busy_timeout = 5s;
-  plan.request_timeout = 2s;
-  plan.reconnect_backoff = 50ms;
-  plan.reconnect_backoff_max = 2s;
-  plan.max_value = 512 * limits::kMiB;
-  plan.max_split = 64 * limits::kMiB;
-  plan.max_client_output = 64 * limits::kMiB;
+  plan.limits.request_timeout = 2s;
   return plan;
 }
 

@@ -61,7 +61,7 @@ void check_each_key(const Settings& before, Settings& after, Owner& owner,
   for (const Key<Owner>& key : keys_of<Owner>()) {
     const std::string full = path + std::string(key.name);
     INFO("key: " << full);
-    std::visit([&](auto member) { change(owner.*member); }, key.member);
+    std::visit([&](auto member) { change(field_of(owner, member)); }, key.member);
     const auto changes = diff(before, after);
     REQUIRE(!(after == before));
     if (std::is_same_v<Owner, BackendSettings> && key.name == "name") {

@@ -85,7 +85,7 @@ template <class Owner>
 void Draw::fill(Owner& owner) {
   for (const Key<Owner>& key : keys_of<Owner>()) {
     if (coin()) continue;
-    std::visit([&](auto member) { value(key.traits, owner.*member); }, key.member);
+    std::visit([&](auto member) { value(key.traits, field_of(owner, member)); }, key.member);
   }
 }
 
@@ -106,8 +106,8 @@ BackendSettings Draw::backend(const PoolSettings& pool, size_t index) {
   } else {
     backend.name += "-" + number;
   }
-  if (index == 1 || pool.replicated()) backend.spare = false;
-  if (pool.replicated()) backend.db = 0;
+  if (index == 1 || pool.versioned()) backend.spare = false;
+  if (pool.versioned()) backend.db = 0;
   backend.weight = std::min(backend.weight, cluster::max_weight(pool.distribution));
   if (pool.protocol == Protocol::kMemcached) backend.db = 0;
   if (backend.password.empty()) backend.user.clear();
@@ -127,7 +127,7 @@ void Draw::replicate(PoolSettings& pool) {
   pool.reads = Reads::kPrimary;
   pool.sentinel_name.clear();
   pool.close_on_failure = false;
-  pool.request_timeout = std::max<Duration>(pool.request_timeout, 1ms);
+  pool.limits.request_timeout = std::max<Duration>(pool.limits.request_timeout, 1ms);
 }
 
 PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
@@ -187,8 +187,9 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   const auto regular = std::ranges::count(pool.backends, false, &BackendSettings::spare);
   pool.min_up = std::min(pool.min_up, static_cast<uint32_t>(regular));
   if (pool.on_eject != OnEject::kKeep) pool.min_up = std::max(pool.min_up, 1u);
-  pool.keepalive = std::chrono::floor<std::chrono::seconds>(pool.keepalive);
-  pool.reconnect_backoff = std::min(pool.reconnect_backoff, pool.reconnect_backoff_max);
+  pool.limits.keepalive = std::chrono::floor<std::chrono::seconds>(pool.limits.keepalive);
+  pool.limits.reconnect_backoff =
+      std::min(pool.limits.reconnect_backoff, pool.limits.reconnect_backoff_max);
   pool.probe_timeout = std::min(pool.probe_timeout, pool.probe_interval);
   return pool;
 }

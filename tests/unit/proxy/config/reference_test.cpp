@@ -59,7 +59,8 @@ void check_defaults(const Table& table, const Owner& defaults, const Owner& stat
     INFO("key: " << key.name);
     CHECK(table.find(key.name) != nullptr);
     if (key.traits.required) continue;
-    std::visit([&](auto member) { CHECK(defaults.*member == stated.*member); }, key.member);
+    std::visit([&](auto member) { CHECK(field_of(defaults, member) == field_of(stated, member)); },
+               key.member);
   }
 }
 

@@ -15,7 +15,7 @@ template <class Owner, class Visit>
 void each_key(const Visit& visit) {
   const Owner defaults{};
   for (const Key<Owner>& key : keys_of<Owner>()) {
-    std::visit([&](auto member) { visit(key, defaults.*member); }, key.member);
+    std::visit([&](auto member) { visit(key, field_of(defaults, member)); }, key.member);
   }
 }
 

@@ -207,10 +207,10 @@ backends = ["127.0.0.1:1"]
 )");
   const auto plan = PlanBuilder().build(another, map_of(replicated));
   const relay::PoolPlan& pool = *plan->pools[0];
-  CHECK(pool.replicated);
+  CHECK(pool.versioned());
   REQUIRE(pool.replica_table != nullptr);
   CHECK_FALSE(pool.follows_servers);
-  CHECK(pool.request_timeout > base::Duration::zero());
+  CHECK(pool.limits.request_timeout > base::Duration::zero());
   CHECK_FALSE(differences(another, map_of(replicated)).empty());
 }
 

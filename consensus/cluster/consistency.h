@@ -1,0 +1,42 @@
+// Consistency: the mode in which a pool keeps copies of its keys. The configuration, the cluster
+// map, the serving plan and the sessions all use this one enumeration.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace quorate::cluster {
+
+/// The values are stored in the Raft log. The configuration accepts only kNone and kQuorum.
+enum class Consistency : uint8_t { kNone, kAsync, kAll, kQuorum, kByzantine };
+
+/// Returns true if the pool has slots, and a coordinator writes versions of each key to replicas.
+constexpr bool versioned(Consistency mode) { return mode >= Consistency::kQuorum; }
+
+/// Returns true if each shard has a primary whose followers copy it by the servers' own
+/// replication.
+constexpr bool has_followers(Consistency mode) {
+  return mode == Consistency::kAsync || mode == Consistency::kAll;
+}
+
+/// Returns true if a key has more than one copy, by either method.
+constexpr bool keeps_copies(Consistency mode) { return versioned(mode) || has_followers(mode); }
+
+constexpr const char* to_string(Consistency mode) {
+  switch (mode) {
+    case Consistency::kNone: return "none";
+    case Consistency::kAsync: return "async";
+    case Consistency::kAll: return "all";
+    case Consistency::kQuorum: return "quorum";
+    case Consistency::kByzantine: return "byzantine";
+  }
+  return "?";
+}
+
+/// Returns the words for a pool in an error reply: pool 'store', whose consistency is "quorum"
+inline std::string describe_pool(std::string_view name, Consistency mode) {
+  return "pool '" + std::string(name) + "', whose consistency is \"" + to_string(mode) + '"';
+}
+
+}  // namespace quorate::cluster
