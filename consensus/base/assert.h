@@ -1,5 +1,5 @@
-// ASSERT: always on, in every build. For bugs only: bytes from a socket, a file or an operator are
-// validated, and answered with a Result, before they can reach an assertion.
+// ASSERT is enabled in every build and is for bugs only. Input from a socket, a file or an operator
+// is validated, and rejected with a Result, before it can reach an assertion.
 #pragma once
 
 namespace quorate::base {

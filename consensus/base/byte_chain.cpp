@@ -7,7 +7,7 @@ namespace quorate::base {
 
 namespace {
 
-// Below this a spliced chain is copied: one iovec less is worth more than the copy.
+// splice() copies a chain shorter than this: the copy costs less than one more iovec.
 constexpr size_t kCopyBelow = 1024;
 
 }  // namespace
@@ -51,7 +51,8 @@ void ByteChain::append_slowly(ChunkPool& pool, const char* bytes, size_t count) 
 void ByteChain::append_in_parts(ChunkPool& pool, const char* bytes, size_t count) {
   while (count > 0) {
     if (tail_ == nullptr || tail_->space() == 0) {
-      // The class that holds what is coming, and at least the next one up from the last chunk.
+      // Choose a size class that fits the new bytes and is larger than the last chunk's, if
+      // possible.
       uint32_t size_class = tail_ == nullptr ? 0 : std::min<uint32_t>(tail_->size_class + 1, 2);
       while (size_class < 2 && ChunkPool::kChunkBytes[size_class] - sizeof(Chunk) < count) {
         ++size_class;
@@ -88,7 +89,7 @@ void ByteChain::consume_in_parts(ChunkPool& pool, size_t count) {
   ASSERT(count <= size_);
   size_ -= count;
   while (count > 0) {
-    // A chain of `size_` bytes has a chunk for each of them, which the analyzer cannot know.
+    // The analyzer cannot know that a chain with `size_` > 0 has a chunk.
     // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage)
     const uint32_t part = static_cast<uint32_t>(std::min<size_t>(count, head_->size()));
     head_->begin += part;

@@ -1,11 +1,10 @@
-// ByteChain: bytes on their way out, as a chain of chunks with an offset at the front.
+// ByteChain: an output buffer, made of a chain of chunks with an offset at the front.
 //
-// What is appended is copied once; what has left is dropped from the front without moving the rest,
-// so a reply of 100 MB taken 4 KiB at a time stays linear. Chunks come from a ChunkPool of one
-// worker and go back to it as soon as they are empty: an idle connection owns none. Chunks grow
-// with the chain (256 B, 2 KiB, 16 KiB), so that ten thousand short replies touch little memory and
-// a long one is written with few iovecs. Not thread-safe: a pool and its chains belong to one
-// worker.
+// Appended bytes are copied once. Sent bytes are dropped from the front without moving the rest, so
+// sending 100 MB in steps of 4 KiB takes linear time. Chunks come from a worker's ChunkPool and
+// return to the pool as soon as they are empty: an idle connection owns no chunk. Chunks grow with
+// the chain (256 B, 2 KiB, 16 KiB), so that many short replies touch little memory and a long reply
+// needs few iovecs. A pool and its chains belong to one worker and are not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -25,7 +24,7 @@ struct Chunk {
   Chunk* next;
   uint32_t begin;     // first byte still in the chain
   uint32_t end;       // first free byte
-  uint32_t capacity;  // of data()
+  uint32_t capacity;  // size of data()
   uint32_t size_class;
 
   char* data() { return reinterpret_cast<char*>(this + 1); }
@@ -37,7 +36,7 @@ struct Chunk {
 class ChunkPool {
  public:
   static constexpr std::array<uint32_t, 3> kChunkBytes = {256, 2048, 16384};
-  /// Free bytes kept for the next burst; what comes back above this goes to the allocator.
+  /// Free bytes kept for the next burst. Chunks beyond this amount return to the allocator.
   static constexpr size_t kKeptBytes = 8u << 20;
 
   ChunkPool() = default;
@@ -65,7 +64,7 @@ class ChunkPool {
     free_bytes_ += bytes;
   }
 
-  /// Bytes of chunks that are in some chain now.
+  /// Returns the total size of the chunks that belong to a chain.
   size_t bytes_in_use() const { return allocated_bytes_ - free_bytes_; }
 
  private:
@@ -93,7 +92,7 @@ class ByteChain {
     size_ = std::exchange(other.size_, 0);
     return *this;
   }
-  /// REQUIRES: cleared. A chain does not know its pool.
+  /// REQUIRES: the chain has been cleared, because a chain does not know its pool.
   ~ByteChain() { ASSERT(head_ == nullptr); }
 
   size_t size() const { return size_; }
@@ -113,12 +112,12 @@ class ByteChain {
   }
   void append(ChunkPool& pool, std::string_view bytes) { append(pool, bytes.data(), bytes.size()); }
 
-  /// Moves all of `other` behind this chain: small ones are copied, long ones linked.
+  /// Moves all of `other` to the end of this chain. Copies a short chain and links a long chain.
   void splice(ChunkPool& pool, ByteChain& other);
 
   /// Drops `count` bytes from the front. REQUIRES: count <= size().
   void consume(ChunkPool& pool, size_t count) {
-    if (count == size_ && head_ == tail_) [[likely]] {  // one chunk, and all of it
+    if (count == size_ && head_ == tail_) [[likely]] {  // exactly one whole chunk
       if (head_ == nullptr) return;
       pool.give_back(head_);
       head_ = tail_ = nullptr;
@@ -130,10 +129,10 @@ class ByteChain {
 
   void clear(ChunkPool& pool) { consume(pool, size_); }
 
-  /// The bytes [offset, offset + count), copied to `target`. REQUIRES: they are in the chain.
+  /// Copies the bytes [offset, offset + count) to `target`. REQUIRES: the chain has that range.
   void copy_out(size_t offset, size_t count, char* target) const;
 
-  /// The bytes [offset, offset + count) of this chain, appended to `target`.
+  /// Appends the bytes [offset, offset + count) of this chain to `target`.
   void append_range_to(ChunkPool& pool, size_t offset, size_t count, ByteChain& target) const;
 
  private:

@@ -1,7 +1,7 @@
 // Carry: the bytes of an unfinished frame, between two reads of one connection.
 //
-// All connections of a worker are read into one buffer; only what stays is copied here, and on the
-// next read put back in front of the new bytes. Owns no memory while empty.
+// A worker reads all its connections into one buffer. Only unparsed bytes are copied here; the next
+// read puts them back in front of the new bytes. An empty Carry owns no memory.
 #pragma once
 
 #include <cstdlib>
@@ -25,8 +25,8 @@ class Carry {
   size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
 
-  /// The beginning of all: what is kept, copied right in front of the bytes that came next. The
-  /// buffer that all are read into has that much room there (io::ReadBuffer).
+  /// Returns the start of the joined input, after copying the kept bytes directly in front of
+  /// `bytes`. The shared read buffer reserves room for that copy (io::ReadBuffer).
   const char* put_before(const char* bytes) const {
     if (size_ == 0) [[likely]]
       return bytes;
@@ -36,7 +36,7 @@ class Carry {
     return begin;
   }
 
-  /// Keeps a copy of [bytes, bytes + count); they may lie in this carry.
+  /// Keeps a copy of [bytes, bytes + count). The range may lie inside this carry.
   void keep(const char* bytes, size_t count) {
     if (count == 0) return release();
     if (count > capacity_) {

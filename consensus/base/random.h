@@ -1,5 +1,5 @@
 // Seeded randomness as an argument (xoshiro256**, Blackman and Vigna 2018; seeded by splitmix64).
-// The same seed gives the same numbers on every compiler, which std::*_distribution does not.
+// Unlike std::*_distribution, this class gives the same numbers for a seed on every compiler.
 #pragma once
 
 #include <array>
@@ -34,7 +34,7 @@ class Random {
     return result;
   }
 
-  /// Uniform in [0, bound). REQUIRES: bound > 0.
+  /// Returns a uniform number in [0, bound). REQUIRES: bound > 0.
   uint64_t below(uint64_t bound) {
     ASSERT(bound > 0);
     const uint64_t limit = bound * (UINT64_MAX / bound);
@@ -43,13 +43,13 @@ class Random {
     return drawn % bound;
   }
 
-  /// Uniform in [low, high]. REQUIRES: low <= high.
+  /// Returns a uniform number in [low, high]. REQUIRES: low <= high.
   int64_t between(int64_t low, int64_t high) {
     ASSERT(low <= high);
     return low + static_cast<int64_t>(below(static_cast<uint64_t>(high - low) + 1));
   }
 
-  /// True with the given probability, in parts per million.
+  /// Returns true with the given probability, in parts per million.
   bool chance_ppm(uint32_t parts) { return below(1'000'000) < parts; }
 
  private:

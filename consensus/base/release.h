@@ -1,5 +1,5 @@
-// release(): gives back the memory of what is used again and again. An assignment does not: a
-// std::string (of libstdc++) that an empty one is assigned to keeps all of its capacity.
+// release() empties a reusable object and frees its memory. Assigning an empty object is not
+// enough: a std::string of libstdc++ keeps its capacity.
 #pragma once
 
 #include <utility>

@@ -1,4 +1,4 @@
-// Result<T, E>: the value of something that may be expected to fail, or why it failed.
+// Result<T, E>: the value or the error of an operation that can fail in normal use.
 // Bugs are ASSERTed; exceptions stay at the edges, in the libraries that throw them.
 #pragma once
 

@@ -1,5 +1,5 @@
-// RingBuffer: a first-in first-out queue in one block whose size is a power of two. It grows by
-// doubling and never shrinks on its own; the owner bounds it. For trivially copyable entries.
+// RingBuffer: a FIFO queue of trivially copyable entries, in one block whose size is a power of
+// two. The block grows by doubling and never shrinks; the owner must limit the queue's length.
 #pragma once
 
 #include <bit>
@@ -23,7 +23,7 @@ class RingBuffer {
   T& front() { return slots_[head_ & mask_]; }
   const T& front() const { return slots_[head_ & mask_]; }
   T& back() { return slots_[(tail_ - 1) & mask_]; }
-  /// The entry `index` places behind the front. REQUIRES: index < size().
+  /// Returns the entry `index` places behind the front. REQUIRES: index < size().
   T& operator[](uint32_t index) { return slots_[(head_ + index) & mask_]; }
   const T& operator[](uint32_t index) const { return slots_[(head_ + index) & mask_]; }
 
@@ -32,7 +32,7 @@ class RingBuffer {
     slot = entry;
     return slot;
   }
-  /// An entry that the caller fills in where it lies: it holds anything.
+  /// Returns a new, uninitialized entry at the back, for the caller to fill in.
   [[gnu::always_inline]] T& push_blank() {
     if (size() == capacity_) [[unlikely]]
       grow();

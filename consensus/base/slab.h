@@ -1,8 +1,8 @@
-// Slab: objects found by an id that is never reused. A late answer names an id; if its object is
-// gone it finds nothing and is dropped, so nobody keeps a pointer across a turn of the loop.
+// Slab: objects found by an id that is never reused. Callers keep ids, not pointers, across turns
+// of the event loop. A late reply whose object is gone finds nothing and is dropped.
 //
-// An id is 32 bits of place and 32 bits of generation; a place is used again, its generation is not
-// (until it wraps after 2^32 uses of one place). Objects do not move.
+// An id has 32 bits of place and 32 bits of generation. Each reuse of a place gets a new generation
+// (which wraps after 2^32 uses). Objects never move.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ namespace quorate::base {
 
 struct SlabId {
   uint32_t place = 0;
-  uint32_t generation = 0;  // 0 names nothing
+  uint32_t generation = 0;  // 0 means no object
   bool operator==(const SlabId&) const = default;
 };
 

@@ -33,7 +33,7 @@ constexpr bool is_digit(char c) { return c >= '0' && c <= '9'; }
 constexpr bool is_name_character(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || is_digit(c) || c == '_' || c == '-';
 }
-/// As isspace() in the C locale.
+/// Works like isspace() in the C locale.
 constexpr bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
 template <std::integral T>
@@ -42,7 +42,7 @@ void append_number(std::string& out, T value, int base = 10) {
   out.append(digits, std::to_chars(digits, digits + sizeof digits, value, base).ptr);
 }
 
-/// The whole of `text` as a decimal number: no sign but '-', no blanks, no overflow; else nothing.
+/// Returns all of `text` as a decimal number, or nullopt. Rejects '+', blanks and overflow.
 template <std::integral T>
 std::optional<T> parse_integer(std::string_view text) {
   T value{};

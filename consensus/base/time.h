@@ -1,5 +1,5 @@
-// Time as an argument. There is deliberately no now() here: whoever decides is told the time, so
-// that the same decisions replay under the simulator. Only */io/ reads a clock.
+// Time as an argument. This file has no now() on purpose: code that makes decisions receives the
+// time from its caller, so that the simulator can replay the decisions. Only */io/ reads a clock.
 #pragma once
 
 #include <chrono>
@@ -23,7 +23,7 @@ using Instant = MonotonicTime::time_point;
 /// "No deadline": later than every deadline.
 inline constexpr Instant kNever = Instant::max();
 
-/// Wall-clock time since the Unix epoch, for what clients ask about (TIME); decides nothing.
+/// Wall-clock time since the Unix epoch, for replies such as TIME. No decision depends on it.
 using WallTime = std::chrono::microseconds;
 
 }  // namespace quorate::base

@@ -1,12 +1,12 @@
-// Version: which of two states of a replicated key is the newer one, and who may write it.
+// Versions order the states of a replicated key, and terms determine which session may write.
 //
 //   Term     (T, S): T = configuration of the slot * 2^16 + bump, S = the session that owns it.
-//            What a slot's fence in a backend holds; one session has it, and no other ever.
+//            A slot's fence in a backend holds a term. No two sessions share a term.
 //   Version  (T, S, C): C is counted by the owner, so that no version is ever given to two values.
 //
-// Ordered field by field: a newer configuration outranks everything of an older one. As text, in
-// fences and metas, "T:S" and "T:S:C" in decimal. T and C have 48 bits: a server's Lua keeps
-// numbers as doubles, which are exact up to 2^53.
+// Both compare field by field, so a newer configuration outranks everything in an older
+// configuration. Fences and metas hold them as decimal text, "T:S" and "T:S:C". T and C have 48
+// bits because a server's Lua stores numbers as doubles, which are exact up to 2^53.
 #pragma once
 
 #include <charconv>
@@ -37,7 +37,7 @@ struct Version {
   Term term;
   uint64_t counter = 0;  ///< 48 bits
 
-  /// Whether it stands for "nothing was ever there".
+  /// Returns true for the version of a key that was never written.
   constexpr bool is_zero() const { return *this == Version{}; }
   auto operator<=>(const Version&) const = default;  // NOLINT(modernize-use-nullptr)
 };
@@ -68,7 +68,7 @@ inline std::string to_string(const Version& version) {
   return {text, write_text(text, version)};
 }
 
-/// Exactly "T:S", within the bounds above; else nothing.
+/// Returns nullopt unless `text` is exactly "T:S" and within the bounds above.
 inline std::optional<Term> parse_term(std::string_view text) {
   const size_t colon = text.find(':');
   if (colon == std::string_view::npos) return std::nullopt;
@@ -78,7 +78,7 @@ inline std::optional<Term> parse_term(std::string_view text) {
   return Term{*number, *session};
 }
 
-/// Exactly "T:S:C", within the bounds above; else nothing.
+/// Returns nullopt unless `text` is exactly "T:S:C" and within the bounds above.
 inline std::optional<Version> parse_version(std::string_view text) {
   const size_t colon = text.rfind(':');
   if (colon == std::string_view::npos) return std::nullopt;

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "consensus/base/decode_error.h"
 #include "consensus/base/result.h"
 #include "consensus/cluster/cluster_change.h"
 
@@ -15,13 +16,7 @@ namespace quorate::cluster {
 inline constexpr uint16_t kChangeVersion = 1;
 inline constexpr uint16_t kMapVersion = 3;
 
-enum class DecodeError : uint8_t {
-  kTruncated,       ///< it ends too early, or bytes are left over
-  kUnknownVersion,  ///< of a newer program, or of none
-  kUnknownKind,     ///< a change that this program does not know
-  kMalformed,       ///< a value that cannot be
-};
-const char* to_string(DecodeError error);
+using base::DecodeError;
 
 std::string encode(const Change& change);
 base::Result<Change, DecodeError> decode_change(std::string_view bytes);

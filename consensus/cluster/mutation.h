@@ -1,6 +1,4 @@
-// Planted faults of the cluster map, to show that the tests would notice; see
-// consensus/raft/mutation.h. The numbers go on where Raft's end, as one variable of the environment
-// chooses among all.
+// Planted faults of the cluster map; see consensus/base/mutation.h.
 #pragma once
 
 #include "consensus/raft/mutation.h"
@@ -20,12 +18,6 @@ enum class Mutation : uint8_t {
   kEnd,
 };
 
-#ifdef QUORATE_MUTATIONS
-inline bool mutated(Mutation mutation) {
-  return static_cast<int>(raft::planted) == static_cast<int>(mutation);
-}
-#else
-constexpr bool mutated(Mutation) { return false; }
-#endif
+using base::mutated;
 
 }  // namespace quorate::cluster

@@ -22,9 +22,8 @@ void Group::State::take_committed(raft::Output& output) {
 void Group::State::restore(const raft::Snapshot& snapshot) {
   auto map = cluster::decode_map(snapshot.state);
   if (!map || map.value().index != snapshot.head.index) {
-    fatal_ =
-        std::string("the snapshot at index ") + std::to_string(snapshot.head.index) +
-        " cannot be read: " + (map ? "it is of another index" : cluster::to_string(map.error()));
+    fatal_ = std::string("the snapshot at index ") + std::to_string(snapshot.head.index) +
+             " cannot be read: " + (map ? "it is of another index" : to_string(map.error()));
     return;
   }
   map_ = std::move(map).value();
@@ -58,8 +57,8 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
   if (!change) {
     if (mutated(Mutation::kSkipUnknownChange)) return;
     fatal_ = "entry " + std::to_string(entry.index) +
-             " is committed and cannot be applied by this program (" +
-             cluster::to_string(change.error()) + "): it takes a newer one";
+             " is committed and cannot be applied by this program (" + to_string(change.error()) +
+             "): it takes a newer one";
     return;
   }
   const std::string text = cluster::describe(map_, change.value());

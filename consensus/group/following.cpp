@@ -191,7 +191,7 @@ bool Follower::State::apply(const FeedEntry& entry) {
   watch_map();
   upgrade_needed_ = true;
   note(EventKind::kUpgradeNeeded, "change " + std::to_string(entry.index) + " is not known here (" +
-                                      cluster::to_string(change.error()) +
+                                      to_string(change.error()) +
                                       "): this proxy serves on with the map before it");
   leave("it takes a newer program");
   return false;

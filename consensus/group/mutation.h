@@ -1,5 +1,4 @@
-// Planted faults of this layer, to show that the tests would notice; see consensus/raft/mutation.h.
-// The numbers go on where the cluster map's end.
+// Planted faults of the group; see consensus/base/mutation.h.
 #pragma once
 
 #include "consensus/cluster/mutation.h"
@@ -25,12 +24,6 @@ enum class Mutation : uint8_t {
   kEnd,
 };
 
-#ifdef QUORATE_MUTATIONS
-inline bool mutated(Mutation mutation) {
-  return static_cast<int>(raft::planted) == static_cast<int>(mutation);
-}
-#else
-constexpr bool mutated(Mutation) { return false; }
-#endif
+using base::mutated;
 
 }  // namespace quorate::group

@@ -2,367 +2,151 @@
 
 #include <memory>
 
+#include "consensus/base/fields.h"
+
 namespace quorate::raft {
 namespace {
 
-using base::Failure;
-using base::Result;
+using base::Is;
 
-// The kinds as they are written: numbers that are never given to anything else.
-enum class EntryKind : uint8_t { kNoop = 1, kCommand = 2, kConfiguration = 3 };
-enum class MessageKind : uint8_t {
-  kPreVote = 1,
-  kPreVoteResponse,
-  kRequestVote,
-  kRequestVoteResponse,
-  kAppendEntries,
-  kAppendEntriesResponse,
-  kAppendEntriesRefused,
-  kHeartbeat,
-  kHeartbeatResponse,
-  kInstallSnapshot,
-  kInstallSnapshotResponse,
-  kTimeoutNow,
-  kReadIndex,
-  kReadIndexResponse,
-  kStaleTerm,
-};
+struct Format {
+  using Reader = base::FieldReader<Format>;
+  using Writer = base::FieldWriter<Format>;
+  using Addresses = decltype(Configuration::addresses);
 
-/// Indexes and terms are added to; this keeps sums from wrapping.
-constexpr uint64_t kMaxNumber = uint64_t{1} << 62;
+  // The smallest encodings of list elements.
+  static constexpr size_t kIdBytes = 8;
+  static constexpr size_t kLearnerBytes = kIdBytes + 1;
+  static constexpr size_t kAddressBytes = kIdBytes + 4;
+  static constexpr size_t kEntryBytes = 8 + 4 + 1;
 
-void put_flag(std::string& out, bool value) { put<uint8_t>(out, value ? 1 : 0); }
+  // ---- Configurations.
 
-/// Reads fields, and remembers if one was a value that cannot be.
-class Fields {
- public:
-  explicit Fields(std::string_view bytes) : reader_(bytes) {}
-
-  uint64_t number() {
-    const auto value = reader_.get<uint64_t>();
-    if (value > kMaxNumber) malformed_ = true;
-    return value;
+  static void fields(auto& io, Is<MemberId> auto& m) { io.unbounded(m); }
+  static void fields(auto& io, Is<Learner> auto& m) { io(m.id, m.joining); }
+  static void fields(auto& io, Is<Configuration> auto& m) {
+    io.list(m.voters, kIdBytes);
+    io.list(m.old_voters, kIdBytes);
+    io.list(m.learners, kLearnerBytes);
+    io(m.addresses);
+    if constexpr (std::is_same_v<decltype(io), Reader&>) io.require(io.bad() || valid(m));
   }
-  template <class Number>
-  Number any() {
-    return reader_.get<Number>();
+  static void fields(Writer& io, Is<Addresses> auto& m) {
+    io(static_cast<uint32_t>(m.size()));
+    for (const auto& [id, address] : m) io(id, address);
   }
-  bool flag() {
-    const auto value = reader_.get<uint8_t>();
-    if (value > 1) malformed_ = true;
-    return value == 1;
-  }
-  std::string_view bytes() { return reader_.get_bytes(); }
-  MemberId member() { return MemberId{reader_.get<uint64_t>()}; }
-  void require(bool condition) { malformed_ |= !condition; }
-  /// How many things of at least `each` bytes follow; never more than there can be.
-  uint32_t count(size_t each) {
-    const auto value = reader_.get<uint32_t>();
-    if (value > reader_.left() / each) return malformed_ = true, 0;
-    return value;
-  }
-  void fail(DecodeError error) { error_ = error; }
-  bool bad() const { return malformed_ || reader_.failed() || error_; }
-
-  template <class T>
-  Result<T, DecodeError> end(T value) const {
-    if (error_) return Failure{*error_};
-    if (malformed_) return Failure{DecodeError::kMalformed};
-    if (!reader_.finished()) return Failure{DecodeError::kTruncated};
-    return value;
-  }
-
- private:
-  ByteReader reader_;
-  bool malformed_ = false;
-  std::optional<DecodeError> error_;
-};
-
-// ---- Configurations.
-
-void put_ids(std::string& out, const std::vector<MemberId>& ids) {
-  put(out, static_cast<uint32_t>(ids.size()));
-  for (const MemberId id : ids) put(out, number(id));
-}
-
-std::vector<MemberId> get_ids(Fields& in) {
-  std::vector<MemberId> ids(in.count(8));
-  for (MemberId& id : ids) id = in.member();
-  return ids;
-}
-
-Configuration get_configuration(Fields& in) {
-  Configuration c;
-  c.voters = get_ids(in);
-  c.old_voters = get_ids(in);
-  c.learners.resize(in.count(9));
-  for (Learner& learner : c.learners) {
-    learner.id = in.member();
-    learner.joining = in.flag();
-  }
-  const uint32_t addresses = in.count(12);
-  for (uint32_t i = 0; i < addresses; ++i) {
-    const MemberId id = in.member();
-    // Ascending and unique, so that equal configurations have equal bytes.
-    in.require(c.addresses.empty() || c.addresses.rbegin()->first < id);
-    c.addresses.emplace(id, in.bytes());
-  }
-  in.require(in.bad() || valid(c));
-  return c;
-}
-
-// ---- Entries.
-
-struct PutEntryData {
-  std::string& out;
-
-  void operator()(const Noop&) const { kind(EntryKind::kNoop); }
-  void operator()(const Command& command) const {
-    kind(EntryKind::kCommand);
-    out += command.bytes;
-  }
-  void operator()(const Configuration& configuration) const {
-    kind(EntryKind::kConfiguration);
-    encode(configuration, out);
-  }
-  void kind(EntryKind kind) const { put(out, static_cast<uint8_t>(kind)); }
-};
-
-void put_entry(std::string& out, const Entry& entry) {
-  put(out, entry.term);
-  const size_t length_at = out.size();
-  put<uint32_t>(out, 0);
-  encode(entry.data, out);
-  const auto length = static_cast<uint32_t>(out.size() - length_at - 4);
-  std::memcpy(out.data() + length_at, &length, sizeof length);
-}
-
-std::vector<EntryRef> get_entries(Fields& in, Index prev_index, Term prev_term, Term last_term) {
-  std::vector<EntryRef> entries;
-  const uint32_t count = in.count(13);
-  entries.reserve(count);
-  for (uint32_t i = 0; i < count && !in.bad(); ++i) {
-    const Term term = in.number();
-    in.require(term >= prev_term && term <= last_term && term > 0);
-    prev_term = term;
-    auto data = decode_entry_data(in.bytes());
-    if (!data) {
-      in.fail(data.error());
-      break;
+  static void fields(Reader& io, Is<Addresses> auto& m) {
+    for (uint32_t left = io.count(kAddressBytes); left > 0; --left) {
+      MemberId id{};
+      io(id);
+      // The ids must ascend, so that equal configurations have equal bytes.
+      io.require(m.empty() || m.rbegin()->first < id);
+      io(m[id]);
     }
-    entries.push_back(
-        std::make_shared<const Entry>(Entry{term, prev_index + 1 + i, std::move(data).value()}));
   }
-  return entries;
-}
 
-// ---- Messages.
+  // ---- Entries. A command has no length of its own: it takes the rest of its entry.
 
-struct PutMessage {
-  std::string& out;
+  static void fields(auto&, Is<Noop> auto&) {}
+  static void fields(Writer& io, Is<Command> auto& m) { io.out() += m.bytes; }
+  static void fields(Reader& io, Is<Command> auto& m) { m.bytes = io.rest(); }
 
-  void begin(MessageKind kind, Term term) const {
-    put(out, static_cast<uint8_t>(kind));
-    put(out, term);
+  static void entries(Writer& io, const AppendEntries& m) {
+    std::string& out = io.out();
+    io(static_cast<uint32_t>(m.entries.size()));
+    for (const EntryRef& entry : m.entries) {
+      io(entry->term, uint32_t{0});  // the length is filled in below
+      const size_t begin = out.size();
+      io(entry->data);
+      const auto length = static_cast<uint32_t>(out.size() - begin);
+      std::memcpy(out.data() + begin - sizeof length, &length, sizeof length);
+    }
   }
-  void operator()(const PreVote& m) const {
-    begin(MessageKind::kPreVote, m.term);
-    put(out, m.next_term);
-    put(out, m.last_log_index);
-    put(out, m.last_log_term);
+  static void entries(Reader& io, AppendEntries& m) {
+    const uint32_t count = io.count(kEntryBytes);
+    m.entries.reserve(count);
+    Term previous = m.prev_log_term;
+    for (uint32_t i = 0; i < count && !io.bad(); ++i) {
+      auto entry = std::make_shared<Entry>();
+      entry->index = m.prev_log_index + 1 + i;
+      io(entry->term);
+      io.require(entry->term > 0 && entry->term >= previous && entry->term <= m.term);
+      io.accept(entry->data, decode_entry_data(io.bytes()));
+      previous = entry->term;
+      m.entries.push_back(std::move(entry));
+    }
   }
-  void operator()(const PreVoteResponse& m) const {
-    begin(MessageKind::kPreVoteResponse, m.term);
-    put(out, m.next_term);
-    put_flag(out, m.granted);
+
+  // ---- Messages.
+
+  static void fields(auto& io, Is<PreVote> auto& m) {
+    io(m.term, m.next_term, m.last_log_index, m.last_log_term);
   }
-  void operator()(const RequestVote& m) const {
-    begin(MessageKind::kRequestVote, m.term);
-    put(out, m.last_log_index);
-    put(out, m.last_log_term);
-    put_flag(out, m.leadership_transfer);
+  static void fields(auto& io, Is<PreVoteResponse> auto& m) { io(m.term, m.next_term, m.granted); }
+  static void fields(auto& io, Is<RequestVote> auto& m) {
+    io(m.term, m.last_log_index, m.last_log_term, m.leadership_transfer);
   }
-  void operator()(const RequestVoteResponse& m) const {
-    begin(MessageKind::kRequestVoteResponse, m.term);
-    put_flag(out, m.granted);
+  static void fields(auto& io, Is<RequestVoteResponse> auto& m) { io(m.term, m.granted); }
+  static void fields(auto& io, Is<AppendEntries> auto& m) {
+    io(m.term, m.prev_log_index, m.prev_log_term, m.leader_commit);
+    io.require(m.prev_log_term <= m.term);
+    entries(io, m);
   }
-  void operator()(const AppendEntries& m) const {
-    begin(MessageKind::kAppendEntries, m.term);
-    put(out, m.prev_log_index);
-    put(out, m.prev_log_term);
-    put(out, m.leader_commit);
-    put(out, static_cast<uint32_t>(m.entries.size()));
-    for (const EntryRef& entry : m.entries) put_entry(out, *entry);
+  static void fields(auto& io, Is<AppendEntriesResponse> auto& m) { io(m.term, m.match_index); }
+  static void fields(auto& io, Is<AppendEntriesRefused> auto& m) {
+    io(m.term, m.prev_log_index, m.conflict_index, m.conflict_term);
   }
-  void operator()(const AppendEntriesResponse& m) const {
-    begin(MessageKind::kAppendEntriesResponse, m.term);
-    put(out, m.match_index);
+  static void fields(auto& io, Is<Heartbeat> auto& m) { io(m.term, m.commit_index, m.round); }
+  static void fields(auto& io, Is<HeartbeatResponse> auto& m) { io(m.term, m.round); }
+  static void fields(auto& io, Is<SnapshotHead> auto& m) {
+    io(m.index, m.term, m.size, m.checksum);
   }
-  void operator()(const AppendEntriesRefused& m) const {
-    begin(MessageKind::kAppendEntriesRefused, m.term);
-    put(out, m.prev_log_index);
-    put(out, m.conflict_index);
-    put(out, m.conflict_term);
+  static void fields(auto& io, Is<InstallSnapshot> auto& m) {
+    io(m.term, m.snapshot, m.configuration, m.offset, m.data);
+    io.require(m.snapshot.index > 0 && m.snapshot.term <= m.term);
+    io.require(m.offset + m.data.size() <= m.snapshot.size);
   }
-  void operator()(const Heartbeat& m) const {
-    begin(MessageKind::kHeartbeat, m.term);
-    put(out, m.commit_index);
-    put(out, m.round);
+  static void fields(auto& io, Is<InstallSnapshotResponse> auto& m) {
+    io(m.term, m.snapshot_index, m.next_offset, m.installed);
   }
-  void operator()(const HeartbeatResponse& m) const {
-    begin(MessageKind::kHeartbeatResponse, m.term);
-    put(out, m.round);
+  static void fields(auto& io, Is<TimeoutNow> auto& m) { io(m.term); }
+  static void fields(auto& io, Is<ReadIndex> auto& m) {
+    io(m.term);
+    io.unbounded(m.request);
   }
-  void operator()(const InstallSnapshot& m) const {
-    begin(MessageKind::kInstallSnapshot, m.term);
-    put(out, m.snapshot.index);
-    put(out, m.snapshot.term);
-    put(out, m.snapshot.size);
-    put(out, m.snapshot.checksum);
-    encode(m.configuration, out);
-    put(out, m.offset);
-    put_bytes(out, m.data);
+  static void fields(auto& io, Is<ReadIndexResponse> auto& m) {
+    bool has_index = m.index.has_value();
+    Index index = m.index.value_or(0);
+    io(m.term);
+    io.unbounded(m.request);
+    io(has_index, index);
+    io.require(has_index || index == 0);
+    if (has_index) io.assign(m.index, index);
   }
-  void operator()(const InstallSnapshotResponse& m) const {
-    begin(MessageKind::kInstallSnapshotResponse, m.term);
-    put(out, m.snapshot_index);
-    put(out, m.next_offset);
-    put_flag(out, m.installed);
-  }
-  void operator()(const TimeoutNow& m) const { begin(MessageKind::kTimeoutNow, m.term); }
-  void operator()(const ReadIndex& m) const {
-    begin(MessageKind::kReadIndex, m.term);
-    put(out, m.request);
-  }
-  void operator()(const ReadIndexResponse& m) const {
-    begin(MessageKind::kReadIndexResponse, m.term);
-    put(out, m.request);
-    put_flag(out, m.index.has_value());
-    put(out, m.index.value_or(0));
-  }
-  void operator()(const StaleTerm& m) const { begin(MessageKind::kStaleTerm, m.term); }
+  static void fields(auto& io, Is<StaleTerm> auto& m) { io(m.term); }
 };
-
-AppendEntries get_append_entries(Fields& in, Term term) {
-  AppendEntries m;
-  m.term = term;
-  m.prev_log_index = in.number();
-  m.prev_log_term = in.number();
-  m.leader_commit = in.number();
-  in.require(m.prev_log_term <= term);
-  m.entries = get_entries(in, m.prev_log_index, m.prev_log_term, term);
-  return m;
-}
-
-InstallSnapshot get_install_snapshot(Fields& in, Term term) {
-  InstallSnapshot m;
-  m.term = term;
-  m.snapshot.index = in.number();
-  m.snapshot.term = in.number();
-  m.snapshot.size = in.number();
-  m.snapshot.checksum = in.any<uint32_t>();
-  m.configuration = get_configuration(in);
-  m.offset = in.number();
-  m.data = in.bytes();
-  in.require(m.snapshot.index > 0 && m.snapshot.term <= term);
-  in.require(m.offset + m.data.size() <= m.snapshot.size);
-  return m;
-}
-
-ReadIndexResponse get_read_index_response(Fields& in, Term term) {
-  ReadIndexResponse m{term, in.any<uint64_t>(), std::nullopt};
-  const bool has_index = in.flag();
-  const Index index = in.number();
-  if (has_index) m.index = index;
-  in.require(has_index || index == 0);
-  return m;
-}
-
-Message get_message(Fields& in) {
-  const auto kind = static_cast<MessageKind>(in.any<uint8_t>());
-  const Term term = in.number();
-  // Braces, not parentheses: they evaluate from left to right.
-  switch (kind) {
-    case MessageKind::kPreVote: return PreVote{term, in.number(), in.number(), in.number()};
-    case MessageKind::kPreVoteResponse: return PreVoteResponse{term, in.number(), in.flag()};
-    case MessageKind::kRequestVote: return RequestVote{term, in.number(), in.number(), in.flag()};
-    case MessageKind::kRequestVoteResponse: return RequestVoteResponse{term, in.flag()};
-    case MessageKind::kAppendEntries: return get_append_entries(in, term);
-    case MessageKind::kAppendEntriesResponse: return AppendEntriesResponse{term, in.number()};
-    case MessageKind::kAppendEntriesRefused:
-      return AppendEntriesRefused{term, in.number(), in.number(), in.number()};
-    case MessageKind::kHeartbeat: return Heartbeat{term, in.number(), in.number()};
-    case MessageKind::kHeartbeatResponse: return HeartbeatResponse{term, in.number()};
-    case MessageKind::kInstallSnapshot: return get_install_snapshot(in, term);
-    case MessageKind::kInstallSnapshotResponse:
-      return InstallSnapshotResponse{term, in.number(), in.number(), in.flag()};
-    case MessageKind::kTimeoutNow: return TimeoutNow{term};
-    case MessageKind::kReadIndex: return ReadIndex{term, in.any<uint64_t>()};
-    case MessageKind::kReadIndexResponse: return get_read_index_response(in, term);
-    case MessageKind::kStaleTerm: return StaleTerm{term};
-  }
-  in.fail(DecodeError::kUnknownKind);
-  return StaleTerm{};
-}
 
 }  // namespace
 
-const char* to_string(DecodeError error) {
-  switch (error) {
-    case DecodeError::kTruncated: return "too short or too long";
-    case DecodeError::kUnknownKind: return "of an unknown kind";
-    case DecodeError::kMalformed: return "malformed";
-  }
-  return "";
-}
-
-void encode(const Message& message, std::string& out) { std::visit(PutMessage{out}, message); }
+void encode(const Message& message, std::string& out) { Format::Writer{out}(message); }
 
 base::Result<Message, DecodeError> decode_message(std::string_view bytes) {
-  Fields in(bytes);
-  Message message = get_message(in);
-  return in.end(std::move(message));
+  return base::decode_fields<Format, Message>(bytes);
 }
 
-void encode(const EntryData& data, std::string& out) { std::visit(PutEntryData{out}, data); }
+void encode(const EntryData& data, std::string& out) { Format::Writer{out}(data); }
 
 base::Result<EntryData, DecodeError> decode_entry_data(std::string_view bytes) {
-  if (bytes.empty()) return Failure{DecodeError::kTruncated};
-  const auto kind = static_cast<EntryKind>(bytes.front());
-  const std::string_view rest = bytes.substr(1);
-  switch (kind) {
-    case EntryKind::kNoop:
-      if (!rest.empty()) return Failure{DecodeError::kTruncated};
-      return EntryData(Noop{});
-    case EntryKind::kCommand: return EntryData(Command{std::string(rest)});
-    case EntryKind::kConfiguration: {
-      auto configuration = decode_configuration(rest);
-      if (!configuration) return Failure{configuration.error()};
-      return EntryData(std::move(configuration).value());
-    }
-  }
-  return Failure{DecodeError::kUnknownKind};
+  if (bytes.empty()) return base::Failure{DecodeError::kTruncated};
+  return base::decode_fields<Format, EntryData>(bytes);
 }
 
-void encode(const Configuration& c, std::string& out) {
-  put_ids(out, c.voters);
-  put_ids(out, c.old_voters);
-  put(out, static_cast<uint32_t>(c.learners.size()));
-  for (const Learner& learner : c.learners) {
-    put(out, number(learner.id));
-    put_flag(out, learner.joining);
-  }
-  put(out, static_cast<uint32_t>(c.addresses.size()));
-  for (const auto& [id, address] : c.addresses) {
-    put(out, number(id));
-    put_bytes(out, address);
-  }
+void encode(const Configuration& configuration, std::string& out) {
+  Format::Writer{out}(configuration);
 }
 
 base::Result<Configuration, DecodeError> decode_configuration(std::string_view bytes) {
-  Fields in(bytes);
-  Configuration configuration = get_configuration(in);
-  return in.end(std::move(configuration));
+  return base::decode_fields<Format, Configuration>(bytes);
 }
 
 }  // namespace quorate::raft

@@ -10,20 +10,15 @@
 #include <string>
 #include <string_view>
 
+#include "consensus/base/decode_error.h"
 #include "consensus/base/result.h"
-#include "consensus/raft/bytes.h"
 #include "consensus/raft/messages.h"
 
 namespace quorate::raft {
 
 inline constexpr uint32_t kFormatVersion = 1;
 
-enum class DecodeError : uint8_t {
-  kTruncated,    ///< it ends too early, or bytes are left over
-  kUnknownKind,  ///< of a message or an entry: from a newer version, or not ours
-  kMalformed,    ///< a value that cannot be
-};
-const char* to_string(DecodeError error);
+using base::DecodeError;
 
 /// Appends to `out`.
 void encode(const Message& message, std::string& out);

@@ -63,6 +63,7 @@ struct Promote {  ///< a learner becomes a voter
 struct Remove {  ///< of voters and of learners
   MemberId id{};
 };
+/// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Change = std::vector<std::variant<AddLearner, Promote, Remove>>;
 
 enum class ChangeError : uint8_t {

@@ -27,6 +27,7 @@ struct Command {
   bool operator==(const Command&) const = default;
 };
 
+/// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using EntryData = std::variant<Noop, Command, Configuration>;
 
 struct Entry {

@@ -116,6 +116,7 @@ struct StaleTerm {
   Term term = 0;
 };
 
+/// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Message = std::variant<PreVote, PreVoteResponse, RequestVote, RequestVoteResponse,
                              AppendEntries, AppendEntriesResponse, AppendEntriesRefused, Heartbeat,
                              HeartbeatResponse, InstallSnapshot, InstallSnapshotResponse,

@@ -1,13 +1,10 @@
-// Planted faults, to show that the tests would notice. `mutated(...)` is false at compile time in
-// everything that is shipped; only the programs that `make mutations` builds (-DQUORATE_MUTATIONS)
-// take the number of one fault from the environment, and have it. What each one breaks is said in
-// tests/mutations/mutations.h.
+// Planted faults of Raft and its storage; see consensus/base/mutation.h.
+// tests/mutations/mutations.h describes each fault.
 #pragma once
 
 #include <cstdint>
-#ifdef QUORATE_MUTATIONS
-#include <cstdlib>
-#endif
+
+#include "consensus/base/mutation.h"
 
 namespace quorate::raft {
 
@@ -58,14 +55,6 @@ enum class Mutation : uint8_t {
   kEnd,
 };
 
-#ifdef QUORATE_MUTATIONS
-inline const Mutation planted = [] {
-  const char* number = std::getenv("QUORATE_MUTATION");
-  return static_cast<Mutation>(number == nullptr ? 0 : std::atoi(number));
-}();
-inline bool mutated(Mutation mutation) { return planted == mutation; }
-#else
-constexpr bool mutated(Mutation) { return false; }
-#endif
+using base::mutated;
 
 }  // namespace quorate::raft

@@ -5,7 +5,7 @@
 #include <map>
 
 #include "consensus/base/assert.h"
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 #include "consensus/raft/codec.h"
 #include "consensus/raft/mutation.h"
 #include "consensus/storage/segment.h"
@@ -15,9 +15,9 @@ namespace quorate::storage {
 namespace {
 
 using base::Failure;
+using base::mutated;
 using raft::EntryRef;
 using raft::Index;
-using raft::mutated;
 using raft::Mutation;
 
 Failure<Error> corrupt(const std::string& file, uint64_t offset, std::string what) {
@@ -56,7 +56,7 @@ class Replay {
 
  private:
   Status apply_hard_state(const std::string& file, const Record& record) {
-    raft::ByteReader in(record.payload);
+    base::ByteReader in(record.payload);
     const auto voted = in.get<uint8_t>();
     const auto vote = in.get<uint64_t>();
     if (!in.finished() || voted > 1) return corrupt(file, record.offset, "a malformed hard state");
@@ -68,7 +68,7 @@ class Replay {
   Status apply_entry(const std::string& file, const Record& record) {
     auto data = raft::decode_entry_data(record.payload);
     if (!data) {
-      return corrupt(file, record.offset, std::string("an entry ") + to_string(data.error()));
+      return corrupt(file, record.offset, std::string("invalid entry: ") + to_string(data.error()));
     }
     if (record.index > last_index() + 1) {
       return corrupt(file, record.offset,

@@ -4,19 +4,19 @@
 #include <charconv>
 #include <cstring>
 
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 #include "consensus/raft/crc32c.h"
 #include "consensus/raft/mutation.h"
 
 namespace quorate::storage {
 namespace {
 
+using base::ByteReader;
 using base::Failure;
-using raft::ByteReader;
+using base::mutated;
+using base::put;
 using raft::crc32c;
-using raft::mutated;
 using raft::Mutation;
-using raft::put;
 
 constexpr std::string_view kSegmentMagic = "QUORATE\n";
 constexpr std::string_view kSegmentPrefix = "log-";

@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 #include "consensus/raft/codec.h"
 #include "consensus/raft/crc32c.h"
 #include "consensus/storage/segment.h"
@@ -10,9 +10,9 @@
 namespace quorate::storage {
 namespace {
 
+using base::ByteReader;
 using base::Failure;
-using raft::ByteReader;
-using raft::put;
+using base::put;
 
 constexpr std::string_view kSnapshotMagic = "QUORATS\n";
 constexpr std::string_view kSnapshotPrefix = "snapshot-";
@@ -48,7 +48,7 @@ std::string encode_snapshot(const raft::Snapshot& snapshot) {
   put(out, snapshot.head.term);
   std::string configuration;
   raft::encode(snapshot.configuration, configuration);
-  raft::put_bytes(out, configuration);
+  base::put_bytes(out, configuration);
   put(out, static_cast<uint64_t>(snapshot.state.size()));
   out += snapshot.state;
   put(out, raft::crc32c(out));

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/assert.h"
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 #include "consensus/raft/codec.h"
 #include "consensus/raft/mutation.h"
 #include "consensus/storage/snapshot_file.h"
@@ -12,8 +12,8 @@ namespace quorate::storage {
 namespace {
 
 using base::Failure;
+using base::mutated;
 using raft::Index;
-using raft::mutated;
 using raft::Mutation;
 
 }  // namespace
@@ -168,8 +168,8 @@ Status Storage::save_snapshot(const raft::Snapshot& snapshot) {
 void Storage::put_hard_state() {
   const bool voted = hard_state_.vote.has_value() && !mutated(Mutation::kForgetVoteOnDisk);
   payload_.clear();
-  raft::put<uint8_t>(payload_, voted ? 1 : 0);
-  raft::put<uint64_t>(payload_, voted ? raft::number(*hard_state_.vote) : 0);
+  base::put<uint8_t>(payload_, voted ? 1 : 0);
+  base::put<uint64_t>(payload_, voted ? raft::number(*hard_state_.vote) : 0);
   put_record(RecordKind::kHardState, hard_state_.term, 0, payload_);
 }
 

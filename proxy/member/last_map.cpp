@@ -75,7 +75,7 @@ base::Result<cluster::ClusterMap, std::string> parse_last_map(std::string_view f
     return base::Failure{std::string("it is damaged, or of another version")};
   }
   auto map = cluster::decode_map(bytes);
-  if (!map) return base::Failure{std::string(cluster::to_string(map.error()))};
+  if (!map) return base::Failure{std::string(to_string(map.error()))};
   return std::move(map).value();
 }
 

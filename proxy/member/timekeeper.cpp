@@ -2,7 +2,7 @@
 
 #include <cmath>
 
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 
@@ -31,21 +31,21 @@ Timekeeper::Timekeeper(bool is_member, std::atomic<int64_t>& offset_us)
 
 std::string Timekeeper::question() {
   std::string bytes;
-  raft::put(bytes, static_cast<uint64_t>(io::monotonic_now().time_since_epoch().count()));
+  base::put(bytes, static_cast<uint64_t>(io::monotonic_now().time_since_epoch().count()));
   return bytes;
 }
 
 std::string Timekeeper::answer(std::string_view asked) const {
   const auto reading = clock_.read(both_clocks());
   std::string bytes(asked.substr(0, sizeof(uint64_t)));
-  raft::put(bytes, static_cast<uint64_t>(reading.cluster.count()));
-  raft::put(bytes, static_cast<uint64_t>(reading.wall.count()));
-  raft::put(bytes, static_cast<uint8_t>(reading.is_running));
+  base::put(bytes, static_cast<uint64_t>(reading.cluster.count()));
+  base::put(bytes, static_cast<uint64_t>(reading.wall.count()));
+  base::put(bytes, static_cast<uint8_t>(reading.is_running));
   return bytes;
 }
 
 bool Timekeeper::on_answer(raft::MemberId from, std::string_view bytes) {
-  raft::ByteReader reader(bytes);
+  base::ByteReader reader(bytes);
   const auto next = [&reader] { return static_cast<int64_t>(reader.get<uint64_t>()); };
   const base::Instant asked_at{base::Duration(next())};
   const peer::ClusterClock::Reading reading{base::WallTime(next()), base::WallTime(next()),

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 
 namespace quorate::peer {
 
@@ -156,14 +156,14 @@ bool Connection::accept_dialer(std::string_view proof, base::Instant now) {
   std::string answer;
   if (restricted_) {
     if (secret_.empty() || !mix_into_secret(local_.private_key, remote_.nonce)) return false;
-    raft::put(answer, public_key_of(local_.private_key));
+    base::put(answer, public_key_of(local_.private_key));
   }
   put(FrameKind::kProof, answer + proof_of(Side::kListener), now);
   return true;
 }
 
 bool Connection::accept_listener(std::string_view proof) {
-  raft::ByteReader reader(proof);
+  base::ByteReader reader(proof);
   if (restricted_) {
     const auto key = reader.get<Key>();
     voter_key_ = key_text(key);

@@ -1,14 +1,14 @@
 #include "proxy/peer/frame.h"
 
 #include "consensus/base/assert.h"
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 
 namespace quorate::peer {
 
 void append_frame_header(FrameKind kind, size_t payload_bytes, std::string& out) {
   ASSERT(payload_bytes <= kMaxPayloadBytes);
-  raft::put(out, static_cast<uint32_t>(payload_bytes + 1));
-  raft::put(out, static_cast<uint8_t>(kind));
+  base::put(out, static_cast<uint32_t>(payload_bytes + 1));
+  base::put(out, static_cast<uint8_t>(kind));
 }
 
 void append_frame(FrameKind kind, std::string_view payload, std::string& out) {
@@ -35,7 +35,7 @@ void FrameDecoder::add(std::string_view bytes) {
 
 std::optional<Frame> FrameDecoder::next() {
   if (broken_) return std::nullopt;
-  raft::ByteReader reader(std::string_view(buffer_).substr(taken_));
+  base::ByteReader reader(std::string_view(buffer_).substr(taken_));
   const auto length = reader.get<uint32_t>();
   if (reader.failed()) return std::nullopt;
   if (length == 0 || length - 1 > limit_) {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 
 namespace quorate::peer {
 
@@ -19,20 +19,20 @@ bool is_plain(std::string_view text, size_t most) {
 
 std::string encode(const Hello& hello) {
   std::string bytes(kMagic);
-  raft::put(bytes, hello.least_version);
-  raft::put(bytes, hello.version);
-  raft::put(bytes, hello.flags);
-  raft::put(bytes, hello.cluster_id);
-  raft::put(bytes, raft::number(hello.member));
-  raft::put(bytes, hello.nonce);
-  raft::put_bytes(bytes, hello.cluster);
-  raft::put_bytes(bytes, hello.name);
-  raft::put_bytes(bytes, hello.address);
+  base::put(bytes, hello.least_version);
+  base::put(bytes, hello.version);
+  base::put(bytes, hello.flags);
+  base::put(bytes, hello.cluster_id);
+  base::put(bytes, raft::number(hello.member));
+  base::put(bytes, hello.nonce);
+  base::put_bytes(bytes, hello.cluster);
+  base::put_bytes(bytes, hello.name);
+  base::put_bytes(bytes, hello.address);
   return bytes;
 }
 
 base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
-  raft::ByteReader reader(bytes);
+  base::ByteReader reader(bytes);
   if (reader.take(kMagic.size()) != kMagic) {
     return base::Failure{std::string("is not a quorate peer port")};
   }

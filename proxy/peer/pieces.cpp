@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 
 namespace quorate::peer {
 
@@ -44,9 +44,9 @@ PieceQueue::Next PieceQueue::take() {
     append_frame_header(message.kind, next.rest.size(), next.head);
   } else {
     append_frame_header(FrameKind::kPiece, kPieceHeaderBytes + next.rest.size(), next.head);
-    raft::put(next.head, static_cast<uint8_t>(turn_));
-    raft::put(next.head, static_cast<uint8_t>(message.kind));
-    raft::put(next.head, static_cast<uint32_t>(message.left));
+    base::put(next.head, static_cast<uint8_t>(turn_));
+    base::put(next.head, static_cast<uint8_t>(message.kind));
+    base::put(next.head, static_cast<uint32_t>(message.left));
   }
   if (message.left == 0) {
     in_lanes_ -= message.size;
@@ -57,7 +57,7 @@ PieceQueue::Next PieceQueue::take() {
 }
 
 PieceReader::Step PieceReader::add(std::string_view piece) {
-  raft::ByteReader reader(piece);
+  base::ByteReader reader(piece);
   const auto number = reader.get<uint8_t>();
   const auto kind = static_cast<FrameKind>(reader.get<uint8_t>());
   const size_t left = reader.get<uint32_t>();

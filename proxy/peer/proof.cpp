@@ -5,7 +5,7 @@
 #include <openssl/hmac.h>
 
 #include "consensus/base/assert.h"
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 
 namespace quorate::peer {
 
@@ -14,8 +14,8 @@ namespace {
 std::string hmac_of_hellos(std::string_view secret, std::string_view label,
                            std::string_view dialer_hello, std::string_view listener_hello) {
   std::string proven(label);
-  raft::put_bytes(proven, dialer_hello);
-  raft::put_bytes(proven, listener_hello);
+  base::put_bytes(proven, dialer_hello);
+  base::put_bytes(proven, listener_hello);
   std::string proof(kProofBytes, '\0');
   unsigned size = 0;
   const unsigned char* done =

@@ -2,26 +2,18 @@
 
 #include <utility>
 
+#include "consensus/base/fields.h"
+
 namespace quorate::relay {
 
 namespace {
 
-template <class Number>
-void put(std::string& out, Number number) {
-  for (size_t i = 0; i < sizeof number; ++i) {
-    out.push_back(static_cast<char>(static_cast<uint64_t>(number) >> (8 * i)));
+struct ForwardFormat {
+  static void fields(auto& io, base::Is<ForwardHeader> auto& m) {
+    io.unbounded(m.from, m.worker, m.to, m.pool, m.slot, m.id, m.seen.number, m.seen.session);
+    io.require(m.slot < cluster::kSlots);
   }
-}
-
-template <class Number>
-Number take(std::string_view& bytes) {
-  uint64_t number = 0;
-  for (size_t i = 0; i < sizeof(Number); ++i) {
-    number |= uint64_t{static_cast<unsigned char>(bytes[i])} << (8 * i);
-  }
-  bytes.remove_prefix(sizeof(Number));
-  return static_cast<Number>(number);
-}
+};
 
 }  // namespace
 
@@ -44,31 +36,16 @@ void join(Forward& forward) {
 }
 
 void encode(const Forward& forward, std::string& out) {
-  const ForwardHeader& header = forward.header;
-  put(out, cluster::number(header.from));
-  put(out, header.worker);
-  put(out, cluster::number(header.to));
-  put(out, cluster::number(header.pool));
-  put(out, header.slot);
-  put(out, header.id);
-  put(out, header.seen.number);
-  put(out, header.seen.session);
+  base::FieldWriter<ForwardFormat>{out}(forward.header);
   out.append(forward.bytes);
 }
 
 std::optional<Forward> decode_forward(std::string_view bytes) {
-  if (bytes.size() < kForwardHeaderBytes) return std::nullopt;
+  base::FieldReader<ForwardFormat> reader(bytes);
   Forward forward;
-  forward.header.from = cluster::SessionId{take<uint32_t>(bytes)};
-  forward.header.worker = take<uint32_t>(bytes);
-  forward.header.to = cluster::SessionId{take<uint32_t>(bytes)};
-  forward.header.pool = cluster::PoolSerial{take<uint32_t>(bytes)};
-  forward.header.slot = take<uint16_t>(bytes);
-  forward.header.id = take<uint64_t>(bytes);
-  forward.header.seen.number = take<uint64_t>(bytes);
-  forward.header.seen.session = take<uint32_t>(bytes);
-  if (forward.header.slot >= cluster::kSlots) return std::nullopt;
-  forward.bytes = bytes;
+  reader(forward.header);
+  if (reader.bad()) return std::nullopt;
+  forward.bytes = reader.rest();
   return forward;
 }
 

@@ -66,12 +66,6 @@ enum class Mutation : uint8_t {
   kEnd,
 };
 
-#ifdef QUORATE_MUTATIONS
-inline bool mutated(Mutation mutation) {
-  return static_cast<int>(raft::planted) == static_cast<int>(mutation);
-}
-#else
-constexpr bool mutated(Mutation) { return false; }
-#endif
+using base::mutated;
 
 }  // namespace quorate::replicate

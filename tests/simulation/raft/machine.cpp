@@ -1,6 +1,6 @@
 #include "tests/simulation/raft/machine.h"
 
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 #include "consensus/raft/codec.h"
 #include "tests/conversation/raft/words.h"
 
@@ -24,17 +24,17 @@ void StateMachine::apply(const Entry& entry) {
 
 std::string StateMachine::save() const {
   std::string bytes;
-  raft::put(bytes, index_);
-  raft::put(bytes, digest_);
+  base::put(bytes, index_);
+  base::put(bytes, digest_);
   // Bytes that depend on the state, so that pieces of two snapshots do not mix unnoticed.
   base::Random filler(digest_);
   const size_t words = 4 + filler.below(60);
-  for (size_t i = 0; i < words; ++i) raft::put(bytes, filler.next());
+  for (size_t i = 0; i < words; ++i) base::put(bytes, filler.next());
   return bytes;
 }
 
 void StateMachine::restore(const std::string& bytes) {
-  raft::ByteReader in(bytes);
+  base::ByteReader in(bytes);
   index_ = in.get<uint64_t>();
   digest_ = in.get<uint64_t>();
   if (save() != bytes) throw Violation{"a snapshot is not one that was taken"};

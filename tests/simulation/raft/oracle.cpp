@@ -1,6 +1,6 @@
 #include "tests/simulation/raft/oracle.h"
 
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 #include "consensus/raft/codec.h"
 
 namespace quorate::simulation {
@@ -21,7 +21,7 @@ uint64_t digest_of(const raft::EntryData& data) {
 
 raft::Command make_command(uint64_t proposal, size_t padding) {
   raft::Command command;
-  raft::put(command.bytes, proposal);
+  base::put(command.bytes, proposal);
   command.bytes.append(padding, static_cast<char>('a' + proposal % 26));
   return command;
 }
@@ -72,7 +72,7 @@ bool Oracle::saw_applied(MemberId member, const Entry& entry, uint64_t state, Te
     saw_configuration(entry, *next);
   }
   if (const auto* command = std::get_if<raft::Command>(&entry.data)) {
-    const auto proposal = raft::ByteReader(command->bytes).get<uint64_t>();
+    const auto proposal = base::ByteReader(command->bytes).get<uint64_t>();
     if (!commands_.emplace(proposal, entry.index).second) {
       fail(member, entry.index, "a command was applied twice");
     }

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <numeric>
 
-#include "consensus/raft/bytes.h"
+#include "consensus/base/bytes.h"
 #include "pair.h"
 #include "proxy/peer/peer_budget.h"
 
@@ -18,9 +18,9 @@ using Step = PieceReader::Step;
 
 std::string piece(uint8_t lane, FrameKind kind, uint32_t left, std::string_view bytes) {
   std::string made;
-  raft::put(made, lane);
-  raft::put(made, static_cast<uint8_t>(kind));
-  raft::put(made, left);
+  base::put(made, lane);
+  base::put(made, static_cast<uint8_t>(kind));
+  base::put(made, left);
   return made.append(bytes);
 }
 

@@ -1,5 +1,5 @@
-// Little-endian bytes, written and read. A reader of bytes from outside never runs past their end:
-// the first field that is not there makes it (and all that follows) fail, which is asked once.
+// Writes and reads little-endian bytes. ByteReader never reads past the end of its input: the first
+// missing field fails that read and all later reads, so the caller checks only once.
 #pragma once
 
 #include <bit>
@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
-namespace quorate::raft {
+namespace quorate::base {
 
-static_assert(std::endian::native == std::endian::little, "fields are copied as they lie");
+static_assert(std::endian::native == std::endian::little, "numbers are copied without swapping");
 
 template <class Number>
 void put(std::string& out, Number value) {
@@ -19,7 +19,7 @@ void put(std::string& out, Number value) {
   out.append(bytes, sizeof value);
 }
 
-/// A length (u32), then the bytes.
+/// Appends the length (u32), then the bytes.
 inline void put_bytes(std::string& out, std::string_view bytes) {
   put(out, static_cast<uint32_t>(bytes.size()));
   out.append(bytes);
@@ -39,7 +39,7 @@ class ByteReader {
 
   std::string_view get_bytes() { return take(get<uint32_t>()); }
 
-  /// The next `count` bytes; none, and the reader has failed, if there are not so many.
+  /// Returns the next `count` bytes. If fewer are left, returns an empty view and sets failed().
   std::string_view take(size_t count) {
     if (count > left_.size()) {
       failed_ = true;
@@ -53,7 +53,7 @@ class ByteReader {
 
   size_t left() const { return left_.size(); }
   bool failed() const { return failed_; }
-  /// Everything was there, and nothing is left over.
+  /// Returns true if every field was present and no byte is left over.
   bool finished() const { return !failed_ && left_.empty(); }
 
  private:
@@ -61,4 +61,4 @@ class ByteReader {
   bool failed_ = false;
 };
 
-}  // namespace quorate::raft
+}  // namespace quorate::base
