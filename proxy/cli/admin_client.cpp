@@ -17,7 +17,7 @@ constexpr base::Duration kAnswerPatience = std::chrono::seconds(30);
 constexpr size_t kLongestLine = 8192;
 constexpr size_t kLongestBody = size_t{64} << 20;
 
-/// What went wrong, or nothing.
+/// Returns an error message, or an empty string.
 std::string exchange(BlockingSocket& socket, const std::string& request, AdminAnswer& answer) {
   std::string problem = socket.send(request);
   std::string line;

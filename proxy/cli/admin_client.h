@@ -1,4 +1,4 @@
-// Asks a running proxy through its admin port, and waits for the answer. For commands.
+// A blocking HTTP client with which commands call the admin port of a running proxy.
 #pragma once
 
 #include <iosfwd>
@@ -10,15 +10,15 @@
 namespace quorate::cli {
 
 struct AdminAnswer {
-  int exit_code = 0;  ///< kExitUsage or kExitUnreachable: there was no answer, and why was said
+  int exit_code = 0;  ///< kExitUsage or kExitUnreachable if there was no reply
   int status = 0;
-  nlohmann::ordered_json body;  ///< discarded: it was no JSON
-  std::string text;             ///< the same, as it came
+  nlohmann::ordered_json body;  ///< is_discarded() if the reply was not JSON
+  std::string text;             ///< the raw body
 };
 
-/// `admin`: its address. Says on `err` why there is no answer.
+/// Sends a GET to the address `admin`. Prints the reason on `err` if there is no reply.
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err);
-/// With the token that the proxy has left for its user.
+/// Sends a POST with the token that the proxy has stored for its user.
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err);
 

@@ -26,14 +26,14 @@ namespace {
 using base::Failure;
 
 std::string reason(int error, base::Duration timeout) {
-  // The kernel's answers when SO_RCVTIMEO runs out, and when SO_SNDTIMEO does in a connect.
+  // These errors mean that SO_RCVTIMEO expired, or SO_SNDTIMEO during a connect.
   if (error == EAGAIN || error == EINPROGRESS || error == ETIMEDOUT) {
     return no_answer_within(timeout);
   }
   return std::generic_category().message(error);
 }
 
-/// A connected descriptor, or minus the error.
+/// Returns a connected descriptor, or -errno.
 int connect_to(int family, const sockaddr* address, socklen_t size, base::Duration timeout) {
   const int descriptor = ::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (descriptor < 0) return -errno;
@@ -149,7 +149,7 @@ std::string BlockingSocket::receive_more(std::string& bytes) {
 
 std::string BlockingSocket::receive_line(size_t most, std::string& line) {
   line.clear();
-  // Byte by byte: it is one short line of one connection.
+  // Reading byte by byte is fast enough for one short line.
   for (std::string byte; !line.ends_with("\r\n"); line += byte) {
     if (line.size() > most) return "the answer is not memcached's";
     if (std::string problem = receive(1, byte); !problem.empty()) return problem;

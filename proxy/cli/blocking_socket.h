@@ -1,5 +1,5 @@
-// A connection that blocks, with a limit on every wait: for commands that look at a server once and
-// exit. Never on the data path and never on a loop.
+// BlockingSocket: a connection with a timeout on every wait, for commands that query a server and
+// exit. The socket must not be used on an event loop.
 #pragma once
 
 #include <sys/time.h>
@@ -15,7 +15,7 @@
 namespace quorate::cli {
 
 timeval timeval_of(base::Duration duration);
-/// "no answer within 500ms".
+/// Returns a message such as "no answer within 500ms".
 std::string no_answer_within(base::Duration timeout);
 
 class BlockingSocket {
@@ -30,13 +30,13 @@ class BlockingSocket {
   /// Returns false if the other end is on another host, or has gone.
   bool ends_on_this_host() const;
 
-  /// Each returns what went wrong, or nothing.
+  /// Sends all bytes. Returns an error message or an empty string, as do the functions below.
   std::string send(std::string_view bytes);
-  /// Exactly `size` bytes.
+  /// Reads exactly `size` bytes.
   std::string receive(size_t size, std::string& bytes);
   /// Appends the bytes that have arrived; waits for at least one.
   std::string receive_more(std::string& bytes);
-  /// Up to and without CRLF, of at most `most` bytes.
+  /// Reads a line of at most `most` bytes, and strips the CRLF.
   std::string receive_line(size_t most, std::string& line);
 
  private:

@@ -50,7 +50,7 @@ std::string verdict(const config::Settings& settings) {
 struct Visit {
   const config::PoolSettings* pool = nullptr;
   config::BackendSettings backend;
-  std::optional<RedisRole> named_as;  ///< of a server that a seed has named
+  std::optional<RedisRole> named_as;  ///< set if a seed has named this server
   Inspection found;
 };
 
@@ -98,7 +98,7 @@ Inspection inspect(const Visit& visit) {
                        pool.limits.connect_timeout);
 }
 
-// A few at a time, so that one backend that does not answer costs its time-out only once.
+// Inspects several backends at a time, so that their timeouts overlap.
 void inspect_all(std::vector<Visit>& visits) {
   std::atomic<size_t> next{0};
   const auto work = [&] {
@@ -112,7 +112,7 @@ void inspect_all(std::vector<Visit>& visits) {
 
 using Row = std::array<std::string, 6>;
 
-// What a server says goes to a terminal: nothing in it may steer that.
+// Text from a server goes to a terminal, so control characters are replaced.
 Row row_of(const Visit& visit) {
   const auto or_dash = [](const std::string& text) {
     return text.empty() ? "-" : config::printable(text);

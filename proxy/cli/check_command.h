@@ -1,8 +1,7 @@
-// `quorate check FILE [--print] [--online]`: is a configuration right, what does it come to, and do
-// its backends answer. Main parses the command line and passes what it found.
+// `quorate check FILE [--print] [--online]`: validates a configuration.
 //
-// On `out` only what was asked for: the verdict, the normalised TOML (--print), the backends
-// (--online). Errors and warnings go to `err`.
+// `out` gets only the result: the verdict, the normalised TOML (--print) or the state of the
+// backends (--online). Errors and warnings go to `err`.
 #pragma once
 
 #include <iosfwd>
@@ -23,8 +22,8 @@ struct CheckOptions {
   config::Environment environment = config::process_environment();
 };
 
-/// kExitOk (warnings do not count), kExitFailed when a backend of --online has a problem,
-/// kExitUsage without a file name, kExitConfiguration when the file cannot be read or has an error.
+/// Returns kExitOk even with warnings, kExitFailed if --online finds a problem, kExitUsage without
+/// a file name, and kExitConfiguration if the file is unreadable or has an error.
 int run_check(const CheckOptions& options, std::ostream& out, std::ostream& err);
 
 }  // namespace quorate::cli

@@ -25,15 +25,15 @@ base::Result<Child, std::string> Child::start(const std::vector<std::string>& co
   arguments.reserve(command.size() + 1);
   for (const std::string& word : command) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
-  // Closed by a successful exec; otherwise it carries errno.
+  // A successful exec closes this pipe. A failed exec writes errno to it.
   int report[2];
   if (::pipe2(report, O_CLOEXEC) != 0) return Failure{std::string(std::strerror(errno))};
   const pid_t parent = ::getpid();
   const pid_t pid = ::fork();
   if (pid == 0) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (::getppid() != parent) ::_exit(1);  // it died before the line above
-    ::setpgid(0, 0);                        // Ctrl-C is the parent's to handle
+    if (::getppid() != parent) ::_exit(1);  // the parent died before the prctl
+    ::setpgid(0, 0);                        // only the parent receives Ctrl-C
     const int log = ::open(output.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
     const int null = ::open("/dev/null", O_RDONLY);
     ::dup2(null, STDIN_FILENO);

@@ -1,5 +1,5 @@
-// Child: a program started by this one, that dies with it: on purpose in the destructor, and by the
-// kernel's hand (PR_SET_PDEATHSIG) if this process is killed.
+// Child: a child process that ends with its parent. The destructor stops the child; if the parent
+// is killed, the kernel does (PR_SET_PDEATHSIG).
 #pragma once
 
 #include <sys/types.h>
@@ -13,8 +13,8 @@ namespace quorate::cli {
 
 class Child {
  public:
-  /// `output`: a file for what it prints. Must be called on the thread that lives longest: the
-  /// kernel ends the child when that thread ends. Errors: a sentence for the operator.
+  /// Returns the child, or an error message. The child prints to the file `output`. Call this on
+  /// the longest-lived thread, because the kernel kills the child when the calling thread ends.
   static base::Result<Child, std::string> start(const std::vector<std::string>& command,
                                                 const std::string& output);
 
@@ -23,18 +23,18 @@ class Child {
   ~Child();
 
   pid_t pid() const { return pid_; }
-  /// True as long as it has not ended.
+  /// Returns true until the child has exited.
   bool runs();
-  /// SIGTERM, and SIGKILL to what has not ended after `patience_ms`.
+  /// Sends SIGTERM, then SIGKILL if the child still runs after `patience_ms`.
   void end(int patience_ms);
 
  private:
   explicit Child(pid_t pid) : pid_(pid) {}
 
-  pid_t pid_;  // 0: ended and waited for
+  pid_t pid_;  // 0 once the child is reaped
 };
 
-/// The lowest port from `wanted` on that nobody listens on, on loopback.
+/// Returns the first free loopback port from `wanted` on, or 0.
 uint16_t free_port(uint16_t wanted);
 
 }  // namespace quorate::cli

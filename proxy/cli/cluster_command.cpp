@@ -28,7 +28,7 @@ std::string at(const Json& object, const char* key) {
   return found == object.end() ? "-" : shown(*found);
 }
 
-/// Why there is nothing to show; kExitOk if there is.
+/// Returns kExitOk for a usable reply. Otherwise prints the problem and returns its exit code.
 int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
   if (answer.exit_code != kExitOk) return answer.exit_code;
   if (answer.status == 200 && answer.body.is_object()) return kExitOk;
@@ -45,7 +45,7 @@ std::string backend_state(const Json& backend) {
   return state;
 }
 
-/// "1024", or on the way "300/1024".
+/// Returns "1024", or "300/1024" while slots move.
 std::string slots_of(const Json& backend) {
   if (!backend.contains("slots")) return "-";
   const Json& slots = backend.at("slots");
@@ -68,7 +68,7 @@ Table backend_table() {
                 "SLOTS", "VERSION"});
 }
 
-/// Of replicated pools: versions that differ, and copies that fail.
+/// Warns of mixed server versions and failing copies in replicated pools.
 void write_replica_warnings(const Json& status, std::ostream& err) {
   for (const Json& pool : status.at("pools")) {
     if (!pool.contains("replication")) continue;
@@ -78,7 +78,7 @@ void write_replica_warnings(const Json& status, std::ostream& err) {
   }
 }
 
-/// Of replicated pools: how their slots stand. Nothing if there are none.
+/// Prints the slot counts of the replicated pools, if there are any.
 void write_replication(const Json& status, OutputForm form, std::ostream& out) {
   Table table({"POOL", "REPLICAS", "IN-PLACE", "MOVING", "WAITING", "HELD", "FROZEN", "UNSERVED",
                "OWNED-HERE", "UNOWNED"});
@@ -98,7 +98,7 @@ void write_replication(const Json& status, OutputForm form, std::ostream& out) {
   table.write(form, out);
 }
 
-/// Whether the proxy knows what its group decides; said if not.
+/// Returns kExitNoQuorum and prints the reason if the proxy has lost contact with its group.
 int quorum_of(const Json& status, std::ostream& err) {
   const Json& cluster = status.at("cluster");
   if (at(cluster, "role") == "alone" || cluster.value("in_touch", false)) return kExitOk;
@@ -137,12 +137,12 @@ Json body_of(const ChangeOptions& options, bool dry_run) {
   return body;
 }
 
-/// What was answered, as it came: a line.
+/// Prints the reply as one line of JSON.
 void write_line(const Json& answered, std::ostream& out) {
   out << answered.dump(-1, ' ', false, Json::error_handler_t::replace) << "\n" << std::flush;
 }
 
-/// Asks for the change, or for its plan. Says why not.
+/// Requests the change or its plan. Returns the exit code, and prints the reason for a failure.
 int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ostream& out,
         std::ostream& err) {
   const AdminAnswer answer = admin_post(options.admin, "/api/v1/change", body.dump(), err);

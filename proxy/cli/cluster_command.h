@@ -1,5 +1,5 @@
-// `quorate status`, `member …` and `backend …`: what the group has agreed on, and how to change it,
-// through any of its proxies.
+// `quorate status`, `member …`, `backend …` and `pool …`: these commands show and change the
+// cluster's state through any of its proxies.
 #pragma once
 
 #include <iosfwd>
@@ -16,7 +16,7 @@ struct ClusterOptions {
   OutputForm form = OutputForm::kLines;
 };
 
-/// A change that is asked for.
+/// A requested change.
 struct ChangeOptions {
   std::string admin = "127.0.0.1:9180";
   std::string what;  ///< "backend eject"
@@ -27,7 +27,7 @@ struct ChangeOptions {
   std::string new_name;
   unsigned weight = 1;
   unsigned replicas = 0;
-  std::map<std::string, unsigned> figures;  ///< of a pool, as the admin port names them
+  std::map<std::string, unsigned> figures;  ///< pool settings, by their names in the admin API
   std::string on_eject;
   std::vector<std::string> without;  ///< backends that are gone for good
   OutputForm form = OutputForm::kLines;
@@ -36,11 +36,11 @@ struct ChangeOptions {
   bool dry_run = false;
   bool yes = false;
   bool drop_strays = false;
-  bool moves_keys = false;   ///< strays are counted for it
+  bool moves_keys = false;   ///< the plan includes a count of strays
   bool dangerous = false;    ///< a plan is shown first
-  bool interactive = false;  ///< somebody is there to be asked
-  bool wait = true;          ///< until what a change of a replicated pool moves, has moved
-  bool terminal = false;     ///< a bar may be drawn
+  bool interactive = false;  ///< standard input is a terminal, so a prompt is possible
+  bool wait = true;          ///< wait until the slots of a replicated pool have moved
+  bool terminal = false;     ///< a progress bar may be drawn
 };
 
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err);

@@ -85,7 +85,7 @@ void add_ring_commands(CLI::App& app, RingOptions& options, std::string& form, i
       ->required();
 }
 
-/// `quorate NOUN VERB NAME`: one change.
+/// Adds a command of the form `quorate NOUN VERB`, with the options that all changes share.
 CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, bool dangerous,
                      ChangeOptions& options, int& result) {
   auto* command = noun.add_subcommand(verb, what);
@@ -267,8 +267,8 @@ void add_voter_key_command(CLI::App& member, std::string& file, int& result) {
   key->callback([&] { result = run_voter_key(file, std::cout, std::cerr); });
 }
 
-/// "quorate statsu", "quorate backend lst": the word that no command has, and the nearest that one
-/// has. Empty: something else is wrong.
+/// Returns the message for a mistyped command ("quorate statsu"), with the nearest known command.
+/// Returns an empty string for any other mistake.
 std::string unknown_command(const CLI::App& app) {
   const CLI::App* deepest = &app;
   while (!deepest->get_subcommands().empty()) deepest = deepest->get_subcommands().front();

@@ -20,13 +20,13 @@ using namespace std::chrono_literals;
 using Json = nlohmann::ordered_json;
 using Clock = std::chrono::steady_clock;
 
-constexpr auto kLook = 250ms;
-constexpr auto kLine = 5s;
+constexpr auto kPollInterval = 250ms;
+constexpr auto kLineInterval = 5s;
 constexpr uint32_t kBarWidth = 30;
-/// A backend that is there is admitted by then.
+/// A reachable backend is admitted within this time.
 constexpr double kRestSeconds = 5;
-/// A proxy that does not answer for so long is not asked any more.
-constexpr int kLooksInVain = 40;
+/// The command gives up after this many failed polls in a row.
+constexpr int kMostFailedPolls = 40;
 
 const Json* pool_of(const Json& status, const std::string& name) {
   for (const Json& pool : status.at("pools")) {
@@ -35,18 +35,18 @@ const Json* pool_of(const Json& status, const std::string& name) {
   return nullptr;
 }
 
-/// Backends that will not be given keys, and why, each said once.
-void tell_objections(const Json& pool, std::set<std::string>& said, std::ostream& err) {
+/// Prints why a backend cannot receive keys. Each reason is printed once.
+void print_objections(const Json& pool, std::set<std::string>& printed, std::ostream& err) {
   for (const Json& backend : pool.at("backends")) {
     const std::string failure = backend.value("copy_failure", "");
-    if (!failure.empty() && said.insert(backend.value("address", "")).second) {
+    if (!failure.empty() && printed.insert(backend.value("address", "")).second) {
       err << "\ncopies fail at " << backend.value("address", "") << ": " << failure << "\n";
     }
     const std::string why = backend.value("objection", "");
     if (why.empty()) continue;
     const std::string line =
         fmt::format("{} cannot be given keys: {}", backend.value("address", ""), why);
-    if (said.insert(line).second) err << "\n" << line << "\n";
+    if (printed.insert(line).second) err << "\n" << line << "\n";
   }
 }
 
@@ -82,17 +82,18 @@ std::string MoveProgress::text(uint32_t width) const {
 
 int follow_moves(const FollowOptions& options, std::ostream& err) {
   MoveProgress progress;
-  std::set<std::string> said;
+  std::set<std::string> printed;
   const auto began = Clock::now();
-  auto next_line = began + kLine;
-  for (int in_vain = 0; in_vain < kLooksInVain; std::this_thread::sleep_for(kLook)) {
-    std::ostringstream unheard;
-    const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", unheard);
+  auto next_line = began + kLineInterval;
+  for (int failed_polls = 0; failed_polls < kMostFailedPolls;
+       std::this_thread::sleep_for(kPollInterval)) {
+    std::ostringstream ignored;
+    const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", ignored);
     if (answer.exit_code != kExitOk || answer.status != 200 || !answer.body.is_object()) {
-      ++in_vain;
+      ++failed_polls;
       continue;
     }
-    in_vain = 0;
+    failed_polls = 0;
     const Json* pool = pool_of(answer.body, options.pool);
     if (pool == nullptr) break;
     if (answer.body.at("cluster").value("applied", uint64_t{0}) < options.index) continue;
@@ -103,10 +104,10 @@ int follow_moves(const FollowOptions& options, std::ostream& err) {
     if (options.terminal) {
       err << "\r" << progress.text(kBarWidth) << "\x1b[K" << std::flush;
     } else if (now >= next_line) {
-      next_line = now + kLine;
+      next_line = now + kLineInterval;
       err << progress.text(kBarWidth) << "\n";
     }
-    tell_objections(*pool, said, err);
+    print_objections(*pool, printed, err);
     if (!progress.is_done() && (options.all || !progress.rests())) continue;
     if (options.terminal) err << "\n";
     if (!progress.is_done()) {

@@ -1,5 +1,5 @@
-// What an operator sees while slots of a replicated pool move: a bar on a terminal, a line every
-// five seconds otherwise. Whoever stops looking stops nothing.
+// Shows progress while the slots of a replicated pool move: a bar on a terminal, otherwise a line
+// every five seconds. Interrupting the command does not stop the move.
 #pragma once
 
 #include <cstdint>
@@ -11,24 +11,24 @@ namespace quorate::cli {
 struct FollowOptions {
   std::string admin;
   std::string pool;
-  uint64_t index = 0;  ///< of the change: a proxy that has not applied it says nothing of it
-  /// False: slots that wait for a backend which is not there are left to wait.
+  uint64_t index = 0;  ///< the change's log index; a status from before the change is ignored
+  /// Also wait for slots that need a missing backend.
   bool all = true;
-  bool terminal = false;  ///< a line may be drawn again and again
+  bool terminal = false;  ///< the line may be redrawn
 };
 
-/// How far it is. Pure, but for what it remembers: the most that was left, and when it began.
+/// Computes the progress and the rate of a move from samples. Does no I/O.
 class MoveProgress {
  public:
-  /// `left`: slots that are not in their place yet; `held`: those of them that wait for a backend.
-  /// `seconds`: since some moment, not going back.
+  /// Records a sample: `left` slots have yet to move, and `held` of them wait for a backend.
+  /// `seconds` is a monotonic time.
   void on_left(uint32_t left, uint32_t held, double seconds);
   bool is_done() const { return left_ == 0; }
   uint32_t held() const { return held_; }
-  /// For some seconds nothing has moved, and what is left waits for backends.
+  /// Returns true if no slot has moved for some seconds, and all remaining slots are held.
   bool rests() const;
   double share() const;  ///< 0 to 1
-  /// "[#######.............]  35 %  358 of 1024 slots, 120/s, 6 s left"
+  /// Returns "[#######.............]  35 %  358 of 1024 slots, 120/s, 6 s left".
   std::string text(uint32_t width) const;
 
  private:
@@ -40,7 +40,7 @@ class MoveProgress {
   double now_ = 0;
 };
 
-/// Returns when every slot of the pool is in its place, but for those left to wait; an exit code.
+/// Waits until the pool's slots have moved (see FollowOptions::all). Returns the exit code.
 int follow_moves(const FollowOptions& options, std::ostream& err);
 
 }  // namespace quorate::cli

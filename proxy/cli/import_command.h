@@ -1,4 +1,4 @@
-// `quorate import twemproxy FILE`: another program's configuration on standard output, as TOML.
+// `quorate import twemproxy FILE`: prints twemproxy's configuration as quorate's TOML.
 #pragma once
 
 #include <iosfwd>

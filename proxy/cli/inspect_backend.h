@@ -1,7 +1,7 @@
-// Looks at one backend from outside, for `quorate check --online`: can it be reached with the
-// configured credentials, what is it, would it serve. Blocks until it answers or times out: never
-// on the data path and never on a loop. Changes nothing there. Redis is asked through hiredis;
-// memcached over a socket of our own, because libmemcached leaves out SASL on unix sockets.
+// Inspects one backend for `quorate check --online`: logs in, reads the version and the role, and
+// checks that the server suits the pool. The calls change nothing on the server. They block, and
+// must not run on an event loop. Redis is queried through hiredis. memcached is queried over a
+// plain socket, because libmemcached skips SASL on unix sockets.
 #pragma once
 
 #include <string>
@@ -13,16 +13,16 @@
 namespace quorate::cli {
 
 struct Inspection {
-  std::string problem;            ///< why it cannot serve this pool; empty: it can
-  std::string version;            ///< empty when it was not reached
+  std::string problem;            ///< empty if the server can serve this pool
+  std::string version;            ///< empty if the server was not reached
   std::string role;               ///< redis: "master", "slave", "sentinel"
   std::string eviction_policy;    ///< redis: "noeviction", "allkeys-lru", …
-  control::FoundServers servers;  ///< of a seed: the servers that it names
+  control::FoundServers servers;  ///< the servers that a seed has named
 
   bool ok() const { return problem.empty(); }
 };
 
-/// What a pool needs a Redis server to be.
+/// The role in which a pool uses a Redis server.
 enum class RedisRole : uint8_t { kPrimary, kReplica, kClusterNode, kSentinel };
 
 /// Returns the login and database that a pool with discovery uses for the server at `address`.

@@ -12,7 +12,7 @@ using Opcode = wire::BinaryOpcode;
 using Status = wire::BinaryStatusCode;
 
 struct Answer {
-  std::string problem;  // of the connection; then the rest means nothing
+  std::string problem;  // a connection error; if set, the other fields are invalid
   Status status{};
   std::string value;
 };

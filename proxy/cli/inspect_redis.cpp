@@ -34,7 +34,7 @@ Context connect(const config::Address& address, base::Duration timeout) {
 std::string error_of(const Context& context, base::Duration timeout) {
   if (!context) return "out of memory";
   std::string_view text = context->errstr;
-  // hiredis hands on EAGAIN when SO_RCVTIMEO runs out, and EINPROGRESS when the connect does.
+  // hiredis reports EAGAIN for a read timeout, and EINPROGRESS for a connect timeout.
   if (text == "Resource temporarily unavailable" || text == "Operation now in progress" ||
       text == "Connection timed out") {
     return no_answer_within(timeout);
@@ -42,13 +42,13 @@ std::string error_of(const Context& context, base::Duration timeout) {
   return std::string(text);
 }
 
-/// One conversation; the first thing that goes wrong ends it.
+/// A sequence of commands that ends at the first error.
 class Conversation {
  public:
   Conversation(Context context, base::Duration timeout, Inspection& inspection)
       : context_(std::move(context)), timeout_(timeout), inspection_(inspection) {}
 
-  /// The reply, or nothing and a problem that begins with the command's name.
+  /// Returns the reply. On an error, records the problem under the command's name and returns null.
   Reply ask(const std::vector<std::string>& arguments) {
     std::vector<const char*> words;
     std::vector<size_t> lengths;
@@ -73,7 +73,7 @@ class Conversation {
   Inspection& inspection_;
 };
 
-// The value of "name:value" in an INFO reply.
+// Returns the value of "name:value" in an INFO reply.
 std::string field(std::string_view info, std::string_view name) {
   size_t at = 0;
   while (at < info.size()) {
@@ -87,7 +87,7 @@ std::string field(std::string_view info, std::string_view name) {
   return {};
 }
 
-// The handshake that the data path makes too: AUTH, SELECT, PING.
+// Sends the same handshake as the data path: AUTH, SELECT, PING. Returns false on an error.
 bool shake_hands(Conversation& conversation, const config::BackendSettings& backend) {
   if (!backend.password.empty()) {
     std::vector<std::string> auth{"AUTH"};

@@ -1,4 +1,4 @@
-// How a command writes what it found.
+// The output formats of the commands.
 #pragma once
 
 #include <cstdint>

@@ -89,7 +89,7 @@ class Playground {
     return why.empty() || fail("cannot write the ready file " + options_.ready_file + ": " + why);
   }
 
-  /// Until Ctrl-C, or until the proxy ends by itself.
+  /// Waits for Ctrl-C or for the proxy to exit. Returns the exit code.
   int wait() {
     while (asked_to_stop == 0) {
       if (!children_.back().runs()) {
@@ -99,7 +99,7 @@ class Playground {
       }
       std::this_thread::sleep_for(50ms);
     }
-    children_.back().end(5000);  // the proxy first, so that it does not miss its backends
+    children_.back().end(5000);  // stop the proxy first, so that it sees no backend fail
     return kExitOk;
   }
 
@@ -204,7 +204,7 @@ class Playground {
            connection.receive_line(1024, line).empty() && line.find(" 200 ") != std::string::npos;
   }
 
-  /// Sends `bytes` to the proxy and prints the `lines` lines it answers.
+  /// Sends `bytes` to the proxy and prints `lines` lines of the reply. Returns false on an error.
   bool converse(uint16_t port, const std::string& shown, const std::string& bytes, int lines);
 
   nlohmann::ordered_json facts() const {
@@ -233,7 +233,7 @@ class Playground {
   Folder folder_;
   std::vector<Server> redis_;
   std::vector<Server> memcached_;
-  std::vector<Child> children_;  // the proxy last; ended from the back
+  std::vector<Child> children_;  // the proxy is the last
   uint16_t next_port_ = 0;
   uint16_t redis_port_ = 0;
   uint16_t memcached_port_ = 0;

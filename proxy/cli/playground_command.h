@@ -1,5 +1,5 @@
-// `quorate playground`: real redis-server and memcached processes on loopback with a proxy in
-// front, one command through each, and lines to paste. Everything ends with it.
+// `quorate playground`: starts redis-server and memcached processes on loopback behind a proxy,
+// runs sample commands, and prints commands to try. All processes end with the playground.
 #pragma once
 
 #include <iosfwd>
@@ -8,7 +8,7 @@
 namespace quorate::cli {
 
 struct PlaygroundOptions {
-  std::string program;     ///< this one, as it was invoked: for the lines to paste
+  std::string program;     ///< argv[0], used in the commands to try
   std::string ready_file;  ///< written once everything answers; may be empty
   bool json = false;
 };

@@ -79,7 +79,7 @@ PoolRing ring_of(const nlohmann::ordered_json& pool) {
   return ring;
 }
 
-/// Where the ring has them, when nothing has to move.
+/// Returns the holders that the ring assigns to each slot, assuming that no slot is moving.
 std::vector<SlotHolders> slots_of(const PoolRing& ring) {
   std::vector<SlotHolders> slots;
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {

@@ -1,5 +1,5 @@
-// A pool's ring, as a command looks at it: from a configuration file, or from a running proxy,
-// which knows what the group has agreed on.
+// PoolRing: a pool's ring for the `ring` commands. The ring comes from a configuration file, or
+// from a running proxy, which has the cluster's current state.
 #pragma once
 
 #include <cstdint>
@@ -18,36 +18,36 @@ struct RingServer {
   std::string state;
 };
 
-/// Who holds a slot of a pool with replicas.
+/// The backends that hold one slot of a replicated pool.
 struct SlotHolders {
   std::vector<uint32_t> members;
-  std::string owner;  ///< the proxy that coordinates it; empty: nobody, or it is not known
+  std::string owner;  ///< the coordinating proxy; empty if none is known
 };
 
 struct PoolRing {
   std::string name;
-  std::optional<uint64_t> epoch;  ///< none: from a file
+  std::optional<uint64_t> epoch;  ///< not set for a ring from a file
   cluster::PlacementRules rules;
   std::vector<cluster::PlacementMember> members;
-  std::vector<RingServer> servers;  ///< who answers for each member
+  std::vector<RingServer> servers;  ///< the server of each member
   cluster::Placement placement;
-  uint32_t replicas = 1;           ///< of each key
-  std::vector<SlotHolders> slots;  ///< kSlots with replicas, else none
+  uint32_t replicas = 1;           ///< copies of each key
+  std::vector<SlotHolders> slots;  ///< kSlots entries if replicated, otherwise empty
 
-  /// The slot of a key. REQUIRES: replicas > 1.
+  /// Returns the slot of a key. REQUIRES: replicas > 1.
   uint16_t slot_of(const std::string& key) const;
-  /// The members that have a key; empty: any, or nobody.
+  /// Returns the members that hold a key. The list is empty if none does, or placement is random.
   std::vector<uint32_t> holders(const std::string& key) const;
 };
 
-/// Where to look: `config_file`, or if that is empty the proxy at `admin`.
+/// The source of the rings: `config_file` if it is set, otherwise the proxy at `admin`.
 struct RingSource {
   std::string config_file;
   std::string admin = "127.0.0.1:9180";
-  std::string pool;  ///< only this one; empty: all
+  std::string pool;  ///< empty for all pools
 };
 
-/// Nothing, and `exit_code` says so: why was said on `err`.
+/// Returns the rings. On a failure, prints the reason, sets `exit_code` and returns no ring.
 std::vector<PoolRing> load_rings(const RingSource& source, int& exit_code, std::ostream& err);
 
 }  // namespace quorate::cli

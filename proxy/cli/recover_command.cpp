@@ -12,7 +12,7 @@ namespace quorate::cli {
 
 namespace {
 
-void say(const member::RecoveryReport& report, std::ostream& out) {
+void print_report(const member::RecoveryReport& report, std::ostream& out) {
   out << "keep     " << report.kept << ": log up to " << report.last_index << ", term "
       << report.term << ", snapshot at " << report.snapshot_index << "\n";
   for (const std::string& member : report.removed) out << "remove   " << member << "\n";
@@ -51,7 +51,7 @@ int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& 
     err << "quorate: " << cluster.data_dir << ": " << report.error() << "\n";
     return kExitFailed;
   }
-  say(report.value(), out);
+  print_report(report.value(), out);
   if (options.force) {
     out << "done: start this member; others join it with an empty data_dir\n";
     return kExitOk;

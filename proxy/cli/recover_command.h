@@ -1,5 +1,5 @@
 // `quorate member recover --force`: the last resort after a majority of the voters is gone for
-// good. Works on the data directory of one stopped member; what that one knows becomes the cluster.
+// good. The state in the data directory of one stopped member becomes the state of the cluster.
 #pragma once
 
 #include <iosfwd>

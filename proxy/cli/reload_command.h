@@ -1,5 +1,5 @@
-// `quorate reload`: tells a running proxy to read its configuration again, and prints what changed.
-// All or nothing; the proxy answers when it is done.
+// `quorate reload`: makes a running proxy read its configuration again, and prints the changes. A
+// file with an error changes nothing. The proxy replies when the reload is complete.
 #pragma once
 
 #include <iosfwd>

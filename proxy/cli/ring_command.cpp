@@ -35,7 +35,7 @@ std::vector<std::string> holder_names(const PoolRing& ring, const std::string& k
   return names;
 }
 
-/// What only the first of two sorted lists has; something in any case.
+/// Returns the names that are not in `others`, or one empty name. Both lists must be sorted.
 std::vector<std::string> without(const std::vector<std::string>& names,
                                  const std::vector<std::string>& others) {
   std::vector<std::string> left;
@@ -44,9 +44,9 @@ std::vector<std::string> without(const std::vector<std::string>& names,
   return left;
 }
 
-/// Where one key is, for a person and for a script.
+/// The location of one key, as table cells and as JSON.
 struct Whereabouts {
-  std::string token = "-";  ///< what has decided it: a point of the ring, or a slot
+  std::string token = "-";  ///< the ring point or slot that placed the key
   std::string backends;
   std::string addresses;
   Json json;
@@ -65,7 +65,7 @@ Whereabouts whereabouts_of(const PoolRing& ring, const std::string& key,
     found.addresses += (found.addresses.empty() ? "" : " ") + server.address;
     all.push_back({{"backend", server.name}, {"address", server.address}});
   }
-  // A random distribution has nobody to tell; of replicas all may be lost.
+  // A key has no holder if the distribution is random, or if all its replicas are lost.
   if (holders.empty()) found.backends = found.addresses = ring.slots.empty() ? "any" : "-";
   if (ring.slots.empty()) {
     found.json = {

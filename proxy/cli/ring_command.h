@@ -1,9 +1,9 @@
-// `quorate ring …`: where keys live. From a running proxy: as its group has agreed; or from a file,
-// asking nobody and assuming that nothing is ejected.
+// `quorate ring …`: shows where keys live. A running proxy gives the cluster's current ring. A file
+// gives the ring with no backend ejected.
 //
-//   where KEY…   which backend owns a key in each pool, and how the ring came to it
-//   show         every place on the ring, who answers for it, and its share of the keys
-//   diff FILE    which share of the keys the file's rings would send elsewhere
+//   where KEY…   prints the hash and the backend of a key in each pool
+//   show         prints each member of the ring, its server and its share of the keys
+//   diff FILE    prints the share of the keys that the file would move
 #pragma once
 
 #include <iosfwd>
@@ -17,8 +17,8 @@ namespace quorate::cli {
 
 struct RingOptions {
   RingSource source;
-  std::vector<std::string> keys;  ///< where
-  std::string other_file;         ///< diff
+  std::vector<std::string> keys;  ///< for `where`
+  std::string other_file;         ///< for `diff`
   OutputForm form = OutputForm::kLines;
 };
 

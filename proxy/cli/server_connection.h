@@ -22,7 +22,7 @@ class ServerConnection {
 
   bool ok() const { return problem_.empty(); }
   const std::string& problem() const { return problem_; }
-  /// Empty if the handshake did not tell it.
+  /// Returns the server's version, or an empty string if the handshake did not report it.
   const std::string& version() const { return version_; }
 
   void send(std::string_view bytes);

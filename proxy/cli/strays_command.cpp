@@ -19,7 +19,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-/// Begins a sweep and returns the last answer about it. A failure is told on `err`.
+/// Starts a sweep, polls until it ends, and returns the last reply. Prints a failure on `err`.
 AdminAnswer await_sweep(const std::string& admin, Json request, std::ostream& err) {
   using std::chrono::milliseconds;
   for (milliseconds wait{5};; wait = std::min(2 * wait, milliseconds(500))) {
@@ -51,7 +51,7 @@ std::vector<std::string> sweep_problems(const Json& servers) {
   return problems;
 }
 
-int tell_sweep_problems(const Json& servers, std::ostream& err) {
+int print_sweep_problems(const Json& servers, std::ostream& err) {
   const auto problems = sweep_problems(servers);
   for (const std::string& problem : problems)
     err << "quorate: strays may be left on " << problem << "\n";
@@ -64,10 +64,10 @@ int drop_strays(const std::string& admin, Json request, const char* when, std::o
   if (answer.exit_code != kExitOk) return answer.exit_code;
   const Json& servers = answer.body.at("servers");
   err << "deleted " << sum_over(servers, "deleted") << " strays " << when << " the change\n";
-  return tell_sweep_problems(servers, err);
+  return print_sweep_problems(servers, err);
 }
 
-/// Returns true if a backend of the pool `name` is not on the ring yet. Empty: of any pool.
+/// Returns true if a backend of the pool is not on the ring yet. An empty `name` means any pool.
 bool has_joining_backend(const Json& status, const std::string& name) {
   for (const Json& pool : status.at("pools")) {
     if (!name.empty() && pool.at("name") != name) continue;
@@ -101,7 +101,7 @@ int run_strays(const ChangeOptions& options, std::ostream& out, std::ostream& er
                server.at("deleted").dump()});
   }
   write(table, servers, options.form, out);
-  const int code = tell_sweep_problems(servers, err);
+  const int code = print_sweep_problems(servers, err);
   if (!is_too_early || !options.drop_strays) return code;
   err << "quorate: a backend is still joining and will leave more strays. Repeat this when it is "
          "up\n";
@@ -109,7 +109,7 @@ int run_strays(const ChangeOptions& options, std::ostream& out, std::ostream& er
 }
 
 std::vector<std::string> strays_in_plan(const ChangeOptions& options, const Json& change) {
-  std::ostringstream ignored;  // the change itself reports a proxy or a command that is wrong
+  std::ostringstream ignored;  // the change itself will report these errors
   const AdminAnswer answer = await_sweep(options.admin, {{"change", change}}, ignored);
   if (answer.exit_code != kExitOk) {
     if (answer.body.value("outcome", "invalid") == "invalid") return {};

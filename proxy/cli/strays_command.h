@@ -1,5 +1,5 @@
-// `quorate backend strays`, and the part that strays (proxy/process/strays.h) have in commands that
-// change a ring. The proxy does the work; this file asks it, waits, and prints the counts.
+// `quorate backend strays`, and the handling of strays (proxy/process/strays.h) in commands that
+// change a ring. The proxy does the work; this file sends the request and prints the counts.
 #pragma once
 
 #include <iosfwd>

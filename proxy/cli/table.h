@@ -1,4 +1,4 @@
-// Rows under a heading, aligned; or bare, separated by tabs.
+// Table: prints rows aligned under a heading, or separated by tabs without a heading.
 #pragma once
 
 #include <iosfwd>
@@ -23,7 +23,7 @@ class Table {
   std::vector<std::vector<std::string>> rows_;
 };
 
-/// `json` says the same as `table`, and is written for kJson.
+/// Prints `json` for kJson, and otherwise `table`. Both hold the same data.
 void write(const Table& table, const nlohmann::ordered_json& json, OutputForm form,
            std::ostream& out);
 

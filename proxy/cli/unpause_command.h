@@ -9,7 +9,7 @@ namespace quorate::cli {
 
 struct UnpauseOptions {
   std::string admin = "127.0.0.1:9180";
-  std::string pool;  ///< empty: every pool
+  std::string pool;  ///< empty for all pools
 };
 
 /// Returns the exit code.

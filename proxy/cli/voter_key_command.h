@@ -6,7 +6,7 @@
 
 namespace quorate::cli {
 
-/// Returns the exit code. `config_file` is a voter's; the voter need not run.
+/// Returns the exit code. `config_file` belongs to a voter, which need not be running.
 int run_voter_key(const std::string& config_file, std::ostream& out, std::ostream& err);
 
 }  // namespace quorate::cli

@@ -27,7 +27,7 @@ std::string quote(std::string_view text) { return "\"" + std::string(text) + "\"
 
 using base::is_digit;
 
-// Four bytes for IPv4, sixteen for IPv6.
+// Returns 4 bytes for IPv4 and 16 for IPv6, or nothing if `host` is no address of this family.
 std::optional<std::string> binary(int family, std::string_view host) {
   std::array<char, sizeof(in6_addr)> bytes{};
   if (inet_pton(family, std::string(host).c_str(), bytes.data()) != 1) return std::nullopt;
@@ -40,7 +40,7 @@ std::optional<std::string> binary(std::string_view host) {
   return binary(AF_INET6, host);
 }
 
-// fe80::1%eth0: the address without its zone, when the zone could be an interface's name.
+// Returns "fe80::1" for "fe80::1%eth0". Keeps a zone that cannot be the name of an interface.
 std::string_view without_zone(std::string_view host) {
   const size_t percent = host.find('%');
   if (percent == std::string_view::npos) return host;
@@ -61,7 +61,7 @@ bool is_host_name(std::string_view host) {
   return true;
 }
 
-// "10.0.0.256" resolves to nothing; say so here and not at every connect.
+// "10.0.0.256" never resolves. One error at load is better than an error at every connect.
 bool looks_like_ipv4(std::string_view host) {
   return std::all_of(host.begin(), host.end(), [](char c) { return is_digit(c) || c == '.'; });
 }
@@ -82,7 +82,7 @@ Parsed parse_unix(std::string_view text, std::string_view path) {
   return Address{"", 0, std::string(path)};
 }
 
-// What was probably meant by something that is not an address, or nothing.
+// Returns advice for a common mistake in an address, or an empty string.
 std::string hint(std::string_view text) {
   if (const size_t scheme = text.find("://"); scheme != std::string_view::npos) {
     return quote(text) + " is a URL; write only host:port";
@@ -182,7 +182,7 @@ bool arrives_at(const Address& target, const Address& listening) {
     return target.is_unix() && listening.is_unix() && target.path == listening.path;
   }
   if (target.port != listening.port) return false;
-  // The wildcard, connected to, is this machine's loopback; "localhost" is that of either family.
+  // A connection to the wildcard goes to loopback. "localhost" is the loopback of both families.
   const auto meant_by = [](std::string_view host) -> std::vector<std::string> {
     const std::string v4 = *binary(AF_INET, "127.0.0.1");
     const std::string v6 = *binary(AF_INET6, "::1");

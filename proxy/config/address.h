@@ -9,18 +9,18 @@
 
 namespace quorate::config {
 
-/// The error is a sentence for the operator that quotes the text.
+/// Returns the address, or an error message that quotes the text.
 base::Result<Address, std::string> parse_address(std::string_view text);
 
-/// True when only this machine can connect: a unix socket, "localhost", 127.0.0.0/8 or ::1.
+/// Returns true for a unix socket, "localhost", 127.0.0.0/8 and ::1.
 bool is_loopback(const Address& address);
 
-/// True when both cannot be listened on at once: the same socket path, or the same port of the
-/// same address, or of an address and its family's wildcard.
+/// Returns true if listeners on the two addresses would conflict: they have the same socket path,
+/// or the same port and host. A wildcard conflicts with every host of its family.
 bool overlap(const Address& a, const Address& b);
 
-/// True when who connects to `target` on this machine certainly meets who listens on `listening`:
-/// also where one of them is "localhost", or listens on the wildcard.
+/// Returns true if a connection from this machine to `target` certainly reaches a listener on
+/// `listening`. Handles "localhost" and wildcards.
 bool arrives_at(const Address& target, const Address& listening);
 
 }  // namespace quorate::config

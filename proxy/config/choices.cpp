@@ -5,7 +5,7 @@
 namespace quorate::config {
 namespace {
 
-/// The words that placement itself has for its kinds, 0 to `count` - 1.
+/// Returns the names that the placement code gives to the values 0 to `count` - 1.
 template <class Enumeration, uint8_t count>
 std::array<Choice<Enumeration>, count> named_by_cluster() {
   std::array<Choice<Enumeration>, count> all{};

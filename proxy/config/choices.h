@@ -15,7 +15,7 @@ struct Choice {
   Enumeration value;
 };
 
-/// Every value of an enumeration with its word, in the order in which messages list them.
+/// Returns the values that the file accepts, with their words, in the order that messages use.
 template <class Enumeration>
 std::span<const Choice<Enumeration>> choices();
 

@@ -94,7 +94,7 @@ void Findings::add(Severity severity, const Place& place, std::string_view messa
   diagnostic.file = file_name_;
   diagnostic.message = printable(message);
   if (place.line > 0) {
-    // What spans lines is underlined to the end of its first.
+    // A place that spans several lines is underlined to the end of its first line.
     const uint32_t end = place.end_line > place.line ? UINT32_MAX : place.end_column;
     const Excerpt excerpt = make_excerpt(line(place.line), place.column, end);
     diagnostic.line = place.line;

@@ -1,12 +1,12 @@
-// A complaint about a configuration file, with its place, and how it is shown:
+// Diagnostic: an error or a warning about a configuration file, with its place:
 //
 //   quorate.toml:12:3: error: unknown key "consistncy" in [pool.sessions]; did you mean …
 //      12 |   consistncy = "none"
 //         |   ^~~~~~~~~~
 //
-// A diagnostic is complete in itself: it carries its line of the file, because the text may be
-// gone when it is printed. Passwords on that line are masked when it is taken, not when it is
-// shown, so no renderer can forget to. Columns count code points, from 1, as TOML and editors do.
+// A diagnostic carries its line of the file, because the text may be gone at print time. Passwords
+// are masked when the line is copied, so no renderer can leak them. Columns count code points from
+// 1, as in TOML and in editors.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 
 namespace quorate::config {
 
-/// A stretch of the file; `end` is exclusive. Line 0: the file as a whole.
+/// A range of the file, with an exclusive end. Line 0 means the whole file.
 struct Place {
   uint32_t line = 0;
   uint32_t column = 0;
@@ -31,10 +31,10 @@ enum class Severity : uint8_t { kWarning, kError };
 struct Diagnostic {
   Severity severity = Severity::kError;
   std::string file;
-  uint32_t line = 0;    ///< from 1; 0: the file as a whole, and no line is shown
+  uint32_t line = 0;    ///< from 1; 0 means the whole file, and no line is shown
   uint32_t column = 0;  ///< from 1, in code points of the file's line
   std::string message;
-  std::string excerpt;        ///< the line, passwords masked, nothing in it but printable text
+  std::string excerpt;        ///< the line as printable text, with passwords masked
   uint32_t caret = 0;         ///< code points of `excerpt` before the caret
   uint32_t caret_length = 0;  ///< at least 1 when there is a line
 
@@ -43,9 +43,9 @@ struct Diagnostic {
 
 enum class Colour : uint8_t { kNever, kAlways };
 
-/// One diagnostic with its line and caret, ending in a newline.
+/// Returns the message, the line and the caret. The text ends in a newline.
 std::string render(const Diagnostic& diagnostic, Colour colour);
-/// All of them, in their order.
+/// Renders the diagnostics in the given order.
 std::string render(std::span<const Diagnostic> diagnostics, Colour colour);
 
 /// Collects diagnostics about one text, in any order.
@@ -58,7 +58,7 @@ class Findings {
   void warning(const Place& place, std::string_view message);
   bool has_errors() const { return has_errors_; }
 
-  /// Everything found, by place; what has no place comes first.
+  /// Returns all diagnostics, sorted by place. Diagnostics without a place come first.
   std::vector<Diagnostic> take();
 
  private:

@@ -22,7 +22,7 @@ std::string name_of(const BackendSettings& backend) {
   return backend.secrets.contains("name") ? std::string(kSecret) : backend.name;
 }
 
-// "10.0.0.4:6379", and in brackets what is not its default.
+// Returns the address, followed in brackets by the values that differ from the defaults.
 std::string description(const BackendSettings& backend, Distribution distribution) {
   const bool hidden = backend.secrets.contains("address");
   std::string text = hidden ? std::string(kSecret) : backend.address.text();
@@ -48,7 +48,7 @@ class Comparison {
   std::vector<Change> run(const Settings& before, const Settings& after);
 
  private:
-  /// What is common to every line about one key.
+  /// The facts that all lines about one key share.
   struct Line {
     std::string path;
     const KeyTraits& traits;

@@ -1,11 +1,11 @@
-// What a reload would change, one line for each change in the operator's words:
+// Lists the changes that a reload would make, one line for each:
 //
 //   pool.cache.request_timeout: 2s -> 5s
 //   pool.cache.backends: + 10.0.0.4:6379
 //
-// with the class that says when it takes effect. Backends are matched by name, pools by name.
-// Values that are secret in either version are never shown, only that they changed.
-// diff(a, b) is empty exactly when a == b.
+// Each change records when it takes effect. Backends and pools are matched by name. A value that is
+// secret in either version is reported as changed, but never shown. diff(a, b) is empty exactly
+// when a == b.
 #pragma once
 
 #include <string>
@@ -22,14 +22,14 @@ struct Change {
   Reload reload = Reload::kLive;
   bool moves_keys = false;
 
-  /// "path: what", without the consequences.
+  /// Returns "path: what", without the consequences.
   std::string text() const { return path + ": " + what; }
   bool operator==(const Change&) const = default;
 };
 
 std::vector<Change> diff(const Settings& before, const Settings& after);
 
-/// The line with its consequences: "…  (needs a restart)", "…  (moves keys)".
+/// Returns the line with its consequences: "…  (needs a restart)", "…  (moves keys)".
 std::string render(const Change& change);
 
 }  // namespace quorate::config

@@ -8,10 +8,10 @@
 #include "proxy/config/unparsable.h"
 #include "proxy/config/utf8.h"
 
-// toml++ 3.3 asserts what a file can break ("[.x]" is enough), and under NDEBUG tells the compiler
-// that it cannot happen, which is worse. Behind each such assertion it checks and reports, so here
-// they are nothing at all, in every build. And its functions are inline: in a namespace of its own
-// no other copy, made with other settings, can be linked in place of this one.
+// toml++ 3.3 has assertions that a bad file can trigger ("[.x]" is enough). Under NDEBUG they
+// become compiler assumptions, which is worse. A proper error check follows each assertion, so this
+// file disables them in every build. The library's functions are inline; a private namespace keeps
+// the linker from choosing a copy that was built with other settings.
 #undef NDEBUG
 #define TOML_ASSERT(expression) static_cast<void>(0)
 #define TOML_EXCEPTIONS 0
@@ -27,7 +27,7 @@ Place place_of(const toml::source_region& region) {
   return {region.begin.line, region.begin.column, region.end.line, region.end.column};
 }
 
-// Each costs another reading of the text.
+// Each duplicate key costs another parse of the text.
 constexpr size_t kMostRepetitions = 20;
 
 Value copy(const toml::node& node);
@@ -73,8 +73,7 @@ size_t offset_of(std::string_view text, uint32_t line, uint32_t column) {
   return at;
 }
 
-// Gives the key another name of as many bytes, one that stands nowhere in the text. False: there is
-// none to be had.
+// Renames the key to an unused name of the same length. Returns false if no such name is found.
 bool rename_key(std::string& text, const Place& key) {
   const size_t begin = offset_of(text, key.line, key.column);
   const size_t size = key.end_column - key.column;
@@ -142,7 +141,7 @@ base::Result<Document, std::vector<SyntaxError>> parse_document(std::string_view
       return Document{std::move(table), std::move(errors)};
     }
     const auto& begin = result.error().source().begin;
-    // A place that is met again means that something else was renamed.
+    // A second error at the same place means that the wrong text was renamed.
     const std::pair<uint32_t, uint32_t> here(begin.line, begin.column);
     if (std::exchange(last, here) == here) return base::Failure{std::move(errors)};
     errors.push_back(

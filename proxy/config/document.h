@@ -1,8 +1,7 @@
-// TOML as an ordered tree with places. The only file that includes toml++: what it parses is
-// copied into plain values, sorted as they stand in the file (toml++ sorts by name), so that
-// nothing else depends on it and messages come in the reader's order.
+// TOML as an ordered tree with places. Only document.cpp includes toml++. The parsed tree is copied
+// into plain values in file order (toml++ sorts by name), so messages come in file order too.
 //
-// Says nothing about which keys there are. Called by load.cpp.
+// This layer does not know which keys exist. load.cpp calls it.
 #pragma once
 
 #include <cstddef>
@@ -24,12 +23,12 @@ struct Entry;
 using Array = std::vector<Value>;
 
 struct Table {
-  std::vector<Entry> entries;  ///< by place
+  std::vector<Entry> entries;  ///< in file order
 
   const Entry* find(std::string_view key) const;
 };
 
-/// Dates and times, which no key takes.
+/// A date or a time. No key accepts this type.
 struct Moment {};
 
 struct Value {
@@ -38,13 +37,13 @@ struct Value {
 
   const Table* table() const { return std::get_if<Table>(&content); }
   const Array* array() const { return std::get_if<Array>(&content); }
-  /// "a string", "a whole number", … for messages.
+  /// Returns the type's name for messages: "a string", "a whole number", …
   std::string_view kind() const;
 };
 
 struct Entry {
   std::string key;
-  Place key_place;  ///< of the key itself; for [a.b], of "b" in the header
+  Place key_place;  ///< the place of the key; for [a.b], of "b" in the header
   Value value;
 };
 
@@ -52,11 +51,11 @@ struct Entry {
 inline constexpr size_t kLargestDocument = 1 << 20;
 
 struct Document {
-  Table table;                           ///< of what is set twice only the first
-  std::vector<SyntaxError> repetitions;  ///< what is set twice
+  Table table;                           ///< a duplicate key keeps its first value
+  std::vector<SyntaxError> repetitions;  ///< one error for each duplicate key
 };
 
-/// The whole text as a table, or its syntax errors: the first, behind what is set twice before it.
+/// Returns the document, or the first syntax error together with the duplicate keys before it.
 base::Result<Document, std::vector<SyntaxError>> parse_document(std::string_view text);
 
 }  // namespace quorate::config

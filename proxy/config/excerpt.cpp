@@ -13,7 +13,7 @@ namespace {
 constexpr std::string_view kEllipsis = "\xE2\x80\xA6";
 constexpr size_t kWidest = 120;  // code points of a line that are shown
 
-// A code point as it is shown, and the code point of the line that it stands for.
+// One displayed code point, and its column in the original line.
 struct Glyph {
   std::string text;
   uint32_t column = 0;  // from 1
@@ -37,8 +37,8 @@ size_t skip_blanks(const std::vector<Glyph>& glyphs, size_t at) {
   return at;
 }
 
-// The end of the value that begins at `at`: behind its closing quote, or before what ends a bare
-// value. A quote that is never closed swallows the line.
+// Returns the end of the value that begins at `at`: after the closing quote, or before the
+// delimiter of a bare value. An unclosed string runs to the end of the line.
 size_t value_end(const std::vector<Glyph>& glyphs, size_t at) {
   const std::string& quote = glyphs[at].text;
   if (quote != "\"" && quote != "'") {
@@ -52,7 +52,7 @@ size_t value_end(const std::vector<Glyph>& glyphs, size_t at) {
     if (glyphs[i].text == "\\" && quote == "\"") {
       ++i;
     } else if (glyphs[i].text == quote) {
-      // An empty string, or the opening of a multi-line one: then the rest of the line is value.
+      // Three quotes open a multi-line string, which takes the rest of the line.
       const bool triple = i == at + 1 && i + 1 < glyphs.size() && glyphs[i + 1].text == quote;
       return triple ? glyphs.size() : i + 1;
     }
@@ -60,7 +60,7 @@ size_t value_end(const std::vector<Glyph>& glyphs, size_t at) {
   return glyphs.size();
 }
 
-// "${env:NAME}" and "${file:/path}" say where a password is, not what it is.
+// "${env:NAME}" and "${file:/path}" do not reveal a password, so they need no mask.
 bool is_reference(const std::vector<Glyph>& glyphs, size_t begin, size_t end) {
   std::string text;
   for (size_t i = begin + 1; i + 1 < end; ++i) text += glyphs[i].text;

@@ -1,5 +1,5 @@
-// One line of a configuration file made fit to be shown beneath a message: passwords masked,
-// control characters and broken UTF-8 replaced, cut around the place of interest when it is long.
+// Prepares one line of a configuration file for display under a message. Passwords are masked,
+// control characters and broken UTF-8 are replaced, and a long line is cut around the caret.
 #pragma once
 
 #include <cstdint>
@@ -8,9 +8,9 @@
 
 namespace quorate::config {
 
-/// What is shown in place of a password.
+/// The text shown in place of a password.
 inline constexpr std::string_view kMask = "********";
-/// Whether a key of this name holds one, also when it is not spelled quite right.
+/// Returns true if the key's name suggests a password, even if the name is misspelled.
 bool looks_like_password(std::string_view key);
 
 struct Excerpt {
@@ -19,9 +19,8 @@ struct Excerpt {
   uint32_t caret_length = 1;  ///< at least 1
 };
 
-/// `column` and `end_column` count code points of `line` from 1; the end is exclusive and may lie
-/// behind the line's. What is assigned to a key that looks like a password is masked, whatever
-/// state the rest of the line is in: a line that does not parse is shown too.
+/// `column` and `end_column` count code points of `line` from 1. The end is exclusive and may lie
+/// past the end of the line. Passwords are masked even if the line does not parse.
 Excerpt make_excerpt(std::string_view line, uint32_t column, uint32_t end_column);
 
 }  // namespace quorate::config

@@ -13,7 +13,7 @@ namespace quorate::config {
 /// Returns what is wrong with the pattern, or an empty string.
 std::string problem_with_host_pattern(std::string_view pattern);
 
-/// `host` has no port and no brackets, here and below.
+/// Returns true for IPv4 and IPv6. In this file, a `host` has no port and no brackets.
 bool is_ip_address(std::string_view host);
 bool matches_host(const std::vector<std::string>& patterns, std::string_view host);
 

@@ -1,9 +1,8 @@
-// From TOML to Settings, or to everything that is wrong with it.
+// Turns TOML into Settings, or into a list of all errors.
 //
-// Three levels, each only as far as the one before allows: syntax (the parser stops at its first
-// error), schema (every unknown key, wrong type, unit, range and word), meaning (cross-checks among
-// the values that were sound). All or nothing: a file with one error yields no settings.
-// Called at start, at reload, by `quorate check` and by every command that takes --config.
+// The checks run in three stages: syntax (the parser stops at its first error), schema (unknown
+// keys, types, units, ranges) and meaning (cross-checks among the valid values). A file with any
+// error yields no settings. The callers are start, reload and every command that reads the file.
 #pragma once
 
 #include <string>
@@ -19,7 +18,7 @@ namespace quorate::config {
 
 struct Loaded {
   Settings settings;
-  std::vector<Diagnostic> warnings;  ///< what works, but probably not as it was meant
+  std::vector<Diagnostic> warnings;  ///< valid settings that are probably mistakes
 };
 
 /// The error holds at least one Severity::kError, and the warnings too, in the order of the file.
@@ -28,7 +27,7 @@ using LoadResult = base::Result<Loaded, std::vector<Diagnostic>>;
 /// `file_name` only names the text in messages.
 LoadResult load(std::string_view text, std::string_view file_name, const Environment& environment);
 
-/// The same for a file. One that cannot be read is one diagnostic without a line.
+/// Loads a file. An unreadable file yields one diagnostic without a line.
 LoadResult load_file(const std::string& path, const Environment& environment);
 
 }  // namespace quorate::config

@@ -1,5 +1,5 @@
-// Which user and password a server is sent. A password belongs to the address that this proxy's own
-// file gives it to. Names on the ring do not count: the cluster can point a name at any address.
+// Chooses the user and password for a server. A password belongs to the address that has it in this
+// proxy's own file. Ring names do not count, because the cluster can point a name at any address.
 #pragma once
 
 #include <string>
@@ -11,7 +11,7 @@ namespace quorate::config {
 
 struct Login {
   std::string user;
-  std::string password;   ///< empty: the server is sent none
+  std::string password;   ///< empty if no password is sent
   bool withheld = false;  ///< the pool has passwords, but the file does not cover this address
 };
 

@@ -1,5 +1,8 @@
-// The checks that look at more than one key: what is in range by itself and still cannot work, or
-// works otherwise than it reads. Errors refuse the file; warnings never do.
+// The cross-checks: they find values that are valid alone but wrong or useless together. An error
+// rejects the file; a warning does not.
+//
+// meaning.cpp has the checks that span several tables. pool_checks.h, replication_checks.h and
+// cluster_checks.h each look at one table.
 #pragma once
 
 #include "proxy/config/diagnostic.h"

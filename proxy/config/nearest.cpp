@@ -8,10 +8,10 @@
 namespace quorate::config {
 namespace {
 
-// Longer words than any key are not a slip of the fingers, and would cost quadratic time.
+// A longer word is not a typo of any key, and would cost quadratic time.
 constexpr size_t kLongestWord = 64;
 
-// The first word that begins with at least its half in `wrong`: "fnv1a" for "fnv1a_64".
+// Returns the first word that begins with `wrong` and is at most twice as long.
 std::string_view completed(std::string_view wrong, std::span<const std::string_view> known) {
   for (std::string_view word : known) {
     if (wrong.size() < word.size() && 2 * wrong.size() >= word.size() &&
@@ -54,10 +54,10 @@ std::string_view nearest(std::string_view wrong, std::span<const std::string_vie
   for (std::string_view word : known) {
     const size_t allowed = std::clamp<size_t>(std::max(wrong.size(), word.size()) / 3, 1, 3);
     const size_t distance = edit_distance(wrong, word);
-    // A word of which nothing is left is not near, however short it is.
+    // Even a short word is not near if all of its letters must change.
     if (distance > allowed || distance >= std::max(wrong.size(), word.size())) continue;
-    // Of two as near, the longer has more of what was written: "fnv1a64" lacks the "_" of
-    // "fnv1a_64"; to be "fnv1_64" it would have to lose a letter, too.
+    // On a tie the longer word keeps more of the input: "fnv1a64" becomes "fnv1a_64" by adding "_",
+    // but would lose a letter to become "fnv1_64".
     if (distance < best_distance || (distance == best_distance && word.size() > best.size())) {
       best = word;
       best_distance = distance;

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view kRedacted = "\"${redacted}\"";
 
-/// One value as TOML. `secret`: it came from outside; a password is secret unless it is empty.
+/// Returns one value as TOML. Redacts a substituted (`secret`) value and any non-empty password.
 template <class T>
 std::string shown(const T& value, const KeyTraits& traits, bool secret) {
   if constexpr (std::is_same_v<T, std::string>) secret |= traits.secret && !value.empty();
@@ -40,7 +40,7 @@ bool is_plain(const BackendSettings& backend, Distribution distribution) {
   return backend == plain && backend.secrets.names.empty();
 }
 
-// The address alone, or an inline table of what differs from the defaults.
+// Returns the address alone, or an inline table of the values that differ from the defaults.
 std::string shown(const BackendSettings& backend, Distribution distribution) {
   if (is_plain(backend, distribution)) return toml_of(backend.address);
   BackendSettings defaults;

@@ -1,6 +1,6 @@
-// A Settings back as TOML, normalised: every key that applies, in the order of the reference file,
-// in one spelling. Without secrets, what is printed loads to equal settings; with secrets it does
-// not load at all, because each is printed as "${redacted}".
+// Prints Settings as normalised TOML: every key that applies, in the order of conf/quorate.toml.
+// The output loads to equal settings unless it has secrets. A secret is printed as "${redacted}",
+// which does not load.
 #pragma once
 
 #include <string>

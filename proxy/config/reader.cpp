@@ -28,10 +28,10 @@ struct Slot {
 /// A string of the file with its substitutions made.
 struct Text {
   std::string value;
-  std::string written;  // what messages may show
+  std::string written;  // the text before substitution; safe to show
   bool secret = false;
 
-  /// A detail that may quote the value, or for a secret what the value should have been.
+  /// Returns `detail`, which may quote the value. For a secret, names only the expected type.
   std::string explain(const std::string& detail, std::string_view wanted) const {
     return secret ? toml_string(written) + " does not hold " + std::string(wanted) : detail;
   }
@@ -103,7 +103,8 @@ class SettingsReader {
 
   void fail(const Value& value, const Slot& slot, const std::string& message);
   void refuse_type(const Value& value, const Slot& slot, std::string_view wanted);
-  /// `number` was read from `shown`; `text_of_number` says the ends of the range.
+  /// Returns false and reports an error if `number` is out of range. `shown` is the number as
+  /// written; `text_of_number` formats the bounds.
   bool in_range(const Value& value, const Slot& slot, uint64_t number, const std::string& shown,
                 std::string (*text_of_number)(uint64_t));
 
@@ -339,7 +340,7 @@ void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&, uin
   const auto* integer = std::get_if<int64_t>(&value.content);
   if (integer == nullptr) return refuse_type(value, slot, "a whole number");
   const std::string shown = std::to_string(*integer);
-  // A negative number becomes one beyond every range.
+  // The cast puts a negative number above every range.
   if (in_range(value, slot, static_cast<uint64_t>(*integer), shown, number_text)) {
     target = static_cast<uint32_t>(*integer);
   }
@@ -533,7 +534,7 @@ BackendSettings SettingsReader::read_backend(const Value& value, const Slot& slo
     places_.set(slot.path + ".address", value.place);
     const Key<BackendSettings>& key = keys_of<BackendSettings>().front();
     const Slot address{slot.key, key.traits, slot.path + ".address", ""};
-    SecretKeys secrets;  // names the list's key, which here stands for the address
+    SecretKeys secrets;  // receives the list's key, "backends", in place of "address"
     if (auto parsed = read_address(value, address, secrets)) backend.address = *parsed;
     if (!secrets.names.empty()) backend.secrets.names.insert(std::string(key.name));
   } else {

@@ -10,7 +10,7 @@
 
 namespace quorate::config {
 
-/// What the document says, with every default filled in. Meaningful when `findings` has no errors.
+/// Returns the settings with all defaults filled in. They are usable only without errors.
 Settings read_settings(const Table& document, const Environment& environment, Findings& findings,
                        Places& places);
 

@@ -29,7 +29,7 @@ Settings live_settings(const Settings& running, const Settings& wanted) {
   result.pools.clear();
   for (const PoolSettings& old : running.pools) {
     const auto now = std::ranges::find(wanted.pools, old.name, &PoolSettings::name);
-    // A pool that is another protocol's now cannot be half of each: it stays as it was.
+    // A removed pool, or a pool whose protocol changed, keeps all its settings until a restart.
     if (now == wanted.pools.end() || now->protocol != old.protocol) {
       result.pools.push_back(old);
       continue;

@@ -1,12 +1,12 @@
-// What a running process makes of a new configuration: everything that can change while it runs,
-// and the old value of everything that cannot.
+// Merges a reloaded configuration into the running one. A key that needs a restart keeps its old
+// value.
 #pragma once
 
 #include "proxy/config/settings.h"
 
 namespace quorate::config {
 
-/// `wanted` with each key of class Reload::kRestart, and the set of pools, as in `running`.
+/// Returns `wanted`, but with the Reload::kRestart keys and the set of pools of `running`.
 Settings live_settings(const Settings& running, const Settings& wanted);
 
 }  // namespace quorate::config

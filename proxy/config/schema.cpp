@@ -224,7 +224,7 @@ constexpr std::array<Key<B>, 8> kBackendKeys{{
     {"password", &B::password, {.reload = Reload::kDrain, .rule = credential, .secret = true}},
 }};
 
-// twemproxy's, redis.conf's and memcached's words for what has another one here.
+// A key of twemproxy, redis.conf or memcached, and quorate's key for the same setting.
 struct Foreign {
   std::string_view theirs;
   std::string_view ours;

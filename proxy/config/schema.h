@@ -1,9 +1,8 @@
-// The schema: every key of the file in one table, with its type, range, default and what a reload
-// can do about it. Reading, "did you mean", printing, comparing and the test that holds
-// conf/quorate.toml to the truth all walk this table, so a key cannot be known to one of them only.
+// The schema: every key of the file, with its type, range, default and reload behaviour. The
+// reader, "did you mean", the printer, the diff and the test of conf/quorate.toml all walk these
+// tables, so they cannot disagree.
 //
-// A key's type is the type of the member it fills; its default is that member's in a fresh
-// Settings. Cross-checks between keys are meaning.h's.
+// A key has the type and the default of the member that it fills. meaning.h has the cross-checks.
 #pragma once
 
 #include <cstdint>
@@ -20,17 +19,17 @@
 
 namespace quorate::config {
 
-/// When a changed value takes effect.
+/// The moment at which a changed value takes effect.
 enum class Reload : uint8_t {
-  kLive,     ///< at once, for everybody
-  kDrain,    ///< for new connections; old ones finish what they have in flight and are replaced
-  kRestart,  ///< not before the process starts again
+  kLive,     ///< at once
+  kDrain,    ///< for new connections; old connections finish their requests and are replaced
+  kRestart,  ///< at the next start of the process
 };
 
-/// A pool is a set of listening sockets, and those are opened at start.
+/// A pool's listening sockets are opened only at start.
 inline constexpr Reload kPoolAddedOrRemoved = Reload::kRestart;
 
-/// Inclusive; durations in nanoseconds, sizes in bytes. `zero`: 0 is allowed below `least` too.
+/// An inclusive range: nanoseconds for durations, bytes for sizes. `zero` also allows 0.
 struct Range {
   uint64_t least = 0;
   uint64_t most = std::numeric_limits<uint64_t>::max();
@@ -41,7 +40,7 @@ struct Range {
   }
 };
 
-/// What a text must be; says what is wrong with it, or nothing.
+/// Validates a string. Returns the error message, or an empty string.
 using TextRule = std::string (*)(std::string_view text);
 
 /// A pointer to the member that a key fills; each kind of table lists the types it has.
@@ -93,15 +92,15 @@ auto& field_of(Owner& owner, T Holder::*member) {
   }
 }
 
-/// What is known of a key whatever table it stands in.
+/// The properties of a key that do not depend on its table.
 struct KeyTraits {
   Reload reload = Reload::kLive;
-  Range range{};                  ///< numbers, durations and sizes
-  std::string_view range_note{};  ///< what a message about the range adds
-  TextRule rule = nullptr;        ///< texts
+  Range range{};                  ///< for numbers, durations and sizes
+  std::string_view range_note{};  ///< appended to an out-of-range message
+  TextRule rule = nullptr;        ///< for strings
   bool required = false;
-  bool may_be_empty = false;       ///< lists
-  bool secret = false;             ///< never shown, wherever it came from
+  bool may_be_empty = false;       ///< for lists
+  bool secret = false;             ///< the value is never shown
   bool moves_keys = false;         ///< a change sends some keys of the pool to other backends
   std::optional<Protocol> only{};  ///< the protocol that has this key
 };
@@ -109,11 +108,11 @@ struct KeyTraits {
 template <class Owner>
 struct Key {
   std::string_view name;
-  typename Members<Owner>::Type member;  ///< the type of the value follows from it
+  typename Members<Owner>::Type member;  ///< determines the type of the value
   KeyTraits traits{};
 };
 
-/// The keys of one kind of table, in the order of conf/quorate.toml.
+/// Returns the keys of one kind of table, in the order of conf/quorate.toml.
 template <class Owner>
 std::span<const Key<Owner>> keys_of();
 
@@ -137,14 +136,13 @@ std::vector<std::string_view> names_of_keys() {
   return names;
 }
 
-/// The key here that says what another program's key of that name says ("servers" is "backends"),
-/// or nothing.
+/// Returns quorate's key for another program's key ("backends" for "servers"), or an empty view.
 std::string_view foreign_key(std::string_view name);
 
-/// Where a key that is unknown in one table is at home, for messages: "[log]", or nothing.
+/// Returns the table that has this key, such as "[log]", or an empty string.
 std::string home_of_key(std::string_view name);
 
-/// "0..1024", "1ms to 1h, or 0s": a range in the words of the key's type.
+/// Returns the range for a message: "0 to 1024", "1ms to 1h, or 0s".
 std::string range_text(const Range& range, std::string (*text_of)(uint64_t));
 
 }  // namespace quorate::config

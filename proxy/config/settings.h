@@ -1,9 +1,9 @@
-// Settings: what one configuration file says, as plain values with their defaults.
+// Settings: the content of one configuration file, as plain values with their defaults.
 //
-// Nothing here reads, checks or prints: load.h makes a Settings from TOML and vouches for every
-// range and cross-check, diff.h compares two of them, print.h writes one back. After load() each
-// value is the one in effect: defaults that depend on other keys (hash, hash_tag, a backend's
-// name) are already filled in. Names of keys, ranges and what a reload may change: schema.h.
+// load.h reads and validates Settings, diff.h compares them, and print.h writes them back. load()
+// also fills in the defaults that depend on other keys (hash, hash_tag, a backend's name). schema.h
+// has the names, ranges and reload behaviour of the keys. The timeouts and maxima of a pool are in
+// backends/link/pool_limits.h.
 #pragma once
 
 #include <cstdint>
@@ -32,11 +32,11 @@ using namespace std::chrono_literals;
 enum class LogLevel : uint8_t { kTrace, kDebug, kInfo, kWarn, kError };
 enum class LogFormat : uint8_t { kLogfmt, kJson };
 enum class OnEject : uint8_t { kKeep, kRehash, kSpare };
-/// Who says which servers a pool has.
+/// The source of a pool's list of servers.
 enum class Discovery : uint8_t {
   kNone,      ///< the file, or the group
   kSentinel,  ///< the sentinels that `backends` names: one primary and its replicas
-  kCluster,   ///< the Redis Cluster that some of `backends` belong to: its slots
+  kCluster,   ///< the Redis Cluster of the nodes that `backends` names
 };
 enum class Reads : uint8_t { kPrimary, kReplica };
 enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
@@ -44,14 +44,14 @@ enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
 inline constexpr uint64_t kKibibyte = 1024;
 inline constexpr uint64_t kMebibyte = 1024 * kKibibyte;
 
-/// Where to listen or to connect: TCP (host and port) or a unix socket (path), never both.
+/// A TCP address (host and port) or a unix socket (path), never both.
 struct Address {
   std::string host{};  ///< a name, IPv4, or IPv6 without its brackets; empty for a unix socket
   uint16_t port = 0;
   std::string path{};  ///< absolute, at most 107 bytes; empty for TCP
 
   bool is_unix() const { return !path.empty(); }
-  /// As it is written in the file: "host:port", "[v6]:port" or "unix:/path".
+  /// Returns "host:port", "[v6]:port" or "unix:/path", as in the file.
   std::string text() const;
   bool operator==(const Address&) const = default;
 };
@@ -65,7 +65,7 @@ struct FileMode {
 };
 
 /// The keys of one table whose value came from ${env:…} or ${file:…} and must not be shown.
-/// Where a value came from is no part of what it is: any two compare equal.
+/// All SecretKeys compare equal, because the origin of a value is not a setting.
 struct SecretKeys {
   std::set<std::string, std::less<>> names{};
 
@@ -75,10 +75,10 @@ struct SecretKeys {
 
 struct BackendSettings {
   Address address{};
-  std::string name{};   ///< what the ring hashes; unique in its pool
+  std::string name{};   ///< hashed onto the ring; unique in its pool
   uint32_t weight = 1;  ///< 1..cluster::max_weight()
   std::string zone{};
-  bool spare = false;  ///< takes part only in an ejected one's place
+  bool spare = false;  ///< used only in place of an ejected backend
   uint32_t db = 0;     ///< redis only
   std::string user{};
   std::string password{};
@@ -93,7 +93,7 @@ struct PoolSettings {
   std::string name{};  ///< [A-Za-z0-9_-], 1..64 bytes
   Protocol protocol = Protocol::kRedis;
   Consistency consistency = Consistency::kNone;
-  uint32_t replicas = 1;  ///< of each key; 3 unless set, where `consistency` is not kNone
+  uint32_t replicas = 1;                    ///< copies of each key; default 3 if versioned()
   std::vector<ListenAddress> listen{};      ///< at least one
   std::vector<BackendSettings> backends{};  ///< at least one
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
@@ -106,27 +106,27 @@ struct PoolSettings {
   uint32_t points = 160;
   std::string hash_tag = "{}";  ///< empty, or the opening and the closing character
 
-  Discovery discovery = Discovery::kNone;  ///< redis only, as all to the blank line
+  Discovery discovery = Discovery::kNone;  ///< this block is for redis pools only
   Duration discovery_interval = 1s;
   Reads reads = Reads::kPrimary;
-  std::string sentinel_name{};      ///< of the primary that the sentinels monitor
-  std::string sentinel_user{};      ///< at the sentinels themselves
-  std::string sentinel_password{};  ///< empty: they ask for none
-  bool emulate_cluster = false;     ///< to cluster clients: one node that has every slot
-  bool close_on_failure = false;    ///< of a backend; else an error says what became of the command
+  std::string sentinel_name{};      ///< the sentinels' name for the primary
+  std::string sentinel_user{};      ///< the login at the sentinels themselves
+  std::string sentinel_password{};  ///< empty if the sentinels need no password
+  bool emulate_cluster = false;     ///< act as a Redis Cluster of one node with all slots
+  bool close_on_failure = false;    ///< a backend failure closes the client, without an error reply
 
   PoolLimits limits{};
 
-  uint32_t eject_after = 3;  ///< zero: never
+  uint32_t eject_after = 3;  ///< failed probes in a row; zero turns ejection off
   OnEject on_eject = OnEject::kKeep;
   Duration probe_interval = 1s;
   Duration probe_timeout = 200ms;
   uint32_t readmit_after = 2;
   uint32_t min_up = 1;  ///< zero only with OnEject::kKeep
 
-  std::string password{};          ///< redis only; empty: no AUTH needed
+  std::string password{};          ///< redis only; empty if clients need no AUTH
   std::string users{};             ///< the lines of an ACL file: wire::parse_acl_users()
-  bool operator_commands = false;  ///< memcached only: clients may operate the backends
+  bool operator_commands = false;  ///< memcached only: allows administrative commands
 
   SecretKeys secrets{};
   bool operator==(const PoolSettings&) const = default;
@@ -138,63 +138,62 @@ struct PoolSettings {
 struct LogSettings {
   LogLevel level = LogLevel::kInfo;
   LogFormat format = LogFormat::kLogfmt;
-  std::string file{};  ///< empty: standard error
+  std::string file{};  ///< empty for standard error
 
   SecretKeys secrets{};
   bool operator==(const LogSettings&) const = default;
 };
 
 struct AdminSettings {
-  std::optional<ListenAddress> listen = ListenAddress{"127.0.0.1", 9180, ""};  ///< TCP; or none
-  std::vector<std::string>
-      hosts{};  ///< patterns (host_pattern.h) of names that the port answers to
+  std::optional<ListenAddress> listen = ListenAddress{"127.0.0.1", 9180, ""};  ///< TCP only
+  std::vector<std::string> hosts{};  ///< allowed Host headers, as patterns (host_pattern.h)
 
   SecretKeys secrets{};
   bool operator==(const AdminSettings&) const = default;
 };
 
-/// One of the members that found a cluster together.
+/// One of the initial members of a cluster.
 struct Founder {
   std::string name{};
-  Address address{};  ///< of its peer port
-  /// As it is written in the file: "name=host:port".
+  Address address{};  ///< the peer port
+  /// Returns "name=host:port", as in the file.
   std::string text() const { return name + "=" + address.text(); }
   bool operator==(const Founder&) const = default;
 };
 
-/// The Raft group that this proxy belongs to. Without `member` it is a group of its own, in memory.
+/// The Raft group of this proxy. Without `member`, the proxy forms a group of one, in memory.
 struct ClusterSettings {
-  std::string name = "quorate";  ///< of the cluster
-  std::string member{};          ///< of this member; [A-Za-z0-9_.-], 1..64 bytes
+  std::string name = "quorate";  ///< the cluster's name
+  std::string member{};          ///< this member's name; [A-Za-z0-9_.-], 1..64 bytes
   std::optional<Address> listen{};
-  std::optional<Address> advertise{};  ///< none: what `bootstrap` says, or `listen`
+  std::optional<Address> advertise{};  ///< default: the entry in `bootstrap`, or `listen`
   std::string data_dir{};
-  std::string secret{};           ///< empty: none, and then `listen` is loopback
-  std::string observer_secret{};  ///< lets a proxy follow and order nothing; empty: none
-  std::string voter_key{};        ///< in hex (peer/voter_key.h); empty: the first one that is met
+  std::string secret{};           ///< may be empty only if `listen` is loopback
+  std::string observer_secret{};  ///< optional; allows following the cluster, but no changes
+  std::string voter_key{};        ///< hex (peer/voter_key.h); if empty, the first voter is trusted
   std::vector<Founder> bootstrap{};
   std::vector<Address> join{};
   MemberRole role = MemberRole::kVoter;
-  bool session = true;        ///< an observer's; voters and learners always have one
-  Duration session_expiry{};  ///< of it; zero: the group's own time-out
+  bool session = true;        ///< only an observer may go without a session
+  Duration session_expiry{};  ///< zero selects the group's own timeout
 
   Duration heartbeat_interval = 40ms;
   Duration election_timeout = 200ms;
   Duration probe_interval = 200ms;
   Duration probe_timeout = 250ms;
-  uint32_t probe_failures = 2;  ///< in a row; zero: nothing is ejected
-  uint32_t moving_slots = 512;  ///< of each replicated pool, at once
+  uint32_t probe_failures = 2;  ///< failures in a row; zero turns ejection off
+  uint32_t moving_slots = 512;  ///< slots that move at once in each replicated pool
 
   SecretKeys secrets{};
   bool operator==(const ClusterSettings&) const = default;
 
   bool grouped() const { return !member.empty(); }
-  /// Where other members reach this one; none: an observer without a peer port.
+  /// Returns the address that other members connect to, or nothing if there is no peer port.
   std::optional<Address> own_address() const;
 };
 
 struct Settings {
-  uint32_t workers = 0;  ///< zero: one for each core the process may use
+  uint32_t workers = 0;  ///< zero starts one worker for each usable core
   Duration drain_timeout = 30s;
   LogSettings log{};
   AdminSettings admin{};
@@ -205,11 +204,11 @@ struct Settings {
   bool operator==(const Settings&) const = default;
 };
 
-/// A pool before its own keys are read: the defaults that depend on these two filled in.
+/// Returns a pool with the defaults that depend on the protocol and the distribution.
 PoolSettings default_pool(Protocol protocol, Distribution distribution);
 
-/// The name a backend has on the ring when the file gives none: the address as written, except
-/// where twemproxy or libmemcached write it differently and a ring must agree with theirs.
+/// Returns the ring name of a backend that has no `name`: its address. The distributions of
+/// twemproxy and libmemcached spell the address as those programs do, so that the rings agree.
 std::string default_backend_name(const Address& address, Distribution distribution);
 
 }  // namespace quorate::config

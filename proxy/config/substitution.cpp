@@ -49,7 +49,7 @@ Found content_of_file(const std::string& path, const Environment& environment) {
   return text;
 }
 
-// What stands between "${" and "}".
+// `reference` is the text between "${" and "}".
 Found resolve(std::string_view reference, const Environment& environment) {
   constexpr std::string_view kVariable = "env:";
   constexpr std::string_view kFile = "file:";
@@ -90,7 +90,7 @@ base::Result<Substituted, std::string> substitute(std::string_view text,
 
 Found read_file(const std::string& path, size_t limit) {
   const auto why = [] { return std::string(std::strerror(errno)); };
-  // Opening a FIFO that nobody writes must not block; one that somebody writes is read to its end.
+  // Opening a FIFO without a writer must not block. A FIFO with a writer is read to its end.
   const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (descriptor < 0) return Failure{why()};
   struct stat status {};

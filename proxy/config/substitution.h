@@ -1,5 +1,5 @@
-// ${env:NAME} and ${file:/path} inside string values, put in after the file is parsed: what they
-// hold can therefore never become syntax, and is never looked through for more of them.
+// Expands ${env:NAME} and ${file:/path} in string values. Expansion runs after parsing, so the
+// inserted text never becomes syntax. The inserted text is not expanded again.
 #pragma once
 
 #include <functional>
@@ -11,27 +11,27 @@
 
 namespace quorate::config {
 
-/// The world that a configuration file may refer to.
+/// The variables and files that a configuration may refer to.
 struct Environment {
-  /// The value of a variable, or nothing when it is not set.
+  /// Returns the value of a variable, or nothing if it is not set.
   std::function<std::optional<std::string>(const std::string& name)> variable;
-  /// The content of a file, or why it cannot be read ("No such file or directory").
+  /// Returns the content of a file, or an error such as "No such file or directory".
   std::function<base::Result<std::string, std::string>(const std::string& path)> file;
 };
 
-/// This process's.
+/// Returns the real environment of this process.
 Environment process_environment();
 
-/// The content of a file of at most `limit` bytes, or why there is none.
+/// Returns the content of a file, or an error. A file above `limit` bytes is an error.
 base::Result<std::string, std::string> read_file(const std::string& path, size_t limit);
 
 struct Substituted {
   std::string text;
-  bool secret = false;  ///< something was put in
+  bool secret = false;  ///< at least one reference was expanded
 };
 
-/// "$${" is a plain "${". A file's last line break is left out. The error is a sentence for the
-/// operator that names the variable or the file, never what it holds.
+/// Returns the expanded text, or an error that names the variable or file but never its content.
+/// "$${" yields a plain "${". The last line break of a file is dropped.
 base::Result<Substituted, std::string> substitute(std::string_view text,
                                                   const Environment& environment);
 

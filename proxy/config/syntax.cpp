@@ -27,7 +27,7 @@ Complaint split(std::string_view description) {
   return {description.substr(0, colon), description.substr(colon + 2)};
 }
 
-// The text between the last pair of single quotes, as toml++ names things.
+// Returns the text between the last pair of single quotes, where toml++ puts names.
 std::string_view last_quoted(std::string_view problem) {
   const size_t end = problem.rfind('\'');
   const size_t begin = end == npos || end == 0 ? npos : problem.rfind('\'', end - 1);
@@ -45,7 +45,7 @@ std::string_view line_of(std::string_view text, uint32_t number) {
   return text;
 }
 
-// The byte of the line at which a column begins; the line's end if it lies behind.
+// Returns the byte offset of a column, at most the length of the line.
 size_t byte_of(std::string_view line, uint32_t column) {
   size_t byte = 0;
   for (; column > 1 && byte < line.size(); --column) {
@@ -66,7 +66,7 @@ Place place_on(uint32_t number, std::string_view line, size_t begin, size_t end)
   return {number, column_of(line, begin), number, column_of(line, end)};
 }
 
-// Where the value begins that byte `at` lies in: behind the nearest '=', '[' or ',' outside quotes.
+// Returns the start of the value around byte `at`, after the nearest unquoted '=', '[' or ','.
 size_t value_start(std::string_view line, size_t at) {
   size_t start = npos;
   char quote = 0;
@@ -87,7 +87,7 @@ size_t value_start(std::string_view line, size_t at) {
   return line.find_first_not_of(" \t", start);
 }
 
-// A word without quotes where a value is wanted, the most frequent slip: protocol = redis.
+// A string value without quotes, the most frequent mistake: protocol = redis.
 struct BareWord {
   size_t begin = 0;
   size_t end = 0;
@@ -102,11 +102,11 @@ std::optional<BareWord> bare_word_at(std::string_view line, size_t at) {
   return BareWord{begin, end};
 }
 
-// What toml++ was reading, in the reader's words; what lies in no value is "".
+// A parser state of toml++, and its description for the operator.
 struct Scope {
   std::string_view parser;
   std::string_view reader;
-  bool bare_value;  // a number, a date or a word: what quotes were perhaps forgotten around
+  bool bare_value;  // a number, date or word: possibly a string without its quotes
 };
 constexpr std::array<Scope, 19> kScopes{{
     {"array", "inside a list", false},

@@ -1,4 +1,4 @@
-// A value as a word ("2s", ring, 127.0.0.1:6379), and the same as TOML writes it.
+// Formats a value for a message (2s, ring, 127.0.0.1:6379) or for a TOML file.
 #pragma once
 
 #include <optional>
@@ -13,12 +13,12 @@
 
 namespace quorate::config {
 
-/// A TOML basic string: quoted, with what needs it escaped.
+/// Returns a TOML basic string, quoted and escaped.
 std::string toml_string(std::string_view text);
 
 std::string octal_text(FileMode mode);
 
-/// Scalars as operators say them; texts are quoted, so that an empty one shows.
+/// Formats a value for a message. Strings are quoted, so that an empty string is visible.
 template <class T>
 std::string text_of(const T& value) {
   if constexpr (std::is_same_v<T, bool>) {
@@ -51,10 +51,10 @@ std::string text_of(const T& value) {
   }
 }
 
-/// A TOML string that means `text` also after substitution: each "${" in it is written "$${".
+/// Returns a TOML string that survives substitution: each "${" is written "$${".
 std::string literal(std::string_view text);
 
-/// Scalars as TOML: what is neither a number nor a boolean is a string.
+/// Formats a value as TOML. Scalars other than numbers and booleans become strings.
 template <class T>
 std::string toml_of(const T& value) {
   if constexpr (std::is_same_v<T, std::optional<Address>>) {

@@ -22,7 +22,7 @@ constexpr uint32_t kLongestRequestTimeout = 86'400'000;  // a day
 
 std::string milliseconds(uint32_t count) { return toml_string(std::to_string(count) + "ms"); }
 
-/// A pool's name as quorate allows it: letters, digits, '_' and '-'.
+/// Returns a valid pool name: cuts the name, and replaces forbidden characters by '-'.
 std::string allowed_name(std::string_view name) {
   std::string allowed(name.substr(0, kLongestPoolName));
   for (char& c : allowed) {
@@ -31,10 +31,10 @@ std::string allowed_name(std::string_view name) {
   return allowed;
 }
 
-/// The remarks already made: what holds for every pool is said at the first one that it concerns.
+/// The remarks already written. Each remark appears only at the first pool that it concerns.
 using Remarks = std::set<std::string_view>;
 
-/// Writes one pool, with a remark where quorate behaves otherwise.
+/// Writes one pool, with a remark wherever quorate behaves differently.
 class PoolWriter {
  public:
   PoolWriter(const TwemproxyPool& pool, const std::string& name, Remarks& made)
@@ -71,7 +71,7 @@ class PoolWriter {
     out_.append(key).append(" = ").append(value).append("\n");
   }
 
-  /// A number within quorate's limits, and a word about it if that changed it.
+  /// Returns the number clamped to quorate's range. Writes a comment if the number changed.
   std::string limited(std::string_view key, uint32_t number, uint32_t least, uint32_t most) {
     const uint32_t fitting = std::clamp(number, least, most);
     if (fitting != number) {
@@ -105,7 +105,7 @@ class PoolWriter {
 
   void timeout() {
     const uint32_t limit = pool_.timeout.value_or(0);
-    if (limit == 0) {  // which is no time-out there, as if it were not set
+    if (limit == 0) {  // twemproxy treats 0 as no timeout
       remark({"No timeout there: a command waits for ever for a server that hangs. Here it fails",
               "when the server has answered nothing for busy_timeout = \"5s\", unless set."});
       set("request_timeout", toml_string("0s"));
@@ -159,7 +159,7 @@ class PoolWriter {
       comment("server_retry_timeout: " + std::to_string(*pool_.server_retry_timeout) +
               " has no equivalent.");
     }
-    // Twemproxy counts first and then compares: its 0 ejects at the first failure. Here 0 is never.
+    // In twemproxy, 0 ejects at the first failure. In quorate, 0 never ejects.
     const uint32_t limit = std::max(pool_.server_failure_limit.value_or(2), 1U);
     set("eject_after", limited("server_failure_limit", limit, 1, kMostFailures));
     set("on_eject", toml_string("rehash"));
@@ -187,7 +187,7 @@ class PoolWriter {
     line("]");
   }
 
-  /// What each backend has after its weight, for redis_db.
+  /// Returns the ", db = N" that redis_db adds to each backend, or an empty string.
   std::string database() {
     const uint32_t number = pool_.redis_db.value_or(0);
     if (number == 0) return "";
@@ -203,8 +203,8 @@ class PoolWriter {
     return pool_.redis_auth.empty() ? "" : ", password = " + literal(pool_.redis_auth);
   }
 
-  /// By twemproxy's rule and by the plain one, "the address as written": when both agree, nobody
-  /// has to know which of them holds.
+  /// Returns true if the name can be omitted without confusing a reader: it equals both the address
+  /// and twemproxy's default name.
   bool is_default_name(const TwemproxyServer& server) const {
     return server.name == server.address &&
            server.name == cluster::ring_name(pool_.rules().distribution, server.address);

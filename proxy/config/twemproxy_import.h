@@ -1,6 +1,6 @@
-// `quorate import twemproxy nutcracker.yml`: twemproxy's configuration as quorate's TOML, with
-// every key of every pool placed where twemproxy places it, and a comment wherever quorate behaves
-// otherwise or a setting has no equivalent. Writes nothing anywhere; asks no server.
+// `quorate import twemproxy nutcracker.yml`: converts twemproxy's configuration to TOML. Every key
+// stays on its server. A comment marks each setting that behaves differently or has no equivalent.
+// The conversion writes no file and contacts no server.
 #pragma once
 
 #include <string>
@@ -13,11 +13,11 @@
 
 namespace quorate::config {
 
-/// The TOML, or every error of the file, in its order. `file_name` is only quoted in the TOML.
+/// Returns the TOML, or all errors in file order. `file_name` appears only in a comment.
 base::Result<std::string, std::vector<ImportError>> import_twemproxy(std::string_view yaml_text,
                                                                      std::string_view file_name);
 
-/// As they are shown, each with its line of the file; passwords are masked.
+/// Returns the errors with their lines of the file. Passwords are masked.
 std::vector<Diagnostic> diagnostics_of(const std::vector<ImportError>& errors,
                                        std::string_view yaml_text, std::string_view file_name);
 

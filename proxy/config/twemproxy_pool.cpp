@@ -15,7 +15,7 @@ namespace {
 using cluster::Distribution;
 using cluster::HashKind;
 
-/// Sets one key of a pool; says what is wrong with the value, or nothing.
+/// Sets one key of a pool. Returns an error message, or an empty string.
 using Setter = std::string (*)(TwemproxyPool& pool, const std::string& value);
 
 template <auto kMember>
@@ -94,7 +94,7 @@ constexpr std::array<Key, 17> kKeys = {{
     {"server_failure_limit", set_number<&T::server_failure_limit>},
 }};
 
-/// One pool: its entries read, then what they say together.
+/// Reads the entries of one pool, then cross-checks them.
 class PoolReader {
  public:
   PoolReader(const YamlPool& yaml, std::vector<ImportError>& errors)
@@ -109,7 +109,7 @@ class PoolReader {
     return std::move(pool_);
   }
 
-  /// Where the pool says what `key` is; the pool's name if it does not.
+  /// Returns the place of `key`, or of the pool's name if the key is not set.
   const YamlText& place_of(std::string_view key) const {
     const auto found = first_.find(key);
     return found == first_.end() ? yaml_.name : found->second->key;
@@ -196,8 +196,7 @@ class PoolReader {
     }
   }
 
-  /// Twemproxy formats "name-number" into 86 bytes, and then hashes as many as it would have
-  /// needed.
+  /// Twemproxy formats "name-number" into an 86-byte buffer, but hashes the untruncated length.
   void check_lengths() {
     constexpr size_t kBuffer = 86;
     uint32_t total = 0;
@@ -226,7 +225,7 @@ class PoolReader {
   std::vector<const YamlText*> server_places_;
 };
 
-/// What no two pools may share: one of these for each kind of it.
+/// Checks that one kind of value, such as the name, is unique among the pools.
 class Distinct {
  public:
   Distinct(std::string_view kind, std::vector<ImportError>& errors)

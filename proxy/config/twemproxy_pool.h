@@ -1,5 +1,5 @@
-// A pool of twemproxy's as twemproxy understands it: its keys read and checked as it reads and
-// checks them (nc_conf.c of 0.5.0, and "reuseport", which came after), its defaults not filled in.
+// One twemproxy pool, read and validated by twemproxy's own rules (nc_conf.c of 0.5.0, plus the
+// later "reuseport"). Defaults are not filled in.
 #pragma once
 
 #include <cstdint>
@@ -15,18 +15,18 @@
 namespace quorate::config {
 
 struct TwemproxyServer {
-  std::string address;  ///< as quorate writes it: "host:port", "[v6]:port" or "unix:/path"
-  std::string name;     ///< what twemproxy's ring hashes, given or derived
+  std::string address;  ///< "host:port", "[v6]:port" or "unix:/path"
+  std::string name;     ///< the name on twemproxy's ring, given or derived
   uint32_t weight = 1;
 };
 
 struct TwemproxyPool {
   std::string name;
-  std::string listen;                   ///< as quorate writes it
+  std::string listen;                   ///< in quorate's notation
   std::optional<uint32_t> listen_mode;  ///< permissions of a unix socket
   std::optional<cluster::HashKind> hash;
   std::optional<cluster::Distribution> distribution;
-  std::string hash_tag;             ///< empty: none
+  std::string hash_tag;             ///< empty if not set
   std::optional<uint32_t> timeout;  ///< milliseconds
   std::optional<uint32_t> backlog;
   std::optional<uint32_t> client_connections;
@@ -43,11 +43,11 @@ struct TwemproxyPool {
   std::vector<TwemproxyServer> servers;
 
   cluster::PlacementRules rules() const;
-  /// In the order of `servers`, all on the ring.
+  /// Returns one ring member for each of `servers`, in the same order.
   std::vector<cluster::PlacementMember> members() const;
 };
 
-/// Every error of the file at once, in the file's order.
+/// Returns the pools, or all errors in file order.
 base::Result<std::vector<TwemproxyPool>, std::vector<ImportError>> read_twemproxy(
     std::string_view yaml_text);
 

@@ -14,7 +14,7 @@ using base::Failure;
 
 constexpr uint32_t kMostPermissions = 0777;
 
-/// What stands before and behind the last `separator`; nothing if there is none.
+/// Returns the parts before and after the last `separator`, or nothing without a separator.
 std::optional<std::pair<std::string_view, std::string_view>> split_last(std::string_view text,
                                                                         char separator) {
   const size_t at = text.rfind(separator);
@@ -78,7 +78,7 @@ base::Result<TwemproxyServer, std::string> parse_twemproxy_server(std::string_vi
     server.address = tcp_address(parts->first, *port);
   }
   if (server.name.empty()) {
-    // From the text and not from the address: of "h:06379:1" twemproxy keeps the zero.
+    // The name comes from the text as written: twemproxy keeps the zero of "h:06379:1".
     const std::string written = text.starts_with('/') ? server.address : std::string(rest);
     server.name = cluster::ring_name(cluster::Distribution::kKetama, written);
   }

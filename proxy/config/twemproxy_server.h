@@ -13,14 +13,14 @@
 namespace quorate::config {
 
 struct TwemproxyListen {
-  std::string address;  ///< as quorate writes it
+  std::string address;  ///< in quorate's notation
   std::optional<uint32_t> mode;
 };
 
-/// Digits only, at most what twemproxy's int holds.
+/// Returns the number if `text` has only digits and fits twemproxy's int.
 std::optional<uint32_t> twemproxy_number(std::string_view text);
 
-/// The error is a sentence for whoever wrote the line.
+/// Returns the server, or an error message for the operator.
 base::Result<TwemproxyServer, std::string> parse_twemproxy_server(std::string_view text);
 base::Result<TwemproxyListen, std::string> parse_twemproxy_listen(std::string_view text);
 

@@ -15,7 +15,7 @@ constexpr size_t kLargestFile = size_t{1} << 20;
 
 bool is_continuation(char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; }
 
-/// The length of the UTF-8 sequence that `text` begins with; 0 if it begins with none.
+/// Returns the length of the first UTF-8 sequence of `text`, or 0 if the sequence is invalid.
 size_t sequence_length(std::string_view text) {
   const auto byte = [text](size_t i) { return static_cast<unsigned char>(text[i]); };
   if (byte(0) < 0x80) return 1;
@@ -24,7 +24,7 @@ size_t sequence_length(std::string_view text) {
   for (size_t i = 1; i < length; ++i) {
     if (!is_continuation(text[i])) return 0;
   }
-  // Overlong forms, surrogates, and what is beyond Unicode.
+  // Reject overlong forms, surrogates and values beyond U+10FFFF.
   const unsigned first_two = byte(0) << 8 | byte(1);
   const bool wrong =
       (byte(0) == 0xe0 && first_two < 0xe0a0) || (byte(0) == 0xed && first_two > 0xed9f) ||
@@ -32,7 +32,7 @@ size_t sequence_length(std::string_view text) {
   return wrong ? 0 : length;
 }
 
-/// The parser counts bytes; readers of messages count characters.
+/// Converts the parser's byte columns to the character columns of messages.
 class Lines {
  public:
   explicit Lines(std::string_view text) {
@@ -134,7 +134,7 @@ class YamlReader {
       fail(node, what + (node.IsNull() ? " is missing" : " is not plain text"));
       return std::nullopt;
     }
-    // "?" and "!" are what the parser calls untagged text, without and with quotes.
+    // The parser gives untagged text the tag "?", or "!" if the text is quoted.
     if (node.Tag() != "?" && node.Tag() != "!") {
       fail(node, "twemproxy takes no tags");
       return std::nullopt;
@@ -162,8 +162,8 @@ class YamlReader {
   YamlPools read_;
 };
 
-/// Where each document begins. YAML::LoadAll would tell too, but never returns from text that
-/// begins with "," or "]", and YAML::Load would pass over whatever follows the first document.
+/// Finds the start of a second document. YAML::Load ignores everything after the first document,
+/// and YAML::LoadAll never returns from text that begins with "," or "]".
 class DocumentStarts : public YAML::EventHandler {
  public:
   std::optional<YAML::Mark> second(std::istream& text) {

@@ -1,8 +1,8 @@
-// The form of twemproxy's configuration: pools, their keys, and for each key a value or a list of
-// values; all still text, each with its place. What the keys mean is twemproxy_pool.h's.
+// Parses the structure of twemproxy's configuration: pools, keys, and a value or list for each key.
+// Values stay text and keep their places; twemproxy_pool.h interprets them.
 //
-// As strict as twemproxy, which takes a subset of YAML: block style only, no tags, one document.
-// (It also refuses "---" and aliases, which are harmless and are let pass.)
+// Like twemproxy, the parser accepts a subset of YAML: block style, no tags, one document. Unlike
+// twemproxy, it accepts "---" and aliases, which are harmless.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@
 
 namespace quorate::config {
 
-/// What is wrong with a file that is to be imported, and where: from 1, columns in code points.
+/// An error in an imported file. Lines and columns count from 1, columns in code points.
 struct ImportError {
   uint32_t line = 0;
   uint32_t column = 0;
@@ -32,21 +32,21 @@ struct YamlText {
 struct YamlEntry {
   YamlText key;
   bool is_list = false;
-  std::vector<YamlText> values;  ///< exactly one unless it is a list
+  std::vector<YamlText> values;  ///< exactly one value, unless is_list
 };
 
 struct YamlPool {
   YamlText name;
-  std::vector<YamlEntry> entries;  ///< in the file's order, also what is set twice
-  bool complete = true;            ///< false: an error kept an entry, or a part of one, out
+  std::vector<YamlEntry> entries;  ///< in file order, duplicates included
+  bool complete = true;            ///< false if an error dropped an entry or part of an entry
 };
 
 struct YamlPools {
   std::vector<YamlPool> pools;
-  std::vector<ImportError> errors;  ///< of form; the pools are then what could be made out
+  std::vector<ImportError> errors;  ///< with errors, `pools` holds only the readable parts
 };
 
-/// `text` in quotes for a message: on one line, UTF-8, not endless.
+/// Returns `text` quoted for a message: one line of valid UTF-8, cut after about 100 bytes.
 std::string in_quotes(std::string_view text);
 
 YamlPools read_yaml_pools(std::string_view text);

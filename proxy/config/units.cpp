@@ -17,7 +17,7 @@ struct Unit {
   uint64_t factor;
 };
 
-// Largest first, as the texts are written.
+// The largest unit comes first, because text_of() takes the first unit that fits.
 constexpr std::array<Unit, 5> kDurationUnits{{
     {"h", 3'600'000'000'000},
     {"m", 60'000'000'000},
@@ -32,7 +32,7 @@ constexpr std::array<Unit, 4> kSizeUnits{{
     {"B", 1},
 }};
 
-// What people write elsewhere, and its word here.
+// A common spelling of a unit, and quorate's spelling.
 struct Habit {
   std::string_view written;
   std::string_view unit;
@@ -79,7 +79,7 @@ std::string meant_unit(std::string_view written, std::span<const Unit> units) {
       if (unit.name == habit.unit) return std::string(unit.name);
     }
   }
-  // "64M": a lone letter is a unit's first.
+  // A single letter, as in "64M", is taken as the first letter of a unit.
   for (const Unit& unit : units) {
     if (written.size() == 1 && base::equal_ignoring_case(written, unit.name.substr(0, 1))) {
       return std::string(unit.name);
@@ -96,7 +96,7 @@ std::string unknown_unit(std::string_view number, std::string_view written,
   return message + "; the units are " + list_of(units);
 }
 
-// The sum of number × factor, or why `text` is none. `what` is "duration" or "size".
+// Returns number × factor, or an error message. `what` is "duration" or "size".
 base::Result<uint64_t, std::string> parse(std::string_view text, std::span<const Unit> units,
                                           std::string_view what, std::string_view example,
                                           uint64_t limit) {

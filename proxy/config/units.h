@@ -1,5 +1,5 @@
-// Durations ("50ms") and sizes ("64KiB") as text. One number and one unit, nothing else: no blanks,
-// no fractions, no sums, so that what a file says can be read only one way.
+// Durations ("50ms") and sizes ("64KiB") as text. A value is one whole number and one unit. Spaces,
+// fractions and sums are errors, so every value has only one reading.
 #pragma once
 
 #include <cstdint>
@@ -11,16 +11,16 @@
 
 namespace quorate::config {
 
-/// Units "us" "ms" "s" "m" "h". The error is a sentence for the operator, without the key's name.
+/// Returns the duration, or an error message. The units are "us" "ms" "s" "m" "h".
 base::Result<base::Duration, std::string> parse_duration(std::string_view text);
 
-/// Bytes; units "B" "KiB" "MiB" "GiB". Errors as above.
+/// Returns the bytes, or an error message. The units are "B" "KiB" "MiB" "GiB".
 base::Result<uint64_t, std::string> parse_size(std::string_view text);
 
-/// In the largest unit that leaves a whole number: 500ms, 1m, 0s. REQUIRES: whole microseconds.
+/// Uses the largest unit that gives a whole number: 500ms, 1m, 0s. REQUIRES: whole microseconds.
 std::string duration_text(base::Duration duration);
 
-/// The same for sizes: 64KiB, 512B, 0B.
+/// Uses the largest unit that gives a whole number: 64KiB, 512B, 0B.
 std::string size_text(uint64_t bytes);
 
 }  // namespace quorate::config

@@ -11,7 +11,7 @@ constexpr size_t kMostDots = 100;
 
 bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
 
-/// True for what can stand between two dots of a key.
+/// Returns true if `c` can appear between two dots of a key.
 bool in_key(char c) {
   return base::is_name_character(c) || c == '"' || c == '\'' || c == ' ' || c == '\t';
 }
@@ -22,8 +22,8 @@ std::optional<SyntaxError> find_unparsable(std::string_view text) {
   uint32_t line = 1;
   uint32_t column = 1;
   size_t dots = 0;
-  bool escaping = false;  // behind a backslash that is not itself escaped, and perhaps blanks
-  bool folding = false;   // the same, and the line has ended
+  bool escaping = false;  // after an unescaped backslash and optional whitespace
+  bool folding = false;   // like `escaping`, and the whitespace included a line break
   for (size_t at = 0; at < text.size();) {
     const Place here{line, column, line, column + 1};
     const size_t length = code_point_length(text.substr(at));

@@ -1,12 +1,11 @@
-// What must not reach toml++ 3.3, although it is only text that somebody wrote into a file:
-// - a key of thousands of dots: it becomes as many nested tables, and recursion over them ends at
-//   the end of the stack;
-// - a letter other than ASCII where the parser asks whether it is a blank: outside strings, and
-//   behind a backslash that ends a line. That function reaches its own __builtin_unreachable();
-// - broken UTF-8: refused there too, but up to 32 bytes from where it stands.
+// Keeps three kinds of input away from toml++ 3.3:
+// - A key with thousands of dots becomes as many nested tables, and overflows the stack.
+// - A non-ASCII character reaches __builtin_unreachable() in the parser's test for whitespace.
+//   The test runs outside strings, and after a backslash that ends a line.
+// - Broken UTF-8 is rejected, but reported up to 32 bytes away from its place.
 //
-// Where strings end is the parser's business, so it is asked first about an image of the text that
-// is ASCII all over; only what is in order there is then parsed as it is.
+// Only the parser knows where strings end. So the parser first gets an ASCII image of the text, and
+// gets the real text only if the image is valid.
 #pragma once
 
 #include <optional>
@@ -17,11 +16,11 @@
 
 namespace quorate::config {
 
-/// The first broken UTF-8, endless key, or line-ending backslash with another letter behind it.
+/// Returns the first broken UTF-8, key with too many dots, or non-ASCII line continuation.
 std::optional<SyntaxError> find_unparsable(std::string_view text);
 
-/// The text with a "?" for every code point that is not ASCII: as such it can stand in strings and
-/// comments only, too, and every place is the same. REQUIRES: valid UTF-8.
+/// Returns the text with "?" for every non-ASCII code point. A "?" is also valid only in strings
+/// and comments, and all places stay the same. REQUIRES: valid UTF-8.
 std::string ascii_image(std::string_view text);
 
 }  // namespace quorate::config

@@ -1,4 +1,4 @@
-// Just enough UTF-8 to give places in code points, to refuse what is broken, and to show the rest.
+// UTF-8 helpers that count code points, detect broken text and make text safe to print.
 #pragma once
 
 #include <cstddef>
@@ -10,8 +10,8 @@ namespace quorate::config {
 
 inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
-/// Bytes of the code point that `text` begins with; 0 when it begins with none (broken, overlong,
-/// a surrogate, beyond U+10FFFF, or empty). The Unicode standard, table 3-7.
+/// Returns the byte length of the first code point. Returns 0 if the text is empty or the sequence
+/// is broken, overlong, a surrogate or beyond U+10FFFF (Unicode standard, table 3-7).
 constexpr size_t code_point_length(std::string_view text) {
   const auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
   if (text.empty()) return 0;
@@ -28,7 +28,7 @@ constexpr size_t code_point_length(std::string_view text) {
   return length;
 }
 
-/// The code point that `text` begins with; 0 when it begins with none.
+/// Returns the first code point of `text`, or 0 if it is invalid or missing.
 constexpr uint32_t code_point(std::string_view text) {
   const size_t length = code_point_length(text);
   if (length == 0) return 0;
@@ -41,8 +41,8 @@ constexpr uint32_t code_point(std::string_view text) {
   return point;
 }
 
-/// `text` with U+FFFD for what could steer a terminal (C0, DEL, C1) and for what is not UTF-8, and
-/// a space for a tab.
+/// Returns `text` made safe for a terminal. A tab becomes a space. Other control characters (C0,
+/// DEL, C1) and broken UTF-8 become U+FFFD.
 std::string printable(std::string_view text);
 
 }  // namespace quorate::config

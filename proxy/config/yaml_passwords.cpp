@@ -5,8 +5,8 @@
 namespace quorate::config {
 namespace {
 
-// Where the value of a password begins on the line, behind its ':'; std::string_view::npos: there
-// is none. A ':' of an address is followed by a digit.
+// Returns the offset after the ':' of a password key, or npos. The ':' of an address does not
+// count, because a digit follows it.
 size_t password_on(std::string_view line) {
   for (size_t colon = line.find(':'); colon != std::string_view::npos;
        colon = line.find(':', colon + 1)) {
@@ -24,7 +24,7 @@ size_t password_on(std::string_view line) {
 std::string without_passwords(std::string_view yaml) {
   std::string shown;
   size_t inside =
-      std::string_view::npos;  // the indentation of the key whose value goes on, perhaps
+      std::string_view::npos;  // the indentation of a password key whose value may continue
   while (true) {
     const size_t end = yaml.find('\n');
     const std::string_view line = yaml.substr(0, end);

@@ -1,5 +1,5 @@
-// YAML made fit to be shown beneath a message: what is said of a key that looks like a password is
-// masked, on whatever lines it stands, whether the text is YAML or fails to be.
+// Masks passwords in YAML that is shown under a message. Masking also works for values of several
+// lines, and for text that is not valid YAML.
 #pragma once
 
 #include <string>
@@ -7,7 +7,7 @@
 
 namespace quorate::config {
 
-/// As many lines, and the same up to the values that are masked.
+/// Returns the text with password values masked. The line numbers do not change.
 std::string without_passwords(std::string_view yaml);
 
 }  // namespace quorate::config

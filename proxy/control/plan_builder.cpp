@@ -31,7 +31,7 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   return pool;
 }
 
-/// The address; where a pool has it twice (another database, another name), the name besides.
+/// Returns the address. Adds the backend's name if the pool has this address twice.
 std::string label_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   const cluster::BackendRules& rules = backend.rules;
   const bool twice = std::ranges::any_of(map.backends, [&](const auto& entry) {
@@ -51,7 +51,7 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
   backend.name = agreed.rules.name;
   backend.state = agreed.state;
   backend.run_id = agreed.run_id;
-  // What is no address is nowhere: connecting to it fails, as the cluster was told.
+  // An unparsable address becomes a host that never resolves, so connecting fails.
   if (const auto address = config::parse_address(agreed.rules.address); address.ok()) {
     backend.host = address.value().host;
     backend.port = address.value().port;
@@ -73,7 +73,7 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
 }  // namespace
 
 cluster::PoolId PlanBuilder::pool_id(const config::PoolSettings& pool) {
-  // Another protocol makes another pool: nothing of the old one's connections could be used.
+  // A changed protocol needs a new id, because the old connections cannot be reused.
   const std::string identity =
       pool.name + (pool.protocol == cluster::Protocol::kRedis ? "/redis" : "/memcached");
   return pool_ids_.try_emplace(identity, static_cast<cluster::PoolId>(pool_ids_.size()))
@@ -82,7 +82,7 @@ cluster::PoolId PlanBuilder::pool_id(const config::PoolSettings& pool) {
 
 cluster::BackendId PlanBuilder::backend_id(const relay::BackendPlan& backend,
                                            const std::string& name) {
-  // What a connection is made of: with another address or password it is another connection.
+  // A changed address, database or login needs new connections, and so a new id.
   std::string identity = std::to_string(backend.pool) + '\n' + backend.label + '\n' + name + '\n' +
                          std::to_string(backend.database) + '\n' + backend.user + '\n' +
                          backend.password;
@@ -104,10 +104,10 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                         const config::PoolSettings& from, const cluster::ClusterMap& map,
                         const cluster::Pool& agreed) {
   if (agreed.rules.versioned()) {
-    // Whatever the file says: who takes it for another pool would write past its replicas.
+    // The map overrides the file. A proxy that used another mode would bypass the replicas.
     pool.consistency = agreed.rules.consistency;
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
-    // A replicated command must end though replicas do not answer.
+    // A replicated command needs a deadline, because replicas may never reply.
     pool.limits.request_timeout = pool.limits.wait_limit();
   }
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
@@ -164,7 +164,7 @@ void PlanBuilder::place_nobody(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.placement = cluster::Placement::build(from.placement_rules(), std::vector{member});
 }
 
-/// A backend that only this proxy knows of: its serial is none of the group's.
+/// Adds a discovered backend. Its serial lies outside the range that the group assigns.
 cluster::BackendId PlanBuilder::add_found(relay::ServingPlan& plan, const relay::PoolPlan& pool,
                                           const config::PoolSettings& from,
                                           const ServerAddress& address) {

@@ -1,9 +1,8 @@
-// PlanBuilder: what the group has agreed on (the ClusterMap) and what this proxy alone is told (its
-// configuration: addresses to listen on, times, limits, passwords) -> the ServingPlan that workers
-// follow.
+// PlanBuilder: builds the workers' ServingPlan from the group's ClusterMap and this proxy's own
+// configuration (timeouts, limits, passwords).
 //
-// Gives pools and backends dense ids and remembers them, so that the same backend keeps its id (and
-// with it its connections) from plan to plan. An id is never given to another. Pure.
+// The builder gives pools and backends dense ids and never reuses an id. A backend keeps its id,
+// and so its connections, from plan to plan. The builder does no I/O.
 #pragma once
 
 #include <cstdint>
@@ -20,11 +19,10 @@ namespace quorate::control {
 
 class PlanBuilder {
  public:
-  /// The next plan, with a pool for each of the file's. One that the map does not have, and one
-  /// with nobody on its ring, gets a backend that nobody can reach: its commands fail at once. A
-  /// backend's password is that which the file gives to its address
-  /// (config/login.h). A pool with discovery has the servers that were `found` for it, by
-  /// its name, whatever the map says. `session`: this process's own.
+  /// Returns the next plan, which has every pool of the file. A pool that is not in the map, or has
+  /// an empty ring, gets an unreachable placeholder backend, so its commands fail at once. A pool
+  /// with discovery gets the servers that `found` lists under its name. Passwords come from the
+  /// file (config/login.h). `session` is this process's session in the group.
   std::shared_ptr<const relay::ServingPlan> build(
       const config::Settings& settings, const cluster::ClusterMap& map,
       const std::map<std::string, FoundServers>& found = {}, cluster::SessionId session = {});
@@ -44,8 +42,8 @@ class PlanBuilder {
                                const config::PoolSettings& from, const ServerAddress& address);
 
   uint64_t version_ = 0;
-  /// The last ring of each pool. Rings are what costs; an epoch is one ring's only, within a
-  /// cluster and a generation of it.
+  /// A pool's last ring, cached because rings are expensive to build. The cluster, the generation
+  /// and the epoch together identify a ring.
   struct Placed {
     cluster::Nonce cluster;
     uint32_t generation = 0;
@@ -55,7 +53,7 @@ class PlanBuilder {
   const cluster::Placement& placement_of(cluster::PoolId pool, const cluster::ClusterMap& map,
                                          const cluster::PoolView& view);
 
-  /// The last servers of each pool with discovery; `epoch` counts how often they were others.
+  /// The last servers of a pool with discovery. `epoch` counts their changes.
   struct PlacedFound {
     FoundServers found;
     uint64_t epoch = 0;

@@ -3,7 +3,7 @@
 // the ClusterMap and replaces it whole; workers take the pointer and never edit it.
 //
 // Pools and backends are named by dense ids that keep their meaning from plan to plan, so
-// connections survive a new one. An entry that is gone is a nullptr.
+// connections survive a new plan. A removed entry is nullptr.
 #pragma once
 
 #include <cstdint>
@@ -25,18 +25,18 @@ namespace quorate::relay {
 struct BackendPlan {
   cluster::BackendId id{};
   cluster::PoolId pool{};
-  cluster::BackendSerial serial{};  ///< the group's number; 0: nobody, a place without a backend
-  std::string name;                 ///< what the ring hashes
-  std::string label;                ///< as errors and metrics name it: "10.0.0.1:6379"
-  std::string host;                 ///< a name or an address; empty: `path`
+  cluster::BackendSerial serial{};  ///< the group's number for the backend; 0 for a placeholder
+  std::string name;                 ///< the name on the ring
+  std::string label;                ///< the name in errors and metrics: "10.0.0.1:6379"
+  std::string host;                 ///< a name or an IP address; empty for a unix socket
   uint16_t port{};
-  std::string path;  ///< of a unix socket
+  std::string path;  ///< the unix socket; empty for TCP
   std::string user;
   std::string password;
   uint16_t database{};
-  bool says_readonly = false;  ///< a node of a Redis Cluster that may be read from as a replica
+  bool says_readonly = false;  ///< the handshake sends READONLY, to read from Cluster replicas
   cluster::BackendState state{};
-  std::string run_id;  ///< of the process that the group knows there; empty: of none
+  std::string run_id;  ///< identifies the server process that the group admitted; may be empty
 
   bool is_nobody() const { return serial == cluster::BackendSerial{}; }
 };
@@ -45,36 +45,36 @@ struct PoolPlan {
   cluster::PoolId id{};
   std::string name;
   cluster::Protocol protocol{};
-  uint64_t epoch{};  ///< the group's: grows with every change of the ring
+  uint64_t epoch{};  ///< grows with every change of the ring
   cluster::Consistency consistency{};
-  /// Where its keys live, and whose they are; nullptr: not replicated, or not known yet.
+  /// The replicas and the owner of each slot. Null unless the pool is versioned and in the map.
   std::shared_ptr<const cluster::ReplicaTable> replica_table;
   cluster::Placement placement;
-  /// By Placement's member index: who answers for it, which may be a stand-in.
+  /// The backend that serves each member of `placement`. The backend may be a spare.
   std::vector<cluster::BackendId> members;
-  /// Those that have keys of their own now: not one whose keys have other owners while it is
-  /// ejected.
+  /// The backends that own keys now. An ejected backend whose keys have moved is not included.
   std::set<cluster::BackendId> holders;
 
   link::PoolLimits limits;
-  std::string password;                         ///< of clients; empty: none is asked for
-  std::shared_ptr<const wire::AclUsers> users;  ///< nullptr: only the unlimited default
-  bool operator_commands = false;               ///< memcached: clients may operate the backends
+  std::string password;                         ///< for clients; empty if they need no AUTH
+  std::shared_ptr<const wire::AclUsers> users;  ///< null if there is only the default user
+  bool operator_commands = false;               ///< memcached: allows administrative commands
 
-  /// The servers say themselves who has which key: their redirections are followed, and what they
-  /// refuse for the moment is asked again.
+  /// The servers decide where keys live (Sentinel or Redis Cluster). The relay follows their
+  /// redirections and retries after temporary errors.
   bool follows_servers = false;
-  /// They are a Redis Cluster: keys of a command must be of one slot, not only of one server.
+  /// The servers are a Redis Cluster, so all keys of a command must be in one slot.
   bool by_slot = false;
-  std::vector<cluster::BackendId> without_slots;  ///< of `members`: new nodes, behind the others
+  /// new nodes without slots, listed last in `members`
+  std::vector<cluster::BackendId> without_slots;
   bool reads_from_replicas = false;
   bool emulates_cluster = false;
-  bool closes_on_failure = false;  ///< a client whose command a backend has failed
-  /// By member: those that have a copy of what it has. Empty: nobody is known to.
+  bool closes_on_failure = false;  ///< a backend failure closes the affected clients
+  /// The known replicas of each of `members`. Only discovery fills this list.
   std::vector<std::vector<cluster::BackendId>> replicas;
 
   bool versioned() const { return cluster::versioned(consistency); }
-  /// Keys that have the same one may be named by one command.
+  /// Returns the key's slot or backend. One command may name only keys of the same group.
   uint32_t group_of(std::string_view key, cluster::BackendId backend) const {
     return by_slot ? cluster::redis_cluster_slot(key) : backend;
   }
@@ -82,8 +82,9 @@ struct PoolPlan {
 
 struct ServingPlan {
   uint64_t epoch{};
-  cluster::SessionId session{};                        ///< this process's own in the group; 0: none
-  std::vector<std::shared_ptr<const PoolPlan>> pools;  ///< by PoolId
+  /// this process's session in the group, or 0
+  cluster::SessionId session{};
+  std::vector<std::shared_ptr<const PoolPlan>> pools;        ///< by PoolId
   std::vector<std::shared_ptr<const BackendPlan>> backends;  ///< by BackendId
 };
 

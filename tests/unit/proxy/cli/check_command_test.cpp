@@ -1,4 +1,4 @@
-// `quorate check`, as its caller sees it: what goes where, and how it exits. With real servers.
+// Tests the output and the exit codes of `quorate check`, with real servers.
 
 #include "proxy/cli/check_command.h"
 
@@ -30,7 +30,7 @@ constexpr std::string_view kGood =
     "backends = [\"127.0.0.1:6379\", \"127.0.0.1:6380\"]\n";
 
 /// A pool of one backend, given as an inline table's content.
-/// `patience`: short where an answer will never come, long where it may only be late.
+/// `patience` should be short if no reply will come, and long if a reply may be late.
 std::string pool(const std::string& name, const std::string& protocol, const std::string& backend,
                  const std::string& patience = "2s") {
   return "[pool." + name + "]\nprotocol = \"" + protocol + "\"\nlisten = \"unix:/run/" + name +
@@ -39,7 +39,7 @@ std::string pool(const std::string& name, const std::string& protocol, const std
 
 std::string at(const std::string& socket) { return "address = \"unix:" + socket + "\""; }
 
-/// Whether a pool's line in plain output ends in `state` (or begins its last field with it).
+/// Returns true if the last field of the pool's line begins with `state`.
 bool says(const std::string& out, const std::string& pool, const std::string& state) {
   std::istringstream lines(out);
   for (std::string line; std::getline(lines, line);) {
@@ -174,7 +174,7 @@ TEST_CASE("online, every backend is visited, and one problem is a failure") {
   CHECK(says(bad.out, "m-sasl", "SASL: is not enabled there"));
   CHECK(says(bad.out, "m-redis", "version: -ERR unknown command"));
   CHECK(says(bad.out, "r-memcached", "PING: "));
-  // The two that are frozen are waited for at the same time.
+  // The timeouts of the two frozen servers overlap.
   CHECK(std::chrono::steady_clock::now() - begin < std::chrono::seconds(20));
 
   const Outcome table = check({.file = folder.path("good.toml"), .online = true, .table = true});

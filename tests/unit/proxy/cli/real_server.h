@@ -1,6 +1,6 @@
-// A real redis-server or memcached as a child of the test, on a unix socket in a folder of its own:
-// no port that could be taken. And a stand-in where the real one cannot be had. Ends with the
-// object, and with the test program if that dies first.
+// Runs a real redis-server or memcached as a child of the test. Each server has a unix socket in
+// its own folder, so ports cannot clash. A server ends with its object or with the test program.
+// Fakes cover the cases that real servers cannot.
 #pragma once
 
 #include <sys/types.h>
@@ -44,7 +44,7 @@ class RealServer {
   pid_t child_ = -1;
 };
 
-/// Listens on a free port of 127.0.0.1, lets clients connect, and never says a word.
+/// Listens on a free port of 127.0.0.1, lets clients connect, and never replies.
 class SilentListener {
  public:
   SilentListener();
@@ -58,18 +58,18 @@ class SilentListener {
   int descriptor_ = -1;
 };
 
-/// A port of 127.0.0.1 on which nobody listens at the moment.
+/// Returns a port of 127.0.0.1 that is free at the moment.
 std::string free_port();
 
 RealServer start_redis(const TemporaryFolder& folder, const std::string& name,
                        const std::vector<std::string>& options = {});
 RealServer start_memcached(const TemporaryFolder& folder, const std::string& name);
 
-/// What a memcached with SASL says to SASL PLAIN and to version, in the binary protocol: the real
-/// one needs a database of users and a plug-in. Serves until the object ends, one client at a time.
+/// A fake memcached that answers SASL PLAIN and version in the binary protocol, one client at a
+/// time. A real server would need a user database and a plug-in.
 class FakeSaslMemcached {
  public:
-  /// `credentials` as SASL PLAIN sends them: NUL, user, NUL, password.
+  /// `credentials` has the form of SASL PLAIN: NUL, user, NUL, password.
   FakeSaslMemcached(std::string socket, std::string credentials);
   ~FakeSaslMemcached();
   FakeSaslMemcached(const FakeSaslMemcached&) = delete;

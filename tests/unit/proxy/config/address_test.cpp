@@ -1,4 +1,4 @@
-// What is refused, and in which words: tests/conversation/config/addresses.txt.
+// Tests valid addresses. tests/conversation/config/addresses.txt has the errors.
 
 #include "proxy/config/address.h"
 
@@ -75,7 +75,7 @@ TEST_CASE("a connection arrives at who listens there, by whatever name of this m
   CHECK(arrives("example.org:1", "EXAMPLE.org:1"));
   CHECK(arrives("10.0.0.1:1", "10.0.0.1:1"));
   CHECK(arrives("unix:/run/x", "unix:/run/x"));
-  // Two addresses of loopback are two; a wildcard is that of its family.
+  // Two loopback addresses are distinct. A wildcard covers only its own family.
   CHECK(!arrives("127.0.0.2:1", "127.0.0.1:1"));
   CHECK(!arrives("127.0.0.1:1", "[::]:1"));
   CHECK(!arrives("[::1]:1", "0.0.0.0:1"));

@@ -1,4 +1,4 @@
-// How diagnostics look. What they say: tests/conversation/config.
+// Tests the layout of diagnostics. tests/conversation/config has their wording.
 
 #include "proxy/config/diagnostic.h"
 

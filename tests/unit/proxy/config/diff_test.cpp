@@ -1,4 +1,4 @@
-// Properties of diff(). How it reads: tests/conversation/config/reload.txt.
+// Tests the properties of diff(). tests/conversation/config/reload.txt has its wording.
 
 #include "proxy/config/diff.h"
 
@@ -14,7 +14,7 @@
 namespace quorate::config::testing {
 namespace {
 
-// A value that differs from the one given, for every type a key can have.
+// Changes a value. Every type that a key can have has an overload.
 void change(bool& value) { value = !value; }
 void change(uint32_t& value) { ++value; }
 void change(uint64_t& value) { value += kKibibyte; }
@@ -52,8 +52,7 @@ backends = ["127.0.0.1:11211"]
 )");
 }
 
-/// Changes each key of `owner`, a part of `after`, in turn, and expects that one change and no
-/// other.
+/// Changes each key of `owner` (a part of `after`) in turn, and expects exactly that change.
 template <class Owner>
 void check_each_key(const Settings& before, Settings& after, Owner& owner,
                     const std::string& path) {
@@ -65,7 +64,7 @@ void check_each_key(const Settings& before, Settings& after, Owner& owner,
     const auto changes = diff(before, after);
     REQUIRE(!(after == before));
     if (std::is_same_v<Owner, BackendSettings> && key.name == "name") {
-      CHECK(changes.size() == 2);  // another backend: the old one goes, the new one comes
+      CHECK(changes.size() == 2);  // one backend is removed, and one is added
     } else {
       REQUIRE(changes.size() == 1);
       CHECK(changes[0].path == full);

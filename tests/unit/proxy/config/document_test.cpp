@@ -13,7 +13,7 @@
 namespace quorate::config::testing {
 namespace {
 
-/// The byte at which a line and column of the text begin.
+/// Returns the byte offset of a line and column.
 size_t byte_of(const std::string& text, uint32_t line, uint32_t column) {
   size_t byte = 0;
   for (; line > 1; --line) byte = text.find('\n', byte) + 1;
@@ -24,7 +24,7 @@ size_t byte_of(const std::string& text, uint32_t line, uint32_t column) {
   return byte;
 }
 
-/// What stands between the two ends of a place.
+/// Returns the text that a place covers.
 std::string slice(const std::string& text, const Place& place) {
   const size_t begin = byte_of(text, place.line, place.column);
   const size_t end = byte_of(text, place.end_line, place.end_column);
@@ -162,7 +162,7 @@ TEST_CASE("what is not UTF-8 is refused at its place") {
       {"a = \"\xE0\x80\x80\"", 1, 6},          // overlong, three
       {"a = \"\xED\xA0\x80\"", 1, 6},          // a surrogate
       {"a = \"\xF4\x90\x80\x80\"", 1, 6},      // beyond U+10FFFF
-      {"a = \"\xF0\x9F\x98", 1, 6},            // the file ends in it
+      {"a = \"\xF0\x9F\x98", 1, 6},            // cut short by the end of the file
       {"# \xC3\xA4\xE2\x82\xAC\xFE\n", 1, 5},  // in a comment
   };
   for (const Broken& broken : cases) {
@@ -175,7 +175,7 @@ TEST_CASE("what is not UTF-8 is refused at its place") {
 }
 
 TEST_CASE("what toml++ takes for impossible is an error like any other") {
-  // In the first four it reaches its own __builtin_unreachable(), in the others a false assertion.
+  // The first four reach __builtin_unreachable() in toml++; the others fail its assertions.
   for (const char* text : {"a = \xC3\xA4", "a = +++\"\xC3\xA4\"", "\"a\"\xC3\xA4 = 1",
                            "a = [1,\xC2\xA0 2]", "[.a]", "[#", "[\n]", "[ = ]", "[[.a]]"}) {
     INFO("text: " << text);

@@ -1,4 +1,4 @@
-// That values arrive in the right places. What is refused: tests/conversation/config.
+// Tests that each value reaches its field. tests/conversation/config has the errors.
 
 #include "proxy/config/load.h"
 

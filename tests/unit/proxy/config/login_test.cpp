@@ -1,4 +1,4 @@
-// Which server is sent which password, and the host patterns that widen it.
+// Tests which password each server gets, and the host patterns.
 #include "proxy/config/login.h"
 
 #include <doctest/doctest.h>

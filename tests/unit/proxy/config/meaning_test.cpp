@@ -1,4 +1,4 @@
-// That a warning is true. What is warned of, and in which words: tests/conversation/config.
+// Tests that warnings are true. tests/conversation/config has their conditions and wording.
 
 #include "proxy/config/meaning.h"
 
@@ -13,7 +13,7 @@
 namespace quorate::config::testing {
 namespace {
 
-/// The largest share of 10,000 keys, in percent, that one of three equal backends gets.
+/// Returns the largest share of 10,000 keys, in percent, among three equal backends.
 uint32_t largest_share(const PoolSettings& pool) {
   std::vector<cluster::PlacementMember> members;
   for (const BackendSettings& backend : pool.backends) {
@@ -34,7 +34,7 @@ uint32_t largest_share(const PoolSettings& pool) {
 TEST_CASE("of all hashes and distributions exactly those are warned of that pile keys up") {
   for (const auto& hash : choices<HashKind>()) {
     for (const auto& distribution : choices<Distribution>()) {
-      if (distribution.value == Distribution::kRandom) continue;  // warned of for itself
+      if (distribution.value == Distribution::kRandom) continue;  // has its own warning
       INFO("hash " << hash.text << ", distribution " << distribution.text);
       const std::string text =
           "[pool.a]\nprotocol = \"redis\"\nlisten = \"127.0.0.1:7000\"\n"

@@ -1,6 +1,5 @@
-// Random damage to the reference file: whatever it is, it is either settings or a diagnostic with a
-// place in the text, never a crash and never a refusal without a word. Seeded: a failure names the
-// seed that repeats it.
+// Damages the reference file at random. Loading must yield settings or a diagnostic with a place,
+// and must never crash. A failure prints the seed that reproduces it.
 
 #include <doctest/doctest.h>
 
@@ -17,7 +16,7 @@
 namespace quorate::config::testing {
 namespace {
 
-// What is likely to matter to a parser of TOML, of values, or of references.
+// Fragments that matter to the parsers of TOML, values and references.
 constexpr std::array<std::string_view, 44> kDocumentPieces{
     "\"",
     "'",
@@ -114,7 +113,7 @@ class Vandal {
   base::Random random_;
 };
 
-/// The columns of each line, the position behind its last character included.
+/// Returns the number of columns of each line, including the position after the last character.
 std::vector<uint32_t> columns_of(std::string_view text) {
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
   std::vector<uint32_t> columns{1};
@@ -172,13 +171,13 @@ TEST_CASE("a damaged file is settings or a diagnostic with a place, never a cras
       continue;
     }
     ++accepted;
-    // What was accepted is whole: it can be written, and means the same when read.
+    // Accepted settings can be printed, and load to the same values again.
     const std::string printed = to_toml(loaded.value().settings);
     if (printed.find("${redacted}") == std::string::npos) {
       CHECK(settings_of(printed) == loaded.value().settings);
     }
   }
-  // Each of the three ways out is taken often, or the test proves little.
+  // Each of the three outcomes must be frequent, or the test proves little.
   CHECK(accepted > kSeeds / 20);
   CHECK(syntax > kSeeds / 20);
   CHECK(kSeeds - accepted - syntax > kSeeds / 20);

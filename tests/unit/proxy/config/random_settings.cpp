@@ -54,7 +54,7 @@ class Draw {
   void value(const KeyTraits&, std::vector<std::string>& target) {
     target = {"*.example.com", "10.0.0.0/8"};
   }
-  // Lists and addresses must be distinct, so the tables that hold them draw them.
+  // Lists and addresses must be distinct, so the code for their tables generates them.
   void value(const KeyTraits&, Address&) {}
   void value(const KeyTraits&, std::optional<Address>&) {}
   void value(const KeyTraits&, std::vector<Address>&) {}
@@ -115,7 +115,7 @@ BackendSettings Draw::backend(const PoolSettings& pool, size_t index) {
   return backend;
 }
 
-/// Makes it one that can keep its promise.
+/// Turns the pool into a valid quorum pool.
 void Draw::replicate(PoolSettings& pool) {
   pool.protocol = Protocol::kRedis;
   pool.consistency = Consistency::kQuorum;

@@ -1,5 +1,4 @@
-// conf/quorate.toml is the reference that operators read: what it says of keys and defaults is held
-// against the schema.
+// Checks the keys, defaults and ranges in conf/quorate.toml against the schema.
 
 #include <doctest/doctest.h>
 
@@ -21,7 +20,7 @@ namespace {
 
 std::string reference() { return read_text(source_path("conf/quorate.toml")); }
 
-/// The name of the key that a line holds in a comment ("# key = value"), or nothing: prose.
+/// Returns the key of a line "# key = value", or an empty string for prose.
 std::string commented_key(const std::string& line) {
   if (!line.starts_with("# ")) return {};
   const size_t end = line.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", 2);
@@ -36,7 +35,7 @@ std::vector<std::string> lines_of(const std::string& text) {
   return lines;
 }
 
-/// The reference with every "# key = value" made a key; prose stays a comment.
+/// Returns the reference with every "# key = value" uncommented.
 std::string uncommented() {
   std::string text;
   for (const std::string& line : lines_of(reference())) {
@@ -49,8 +48,8 @@ const Table& pool_of(const Table& document, std::string_view name) {
   return *document.find("pool")->value.table()->find(name)->value.table();
 }
 
-/// Reads one value of the reference the way its key does: alone, as the only key of its kind.
-/// `elsewhere`: keys that are only for pools of this protocol are not in this table.
+/// Checks that the table has every key with its default. Skips the keys that only pools of the
+/// protocol `elsewhere` have.
 template <class Owner>
 void check_defaults(const Table& table, const Owner& defaults, const Owner& stated,
                     std::optional<Protocol> elsewhere = {}) {

@@ -50,7 +50,7 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     CHECK(range.most < std::numeric_limits<uint64_t>::max());
     CHECK(range.least <= range.most);
     CHECK(range.holds(number));
-    // What does not fit the member must not fit the range.
+    // The range must fit the member's type.
     if constexpr (std::is_same_v<T, uint32_t>) CHECK(range.most <= UINT32_MAX);
     if constexpr (std::is_same_v<T, Duration>) CHECK(range.most <= INT64_MAX);
     ++ranged;
@@ -104,7 +104,7 @@ TEST_CASE("what cannot change without a restart is what is opened at start") {
   each_key<AdminSettings>(note);
   each_key<PoolSettings>(note);
   each_key<BackendSettings>(note);
-  // Who this member is does not change while it runs; how much it has moved at once may.
+  // A member's identity cannot change at run time, but moving_slots can.
   for (const auto& key : keys_of<ClusterSettings>()) {
     CHECK((key.traits.reload == Reload::kRestart) == (key.name != "moving_slots"));
   }

@@ -1,6 +1,6 @@
-// The transcripts of tests/conversation/config: a configuration, then what quorate says of it.
-// With "---- then" a second configuration follows, and what is said is the diff of a reload.
-// QUORATE_REWRITE=1 writes down what is said now; the difference is reviewed like code.
+// Runs the transcripts of tests/conversation/config: a configuration, then the expected messages.
+// "---- then" adds a second configuration; the expected text is then the diff of a reload.
+// QUORATE_REWRITE=1 records the current output. Review the difference like code.
 
 #include <doctest/doctest.h>
 
@@ -21,7 +21,7 @@ constexpr std::string_view kSays = "---- says\n";
 struct Case {
   std::string title;
   std::string before;
-  std::string after;  // of a reload; else empty
+  std::string after;  // the reloaded configuration, if any
   std::string says;
 };
 

@@ -38,7 +38,7 @@ std::string errors_of(std::string_view yaml) {
   return text;
 }
 
-/// A pool of one server with further settings, each line of them indented as it must be.
+/// Returns the YAML of a pool with one server and the given further settings.
 std::string with(std::string_view settings) {
   return "p:\n  listen: 127.0.0.1:1\n" + std::string(settings) + "  servers:\n  - h:2:1\n";
 }
@@ -48,7 +48,7 @@ struct Placed {
   std::vector<cluster::PlacementMember> members;
 };
 
-/// As a reader of the TOML would place keys.
+/// Returns the placement that the TOML describes.
 Placed placed_by(const toml::table& pool) {
   Placed placed;
   placed.rules.hash = cluster::hash_named(pool["hash"].value<std::string>().value()).value();
@@ -156,10 +156,10 @@ TEST_CASE("numbers beyond quorate's limits are written as the nearest allowed on
 TEST_CASE("a name is written unless twemproxy's rule and the address as written agree on it") {
   const toml::table pool = pool_of(
       "p:\n  listen: h:1\n  servers:\n"
-      "  - a:6379:1\n"           // both say a:6379
-      "  - b:11211:1\n"          // twemproxy says b
-      "  - c:11211:1 c:11211\n"  // given, and not what twemproxy would say
-      "  - ::1:6379:1\n"         // twemproxy says ::1:6379, the address is [::1]:6379
+      "  - a:6379:1\n"           // both name it a:6379
+      "  - b:11211:1\n"          // twemproxy names it b
+      "  - c:11211:1 c:11211\n"  // differs from twemproxy's default name
+      "  - ::1:6379:1\n"         // twemproxy names it ::1:6379; the address is [::1]:6379
       "  - d:6379:1 e\n");
   const toml::array& backends = *pool["backends"].as_array();
   CHECK_FALSE(backends[0].as_table()->contains("name"));

@@ -1,5 +1,5 @@
-// What the configuration tests share: the repository's own files, a small world of environment
-// variables and secret files, and a shorthand for loading.
+// Helpers of the configuration tests: the repository's files, fake environment variables and secret
+// files, and a shorthand for loading.
 #pragma once
 
 #include <filesystem>
@@ -56,7 +56,7 @@ inline LoadResult load_text(std::string_view text) {
   return load(text, "quorate.toml", small_world());
 }
 
-/// The settings of a text that must be right; every diagnostic shows when it is not.
+/// Returns the settings of a valid text. Otherwise fails the test and prints all diagnostics.
 Settings settings_of(std::string_view text);
 
 }  // namespace quorate::config::testing
