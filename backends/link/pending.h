@@ -9,14 +9,11 @@
 
 namespace quorate::link {
 
+/// The destination of a reply.
 enum class PendingKind : uint8_t {
-  kReply,      ///< owner is a session; the reply fills its slot
-  kFragment,   ///< owner is a join; slot is the fragment's number
-  kInternal,   ///< the relay's own question; slot says which
-  kRound,      ///< one step of a blocked command that asks several backends; owner is the session
-  kVersioned,  ///< of a replicated pool's coordinator; owner is its question
-  kDump,       ///< one backend's part of a list that streams; owner is the session
-  kDiscard,    ///< nobody waits any more: the reply is read and dropped
+  kClient,    ///< the reply fills `slot` of the session `owner`
+  kReceiver,  ///< the reply goes to `receiver`, which defines the meaning of `owner` and `slot`
+  kDiscard,   ///< the reply is read and dropped
 };
 
 struct Pending {
@@ -39,6 +36,7 @@ struct Pending {
   bool is_blocking : 1 = false;
   bool needs_fences : 1 = false;  ///< its form is unknown: it is fenced again if it is sent again
   uint8_t wrong_types = 0;        ///< redis: wire::ReplyTypes that its reply never has
+  uint8_t receiver = 0;           ///< kReceiver: the id of a relay::Receiver
 };
 static_assert(sizeof(Pending) == 40);
 

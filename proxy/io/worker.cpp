@@ -3,14 +3,15 @@
 #include <algorithm>
 #include <cstring>
 
+#include "consensus/base/release.h"
 #include "proxy/io/clock.h"
 #include "proxy/redis/replication.h"
 
 namespace quorate::io {
 
+using relay::BorrowedBytes;
 using relay::LinkLoss;
 using relay::Session;
-using relay::Through;
 
 namespace {
 
@@ -81,7 +82,7 @@ session::PeerAddress peer_of(Stream& stream) {
 void Worker::read_clocks() {
   now_ = monotonic_now();
   now_is_known_ = true;
-  relay_.set_wall_time(wall_now());
+  core_.turn.set_wall_time(wall_now());
 }
 
 Worker::Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcalls upcalls)
@@ -92,6 +93,7 @@ Worker::Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcal
       backend_side_(*this),
       dialer_(&loop_, backend_side_, buffer_),
       relay_(number, seed, facts) {
+  relay_.set_dialects({redis_, memcached_text_, memcached_binary_});
   ASSERT(uv_loop_init(&loop_) == 0);
   uv_prepare_init(&loop_, &prepare_);
   uv_timer_init(&loop_, &timer_);
@@ -151,7 +153,7 @@ void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan) {
 void Worker::hand_over() {
   mailbox_.post([this] {
     handing_over_ = true;
-    relay_.hand_over(now());
+    relay_.handle(now(), [this] { redis_.replication().hand_over(); });
   });
 }
 
@@ -194,33 +196,48 @@ void Worker::join() {
 void Worker::answer(session::ClientQuestion question,
                     std::function<void(session::ClientAnswer)> then) {
   mailbox_.post([this, question = std::move(question), then = std::move(then)] {
-    then(relay_.answer(question, now()));
+    session::ClientAnswer own;
+    relay_.handle(now(), [&] { own = redis_.answer(question); });
+    then(std::move(own));
   });
 }
 
-void Worker::gathered(relay::Relay::Gathering gathering,
-                      std::vector<session::ClientAnswer> answers) {
+void Worker::gathered(relay::Gathering gathering, std::vector<session::ClientAnswer> answers) {
   mailbox_.post([this, gathering = std::move(gathering), answers = std::move(answers)] {
-    relay_.on_gathered(gathering, answers, now());
+    relay_.handle(now(), [&] { redis_.on_gathered(gathering, answers); });
   });
 }
 
 void Worker::take_forwards(std::vector<relay::Forward> forwards) {
   mailbox_.post([this, forwards = std::move(forwards)]() mutable {
-    relay_.on_forwards(std::move(forwards), now());
+    relay_.handle(now(), [&] {
+      for (relay::Forward& forward : forwards) {
+        relay::join(forward);
+        redis_.replication().on_forward(forward);
+        base::release(forward.bytes);
+      }
+    });
   });
 }
 
 void Worker::take_notices(std::vector<relay::Notice> notices) {
-  mailbox_.post([this, notices = std::move(notices)] { relay_.on_notices(notices, now()); });
+  mailbox_.post([this, notices = std::move(notices)] {
+    relay_.handle(now(), [&] {
+      for (const relay::Notice& notice : notices) redis_.invalidations().on_notice(notice);
+    });
+  });
 }
 
 void Worker::lose_peer(cluster::SessionId session) {
-  mailbox_.post([this, session] { relay_.on_peer_lost(session, now()); });
+  mailbox_.post([this, session] {
+    relay_.handle(now(), [&] { redis_.replication().on_peer_lost(session); });
+  });
 }
 
 void Worker::avoid_peer(cluster::SessionId session) {
-  mailbox_.post([this, session] { relay_.on_peer_absent(session, now()); });
+  mailbox_.post([this, session] {
+    relay_.handle(now(), [&] { redis_.replication().on_peer_absent(session); });
+  });
 }
 
 void Worker::take_backend_news(cluster::BackendId backend, relay::BackendNews news) {
@@ -231,19 +248,19 @@ void Worker::report(std::function<void(control::WorkerReport)> answer) {
   mailbox_.post([this, answer = std::move(answer)] {
     control::WorkerReport report;
     report.worker = number_;
-    report.buffered_bytes = relay_.chunks().bytes_in_use();
-    const relay::ServingPlan& plan = relay_.plan();
+    report.buffered_bytes = core_.chunks.bytes_in_use();
+    const relay::ServingPlan& plan = core_.pools.plan();
     for (cluster::PoolId id = 0; id < plan.pools.size(); ++id) {
       if (plan.pools[id] == nullptr) continue;
       report.pools.push_back({.id = id,
-                              .counters = relay_.pool(id).counters,
-                              .replication = relay_.replication().counters(id),
-                              .alarms = relay_.replication().alarms(id),
-                              .owned_slots = relay_.replication().owned_slots(id),
-                              .sweep = relay_.replication().sweep_progress(id)});
+                              .counters = core_.pools[id].counters,
+                              .replication = redis_.replication().counters(id),
+                              .alarms = redis_.replication().alarms(id),
+                              .owned_slots = redis_.replication().owned_slots(id),
+                              .sweep = redis_.replication().sweep_progress(id)});
     }
     for (cluster::BackendId id = 0; id < plan.backends.size(); ++id) {
-      const link::Backend* backend = relay_.backend(id);
+      const link::Backend* backend = core_.backends.find(id);
       if (plan.backends[id] == nullptr || backend == nullptr) continue;
       report.backends.push_back({.id = id,
                                  .down = backend->down(),
@@ -270,7 +287,7 @@ void Worker::accept(ListenHandle& listener) {
                                    : Stream::pipe(&loop_, client_side_, buffer_);
   if (uv_accept(&listener.stream, stream->handle()) != 0) return stream->close();
   facts_.connections_received.fetch_add(1, std::memory_order_relaxed);
-  const relay::PoolPlan& plan = *relay_.pool(listener.pool).plan;
+  const relay::PoolPlan& plan = *core_.pools[listener.pool].plan;
   auto& clients = facts_.pool_clients[listener.pool];
   if (clients.fetch_add(1, std::memory_order_relaxed) >= plan.limits.max_clients) {
     clients.fetch_sub(1, std::memory_order_relaxed);
@@ -288,7 +305,7 @@ void Worker::accept(ListenHandle& listener) {
 }
 
 void Worker::refuse(Stream& stream, cluster::PoolId pool) {
-  relay::PoolRuntime& runtime = relay_.pool(pool);
+  relay::PoolRuntime& runtime = core_.pools[pool];
   ++runtime.counters.clients_refused;
   const std::string_view text = runtime.plan->protocol == cluster::Protocol::kRedis
                                     ? "-ERR max number of clients reached\r\n"
@@ -314,8 +331,8 @@ void Worker::ClientSide::on_read(Stream& stream, const char* bytes, size_t count
   if (!session.wants_reading) [[unlikely]]
     stream.want_reading(false);
   stream.read_in_bulk(session.large != nullptr);
-  if (worker_.relay_.has_through()) [[unlikely]] {
-    worker_.write_through(worker_.relay_.take_through());
+  if (worker_.core_.turn.has_borrowed()) [[unlikely]] {
+    worker_.write_borrowed(worker_.core_.turn.take_borrowed());
   }
 }
 
@@ -328,14 +345,14 @@ void Worker::ClientSide::on_end(Stream& stream, int status) {
 void Worker::ClientSide::on_written(Stream& stream, size_t count) {
   auto& session = *static_cast<Session*>(stream.owner);
   worker_.relay_.on_client_sent(session, count, worker_.now());
-  worker_.relay_.attend(session);
+  worker_.core_.turn.attend(session);
 }
 
 // --- backends ---
 
 void Worker::open_link(link::Link& link) {
-  const relay::BackendPlan& backend = relay_.backend_plan(link.backend());
-  const relay::PoolPlan& pool = *relay_.pool_plan_of(link);
+  const relay::BackendPlan& backend = core_.backends.plan_of(link.backend());
+  const relay::PoolPlan& pool = *core_.backends.pool_of(link).plan;
   dialer_.dial({.host = backend.host, .port = backend.port, .path = backend.path},
                pool.limits.connect_timeout,
                [this, id = backend.id, opening = link.opening()](
@@ -344,14 +361,14 @@ void Worker::open_link(link::Link& link) {
 
 void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream) {
   // By now the link may have been given up, and even opened anew.
-  link::Link* link = relay_.find_opening(backend, opening);
+  link::Link* link = core_.backends.find_opening(backend, opening);
   if (link == nullptr) {
     if (stream != nullptr) stream->close();
     return;
   }
   if (stream == nullptr) return relay_.on_link_closed(*link, LinkLoss::kRefused, now());
   const auto keepalive = std::chrono::duration_cast<std::chrono::seconds>(
-      relay_.pool_plan_of(*link)->limits.keepalive);
+      core_.backends.pool_of(*link).plan->limits.keepalive);
   stream->tune(static_cast<unsigned>(keepalive.count()));
   stream->owner = link;
   link->io = stream;
@@ -376,8 +393,8 @@ void Worker::BackendSide::on_read(Stream& stream, const char* bytes, size_t coun
   if (!link.wants_reading || link.wants_close) [[unlikely]]
     stream.want_reading(false);
   stream.read_in_bulk(link.in_large_reply());
-  if (worker_.relay_.has_through()) [[unlikely]] {
-    worker_.write_through(worker_.relay_.take_through());
+  if (worker_.core_.turn.has_borrowed()) [[unlikely]] {
+    worker_.write_borrowed(worker_.core_.turn.take_borrowed());
   }
 }
 
@@ -387,15 +404,17 @@ void Worker::BackendSide::on_end(Stream& stream, int) {
 }
 
 void Worker::BackendSide::on_written(Stream& stream, size_t) {
-  worker_.relay_.attend(*static_cast<link::Link*>(stream.owner));
+  worker_.core_.turn.attend(*static_cast<link::Link*>(stream.owner));
 }
 
 // --- the flush: once per turn ---
 
 void Worker::flush() {
   do {
-    relay_.finish_turn();
-    auto& opening = relay_.links_to_open();
+    while (redis_.replication().has_output()) {
+      relay_.handle(core_.turn.now(), [this] { redis_.replication().pump(); });
+    }
+    auto& opening = core_.turn.links_to_open;
     flush_links();  // a link that was given up closes its old socket before it opens a new one
     if (!opening.empty()) [[unlikely]] {
       std::vector<link::Link*> links;
@@ -405,35 +424,35 @@ void Worker::flush() {
       }
     }
     flush_sessions();
-  } while (!relay_.attention_links().empty() || !relay_.attention_sessions().empty() ||
-           !relay_.links_to_open().empty() || !relay_.has_finished_turn());
-  if (!relay_.events().empty()) [[unlikely]]
+  } while (!core_.turn.attention_links.empty() || !core_.turn.attention_sessions.empty() ||
+           !core_.turn.links_to_open.empty() || redis_.replication().has_output());
+  if (!core_.turn.events.empty()) [[unlikely]]
     tell_events();
-  for (auto& gathering : relay_.gatherings()) {
+  for (auto& gathering : core_.turn.gatherings) {
     upcalls_.on_gathering(number_, std::move(gathering));
   }
-  relay_.gatherings().clear();
-  if (!relay_.forwards().empty()) [[unlikely]]
-    upcalls_.on_forwards(std::exchange(relay_.forwards(), {}));
-  if (!relay_.notices().empty()) [[unlikely]]
-    upcalls_.on_notices(std::exchange(relay_.notices(), {}));
-  if (!relay_.wishes().empty()) [[unlikely]]
-    upcalls_.on_wishes(std::exchange(relay_.wishes(), {}));
+  core_.turn.gatherings.clear();
+  if (!core_.turn.forwards.empty()) [[unlikely]]
+    upcalls_.on_forwards(std::exchange(core_.turn.forwards, {}));
+  if (!core_.turn.notices.empty()) [[unlikely]]
+    upcalls_.on_notices(std::exchange(core_.turn.notices, {}));
+  if (!core_.turn.wishes.empty()) [[unlikely]]
+    upcalls_.on_wishes(std::exchange(core_.turn.wishes, {}));
   publish_facts();
   arm_timer();
   now_is_known_ = false;
-  if (handing_over_ && !relay_.owns_slots()) [[unlikely]] {
+  if (handing_over_ && !redis_.replication().owns_slots()) [[unlikely]] {
     handing_over_ = false;
     upcalls_.on_handed_over(number_);
   }
-  if (draining_ && !told_drained_ && relay_.session_count() == 0) [[unlikely]] {
+  if (draining_ && !told_drained_ && core_.clients.count() == 0) [[unlikely]] {
     told_drained_ = true;
     upcalls_.on_drained(number_);
   }
 }
 
 void Worker::flush_links() {
-  flushing_links_.swap(relay_.attention_links());
+  flushing_links_.swap(core_.turn.attention_links);
   for (link::Link* link : flushing_links_) {
     link->listed = false;
     flush_link(*link);
@@ -442,9 +461,9 @@ void Worker::flush_links() {
 }
 
 void Worker::flush_sessions() {
-  auto& attended = relay_.attention_sessions();
+  auto& attended = core_.turn.attention_sessions;
   for (uint32_t left = attended.size(); left > 0; --left) {  // those added meanwhile: next time
-    Session* session = relay_.find_session(attended.front());
+    Session* session = core_.clients.find(attended.front());
     attended.pop_front();
     if (session == nullptr) continue;
     session->listed = false;
@@ -506,28 +525,29 @@ void Worker::flush_session(Session& session) {
 
 // A large piece goes out from where it was read, behind what its target has unsent; what the socket
 // does not take is copied and leaves with the rest.
-void Worker::write_through(Through through) {
-  link::Channel& channel = through.session != nullptr
-                               ? static_cast<link::Channel&>(*through.session)
-                               : static_cast<link::Channel&>(*through.link);
+void Worker::write_borrowed(BorrowedBytes borrowed) {
+  link::Channel& channel = borrowed.session != nullptr
+                               ? static_cast<link::Channel&>(*borrowed.session)
+                               : static_cast<link::Channel&>(*borrowed.link);
   Stream* stream = static_cast<Stream*>(channel.io);
-  if (stream == nullptr || stream->is_writing()) return relay_.keep_rest(through, 0);
+  if (stream == nullptr || stream->is_writing()) return core_.clients.keep_rest(borrowed, 0);
   Gather gather;
-  if (through.session != nullptr) gather.add(through.session->output);
-  if (gather.is_full()) return relay_.keep_rest(through, 0);
+  if (borrowed.session != nullptr) gather.add(borrowed.session->output);
+  if (gather.is_full()) return core_.clients.keep_rest(borrowed, 0);
   const size_t queued = gather.size();
-  gather.add(through.bytes, through.size);
+  gather.add(borrowed.bytes, borrowed.size);
   const ssize_t result = stream->try_write(gather.buffers(), gather.count());
-  if (result < 0) return relay_.keep_rest(through, 0);  // the next write fails again, and ends it
+  if (result < 0)
+    return core_.clients.keep_rest(borrowed, 0);  // the next write fails again, and ends it
   const size_t written = static_cast<size_t>(result);
-  relay_.keep_rest(through, written > queued ? written - queued : 0);
-  if (through.session != nullptr && written > 0) {
-    relay_.on_client_sent(*through.session, std::min(written, queued), now());
+  core_.clients.keep_rest(borrowed, written > queued ? written - queued : 0);
+  if (borrowed.session != nullptr && written > 0) {
+    relay_.on_client_sent(*borrowed.session, std::min(written, queued), now());
   }
 }
 
 void Worker::arm_timer() {
-  const base::Instant due = relay_.next_deadline();
+  const base::Instant due = core_.turn.next_deadline();
   if (due >= timer_due_) return;  // it fires in time, and is set anew then
   timer_due_ = due;
   const auto wait = std::chrono::ceil<std::chrono::milliseconds>(due - monotonic_now());
@@ -538,19 +558,19 @@ void Worker::arm_timer() {
         auto& worker = *static_cast<Worker*>(handle->data);
         worker.timer_due_ = base::kNever;
         worker.relay_.on_time(worker.now());
-        auto reports = worker.relay_.take_limit_reports();
+        auto reports = std::exchange(worker.core_.turn.limit_reports, {});
         if (!reports.empty()) worker.upcalls_.on_limit_reports(std::move(reports));
       },
       static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)), 0);
 }
 
 void Worker::publish_blocked() {
-  told_blocked_changes_ = relay_.blocked_changes();
-  const size_t pools = relay_.plan().pools.size();
+  told_blocked_changes_ = core_.clients.blocked_changes();
+  const size_t pools = core_.pools.plan().pools.size();
   if (told_blocked_.size() < pools) told_blocked_.resize(pools);
   for (cluster::PoolId id = 0; id < pools; ++id) {
-    if (relay_.plan().pools[id] == nullptr) continue;
-    const uint64_t blocked = relay_.pool(id).counters.blocked;
+    if (core_.pools.plan().pools[id] == nullptr) continue;
+    const uint64_t blocked = core_.pools[id].counters.blocked;
     if (blocked == told_blocked_[id]) continue;
     facts_.pool_blocked[id].fetch_add(static_cast<uint32_t>(blocked - told_blocked_[id]),
                                       std::memory_order_relaxed);
@@ -559,12 +579,9 @@ void Worker::publish_blocked() {
 }
 
 void Worker::publish_facts() {
-  if (relay_.blocked_changes() != told_blocked_changes_) [[unlikely]]
+  if (core_.clients.blocked_changes() != told_blocked_changes_) [[unlikely]]
     publish_blocked();
-  uint64_t commands = 0;
-  uint64_t bytes_in = 0;
-  uint64_t bytes_out = 0;
-  relay_.sum_counters(commands, bytes_in, bytes_out);
+  const auto [commands, bytes_in, bytes_out] = core_.pools.totals();
   if (commands == told_commands_ && bytes_out == told_bytes_out_) return;
   facts_.commands_processed.fetch_add(commands - told_commands_, std::memory_order_relaxed);
   facts_.bytes_in.fetch_add(bytes_in - told_bytes_in_, std::memory_order_relaxed);
@@ -576,7 +593,7 @@ void Worker::publish_facts() {
 
 void Worker::tell_events() {
   std::vector<relay::LinkEvent> events;
-  events.swap(relay_.events());
+  events.swap(core_.turn.events);
   upcalls_.on_link_events(number_, std::move(events));
 }
 

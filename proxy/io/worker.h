@@ -20,6 +20,9 @@
 #include "proxy/control/report.h"
 #include "proxy/io/listening_socket.h"
 #include "proxy/io/mailbox.h"
+#include "proxy/memcached/binary_dialect.h"
+#include "proxy/memcached/text_dialect.h"
+#include "proxy/redis/redis_dialect.h"
 #include "proxy/relay/forward.h"
 #include "proxy/relay/notice.h"
 #include "proxy/relay/relay.h"
@@ -35,12 +38,12 @@ class Worker {
     std::function<void(uint32_t worker)> on_drained;
     std::function<void(uint32_t worker)> on_handed_over;
     /// Asks all workers, this one too, and has the answers sent to gathered().
-    std::function<void(uint32_t worker, relay::Relay::Gathering)> on_gathering;
+    std::function<void(uint32_t worker, relay::Gathering)> on_gathering;
     /// Has each delivered, to another worker or to another process.
     std::function<void(std::vector<relay::Forward>)> on_forwards;
     /// The same, to other workers of this process.
     std::function<void(std::vector<relay::Notice>)> on_notices;
-    std::function<void(std::vector<relay::Relay::Wish>)> on_wishes;
+    std::function<void(std::vector<relay::PoolWish>)> on_wishes;
   };
 
   Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcalls upcalls);
@@ -58,7 +61,7 @@ class Worker {
   void drain();
   void stop();
   void answer(session::ClientQuestion question, std::function<void(session::ClientAnswer)> then);
-  void gathered(relay::Relay::Gathering gathering, std::vector<session::ClientAnswer> answers);
+  void gathered(relay::Gathering gathering, std::vector<session::ClientAnswer> answers);
   void report(std::function<void(control::WorkerReport)> answer);
   void take_forwards(std::vector<relay::Forward> forwards);
   void take_notices(std::vector<relay::Notice> notices);
@@ -117,7 +120,7 @@ class Worker {
   void flush_sessions();
   void flush_link(link::Link& link);
   void flush_session(relay::Session& session);
-  void write_through(relay::Through through);
+  void write_borrowed(relay::BorrowedBytes borrowed);
   void arm_timer();
   void publish_facts();
   void publish_blocked();
@@ -144,6 +147,10 @@ class Worker {
   BackendSide backend_side_;
   Dialer dialer_;
   relay::Relay relay_;
+  relay::Core& core_ = relay_.core();
+  relay::RedisDialect redis_{core_};
+  relay::MemcachedTextDialect memcached_text_{core_};
+  relay::MemcachedBinaryDialect memcached_binary_{core_};
   std::vector<ListenHandle*> listeners_;
   std::vector<std::unique_ptr<const std::string>>
       addresses_;  // of listeners; sessions refer to them

@@ -41,7 +41,7 @@ BinaryStatusCode status_of(std::string_view reply) {
 
 size_t MemcachedBinaryDialect::step(Session& session, const char* begin, const char* end) {
   const wire::MemcachedLimits limits{
-      .value = static_cast<int64_t>(relay_.pool(session.pool).plan->limits.max_value)};
+      .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_binary_request(begin, end, limits, request_)) {
     case wire::MemcachedStatus::kComplete: return dispatch(session, begin) ? request_.size : 0;
     case wire::MemcachedStatus::kIncomplete: return 0;
@@ -66,7 +66,7 @@ size_t MemcachedBinaryDialect::answer(Session& session) {
 bool MemcachedBinaryDialect::say(Session& session, BinaryStatusCode status, std::string_view text) {
   text_.clear();
   wire::append_binary_reply(request_.opcode, request_.opaque, status, text, text_);
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
@@ -79,20 +79,20 @@ size_t MemcachedBinaryDialect::begin_large(Session& session) {
     session.closing = true;
     return request_.size;
   }
-  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), request_.key);
+  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key);
   link::Link* link = nullptr;
-  switch (relay_.pick_link(session, backend, Relay::Use::kLarge, link)) {
-    case Relay::Pick::kWait: return 0;
-    case Relay::Pick::kUnavailable:
+  switch (relay_.links.pick(session, backend, Use::kLarge, link)) {
+    case Pick::kWait: return 0;
+    case Pick::kUnavailable:
       refuse(session, backend);
       session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
       return request_.size;
-    case Relay::Pick::kLink: break;
+    case Pick::kLink: break;
   }
   session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kLink);
   text_.clear();
   wire::append_loud(request_, text_);
-  relay_.begin_upload(session, *link, text_, traits());
+  relay_.uploads.begin(session, *link, text_, traits());
   return request_.size;
 }
 
@@ -123,7 +123,7 @@ bool MemcachedBinaryDialect::refuse_unknown_client(Session& session) {
 
 bool MemcachedBinaryDialect::log_in(Session& session, std::string_view data) {
   constexpr size_t kLongestMechanism = 32;
-  const auto& users = relay_.pool(session.pool).plan->users;
+  const auto& users = relay_.pools[session.pool].plan->users;
   const auto refuse = [&](BinaryStatusCode status) {
     return say(session, status, wire::binary_status_text(status));
   };
@@ -137,10 +137,10 @@ bool MemcachedBinaryDialect::log_in(Session& session, std::string_view data) {
       request_.loud == BinaryOpcode::kSaslAuth && base::equal_ignoring_case(request_.key, "PLAIN");
   const wire::AclUser* user = login && is_plain ? users->find(login->user) : nullptr;
   const std::string_view name = login ? login->user : std::string_view();
-  if (relay_.logins().must_wait(session, name)) return false;
+  if (relay_.logins.must_wait(session, name)) return false;
   session.authenticated = user != nullptr && user->accepts(login->password);
   if (!session.authenticated) {
-    relay_.logins().on_failure(session, name);
+    relay_.logins.on_failure(session, name);
     return refuse(BinaryStatusCode::kAuthError);
   }
   return say(session, BinaryStatusCode::kOk, "Authenticated");
@@ -149,14 +149,14 @@ bool MemcachedBinaryDialect::log_in(Session& session, std::string_view data) {
 bool MemcachedBinaryDialect::dispatch(Session& session, const char* frame) {
   if (!session.authenticated && refuse_unknown_client(session)) [[unlikely]]
     return true;
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   switch (request_.loud) {
     case BinaryOpcode::kNoop: return say(session, BinaryStatusCode::kOk, {});
     case BinaryOpcode::kQuit:
       if (!request_.quiet) say(session, BinaryStatusCode::kOk, {});
       session.closing = true;
       return true;
-    case BinaryOpcode::kVersion: return to_one(session, relay_.any_backend(pool, session), frame);
+    case BinaryOpcode::kVersion: return to_one(session, relay_.backends.any(pool, session), frame);
     case BinaryOpcode::kStat: return to_all(session, JoinKind::kBinaryStats, frame);
     case BinaryOpcode::kFlush: return to_all(session, JoinKind::kBinaryFirst, frame);
     case BinaryOpcode::kSaslList:
@@ -167,11 +167,11 @@ bool MemcachedBinaryDialect::dispatch(Session& session, const char* frame) {
     case BinaryOpcode::kVerbosity:
       return say(session, BinaryStatusCode::kUnknownCommand,
                  wire::binary_status_text(BinaryStatusCode::kUnknownCommand));
-    default: return to_one(session, relay_.backend_for(pool, request_.key), frame);
+    default: return to_one(session, relay_.backends.for_key(pool, request_.key), frame);
   }
 }
 
-Relay::RequestTraits MemcachedBinaryDialect::traits() const {
+RequestTraits MemcachedBinaryDialect::traits() const {
   return {.is_write = !only_reads(request_.loud),
           .shape = kReopcode,
           .opcode = static_cast<uint16_t>(request_.opcode),
@@ -190,27 +190,27 @@ std::string_view MemcachedBinaryDialect::forwarded_form(const char* frame) {
 
 bool MemcachedBinaryDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
-  const auto use = request_.size > limits::kReadBytes ? Relay::Use::kLarge : Relay::Use::kAny;
-  switch (relay_.pick_link(session, backend, use, link)) {
-    case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse(session, backend);
-    case Relay::Pick::kLink: break;
+  const auto use = request_.size > limits::kReadBytes ? Use::kLarge : Use::kAny;
+  switch (relay_.links.pick(session, backend, use, link)) {
+    case Pick::kWait: return false;
+    case Pick::kUnavailable: return refuse(session, backend);
+    case Pick::kLink: break;
   }
   const std::string_view bytes = forwarded_form(frame);
-  const ReplyGuard::Fenced fenced(relay_.guard(), *link, has_odd_topic(request_));
-  relay_.forward(session, *link, bytes.data(), bytes.size(), traits());
+  const Fenced fenced(relay_.fences, *link, has_odd_topic(request_));
+  relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits());
   return true;
 }
 
 bool MemcachedBinaryDialect::to_all(Session& session, JoinKind kind, const char* frame) {
-  const auto& members = relay_.pool(session.pool).plan->members;
-  if (members.size() == 1) return to_one(session, *relay_.backend(members.front()), frame);
+  const auto& members = relay_.pools[session.pool].plan->members;
+  if (members.size() == 1) return to_one(session, relay_.backends[members.front()], frame);
   Broadcast broadcast(relay_);
   const bool is_write = !only_reads(request_.loud);
   switch (broadcast.pick(session, is_write)) {
-    case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse(session, broadcast.first());
-    case Relay::Pick::kLink: break;
+    case Pick::kWait: return false;
+    case Pick::kUnavailable: return refuse(session, broadcast.first());
+    case Pick::kLink: break;
   }
   Join& join = broadcast.open(session, kind, is_write, false);
   join.opcode = static_cast<uint16_t>(request_.opcode);
@@ -223,7 +223,7 @@ bool MemcachedBinaryDialect::to_all(Session& session, JoinKind kind, const char*
 bool MemcachedBinaryDialect::refuse(Session& session, const link::Backend& backend) {
   text_.clear();
   wire::append_binary_unavailable(request_.opcode, request_.opaque, backend.label(), text_);
-  relay_.reply_own_error(session, text_);
+  relay_.output.reply_own_error(session, text_);
   return true;
 }
 
@@ -255,7 +255,7 @@ void MemcachedBinaryDialect::render_join(const Session&, const Join& join, base:
       replies, [](std::string_view reply) { return status_of(reply) != BinaryStatusCode::kOk; });
   const Fragment* failed = join.first_without_reply();
   if (failed != nullptr && (replies.empty() || failed->end == FragmentEnd::kUnknown)) {
-    append_end(text_, *relay_.backend(failed->backend),
+    append_end(text_, relay_.backends[failed->backend],
                {.detail = join.opaque, .opcode = join.opcode}, failed->request_end());
   } else if (join.is_too_large()) {
     wire::append_binary_reply(opcode, join.opaque, BinaryStatusCode::kInternal,
@@ -266,12 +266,12 @@ void MemcachedBinaryDialect::render_join(const Session&, const Join& join, base:
   } else if (join.kind == JoinKind::kBinaryStats) {
     render_stats(join, replies);
   } else if (failed != nullptr) {
-    wire::append_binary_in_part(opcode, join.opaque, relay_.backend(failed->backend)->label(),
+    wire::append_binary_in_part(opcode, join.opaque, relay_.backends[failed->backend].label(),
                                 text_);
   } else if (!wire::hides_reply(opcode, BinaryStatusCode::kOk)) {
     text_ = replies.front();
   }
-  out.append(relay_.chunks(), text_);
+  out.append(relay_.chunks, text_);
 }
 
 void MemcachedBinaryDialect::render_stats(const Join& join,

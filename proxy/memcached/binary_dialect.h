@@ -9,14 +9,14 @@
 #include <vector>
 
 #include "backends/wire/memcached_binary.h"
-#include "proxy/relay/dialect.h"
-#include "proxy/relay/relay.h"
+#include "proxy/memcached/dialect.h"
+#include "proxy/relay/core.h"
 
 namespace quorate::relay {
 
-class MemcachedBinaryDialect final : public Dialect {
+class MemcachedBinaryDialect final : public MemcachedDialect {
  public:
-  explicit MemcachedBinaryDialect(Relay& relay) : relay_(relay) {}
+  explicit MemcachedBinaryDialect(Core& relay) : MemcachedDialect(relay), relay_(relay) {}
 
   size_t step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
@@ -26,9 +26,6 @@ class MemcachedBinaryDialect final : public Dialect {
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   RequestEnd end) override;
   void render_join(const Session& session, const Join& join, base::ByteChain& out) override;
-  void on_answer(Session*, link::Backend&, const link::Pending&, std::string_view) override {}
-  void on_no_answer(Session&, link::Backend&, const link::Pending&) override {}
-  void forget(Session&) override {}
 
  private:
   static constexpr uint8_t kReopcode = kOwnShapes;  // Pending::opcode and detail are the client's
@@ -43,10 +40,10 @@ class MemcachedBinaryDialect final : public Dialect {
   bool say(Session& session, wire::BinaryStatusCode status, std::string_view text);
   bool refuse(Session& session, const link::Backend& backend);
   std::string_view forwarded_form(const char* frame);
-  Relay::RequestTraits traits() const;
+  RequestTraits traits() const;
   void render_stats(const Join& join, const std::vector<std::string_view>& replies);
 
-  Relay& relay_;
+  Core& relay_;
   wire::BinaryRequest request_;
   std::string text_;
   uint32_t last_opaque_ = 0;

@@ -9,17 +9,17 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/relay/core.h"
 #include "proxy/relay/join.h"
-#include "proxy/relay/relay.h"
 
 namespace quorate::relay {
 
 class Broadcast {
  public:
-  explicit Broadcast(Relay& relay) : relay_(relay) {}
+  explicit Broadcast(Core& relay) : relay_(relay) {}
 
   /// kUnavailable: none of the backends can be reached.
-  Relay::Pick pick(Session& session, bool is_write);
+  Pick pick(Session& session, bool is_write);
   /// One to be named if none can be reached. REQUIRES: pick() said so.
   const link::Backend& first() const { return *recipients_.front().backend; }
 
@@ -33,7 +33,7 @@ class Broadcast {
     link::Link* link;  ///< nullptr: it is unavailable
   };
 
-  Relay& relay_;
+  Core& relay_;
   std::vector<Recipient> recipients_;
 };
 

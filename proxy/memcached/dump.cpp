@@ -32,9 +32,9 @@ bool MemcachedTextDialect::begin_dump(Session& session) {
     // As the server has it, who hands the connection to another thread of its own for so long.
     return say(session, "ERROR cannot pipeline other commands before metadump");
   }
-  const auto& members = relay_.pool(session.pool).plan->members;
+  const auto& members = relay_.pools[session.pool].plan->members;
   for (const cluster::BackendId member : members) {
-    const link::Backend& backend = *relay_.backend(member);
+    const link::Backend& backend = relay_.backends[member];
     if (!backend.available()) return refuse(session, backend, false);
   }
   auto dump = std::make_unique<session::Dump>();
@@ -42,33 +42,36 @@ bool MemcachedTextDialect::begin_dump(Session& session) {
   dump->backends.assign(members.begin(), members.end());
   dump->is_raw = is_raw || request_.words[0] == "mgdump";
   session.dump = std::move(dump);
-  relay_.begin_dump(session);
-  go_on(session);
+  session.dump->slot = session.slots.open();
+  session.wait = Wait::kAnswered;
+  ++relay_.pools[session.pool].counters.commands;
+  next_step(session);
   return true;
 }
 
-void MemcachedTextDialect::go_on(Session& session) {
+void MemcachedTextDialect::next_step(Session& session) {
   if (session.pin != nullptr) return;  // a part has not come to its end
   const session::Dump& dump = *session.dump;
-  link::Backend& backend = *relay_.backend(dump.backends[dump.next]);
+  link::Backend& backend = relay_.backends[dump.backends[dump.next]];
   text_.clear();
-  switch (relay_.pin(session, backend, 1)) {
-    case Relay::PinResult::kPinned: return relay_.forward_dump(session);
-    case Relay::PinResult::kWait: return;
-    case Relay::PinResult::kUnavailable:
-      wire::append_text_unavailable(backend.label(), text_);
-      break;
-    case Relay::PinResult::kAllLent:
-      text_.append("SERVER_ERROR ").append(Relay::all_lent(backend)).append("\r\n");
+  switch (relay_.links.pin(session, backend, 1)) {
+    case PinResult::kPinned:
+      return relay_.requests.send(
+          *session.pin, dump.request, *this,
+          {.owner = session.id, .slot = dump.slot, .arrival = base::kNever, .is_blocking = true});
+    case PinResult::kWait: return;
+    case PinResult::kUnavailable: wire::append_text_unavailable(backend.label(), text_); break;
+    case PinResult::kAllLent:
+      text_.append("SERVER_ERROR ").append(Links::all_lent(backend)).append("\r\n");
       break;
   }
-  relay_.end_dump(session, text_);
+  end_dump(session, text_);
 }
 
 MemcachedTextDialect::DumpPart MemcachedTextDialect::on_dump(Session& session,
                                                              const link::ReplyPiece& piece) {
   session::Dump& dump = *session.dump;
-  const link::Backend& backend = *relay_.backend(dump.backends[dump.next]);
+  const link::Backend& backend = relay_.backends[dump.backends[dump.next]];
   const bool is_last_server = dump.next + 1 == dump.backends.size();
   const auto part = wire::cut_dump(piece.view(), piece.last, is_last_server);
   dump.has_begun = dump.has_begun || !part.shown.empty();
@@ -79,6 +82,41 @@ MemcachedTextDialect::DumpPart MemcachedTextDialect::on_dump(Session& session,
   }
   text_.append(part.refusal);
   return {.shown = part.shown, .behind = text_, .ends = part.ends};
+}
+
+void MemcachedTextDialect::end_dump(Session& session, std::string_view error) {
+  const auto dump = std::move(session.dump);
+  ++relay_.pools[session.pool].counters.own_errors;
+  relay_.output.fill_slot(session, dump->slot, error.data(), error.size(), true);
+}
+
+void MemcachedTextDialect::on_reply(link::Link& link, link::Pending& pending,
+                                    const link::ReplyPiece& piece) {
+  Session* session = relay_.clients.find_live(pending.owner);
+  if (session == nullptr || session->dump == nullptr) {
+    pending.kind = link::PendingKind::kDiscard;
+    return;
+  }
+  const uint32_t slot = session->dump->slot;
+  const auto part = on_dump(*session, piece);
+  if (part.ends) session->dump.reset();
+  const bool shown_ends = part.ends && part.behind.empty();
+  if (!part.shown.empty()) relay_.output.stream(link, *session, slot, part.shown, shown_ends);
+  if (session->dead) return;
+  if (!part.behind.empty()) {
+    relay_.output.fill_slot(*session, slot, part.behind.data(), part.behind.size(), true);
+  } else if (piece.last && !part.ends) {
+    relay_.clients.schedule(*session);
+  }
+}
+
+void MemcachedTextDialect::on_no_reply(link::Backend& backend, const link::Pending& pending,
+                                       RequestEnd end) {
+  Session* session = relay_.clients.find_live(pending.owner);
+  if (session == nullptr || session->dump == nullptr) return;
+  std::string error;
+  append_end(error, backend, pending, end);
+  end_dump(*session, error);
 }
 
 }  // namespace quorate::relay

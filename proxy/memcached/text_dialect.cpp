@@ -59,7 +59,7 @@ size_t MemcachedTextDialect::step(Session& session, const char* begin, const cha
   if (!session.authenticated) [[unlikely]]
     return log_in(session, begin, end);
   const wire::MemcachedLimits limits{
-      .value = static_cast<int64_t>(relay_.pool(session.pool).plan->limits.max_value)};
+      .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_text_request(begin, end, limits, request_)) {
     case wire::MemcachedStatus::kComplete: return dispatch(session, begin) ? request_.size : 0;
     case wire::MemcachedStatus::kIncomplete: return 0;
@@ -77,25 +77,25 @@ size_t MemcachedTextDialect::log_in(Session& session, const char* begin, const c
     say(session, login.answer);
     return login.size;
   }
-  const auto& users = relay_.pool(session.pool).plan->users;
+  const auto& users = relay_.pools[session.pool].plan->users;
   const wire::AclUser* user = users != nullptr ? users->find(login.user) : nullptr;
-  if (relay_.logins().must_wait(session, login.user)) return 0;
+  if (relay_.logins.must_wait(session, login.user)) return 0;
   session.authenticated = user != nullptr && user->accepts(login.password);
-  if (!session.authenticated) relay_.logins().on_failure(session, login.user);
+  if (!session.authenticated) relay_.logins.on_failure(session, login.user);
   say(session, session.authenticated ? "STORED" : "CLIENT_ERROR authentication failure");
   return login.size;
 }
 
 bool MemcachedTextDialect::say(Session& session, std::string_view line) {
   text_.assign(line).append("\r\n");
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
 size_t MemcachedTextDialect::answer(Session& session) {
   if (!request_.answer.empty()) {
     text_.assign(request_.answer).append("\r\n");
-    relay_.reply_own_error(session, text_);
+    relay_.output.reply_own_error(session, text_);
   }
   if (request_.swallows) {
     session.large = std::make_unique<LargeInput>(wire::TextDataScanner(request_.value_size),
@@ -118,20 +118,20 @@ size_t MemcachedTextDialect::begin_large(Session& session) {
     return request_.size;
   }
   const wire::TextDataScanner scanner(request_.value_size);
-  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), request_.key());
+  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key());
   link::Link* link = nullptr;
-  switch (relay_.pick_link(session, backend, Relay::Use::kLarge, link)) {
-    case Relay::Pick::kWait: return 0;
-    case Relay::Pick::kUnavailable:
+  switch (relay_.links.pick(session, backend, Use::kLarge, link)) {
+    case Pick::kWait: return 0;
+    case Pick::kUnavailable:
       refuse(session, backend, request_.noreply);
       session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
       return request_.size;
-    case Relay::Pick::kLink: break;
+    case Pick::kLink: break;
   }
   session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kLink);
   text_.clear();
   wire::append_canonical(request_, text_);
-  relay_.begin_upload(session, *link, text_, traits());
+  relay_.uploads.begin(session, *link, text_, traits());
   return request_.size;
 }
 
@@ -228,7 +228,7 @@ bool MemcachedTextDialect::dispatch(Session& session, const char* frame) {
 }
 
 bool MemcachedTextDialect::may_operate(const Session& session) {
-  return relay_.pool(session.pool).plan->operator_commands;
+  return relay_.pools[session.pool].plan->operator_commands;
 }
 
 bool MemcachedTextDialect::may_write() const {
@@ -249,7 +249,7 @@ bool MemcachedTextDialect::may_write() const {
   }
 }
 
-Relay::RequestTraits MemcachedTextDialect::traits() const {
+RequestTraits MemcachedTextDialect::traits() const {
   return {.is_write = may_write(),
           .shape = request_.noreply ? kSilent : (request_.quiet ? kQuiet : kAsIs),
           .opcode = static_cast<uint16_t>(request_.verb)};
@@ -264,23 +264,24 @@ std::string_view MemcachedTextDialect::forwarded_form(const char* frame) {
 }
 
 bool MemcachedTextDialect::to_owner(Session& session, const char* frame) {
-  return to_one(session, relay_.backend_for_one(relay_.pool(session.pool), request_.key()), frame);
+  return to_one(session, relay_.backends.for_only_key(relay_.pools[session.pool], request_.key()),
+                frame);
 }
 
 bool MemcachedTextDialect::to_any(Session& session, const char* frame) {
-  return to_one(session, relay_.any_backend(relay_.pool(session.pool), session), frame);
+  return to_one(session, relay_.backends.any(relay_.pools[session.pool], session), frame);
 }
 
 bool MemcachedTextDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
-  const auto use = request_.size > limits::kReadBytes ? Relay::Use::kLarge : Relay::Use::kAny;
-  switch (relay_.pick_link(session, backend, use, link)) {
-    case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse(session, backend, request_.noreply);
-    case Relay::Pick::kLink: break;
+  const auto use = request_.size > limits::kReadBytes ? Use::kLarge : Use::kAny;
+  switch (relay_.links.pick(session, backend, use, link)) {
+    case Pick::kWait: return false;
+    case Pick::kUnavailable: return refuse(session, backend, request_.noreply);
+    case Pick::kLink: break;
   }
   const std::string_view bytes = forwarded_form(frame);
-  relay_.forward(session, *link, bytes.data(), bytes.size(), traits());
+  relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits());
   return true;
 }
 
@@ -288,16 +289,16 @@ bool MemcachedTextDialect::to_one(Session& session, link::Backend& backend, cons
 // return data do ask; the ReplyGuard compares the flag and removes it. A command with an unknown
 // flag gets a lent connection, as a value could pass for the reply to a text fence.
 bool MemcachedTextDialect::send_meta(Session& session, const char* frame) {
-  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), request_.key());
+  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key());
   link::Link* link = nullptr;
-  const auto use = request_.has_foreign_flag ? Relay::Use::kLarge : Relay::Use::kAny;
-  switch (relay_.pick_link(session, backend, use, link)) {
-    case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse(session, backend, false);
-    case Relay::Pick::kLink: break;
+  const auto use = request_.has_foreign_flag ? Use::kLarge : Use::kAny;
+  switch (relay_.links.pick(session, backend, use, link)) {
+    case Pick::kWait: return false;
+    case Pick::kUnavailable: return refuse(session, backend, false);
+    case Pick::kLink: break;
   }
   if (request_.has_foreign_flag) link->fences.ran_unknown = true;
-  Relay::RequestTraits checked = traits();
+  RequestTraits checked = traits();
   const char flag = flag_to_add(request_);
   std::string_view bytes;
   if (flag == 0) {
@@ -310,7 +311,7 @@ bool MemcachedTextDialect::send_meta(Session& session, const char* frame) {
     bytes = text_.append("\r\n");
     checked.detail = static_cast<unsigned char>(flag);
   }
-  relay_.forward(session, *link, bytes.data(), bytes.size(), checked);
+  relay_.requests.forward(session, *link, bytes.data(), bytes.size(), checked);
   return true;
 }
 
@@ -325,7 +326,7 @@ bool MemcachedTextDialect::needs_fences() const {
 }
 
 bool MemcachedTextDialect::to_all(Session& session, JoinKind kind, const char* frame) {
-  const auto& members = relay_.pool(session.pool).plan->members;
+  const auto& members = relay_.pools[session.pool].plan->members;
   const bool is_fenced = needs_fences();
   if (is_fenced && session.side != nullptr) {  // a lent connection would not hold the reply
     session.wait = Wait::kAnswered;
@@ -337,9 +338,9 @@ bool MemcachedTextDialect::to_all(Session& session, JoinKind kind, const char* f
   }
   Broadcast broadcast(relay_);
   switch (broadcast.pick(session, may_write())) {
-    case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse(session, broadcast.first(), request_.noreply);
-    case Relay::Pick::kLink: break;
+    case Pick::kWait: return false;
+    case Pick::kUnavailable: return refuse(session, broadcast.first(), request_.noreply);
+    case Pick::kLink: break;
   }
   Join& join = broadcast.open(session, kind, may_write(), request_.noreply);
   if (!request_.words.empty()) join.memory.keys = request_.words[0];
@@ -351,13 +352,13 @@ bool MemcachedTextDialect::to_all(Session& session, JoinKind kind, const char* f
 // would get long; one reply, in the order of the keys.
 bool MemcachedTextDialect::retrieve(Session& session, std::string_view head,
                                     const std::vector<std::string_view>& keys) {
-  PoolRuntime& pool = relay_.pool(session.pool);
-  part_of_.resize(relay_.plan().backends.size(), kNoPart);
+  PoolRuntime& pool = relay_.pools[session.pool];
+  part_of_.resize(relay_.pools.plan().backends.size(), kNoPart);
   part_of_key_.clear();
   part_count_ = 0;
   const size_t longest = longest_line(head);
   for (const std::string_view key : keys) {
-    link::Backend& backend = relay_.backend_for(pool, key);
+    link::Backend& backend = relay_.backends.for_key(pool, key);
     uint32_t& part = part_of_[backend.number()];
     if (part == kNoPart || parts_[part].line.size() + key.size() > longest) {
       part = static_cast<uint32_t>(part_count_++);
@@ -374,27 +375,28 @@ bool MemcachedTextDialect::retrieve(Session& session, std::string_view head,
   for (size_t i = 0; i < part_count_; ++i) {
     Part& part = parts_[i];
     part.line.append("\r\n");
-    const auto use = part_count_ == 1 ? Relay::Use::kAny : Relay::Use::kShared;
-    switch (relay_.pick_link(session, *part.backend, use, part.link)) {
-      case Relay::Pick::kWait: return false;
-      case Relay::Pick::kUnavailable: return refuse(session, *part.backend, false);
-      case Relay::Pick::kLink: break;
+    const auto use = part_count_ == 1 ? Use::kAny : Use::kShared;
+    switch (relay_.links.pick(session, *part.backend, use, part.link)) {
+      case Pick::kWait: return false;
+      case Pick::kUnavailable: return refuse(session, *part.backend, false);
+      case Pick::kLink: break;
     }
   }
   if (part_count_ == 1) {
-    relay_.forward(session, *parts_[0].link, parts_[0].line.data(), parts_[0].line.size(), {});
+    relay_.requests.forward(session, *parts_[0].link, parts_[0].line.data(), parts_[0].line.size(),
+                            {});
     return true;
   }
   Join& join =
-      relay_.open_join(session, JoinKind::kTextValues, static_cast<uint32_t>(part_count_), false);
+      relay_.joins.open(session, JoinKind::kTextValues, static_cast<uint32_t>(part_count_), false);
   join.memory.order.assign(part_of_key_.begin(), part_of_key_.end());
   for (const std::string_view key : keys) {
     join.memory.keys.append(key);
     join.memory.key_sizes.push_back(static_cast<uint8_t>(key.size()));
   }
   for (uint32_t i = 0; i < part_count_; ++i) {
-    relay_.append_fragment(*parts_[i].link, parts_[i].line);
-    relay_.forward_fragment(session, *parts_[i].link, join, i, false);
+    relay_.requests.append(*parts_[i].link, parts_[i].line);
+    relay_.joins.forward_fragment(session, *parts_[i].link, join, i, false);
   }
   return true;
 }
@@ -403,7 +405,7 @@ bool MemcachedTextDialect::refuse(Session& session, const link::Backend& backend
   if (silently) return true;
   text_.clear();
   wire::append_text_unavailable(backend.label(), text_);
-  relay_.reply_own_error(session, text_);
+  relay_.output.reply_own_error(session, text_);
   return true;
 }
 
@@ -431,7 +433,7 @@ void MemcachedTextDialect::render_join(const Session&, const Join& join, base::B
   if (join.kind != JoinKind::kTextValues) replies = replies_of(join);
   const Fragment* failed = join.first_without_reply();
   if (failed != nullptr && (replies.empty() || failed->end == FragmentEnd::kUnknown)) {
-    append_end(text_, *relay_.backend(failed->backend), {}, failed->request_end());
+    append_end(text_, relay_.backends[failed->backend], {}, failed->request_end());
   } else if (join.is_too_large()) {
     text_ = "SERVER_ERROR reply is larger than max_split\r\n";
   } else {
@@ -443,12 +445,12 @@ void MemcachedTextDialect::render_join(const Session&, const Join& join, base::B
         text_ = telling_reply(replies);
         if (failed == nullptr || text_ != kOk) break;
         text_.clear();
-        wire::append_text_in_part(relay_.backend(failed->backend)->label(), text_);
+        wire::append_text_in_part(relay_.backends[failed->backend].label(), text_);
         break;
     }
     if (!fits) text_ = "SERVER_ERROR the backends' replies do not fit together\r\n";
   }
-  out.append(relay_.chunks(), text_);
+  out.append(relay_.chunks, text_);
 }
 
 bool MemcachedTextDialect::render_values(const Join& join) {

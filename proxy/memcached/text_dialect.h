@@ -8,14 +8,15 @@
 #include <vector>
 
 #include "backends/wire/memcached_text.h"
-#include "proxy/relay/dialect.h"
-#include "proxy/relay/relay.h"
+#include "proxy/memcached/dialect.h"
+#include "proxy/relay/core.h"
 
 namespace quorate::relay {
 
-class MemcachedTextDialect final : public Dialect {
+class MemcachedTextDialect final : public MemcachedDialect, Receiver {
  public:
-  explicit MemcachedTextDialect(Relay& relay) : relay_(relay) {}
+  explicit MemcachedTextDialect(Core& relay)
+      : MemcachedDialect(relay), Receiver(relay.receivers), relay_(relay) {}
 
   size_t step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
@@ -25,9 +26,8 @@ class MemcachedTextDialect final : public Dialect {
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   RequestEnd end) override;
   void render_join(const Session& session, const Join& join, base::ByteChain& out) override;
-  void on_answer(Session*, link::Backend&, const link::Pending&, std::string_view) override {}
-  void on_no_answer(Session&, link::Backend&, const link::Pending&) override {}
-  void forget(Session&) override {}
+  void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
+  void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;
 
   /// What a piece of a backend's part of session.dump adds to the list.
   struct DumpPart {
@@ -37,7 +37,7 @@ class MemcachedTextDialect final : public Dialect {
   };
   DumpPart on_dump(Session& session, const link::ReplyPiece& piece);
   /// The next part of session.dump.
-  void go_on(Session& session);
+  void next_step(Session& session) override;
 
  private:
   static constexpr uint8_t kQuiet = kOwnShapes;  // Pending::opcode is then the verb
@@ -53,9 +53,10 @@ class MemcachedTextDialect final : public Dialect {
   bool send_meta(Session& session, const char* frame);
   bool needs_fences() const;
   bool begin_dump(Session& session);
+  void end_dump(Session& session, std::string_view error);
   bool retrieve(Session& session, std::string_view head, const std::vector<std::string_view>& keys);
   std::string_view forwarded_form(const char* frame);
-  Relay::RequestTraits traits() const;
+  RequestTraits traits() const;
   bool may_operate(const Session& session);
   bool may_write() const;
   bool say(Session& session, std::string_view line);
@@ -64,7 +65,7 @@ class MemcachedTextDialect final : public Dialect {
   bool render_values(const Join& join);
   bool render_stats(std::string_view topic, const std::vector<std::string_view>& replies);
 
-  Relay& relay_;
+  Core& relay_;
   wire::TextRequest request_;
   std::string text_;
   uint32_t last_opaque_ = 0;  // that send_meta() has added

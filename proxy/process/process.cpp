@@ -304,7 +304,7 @@ bool Process::start_workers() {
       .on_drained = [this](uint32_t) { mailbox_.post([this] { on_worker_drained(); }); },
       .on_handed_over = [this](uint32_t) { mailbox_.post([this] { on_handed_over(); }); },
       .on_gathering =
-          [this](uint32_t worker, relay::Relay::Gathering gathering) {
+          [this](uint32_t worker, relay::Gathering gathering) {
             mailbox_.post([this, worker, gathering = std::move(gathering)] {
               ask_all_workers(worker, gathering);
             });
@@ -318,7 +318,7 @@ bool Process::start_workers() {
             forwarding_.deliver_notices(std::move(notices));
           },
       .on_wishes =
-          [this](std::vector<relay::Relay::Wish> wishes) {
+          [this](std::vector<relay::PoolWish> wishes) {
             mailbox_.post([this, wishes = std::move(wishes)] { on_wishes(wishes); });
           }};
   for (uint32_t number = 0; number < worker_count_; ++number) {

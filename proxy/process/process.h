@@ -109,7 +109,7 @@ class Process final : private admin::Operations {
   void apply_health();
   void eject(cluster::BackendId id);
   void readmit(cluster::BackendId id);
-  void on_wishes(const std::vector<relay::Relay::Wish>& wishes);
+  void on_wishes(const std::vector<relay::PoolWish>& wishes);
   void grant_wishes();
   void on_tick();
   void tell_facts();
@@ -122,7 +122,7 @@ class Process final : private admin::Operations {
   void add_foreign_targets(std::vector<ProbeTarget>& targets) const;
   std::optional<cluster::BackendId> backend_of(cluster::BackendSerial serial) const;
   cluster::BackendSerial serial_of(cluster::BackendId id) const;
-  void ask_all_workers(uint32_t asker, const relay::Relay::Gathering& gathering);
+  void ask_all_workers(uint32_t asker, const relay::Gathering& gathering);
   void gather(std::function<void(std::vector<control::WorkerReport>)> answer);
   std::map<cluster::PoolSerial, cluster::PoolMotion> motions();
   std::string label_of(cluster::BackendId id) const;

@@ -109,7 +109,7 @@ void Process::gather(std::function<void(std::vector<control::WorkerReport>)> ans
   }
 }
 
-void Process::ask_all_workers(uint32_t asker, const relay::Relay::Gathering& gathering) {
+void Process::ask_all_workers(uint32_t asker, const relay::Gathering& gathering) {
   const session::ClientQuestion& question = gathering.question;
   if (question.kind == session::ClientQuestion::Kind::kPause) {
     io::log_warn("pool paused", {{"pool", plan_->pools[question.filter.pool]->name},

@@ -347,9 +347,9 @@ void Process::publish_plan() {
 
 /// What coordinators want of the group waits a little: most of it follows from the end of a session
 /// anyway, which is one change.
-void Process::on_wishes(const std::vector<relay::Relay::Wish>& wishes) {
+void Process::on_wishes(const std::vector<relay::PoolWish>& wishes) {
   using Kind = replicate::Output::Wish::Kind;
-  for (const relay::Relay::Wish& one : wishes) {
+  for (const relay::PoolWish& one : wishes) {
     if (one.wish.kind == Kind::kGiveAway) {
       gives_away_ = true;
     } else if (one.wish.kind == Kind::kEndMove) {

@@ -4,8 +4,8 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/relay/core.h"
 #include "proxy/relay/process_facts.h"
-#include "proxy/relay/relay.h"
 
 namespace quorate::relay {
 
@@ -43,8 +43,8 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
   }
   bool is_anywhere = false;
   bool waits = false;
-  for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
-    Backend& backend = *relay_.backend(member);
+  for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+    Backend& backend = relay_.backends[member];
     Source& source = source_of(session, backend);
     // After a refusal, only wait for the requests that are in flight already.
     if (!tracking.refusal.empty() && !source.is_asked()) continue;
@@ -55,7 +55,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
         waits = true;
         break;
       case Step::kCrowded:
-        relay_.wait_to_open(session, backend);
+        Links::wait_to_open(session, backend);
         waits = true;
         break;
       case Step::kRefused: tracking.refusal = refusal_; break;
@@ -71,7 +71,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
   tracking.options = std::move(tracking.change->options);
   tracking.change.reset();
   tracking.lost_target = false;
-  if (!std::exchange(tracking.is_on, true)) ++relay_.facts().pool_tracking[session.pool];
+  if (!std::exchange(tracking.is_on, true)) ++relay_.facts.pool_tracking[session.pool];
   for (Source& source : tracking.sources) {
     const Connection& connection = session.flavor == Flavor::kResp3 ? source.resp3 : source.resp2;
     if (connection.told != tracking.version) note_deaf(session, source);
@@ -96,7 +96,7 @@ void Invalidations::turn_off(Session& session) {
   if (session.tracking == nullptr) return;
   const auto tracking = std::move(session.tracking);
   session.note_lent();
-  if (tracking->is_on) --relay_.facts().pool_tracking[session.pool];
+  if (tracking->is_on) --relay_.facts.pool_tracking[session.pool];
   for (const Source& source : tracking->sources) {
     give_up(session, source.resp2);
     give_up(session, source.resp3);
@@ -108,10 +108,10 @@ void Invalidations::turn_off(Session& session) {
 void Invalidations::give_up(Session& session, const Connection& connection) {
   Link* link = connection.link;
   if (link == nullptr) return;
-  if (link != session.pin || !session.holds_pin) return relay_.give_up(*link);
+  if (link != session.pin || !session.holds_pin) return relay_.losses.give_up(*link);
   bytes_.clear();
   wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
-  relay_.forward_quietly(session, *link, bytes_, session.database);
+  relay_.requests.forward_quietly(session, *link, bytes_, session.database);
 }
 
 // --- connections ---
@@ -141,7 +141,7 @@ Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
   if (!is_resp3 && source.resp3_id == 0) {
     bytes_.clear();
     wire::append_command(bytes_, {"CLIENT", "ID"});
-    relay_.ask_about(session, *source.resp3.link, bytes_, kTrackingQuestion, kClientId, 0);
+    ask(session, *source.resp3.link, bytes_, kClientId, 0);
     source.resp3.is_asked = true;
   } else {
     ask_to_track(session, source, connection);
@@ -152,7 +152,7 @@ Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
 Invalidations::Step Invalidations::open(Session& session, const Source& source, Flavor flavor,
                                         Connection& connection) {
   if (connection.link != nullptr) return Step::kReady;
-  Backend& backend = *relay_.backend(source.backend);
+  Backend& backend = relay_.backends[source.backend];
   // While the session watches a key, its commands must stay on the pinned connection.
   if (session.holds_pin && session.pin->backend() == backend.number() &&
       session.pin->flavor() == flavor) {
@@ -160,11 +160,11 @@ Invalidations::Step Invalidations::open(Session& session, const Source& source, 
     return Step::kReady;
   }
   Link* link = nullptr;
-  switch (relay_.lend(session, backend, flavor, link)) {
-    case Relay::PinResult::kPinned: connection.link = link; return Step::kReady;
-    case Relay::PinResult::kUnavailable: return Step::kUnavailable;
-    case Relay::PinResult::kWait: return Step::kCrowded;
-    case Relay::PinResult::kAllLent: refusal_ = Relay::all_lent_error(backend); break;
+  switch (relay_.links.lend(session, backend, flavor, link)) {
+    case PinResult::kPinned: connection.link = link; return Step::kReady;
+    case PinResult::kUnavailable: return Step::kUnavailable;
+    case PinResult::kWait: return Step::kCrowded;
+    case PinResult::kAllLent: refusal_ = Links::all_lent_error(backend); break;
   }
   return Step::kRefused;
 }
@@ -189,14 +189,23 @@ void Invalidations::ask_to_track(Session& session, Source& source, Connection& c
   if (options.skips_own) words.push_back("NOLOOP");
   bytes_.clear();
   wire::append_command(bytes_, words);
-  relay_.ask_about(session, *connection.link, bytes_, kTrackingQuestion,
-                   is_resp2 ? kTrackResp2 : kTrackResp3, 0);
+  ask(session, *connection.link, bytes_, is_resp2 ? kTrackResp2 : kTrackResp3, 0);
   connection.is_asked = true;
   connection.asked = tracking.version;
 }
 
-void Invalidations::on_answer(Session& session, const Backend& backend,
-                              const link::Pending& question, std::string_view answer) {
+void Invalidations::on_answer(Session* session, Link& link, const link::Pending& question,
+                              std::string_view answer) {
+  if (session != nullptr) finish_question(*session, relay_.backends.of(link), question, answer);
+}
+
+void Invalidations::on_no_answer(Session& session, Backend& backend,
+                                 const link::Pending& question) {
+  finish_question(session, backend, question, {});
+}
+
+void Invalidations::finish_question(Session& session, const Backend& backend,
+                                    const link::Pending& question, std::string_view answer) {
   if (session.tracking == nullptr) return;
   Tracking& tracking = *session.tracking;
   Source& source = source_of(session, backend);
@@ -210,7 +219,7 @@ void Invalidations::on_answer(Session& session, const Backend& backend,
                                  session.wait == session::Wait::kQuestion)) {
     tracking.refusal = text_of_line(answer);
   }
-  if (session.has_steps()) relay_.go_on_later(session);
+  if (session.has_steps()) relay_.clients.schedule(session);
 }
 
 void Invalidations::on_tracked(Session& session, Source& source, Connection& connection) {
@@ -223,7 +232,7 @@ void Invalidations::on_tracked(Session& session, Source& source, Connection& con
   if (std::exchange(other.told, 0) != 0) {
     bytes_.clear();
     wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
-    relay_.forward_quietly(session, *other.link, bytes_, session.database);
+    relay_.requests.forward_quietly(session, *other.link, bytes_, session.database);
   }
   if (std::exchange(source.is_deaf, false)) invalidate(session, slot_behind(source), {});
 }
@@ -238,14 +247,14 @@ Invalidations::Verdict Invalidations::pick(Session& session, const Backend& back
       if (!session.has_steps()) session.wait = session::Wait::kQuestion;
       return Verdict::kWait;
     case Step::kCrowded:
-      relay_.wait_to_open(session, *relay_.backend(backend.number()));
+      Links::wait_to_open(session, relay_.backends[backend.number()]);
       return Verdict::kWait;
     case Step::kUnavailable: return Verdict::kUnavailable;
     case Step::kRefused: tracking.refusal = refusal_; return Verdict::kRefused;
   }
   link = session.flavor == Flavor::kResp3 ? source.resp3.link : source.resp2.link;
-  return !session.has_steps() && relay_.waits_for(session, *link) ? Verdict::kWait
-                                                                  : Verdict::kReady;
+  return !session.has_steps() && relay_.links.waits_for(session, *link) ? Verdict::kWait
+                                                                        : Verdict::kReady;
 }
 
 // --- CLIENT CACHING ---
@@ -258,7 +267,7 @@ void Invalidations::say_caching(Session& session, Link& link) {
   bytes_.clear();
   wire::append_command(bytes_,
                        {"CLIENT", "CACHING", session.tracking->options.opts_in ? "YES" : "NO"});
-  relay_.forward_quietly(session, link, bytes_, session.database);
+  relay_.requests.forward_quietly(session, link, bytes_, session.database);
   source->caching_at = link.requests().end();
 }
 
@@ -271,16 +280,12 @@ void Invalidations::end_caching(Session& session) {
       // The command was refused. A PING keeps CLIENT CACHING from applying to the next command.
       bytes_.clear();
       wire::append_command(bytes_, {"PING"});
-      relay_.forward_quietly(session, *link, bytes_, session.database);
+      relay_.requests.forward_quietly(session, *link, bytes_, session.database);
     }
   }
 }
 
 // --- replies and pushes from backends ---
-
-void Invalidations::on_reply(Session& session, const Link& link, uint32_t slot) {
-  if (Source* source = session.tracking->find(link)) source->last_slot = slot;
-}
 
 /// Returns the slot of the last reply that may carry a value that is invalidated now.
 std::optional<uint32_t> Invalidations::slot_behind(const Source& source) const {
@@ -288,14 +293,20 @@ std::optional<uint32_t> Invalidations::slot_behind(const Source& source) const {
     const auto& pendings = source.resp2.link->pendings();
     for (uint32_t i = pendings.size(); i-- > 0;) {
       if (pendings[i].is_blocking) continue;
-      if (const auto slot = relay_.slot_of(pendings[i])) return slot;
+      if (const auto slot = relay_.joins.slot_of(pendings[i])) return slot;
     }
   }
   return source.last_slot;
 }
 
-void Invalidations::on_push(const Link& link, const link::ReplyPiece& piece) {
-  Session* session = relay_.find_session(link.owner);
+bool Invalidations::on_push(Link& link, const link::ReplyPiece& piece) {
+  if (!link.is_lent() || !link.piece_is_push()) return false;
+  on_invalidation(link, piece);
+  return true;
+}
+
+void Invalidations::on_invalidation(const Link& link, const link::ReplyPiece& piece) {
+  Session* session = relay_.clients.find(link.owner);
   if (session == nullptr || session->dead || session->tracking == nullptr) return;
   Source* source = session->tracking->find(link);
   if (source == nullptr) return;
@@ -327,7 +338,7 @@ void Invalidations::on_link_lost(Session& session, const Link& link) {
     source->resp3_id = 0;
     source->held.clear();
     // The invalidations for the RESP2 connection arrived on the lost link, so close both.
-    if (source->resp2.link != nullptr) relay_.give_up(*source->resp2.link);
+    if (source->resp2.link != nullptr) relay_.losses.give_up(*source->resp2.link);
   }
   if (lost.told == 0 || !session.tracking->is_on) return;
   const auto behind = std::exchange(source->last_slot, std::nullopt);
@@ -336,17 +347,17 @@ void Invalidations::on_link_lost(Session& session, const Link& link) {
 }
 
 void Invalidations::on_keys_moved(uint32_t pool) {
-  if (relay_.facts().pool_tracking[pool] == 0) return;
-  relay_.for_each_session([&](Session& session) {
+  if (relay_.facts.pool_tracking[pool] == 0) return;
+  relay_.clients.for_each([&](Session& session) {
     if (session.pool != pool || session.dead || session.tracking == nullptr) return;
     if (!session.tracking->is_on) return;
     std::erase_if(session.tracking->sources, [this](const Source& source) {
       return source.resp2.link == nullptr && source.resp3.link == nullptr &&
-             relay_.backend(source.backend)->removed();
+             relay_.backends[source.backend].removed();
     });
     invalidate(session, last_opened(session), {});
-    for (const cluster::BackendId member : relay_.pool(pool).plan->members) {
-      Source& source = source_of(session, *relay_.backend(member));
+    for (const cluster::BackendId member : relay_.pools[pool].plan->members) {
+      Source& source = source_of(session, relay_.backends[member]);
       if (source.resp3.link == nullptr) note_deaf(session, source);
     }
   });
@@ -368,14 +379,14 @@ void Invalidations::note_deaf(const Session& session, Source& source) {
   source.is_deaf = true;
   const std::pair entry(session.id, source.backend);
   if (std::ranges::find(deaf_, entry) == deaf_.end()) deaf_.push_back(entry);
-  relay_.wake_in(std::chrono::milliseconds(1));
+  relay_.turn.wake_in(std::chrono::milliseconds(1));
 }
 
 void Invalidations::revive() {
   bool is_any_there = false;
   std::erase_if(deaf_, [&](const auto& entry) {
-    Session* session = relay_.find_session(entry.first);
-    const Backend& backend = *relay_.backend(entry.second);
+    Session* session = relay_.clients.find(entry.first);
+    const Backend& backend = relay_.backends[entry.second];
     if (session == nullptr || session->dead || session->tracking == nullptr) return true;
     if (!session->tracking->options.broadcasts || backend.removed()) return true;
     if (!backend.available()) return false;  // revive() runs again when the backend is ready
@@ -383,7 +394,7 @@ void Invalidations::revive() {
     if (session->tracking->change != nullptr) return false;
     return prepare(*session, source_of(*session, backend)) == Step::kReady;
   });
-  if (is_any_there && !deaf_.empty()) relay_.wake_in(kReviveEvery);
+  if (is_any_there && !deaf_.empty()) relay_.turn.wake_in(kReviveEvery);
 }
 
 // --- invalidations to clients ---
@@ -415,12 +426,12 @@ void Invalidations::invalidate(Session& session, std::optional<uint32_t> behind,
     keys = {};
   }
   tracking.waiting.push_back({.behind = slot, .keys = std::string(keys)});
-  relay_.note_unsettled();
+  relay_.receivers.call_after_event(*this);
 }
 
-bool Invalidations::deliver_due() {
+bool Invalidations::after_event() {
   std::erase_if(waiting_, [this](base::SlabId id) {
-    Session* session = relay_.find_session(id);
+    Session* session = relay_.clients.find(id);
     while (session != nullptr && !session->dead && session->tracking != nullptr) {
       Tracking& tracking = *session->tracking;
       if (tracking.waiting.empty()) return true;
@@ -440,11 +451,11 @@ void Invalidations::tell(Session& session, std::string_view keys) {
   if (options.redirect == 0) {
     if (session.flavor != Flavor::kResp3) return;  // RESP2 has no pushes; Redis sends none either
     bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
-    relay_.push_now(session, bytes_);
-  } else if (options.target.worker != relay_.worker()) {
-    relay_.notices().push_back({.to = options.target,
-                                .from = {.worker = relay_.worker(), .session = session.id},
-                                .keys = std::string(keys)});
+    relay_.output.push_now(session, bytes_);
+  } else if (options.target.worker != relay_.worker) {
+    relay_.turn.notices.push_back({.to = options.target,
+                                   .from = {.worker = relay_.worker, .session = session.id},
+                                   .keys = std::string(keys)});
   } else if (!tell_target(options.target, keys)) {
     on_target_lost(session);
   }
@@ -452,7 +463,7 @@ void Invalidations::tell(Session& session, std::string_view keys) {
 
 /// Returns false if the target client is gone.
 bool Invalidations::tell_target(const ClientPlace& target, std::string_view keys) {
-  const Session* session = relay_.find_session(target.session);
+  const Session* session = relay_.clients.find(target.session);
   if (session == nullptr || session->dead || session->closing) return false;
   if (session->flavor == Flavor::kResp3) {
     bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
@@ -462,7 +473,7 @@ bool Invalidations::tell_target(const ClientPlace& target, std::string_view keys
   } else {
     return true;  // the client would mistake the message for a reply
   }
-  relay_.push(target.session, bytes_);
+  relay_.output.push(target.session, bytes_);
   return true;
 }
 
@@ -473,17 +484,17 @@ void Invalidations::on_target_lost(Session& session) {
   wire::append_header(bytes_, '>', 2);
   wire::append_bulk(bytes_, "tracking-redir-broken");
   wire::append_integer(bytes_, static_cast<int64_t>(session.tracking->options.redirect));
-  relay_.push(session.id, bytes_);
+  relay_.output.push(session.id, bytes_);
 }
 
 void Invalidations::on_notice(const Notice& notice) {
   if (!notice.says_it_is_gone) {
     if (tell_target(notice.to, notice.keys)) return;
-    relay_.notices().push_back(
+    relay_.turn.notices.push_back(
         {.to = notice.from, .from = notice.to, .keys = {}, .says_it_is_gone = true});
     return;
   }
-  Session* session = relay_.find_session(notice.to.session);
+  Session* session = relay_.clients.find(notice.to.session);
   if (session == nullptr || session->dead || session->tracking == nullptr) return;
   if (session->tracking->options.target == notice.from) on_target_lost(*session);
 }

@@ -30,19 +30,17 @@
 #include <vector>
 
 #include "backends/link/backend.h"
+#include "proxy/redis/question_receiver.h"
 #include "proxy/relay/notice.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
 
-class Relay;
-
-class Invalidations {
+class Invalidations final : public QuestionReceiver {
  public:
-  using Session = session::Session;
   using Tracking = session::Tracking;
 
-  explicit Invalidations(Relay& relay) : relay_(relay) {}
+  explicit Invalidations(Core& relay) : QuestionReceiver(relay), relay_(relay) {}
 
   enum class Verdict : uint8_t {
     kReady,
@@ -67,22 +65,19 @@ class Invalidations {
   /// Ends CLIENT CACHING after its command or transaction was sent or refused.
   void end_caching(Session& session);
 
-  /// Handles the reply to a setup request. An empty `answer` means that no reply will come.
-  void on_answer(Session& session, const link::Backend& backend, const link::Pending& question,
-                 std::string_view answer);
-  /// Records that the reply for `slot`, or a part of that reply, arrived on `link`.
-  static void on_reply(Session& session, const link::Link& link, uint32_t slot);
-  /// Handles a push, or a piece of a push, on a lent link.
-  void on_push(const link::Link& link, const link::ReplyPiece& piece);
-  void on_link_lost(Session& session, const link::Link& link);
-  /// Invalidates all keys for the pool's clients, because keys may have moved to other backends.
-  void on_keys_moved(uint32_t pool);
+  /// Takes an invalidation from another worker.
   void on_notice(const Notice& notice);
-  /// Reopens the lost connections of BCAST sessions to the backends that are available.
-  void revive();
-  /// Sends the invalidations whose replies have left. Returns true if some still wait; the caller
-  /// must then call again after the next event.
-  bool deliver_due();
+
+  /// Takes the RESP3 pushes of lent links.
+  bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
+  void on_link_lost(Session& session, const link::Link& link) override;
+  void on_backend_ready(link::Backend&, const link::Link&) override { revive(); }
+  void on_plan() override { revive(); }
+  void on_time() override { revive(); }
+  void on_session_end(Session& session) override { turn_off(session); }
+  void on_keys_moved(uint32_t pool) override;
+  /// Returns true if invalidations still wait. Sends the invalidations whose replies have left.
+  bool after_event() override;
 
  private:
   using Source = Tracking::Source;
@@ -90,6 +85,17 @@ class Invalidations {
   /// The kind of a setup request, stored in Pending::detail.
   enum Question : uint32_t { kTrackResp2, kTrackResp3, kClientId };
   enum class Step : uint8_t { kReady, kAsked, kCrowded, kUnavailable, kRefused };
+
+  void on_answer(Session* session, link::Link& link, const link::Pending& question,
+                 std::string_view answer) override;
+  void on_no_answer(Session& session, link::Backend& backend,
+                    const link::Pending& question) override;
+  /// `answer` is empty if the question was lost.
+  void finish_question(Session& session, const link::Backend& backend,
+                       const link::Pending& question, std::string_view answer);
+  void on_invalidation(const link::Link& link, const link::ReplyPiece& piece);
+  /// Reconnects the lost links of BCAST sessions, where the backend is available.
+  void revive();
 
   static Source& source_of(Session& session, const link::Backend& backend);
   static std::optional<uint32_t> last_opened(const Session& session);
@@ -108,7 +114,7 @@ class Invalidations {
   bool tell_target(const session::ClientPlace& target, std::string_view keys);
   void on_target_lost(Session& session);
 
-  Relay& relay_;
+  Core& relay_;
   std::vector<base::SlabId> waiting_;  // sessions with waiting invalidations
   // BCAST: the (session, backend) pairs that have no tracking connection now.
   std::vector<std::pair<base::SlabId, uint32_t>> deaf_;

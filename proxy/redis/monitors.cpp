@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "backends/wire/resp_write.h"
+#include "proxy/relay/core.h"
 #include "proxy/relay/process_facts.h"
-#include "proxy/relay/relay.h"
 
 namespace quorate::relay {
 
@@ -43,7 +43,7 @@ Monitors::Verdict Monitors::begin(Session& session) {
     session.monitor = std::make_unique<Monitor>();
     session.note_lent();
     sessions_.push_back(session.id);
-    ++relay_.facts().pool_monitors[session.pool];
+    ++relay_.facts.pool_monitors[session.pool];
   }
   Monitor& monitor = *session.monitor;
   refusal_ = std::exchange(monitor.refusal, {});
@@ -67,27 +67,27 @@ bool Monitors::listen_to_all(Session& session) {
     waits = true;
     if (!monitor.has_begun) session.wait = session::Wait::kQuestion;
   };
-  for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
-    Backend& backend = *relay_.backend(member);
+  for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+    Backend& backend = relay_.backends[member];
     if (const Feed* feed = feed_of(session, backend)) {
       if (!feed->is_told) wait_for_answer();
       continue;
     }
     link::Link* link = nullptr;
-    switch (relay_.lend(session, backend, link::Flavor::kResp2, link)) {
-      case Relay::PinResult::kUnavailable: continue;
-      case Relay::PinResult::kAllLent: refusal_ = Relay::all_lent_error(backend); return waits;
-      case Relay::PinResult::kWait:
+    switch (relay_.links.lend(session, backend, link::Flavor::kResp2, link)) {
+      case PinResult::kUnavailable: continue;
+      case PinResult::kAllLent: refusal_ = Links::all_lent_error(backend); return waits;
+      case PinResult::kWait:
         waits = true;
-        if (!monitor.has_begun) relay_.wait_to_open(session, backend);
+        if (!monitor.has_begun) Links::wait_to_open(session, backend);
         continue;
-      case Relay::PinResult::kPinned: break;
+      case PinResult::kPinned: break;
     }
     monitor.feeds.push_back({.link = link, .held = {}});
     link->expect_lines();
     std::string bytes;
     wire::append_command(bytes, {"MONITOR"});
-    relay_.ask_about(session, *link, bytes, kMonitorQuestion, 0, 0);
+    ask(session, *link, bytes);
     wait_for_answer();
   }
   return waits;
@@ -98,37 +98,39 @@ void Monitors::end(Session& session) {
   const auto monitor = std::move(session.monitor);
   session.note_lent();
   std::erase(sessions_, session.id);
-  --relay_.facts().pool_monitors[session.pool];
-  for (const Feed& feed : monitor->feeds) relay_.give_up(*feed.link);
+  --relay_.facts.pool_monitors[session.pool];
+  for (const Feed& feed : monitor->feeds) relay_.losses.give_up(*feed.link);
 }
 
-void Monitors::on_answer(Session& session, const Backend& backend, std::string_view answer) {
-  if (session.monitor == nullptr || answer.empty()) return;
+void Monitors::on_answer(Session* session, link::Link& link, const link::Pending&,
+                         std::string_view answer) {
+  if (session == nullptr || session->monitor == nullptr) return;
   if (answer.starts_with('+')) {
-    if (Feed* feed = feed_of(session, backend)) feed->is_told = true;
-  } else if (session.monitor->has_begun) {
-    relay_.end_session(session.id, answer);
+    if (Feed* feed = feed_of(*session, relay_.backends.of(link))) feed->is_told = true;
+  } else if (session->monitor->has_begun) {
+    relay_.output.end_session(session->id, answer);
   } else {
-    session.monitor->refusal = answer.substr(1, answer.find("\r\n") - 1);
+    session->monitor->refusal = answer.substr(1, answer.find("\r\n") - 1);
   }
 }
 
-bool Monitors::on_line(const link::Link& link, const link::ReplyPiece& piece) {
-  Session* session = relay_.find_session(link.owner);
+bool Monitors::on_push(link::Link& link, const link::ReplyPiece& piece) {
+  if (!link.is_lent() || link.piece_is_push()) return false;
+  Session* session = relay_.clients.find(link.owner);
   if (session == nullptr || session->monitor == nullptr) return false;
   auto& feeds = session->monitor->feeds;
   const auto feed = std::ranges::find(feeds, &link, &Feed::link);
   if (feed == feeds.end()) return false;
   if (!session->monitor->has_begun || session->dead || session->closing) return true;
   if (piece.whole()) {
-    if (!is_of_proxies(piece.view())) relay_.push(session->id, piece.view());
+    if (!is_of_proxies(piece.view())) relay_.output.push(session->id, piece.view());
     return true;
   }
   feed->held.append(piece.view());
   if (feed->held.size() > limits::kSubscriberOutput) {
-    relay_.cut_off_subscriber(session->id);
+    relay_.output.cut_off_subscriber(session->id);
   } else if (piece.last) {
-    relay_.push(session->id, std::exchange(feed->held, {}));
+    relay_.output.push(session->id, std::exchange(feed->held, {}));
   }
   return true;
 }
@@ -140,24 +142,24 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   if (feed == feeds.end()) return;
   const bool was_told = feed->is_told;
   feeds.erase(feed);
-  const Backend& backend = *relay_.backend(link.backend());
+  const Backend& backend = relay_.backends[link.backend()];
   if (!was_told || !session.monitor->has_begun || backend.removed()) return;
   std::string error;
   wire::append_error(
       error, "ERR backend " + backend.label() + " lost: what it is told is not shown any more");
-  relay_.end_session(session.id, error, true);
+  relay_.output.end_session(session.id, error, true);
 }
 
 void Monitors::revive() {
   for (const base::SlabId id : sessions_) {
-    Session* session = relay_.find_session(id);
+    Session* session = relay_.clients.find(id);
     if (!session->monitor->has_begun || session->dead || session->closing) continue;
     refusal_.clear();
     listen_to_all(*session);
     if (refusal_.empty()) continue;
     std::string error;
     wire::append_error(error, refusal_);
-    relay_.end_session(id, error);
+    relay_.output.end_session(id, error);
   }
 }
 

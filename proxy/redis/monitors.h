@@ -13,17 +13,14 @@
 #include <vector>
 
 #include "backends/link/backend.h"
+#include "proxy/redis/question_receiver.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
 
-class Relay;
-
-class Monitors {
+class Monitors final : public QuestionReceiver {
  public:
-  using Session = session::Session;
-
-  explicit Monitors(Relay& relay) : relay_(relay) {}
+  explicit Monitors(Core& relay) : QuestionReceiver(relay), relay_(relay) {}
 
   enum class Verdict : uint8_t {
     kReady,
@@ -37,22 +34,25 @@ class Monitors {
   /// Ends monitoring after RESET, or when the session closes.
   void end(Session& session);
 
-  /// Handles a backend's reply to MONITOR. An empty `answer` means that no reply will come.
-  void on_answer(Session& session, const link::Backend& backend, std::string_view answer);
-  /// Returns false if the lent link belongs to no monitor. Otherwise handles a line or a piece of a
-  /// line.
-  bool on_line(const link::Link& link, const link::ReplyPiece& piece);
-  void on_link_lost(Session& session, const link::Link& link);
-  /// Connects all monitors to the backends that have become available.
-  void revive();
+  /// Takes the lines that arrive on the links of monitors.
+  bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
+  void on_link_lost(Session& session, const link::Link& link) override;
+  void on_backend_ready(link::Backend&, const link::Link&) override { revive(); }
+  void on_plan() override { revive(); }
+  void on_time() override { revive(); }
+  void on_session_end(Session& session) override { end(session); }
 
  private:
   using Feed = session::Monitor::Feed;
 
+  void on_answer(Session* session, link::Link& link, const link::Pending& question,
+                 std::string_view answer) override;
+  /// Connects every monitor to the backends that it lacks.
+  void revive();
   static Feed* feed_of(Session& session, const link::Backend& backend);
   bool listen_to_all(Session& session);
 
-  Relay& relay_;
+  Core& relay_;
   std::vector<base::SlabId> sessions_;
   std::string refusal_;
 };

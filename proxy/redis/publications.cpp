@@ -2,7 +2,8 @@
 
 #include "backends/redis/script_effects.h"
 #include "backends/wire/resp_write.h"
-#include "proxy/relay/relay.h"
+#include "proxy/redis/versioned_links.h"
+#include "proxy/relay/core.h"
 #include "proxy/replicate/limits.h"
 
 namespace quorate::relay {
@@ -13,15 +14,15 @@ void Publications::add(const std::string& messages) {
   waiting_.push_back(messages);
 }
 
-void Publications::send() {
+void Publications::send(const Receiver& receiver) {
   while (!waiting_.empty()) {
     std::string_view rest = std::string_view(waiting_.front()).substr(sent_of_front_);
     while (const auto message = redis::take_message(rest)) {
       link::Link* link = link_for(message->channel);
-      if (link == nullptr) return relay_.wake_in(replicate::limits::kRetryDelay);
+      if (link == nullptr) return relay_.turn.wake_in(replicate::limits::kRetryDelay);
       std::string command;
       wire::append_command(command, {message->command, message->channel, message->payload});
-      relay_.send_versioned(*link, command, {}, 1);  // no question: its reply is dropped
+      send_versioned(relay_, receiver, *link, command, {}, 1);  // no question: its reply is dropped
       sent_of_front_ = waiting_.front().size() - rest.size();
     }
     bytes_ -= waiting_.front().size();
@@ -32,13 +33,13 @@ void Publications::send() {
 
 link::Link* Publications::link_for(std::string_view channel) {
   const auto ready = [this](link::Backend& backend) {
-    link::Link* link = relay_.versioned_link(backend);
+    link::Link* link = versioned_link(relay_, backend);
     return link != nullptr && link->state() == link::LinkState::kReady ? link : nullptr;
   };
-  PoolRuntime& pool = relay_.pool(pool_);
-  if (link::Link* link = ready(relay_.backend_for(pool, channel))) return link;
+  PoolRuntime& pool = relay_.pools[pool_];
+  if (link::Link* link = ready(relay_.backends.for_key(pool, channel))) return link;
   for (const cluster::BackendId backend : pool.plan->members) {
-    if (link::Link* link = ready(*relay_.backend(backend))) return link;
+    if (link::Link* link = ready(relay_.backends[backend])) return link;
   }
   return nullptr;
 }

@@ -13,21 +13,20 @@
 #include <string_view>
 
 #include "backends/link/link.h"
+#include "proxy/relay/core.h"
 #include "proxy/relay/serving_plan.h"
 
 namespace quorate::relay {
 
-class Relay;
-
 class Publications {
  public:
-  Publications(Relay& relay, cluster::PoolId pool) : relay_(relay), pool_(pool) {}
+  Publications(Core& relay, cluster::PoolId pool) : relay_(relay), pool_(pool) {}
 
   /// Queues `messages`, in the format of redis::take_message(). Drops them if kMostBytes are
   /// waiting.
   void add(const std::string& messages);
   /// Sends the waiting messages in order. Schedules another attempt if some cannot be sent.
-  void send();
+  void send(const Receiver& receiver);
 
  private:
   static constexpr size_t kMostBytes = size_t{64} << 20;
@@ -35,7 +34,7 @@ class Publications {
   /// Returns nullptr if no server can take a message now.
   link::Link* link_for(std::string_view channel);
 
-  Relay& relay_;
+  Core& relay_;
   const cluster::PoolId pool_;
   std::deque<std::string> waiting_;
   size_t sent_of_front_ = 0;

@@ -84,10 +84,9 @@ uint32_t slot_of_waiting(const Session& session) {
 
 }  // namespace
 
-bool RedisDialect::refuse_pin(Session& session, const link::Backend& backend,
-                              Relay::PinResult result) {
-  if (result == Relay::PinResult::kAllLent) {
-    return refuse(session, Relay::all_lent_error(backend));
+bool RedisDialect::refuse_pin(Session& session, const link::Backend& backend, PinResult result) {
+  if (result == PinResult::kAllLent) {
+    return refuse(session, Links::all_lent_error(backend));
   }
   return refuse_pick(session, backend);
 }
@@ -98,11 +97,11 @@ bool RedisDialect::has_database(Session& session, link::Backend& backend) {
   if (backend.knows_database(session.database)) return true;
   const auto inquiry = inquiries_.find(session.client_id);
   const bool was_refused = inquiry != inquiries_.end() && !inquiry->second.refusal.empty();
-  link::Link* link = was_refused ? nullptr : relay_.question_link(backend);
+  link::Link* link = was_refused ? nullptr : relay_.links.for_question(backend);
   if (link == nullptr) {
     refuse_pick(session, backend);
   } else {
-    relay_.ask_database(session, *link, session.database);
+    ask_database(session, *link, session.database);
   }
   return false;
 }
@@ -129,11 +128,11 @@ bool RedisDialect::block(Session& session, const CommandSpec& spec, std::string_
 
 // A WATCH keeps its connection, and a session has no second one.
 link::Backend& RedisDialect::any_to_wait_on(const Session& session) {
-  if (session.holds_pin) return *relay_.backend(session.pin->backend());
-  return relay_.any_backend(relay_.pool(session.pool), session);
+  if (session.holds_pin) return relay_.backends[session.pin->backend()];
+  return relay_.backends.any(relay_.pools[session.pool], session);
 }
 
-base::Instant RedisDialect::patience_with(std::string_view request) const {
+base::Instant RedisDialect::blocking_deadline(std::string_view request) const {
   wire::Request framed;
   if (!frame_again(request, framed)) return base::kNever;
   const auto lookup = wire::look_up_command(framed.arguments);
@@ -141,31 +140,32 @@ base::Instant RedisDialect::patience_with(std::string_view request) const {
   // What the server refuses it answers at once.
   const auto timeout = timeout_of(lookup.spec->id, framed.arguments);
   if (timeout == Milliseconds::zero()) return base::kNever;
-  return relay_.now() + timeout.value_or(Milliseconds::zero()) + kServerLateness;
+  return relay_.turn.now() + timeout.value_or(Milliseconds::zero()) + kServerLateness;
 }
 
 bool RedisDialect::block_on_one(Session& session, const CommandSpec& spec, link::Backend& backend,
                                 std::string_view raw) {
   if (!backend.available()) return refuse_pick(session, backend);
   if (!has_database(session, backend)) return session.wait == Wait::kNone;
-  const auto result = relay_.pin(session, backend);
-  if (result == Relay::PinResult::kWait) return false;
-  if (result != Relay::PinResult::kPinned) return refuse_pin(session, backend, result);
-  relay_.select_database(*session.pin, session.database);
-  relay_.invalidations().say_caching(session, *session.pin);
+  const auto result = relay_.links.pin(session, backend);
+  if (result == PinResult::kWait) return false;
+  if (result != PinResult::kPinned) return refuse_pin(session, backend, result);
+  relay_.requests.select_database(*session.pin, session.database);
+  invalidations_.say_caching(session, *session.pin);
   if (spec.id == RedisCommand::kWait) say_quietly(session, "PING");
-  const base::Instant until = patience_with(raw);
+  const base::Instant until = blocking_deadline(raw);
   const bool is_write =
       !spec.flags.has(wire::CommandFlag::kReadonly) && spec.id != RedisCommand::kWait;
   if (!form_of(spec).is_known) session.pin->fences.ran_unknown = true;
-  relay_.forward_blocking(session, raw, {.is_write = is_write, .detail = session.database}, until);
+  relay_.requests.forward_blocking(session, raw, {.is_write = is_write, .detail = session.database},
+                                   until);
   if (session.has_left) stop_waiting(session);
   return true;
 }
 
 bool RedisDialect::block_on_several(Session& session, const CommandSpec& spec,
                                     std::string_view raw) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const wire::KeyWalk keys(spec, request_.arguments);
   const auto timeout = timeout_of(spec.id, request_.arguments);
   if (!timeout) {  // it will be refused before it looks at a key
@@ -180,7 +180,7 @@ bool RedisDialect::block_on_several(Session& session, const CommandSpec& spec,
   }
   auto blocked = std::make_unique<BlockedCommand>();
   for (const auto key : keys) {
-    link::Backend& backend = relay_.backend_for(pool, request_.arguments[key.index]);
+    link::Backend& backend = relay_.backends.for_key(pool, request_.arguments[key.index]);
     if (!has_database(session, backend)) return session.wait == Wait::kNone;
     const uint32_t group = pool.plan->group_of(request_.arguments[key.index], backend.number());
     if (blocked->runs.empty() || blocked->runs.back().group != group) {
@@ -189,16 +189,17 @@ bool RedisDialect::block_on_several(Session& session, const CommandSpec& spec,
     blocked->runs.back().keys.push_back(key.index);
   }
   blocked->words.assign(request_.arguments.begin(), request_.arguments.end());
-  blocked->deadline = *timeout == Milliseconds::zero() ? base::kNever : relay_.now() + *timeout;
+  blocked->deadline =
+      *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
   session.blocked = std::move(blocked);
-  relay_.begin_rounds(session, true);
-  go_on(session);
+  rounds_.begin(session, true);
+  next_step(session);
   return true;
 }
 
 bool RedisDialect::wait_for_replicas(Session& session, const CommandSpec& spec,
                                      std::string_view raw) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const bool on_one = pool.plan->members.size() == 1;
   if (session.input_ended && (!on_one || !session.reads_on())) {
     session.closing = true;
@@ -222,49 +223,50 @@ bool RedisDialect::wait_for_replicas(Session& session, const CommandSpec& spec,
   }
   blocked->words.assign(request_.arguments.begin(), request_.arguments.end());
   blocked->is_wait = true;
-  blocked->deadline = *timeout == Milliseconds::zero() ? base::kNever : relay_.now() + *timeout;
+  blocked->deadline =
+      *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
   session.blocked = std::move(blocked);
-  relay_.begin_rounds(session, false);
-  go_on(session);
+  rounds_.begin(session, false);
+  next_step(session);
   return true;
 }
 
 // --- rounds ---
 
-void RedisDialect::go_on(Session& session) {
+void RedisDialect::next_step(Session& session) {
   BlockedCommand& blocked = *session.blocked;
   if (!blocked.pops.empty()) return try_to_pop(session);
   if (session.pin != nullptr) return;  // a step is not answered yet
   const bool all_asked = blocked.next == blocked.runs.size();
   if (all_asked && session.has_left) {
     session.closing = true;
-    return relay_.end_rounds(session, {});
+    return rounds_.end(session, {});
   }
-  const bool is_late = relay_.now() >= blocked.deadline && (all_asked || blocked.turn > 0);
+  const bool is_late = relay_.turn.now() >= blocked.deadline && (all_asked || blocked.turn > 0);
   if (blocked.unblock == BlockedCommand::Unblock::kError) {
-    return relay_.end_rounds(session, kUnblocked);
+    return rounds_.end(session, kUnblocked);
   }
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout || (!blocked.is_wait && is_late) ||
       (blocked.is_wait && all_asked)) {
     return end_waiting(session);
   }
   const auto& run = blocked.runs[all_asked ? blocked.turn % blocked.runs.size() : blocked.next];
-  link::Backend& backend = *relay_.backend(run.backend);
-  const auto result = relay_.pin(session, backend, 1);
-  if (result == Relay::PinResult::kWait) return;
-  if (result != Relay::PinResult::kPinned) {
+  link::Backend& backend = relay_.backends[run.backend];
+  const auto result = relay_.links.pin(session, backend, 1);
+  if (result == PinResult::kWait) return;
+  if (result != PinResult::kPinned) {
     text_.clear();
     if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
       wire::append_error(text_, std::exchange(session.tracking->refusal, {}));
-    } else if (result == Relay::PinResult::kAllLent) {
-      wire::append_error(text_, Relay::all_lent_error(backend));
+    } else if (result == PinResult::kAllLent) {
+      wire::append_error(text_, Links::all_lent_error(backend));
     } else {
-      if (relay_.hang_up(session)) return;
+      if (relay_.clients.hang_up(session)) return;
       append_end(text_, backend, {}, RequestEnd::kNotExecuted);
     }
-    return relay_.end_rounds(session, text_);
+    return rounds_.end(session, text_);
   }
-  relay_.select_database(*session.pin, session.database);
+  relay_.requests.select_database(*session.pin, session.database);
   if (blocked.is_wait) {
     send_wait(session);
   } else if (all_asked) {
@@ -279,21 +281,19 @@ void RedisDialect::send_poll(Session& session, const BlockedCommand::Run& run) {
   // (If MULTI were refused the command would wait, hence for a short time only.)
   text_.clear();
   append_part(*session.blocked, run.keys, seconds_text(kShortestSlice), text_);
-  relay_.forward_round(session, text_,
-                       {.is_write = true, .opcode = kQueued, .detail = session.database});
+  rounds_.send(session, text_, {.is_write = true, .opcode = kQueued, .detail = session.database});
   text_.clear();
   wire::append_command(text_, {"EXEC"});
-  relay_.forward_round(session, text_,
-                       {.is_write = true, .opcode = kExecuted, .detail = session.database});
+  rounds_.send(session, text_, {.is_write = true, .opcode = kExecuted, .detail = session.database});
 }
 
 void RedisDialect::send_slice(Session& session, uint32_t group) {
-  relay_.count_blocked(session, true);
+  relay_.clients.count_blocked(session, true);
   const BlockedCommand& blocked = *session.blocked;
-  const auto waiting = static_cast<int64_t>(relay_.pool(session.pool).counters.blocked);
+  const auto waiting = static_cast<int64_t>(relay_.pools[session.pool].counters.blocked);
   Milliseconds slice = std::clamp(kSlicePerClient * waiting, kShortestSlice, kLongestSlice);
   if (blocked.deadline != base::kNever) {
-    slice = std::min(slice, std::chrono::ceil<Milliseconds>(blocked.deadline - relay_.now()));
+    slice = std::min(slice, std::chrono::ceil<Milliseconds>(blocked.deadline - relay_.turn.now()));
   }
   std::vector<uint32_t> keys;
   for (const auto& run : blocked.runs) {
@@ -301,26 +301,25 @@ void RedisDialect::send_slice(Session& session, uint32_t group) {
   }
   text_.clear();
   append_part(blocked, keys, seconds_text(slice), text_);
-  relay_.forward_blocking_round(session, text_,
-                                {.is_write = true, .opcode = kWaited, .detail = session.database},
-                                relay_.now() + slice + kServerLateness);
+  rounds_.send_blocking(session, text_,
+                        {.is_write = true, .opcode = kWaited, .detail = session.database},
+                        relay_.turn.now() + slice + kServerLateness);
 }
 
 void RedisDialect::send_wait(Session& session) {
-  relay_.count_blocked(session, true);
+  relay_.clients.count_blocked(session, true);
   const BlockedCommand& blocked = *session.blocked;
   std::string left = "0";
   base::Instant until = base::kNever;
   if (blocked.deadline != base::kNever) {
-    const auto rest = std::chrono::ceil<Milliseconds>(blocked.deadline - relay_.now());
+    const auto rest = std::chrono::ceil<Milliseconds>(blocked.deadline - relay_.turn.now());
     left = std::to_string(std::max<int64_t>(rest.count(), 1));
-    until = std::max(blocked.deadline, relay_.now()) + kServerLateness;
+    until = std::max(blocked.deadline, relay_.turn.now()) + kServerLateness;
   }
   say_quietly(session, "PING");
   text_.clear();
   wire::append_command(text_, {blocked.words[0], blocked.words[1], left});
-  relay_.forward_blocking_round(session, text_, {.opcode = kReplicas, .detail = session.database},
-                                until);
+  rounds_.send_blocking(session, text_, {.opcode = kReplicas, .detail = session.database}, until);
 }
 
 /// The command with `keys` for its keys and `timeout` for its time-out.
@@ -342,14 +341,14 @@ void RedisDialect::append_part(const BlockedCommand& blocked, const std::vector<
 
 void RedisDialect::end_waiting(Session& session) {
   const BlockedCommand& blocked = *session.blocked;
-  if (!blocked.is_wait) return relay_.end_rounds(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
+  if (!blocked.is_wait) return rounds_.end(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
   text_.clear();
   wire::append_integer(text_, blocked.least == INT64_MAX ? 0 : blocked.least);
-  relay_.end_rounds(session, text_);
+  rounds_.end(session, text_);
 }
 
-RedisDialect::RoundPart RedisDialect::on_round(Session& session, const link::Pending& pending,
-                                               const link::ReplyPiece& piece) {
+RoundPart RedisDialect::on_round(Session& session, const link::Pending& pending,
+                                 const link::ReplyPiece& piece) {
   constexpr std::string_view kOneReply = "*1\r\n";
   BlockedCommand& blocked = *session.blocked;
   const std::string_view reply = piece.view();
@@ -360,7 +359,7 @@ RedisDialect::RoundPart RedisDialect::on_round(Session& session, const link::Pen
     case kExecuted:
       if (reply.starts_with('-') && !blocked.refusal.empty()) {
         const std::string refusal = std::move(blocked.refusal);
-        relay_.end_rounds(session, refusal);
+        rounds_.end(session, refusal);
         return {};
       }
       if (reply.starts_with('-')) return {.is_reply = true};
@@ -382,7 +381,7 @@ RedisDialect::RoundPart RedisDialect::on_round(Session& session, const link::Pen
       break;
     }
   }
-  relay_.go_on_later(session);
+  relay_.clients.schedule(session);
   return {};
 }
 
@@ -392,20 +391,20 @@ void RedisDialect::unblock(Session& session, bool with_error) {
   if (session.blocked != nullptr) {
     session.blocked->unblock =
         with_error ? BlockedCommand::Unblock::kError : BlockedCommand::Unblock::kTimeout;
-    if (!session.blocked->pops.empty()) return relay_.go_on_later(session);
+    if (!session.blocked->pops.empty()) return relay_.clients.schedule(session);
   }
   link::Link* pin = session.pin;
   if (pin == nullptr || pin->pendings().empty() || is_telling(*pin)) return;
   // The connection may still be made: nobody is asked who has not been told to wait.
   const auto command = static_cast<RedisCommand>(session.last_command);
-  if (relay_.end_unsent(session, with_error ? kUnblocked : nothing_of(command, is_resp3(session))))
+  if (rounds_.end_unsent(session, with_error ? kUnblocked : nothing_of(command, is_resp3(session))))
     return;
   // A step that does not wait is answered soon; that is when it ends.
   if (!pin->pendings().back().is_blocking) return;
-  link::Link* link = relay_.question_link(*relay_.backend(pin->backend()));
+  link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
   // A server that does not say who we are, or cannot be asked: then only the connection's end
   // helps, and the client is told that the outcome is unknown.
-  if (link == nullptr || pin->client_id() == 0) return relay_.lose_pin(session);
+  if (link == nullptr || pin->client_id() == 0) return relay_.lent.lose_pin(session);
   ask_to_unblock(session, *link, with_error);
 }
 
@@ -416,7 +415,8 @@ void RedisDialect::ask_to_unblock(Session& session, link::Link& link, bool with_
   text_.clear();
   wire::append_command(text_, {"CLIENT", "UNBLOCK", std::to_string(pin.client_id()),
                                with_error ? "ERROR" : "TIMEOUT"});
-  relay_.ask_about(session, link, text_, kUnblocking, slot_of_waiting(session), with_error ? 1 : 0);
+  ask(session, link, text_, slot_of_waiting(session),
+      with_error ? kUnblockingWithError : kUnblocking);
 }
 
 // --- a client that ends while it is blocked ---
@@ -430,20 +430,20 @@ void RedisDialect::stop_waiting(Session& session) {
     const BlockedCommand& blocked = *session.blocked;
     const bool is_in_first_round = blocked.turn == 0 && blocked.next < blocked.runs.size();
     const bool is_popping = blocked.is_asked || (!blocked.pops.empty() && blocked.turn == 0);
-    if (blocked.is_wait || !(is_in_first_round || is_popping)) relay_.kill(session);
+    if (blocked.is_wait || !(is_in_first_round || is_popping)) relay_.clients.kill(session);
     return;
   }
   link::Link* pin = session.pin;
   if (pin == nullptr || pin->pendings().empty() || pin->pendings().back().shape == kSilent) {
-    return relay_.kill(session);
+    return relay_.clients.kill(session);
   }
   if (is_telling(*pin)) return;
   pin->pendings().back().shape = kRepeat;  // repeat() looks at the reply
   const bool is_open =
       pin->state() == link::LinkState::kReady || pin->state() == link::LinkState::kRetiring;
   if (!is_open) return;  // asked when it is
-  link::Link* link = relay_.question_link(*relay_.backend(pin->backend()));
-  if (link == nullptr || pin->client_id() == 0) return relay_.kill(session);
+  link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
+  if (link == nullptr || pin->client_id() == 0) return relay_.clients.kill(session);
   ask_to_unblock(session, *link, true);
 }
 

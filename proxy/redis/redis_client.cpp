@@ -96,10 +96,10 @@ bool RedisDialect::client(Session& session, RedisCommand command) {
     default:
       if (is(1, "setinfo")) return client_setinfo(session);
       wire::append_unknown_subcommand(text_, arguments);
-      relay_.reply_own_error(session, text_);
+      relay_.output.reply_own_error(session, text_);
       return true;
   }
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
@@ -145,8 +145,38 @@ bool RedisDialect::client_setinfo(Session& session) {
 bool RedisDialect::gather(Session& session, ClientQuestion question) {
   question.asker = session.client_id;
   if (kills_asker(session, question)) session.closing = true;  // what it has sent behind it is lost
-  relay_.gather(session, std::move(question));
+  question.asker = session.client_id;
+  const uint32_t slot = relay_.output.open_slot(session, question.is_silent);
+  relay_.turn.gatherings.push_back({session.id, slot, std::move(question)});
+  relay_.turn.attend(session);
   return true;
+}
+
+void RedisDialect::locate(Session& session, uint64_t client_id) {
+  session.wait = Wait::kQuestion;
+  relay_.turn.gatherings.push_back(
+      {.session = session.id,
+       .slot = 0,
+       .question = {.kind = ClientQuestion::Kind::kLocate,
+                    .filter = {.pool = session.pool, .ids = {client_id}}}});
+  relay_.turn.attend(session);
+}
+
+void RedisDialect::on_gathered(const Gathering& gathering,
+                               const std::vector<session::ClientAnswer>& answers) {
+  Session* session = relay_.clients.find_live(gathering.session);
+  if (session == nullptr) return;
+  if (gathering.question.kind == ClientQuestion::Kind::kLocate) {
+    on_located(*session, answers);
+    return relay_.clients.on_answer(session->id);
+  }
+  std::string reply;
+  if (!gathering.question.is_silent) append_gathered(reply, *session, gathering.question, answers);
+  relay_.output.answer_slot(session->id, gathering.slot, reply);
+  if (kills_asker(*session, gathering.question)) {
+    session->closing = true;
+    relay_.turn.attend(*session);
+  }
 }
 
 bool RedisDialect::client_list(Session& session) {
@@ -255,7 +285,7 @@ ClientAnswer RedisDialect::answer(const ClientQuestion& question) {
   ClientAnswer answer;
   switch (question.kind) {
     case ClientQuestion::Kind::kList:
-      relay_.for_each_session([&](Session& session) {
+      relay_.clients.for_each([&](Session& session) {
         if (!matches(question.filter, session)) return;
         const bool asks = session.client_id == question.asker;
         // It may have said more since: what it asked is answered.
@@ -268,32 +298,32 @@ ClientAnswer RedisDialect::answer(const ClientQuestion& question) {
       break;
     case ClientQuestion::Kind::kKill: {
       std::vector<Session*> killed;
-      relay_.for_each_session([&](Session& session) {
+      relay_.clients.for_each([&](Session& session) {
         if (matches(question.filter, session)) killed.push_back(&session);
       });
       for (Session* session : killed) {
-        if (!kills_asker(*session, question)) relay_.kill(*session);
+        if (!kills_asker(*session, question)) relay_.clients.kill(*session);
       }
       answer.count = killed.size();
       break;
     }
     case ClientQuestion::Kind::kPause:
-      relay_.pause(question.filter.pool, std::chrono::milliseconds(question.pause_ms),
-                   question.pause_writes_only);
+      relay_.pauses.begin(question.filter.pool, std::chrono::milliseconds(question.pause_ms),
+                          question.pause_writes_only);
       break;
-    case ClientQuestion::Kind::kUnpause: relay_.unpause(question.filter.pool); break;
+    case ClientQuestion::Kind::kUnpause: relay_.pauses.end(question.filter.pool); break;
     case ClientQuestion::Kind::kUnblock:
-      relay_.for_each_session([&](Session& session) {
+      relay_.clients.for_each([&](Session& session) {
         if (!matches(question.filter, session) || session.wait != Wait::kBlocked) return;
         unblock(session, question.unblock_with_error);
         ++answer.count;
       });
       break;
     case ClientQuestion::Kind::kLocate:
-      relay_.for_each_session([&](Session& session) {
+      relay_.clients.for_each([&](Session& session) {
         if (!matches(question.filter, session)) return;
         session.own_subscriber().hears_of_keys = true;
-        answer.place = {.worker = relay_.worker(), .session = session.id};
+        answer.place = {.worker = relay_.worker, .session = session.id};
       });
       break;
   }
@@ -337,7 +367,7 @@ void RedisDialect::append_client_info(const Session& session, size_t running,
                                       std::string& out) const {
   const auto seconds = [this](base::Instant since) {
     return std::to_string(
-        std::chrono::duration_cast<std::chrono::seconds>(relay_.now() - since).count());
+        std::chrono::duration_cast<std::chrono::seconds>(relay_.turn.now() - since).count());
   };
   bool first = true;
   const auto add = [&](std::string_view name, std::string_view value) {

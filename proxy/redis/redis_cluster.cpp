@@ -85,7 +85,7 @@ void append_shards(std::string& out, const std::string& id, const OwnAddress& ow
 }  // namespace
 
 bool RedisDialect::cluster_command(Session& session, const CommandSpec& spec) {
-  const std::string& id = relay_.facts().run_id;
+  const std::string& id = relay_.facts.run_id;
   const OwnAddress own = own_address(session);
   text_.clear();
   switch (spec.id) {
@@ -116,7 +116,7 @@ bool RedisDialect::cluster_command(Session& session, const CommandSpec& spec) {
       return refuse(session, std::string("ERR '").append(spec.name).append(
                                  "' is not possible through quorate, which emulates a cluster"));
   }
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 

@@ -10,6 +10,7 @@
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/config_secrets.h"
+#include "proxy/redis/versioned_links.h"
 
 namespace quorate::relay {
 
@@ -73,69 +74,90 @@ JoinKind join_kind(wire::ReplyJoin how) {
 
 }  // namespace
 
-RedisDialect::RedisDialect(Relay& relay) : relay_(relay) {}
+RedisDialect::RedisDialect(Core& relay)
+    : QuestionReceiver(relay),
+      relay_(relay),
+      replication_(relay, std::bind_front(&RedisDialect::on_tried, this)),
+      rounds_(relay, std::bind_front(&RedisDialect::on_round, this)) {}
+
+link::Greeting RedisDialect::greeting(const link::Link& link,
+                                      const link::Credentials& credentials) {
+  return is_versioned(relay_, link) ? Replication::greeting(credentials)
+                                    : redis::greeting(link.flavor(), credentials);
+}
+
+link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::string_view reply) {
+  if (!is_versioned(relay_, link)) return redis::judge_greeting_reply(link.flavor(), reply);
+  return replication_.judge_greeting(relay_.backends.plan_of(link.backend()), link, reply);
+}
+
+Pick RedisDialect::pick_tracked(Session& session, link::Backend& backend, link::Link*& link) {
+  const auto verdict = invalidations_.pick(session, backend, link);
+  if (verdict == Invalidations::Verdict::kReady) return Pick::kLink;
+  return verdict == Invalidations::Verdict::kWait ? Pick::kWait : Pick::kUnavailable;
+}
 
 // --- to one backend ---
 
 // pick_link(), and the link speaks of the session's database when it returns kLink.
-Relay::Pick RedisDialect::pick_for_database(Session& session, link::Backend& backend,
-                                            Relay::Use use, link::Link*& link) {
-  const auto pick = relay_.pick_link(session, backend, use, link);
-  if (pick != Relay::Pick::kLink) return pick;
+Pick RedisDialect::pick_for_database(Session& session, link::Backend& backend, Use use,
+                                     link::Link*& link) {
+  const auto pick = relay_.links.pick(session, backend, use, link);
+  if (pick != Pick::kLink) return pick;
   if (session.database != link->database()) [[unlikely]] {
     if (!backend.knows_database(session.database)) {
       // A backend without this database would run the command in another one: ask before.
       const auto inquiry = inquiries_.find(session.client_id);
       if (inquiry != inquiries_.end() && !inquiry->second.refusal.empty()) {
-        return Relay::Pick::kUnavailable;
+        return Pick::kUnavailable;
       }
-      relay_.ask_database(session, *link, session.database);
-      return Relay::Pick::kWait;
+      ask_database(session, *link, session.database);
+      return Pick::kWait;
     }
-    relay_.select_database(*link, session.database);
+    relay_.requests.select_database(*link, session.database);
   }
   if (session.has_lent) [[unlikely]]
-    relay_.invalidations().say_caching(session, *link);
+    invalidations_.say_caching(session, *link);
   return pick;
 }
 
 bool RedisDialect::send_to(Session& session, const CommandSpec& spec, link::Backend& backend,
                            std::string_view raw, uint8_t shape) {
-  const auto use = raw.size() > limits::kReadBytes ? Relay::Use::kLarge : Relay::Use::kAny;
+  const auto use = raw.size() > limits::kReadBytes ? Use::kLarge : Use::kAny;
   return send_for(session, spec, backend, use, raw, shape);
 }
 
 bool RedisDialect::send_for(Session& session, const CommandSpec& spec, link::Backend& backend,
-                            Relay::Use use, std::string_view raw, uint8_t shape) {
+                            Use use, std::string_view raw, uint8_t shape) {
   link::Link* link = nullptr;
   // Clients send these to a server that runs a long script, and such a server refuses SELECT.
   const bool needs_no_database =
       spec.id == RedisCommand::kPing || spec.id == RedisCommand::kFunctionStats;
-  switch (needs_no_database ? relay_.pick_link(session, backend, use, link)
+  switch (needs_no_database ? relay_.links.pick(session, backend, use, link)
                             : pick_for_database(session, backend, use, link)) {
-    case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse_pick(session, backend);
-    case Relay::Pick::kLink: break;
+    case Pick::kWait: return false;
+    case Pick::kUnavailable: return refuse_pick(session, backend);
+    case Pick::kLink: break;
   }
   if (spec.id == RedisCommand::kConfigGet) {
     forward_config_get(session, *link, raw);
     return true;
   }
   const wire::CommandForm form = form_of(spec);
-  const ReplyGuard::Fenced fenced(relay_.guard(), *link, !form.is_known);
-  relay_.forward(session, *link, raw.data(), raw.size(),
-                 {.is_write = may_write(spec),
-                  .shape = shape,
-                  .detail = session.database,
-                  .wrong_types = form.wrong_types});
+  const Fenced fenced(relay_.fences, *link, !form.is_known);
+  relay_.requests.forward(session, *link, raw.data(), raw.size(),
+                          {.is_write = may_write(spec),
+                           .shape = shape,
+                           .detail = session.database,
+                           .wrong_types = form.wrong_types});
   return true;
 }
 
 // A join holds the reply until it is whole, so that every password in it can be masked.
 void RedisDialect::forward_config_get(Session& session, link::Link& link, std::string_view raw) {
-  Join& join = relay_.open_join(session, JoinKind::kSettings, 1, false);
-  relay_.append_fragment(link, raw);
-  relay_.forward_fragment(session, link, join, 0, false);
+  Join& join = relay_.joins.open(session, JoinKind::kSettings, 1, false);
+  relay_.requests.append(link, raw);
+  relay_.joins.forward_fragment(session, link, join, 0, false);
 }
 
 // --- dispatch ---
@@ -145,21 +167,21 @@ void RedisDialect::forward_config_get(Session& session, link::Link& link, std::s
 [[gnu::always_inline]] inline bool RedisDialect::dispatch(Session& session, std::string_view raw) {
   const auto lookup = wire::look_up_command(request_.arguments);
   const bool is_ordinary = lookup.error == wire::CommandError::kNone && !session.any_detour() &&
-                           !relay_.any_pause() && raw.size() <= limits::kReadBytes;
+                           !relay_.pauses.any() && raw.size() <= limits::kReadBytes;
   if (is_ordinary) [[likely]] {
     const CommandSpec& spec = *lookup.spec;
     const uint8_t key = wire::lone_key_of(spec.id);
     const wire::CommandForm form = form_of(spec);
     if (key != 0 && form.is_known) [[likely]] {
       link::Backend& backend =
-          relay_.backend_for_one(relay_.pool(session.pool), request_.arguments[key]);
+          relay_.backends.for_only_key(relay_.pools[session.pool], request_.arguments[key]);
       link::Link* link = backend.plain_link(session.flavor, session.id.place);
       if (link != nullptr && link->has_room() && link->database() == session.database) [[likely]] {
         session.last_command = static_cast<uint16_t>(spec.id);
-        relay_.forward(session, *link, raw.data(), raw.size(),
-                       {.is_write = !spec.flags.has(CommandFlag::kReadonly),
-                        .detail = session.database,
-                        .wrong_types = form.wrong_types});
+        relay_.requests.forward(session, *link, raw.data(), raw.size(),
+                                {.is_write = !spec.flags.has(CommandFlag::kReadonly),
+                                 .detail = session.database,
+                                 .wrong_types = form.wrong_types});
         return true;
       }
     }
@@ -192,7 +214,7 @@ bool RedisDialect::dispatch_by_circumstances(Session& session, const wire::Comma
     }
     text_.clear();
     wire::append_command_error(text_, lookup, request_.arguments);
-    relay_.reply_own_error(session, text_);
+    relay_.output.reply_own_error(session, text_);
     return true;
   }
   const CommandSpec& spec = *lookup.spec;
@@ -216,9 +238,9 @@ bool RedisDialect::dispatch_permitted(Session& session, const CommandSpec& spec,
   if (session.versioned()) return dispatch_replicated(session, spec, raw);
   if (session.reads_replicas && reads_only(session, spec)) return to_replica(session, spec, raw);
   session.last_command = static_cast<uint16_t>(spec.id);
-  if (relay_.is_paused(relay_.pool(session.pool)) && is_held_up(session, spec)) [[unlikely]] {
+  if (relay_.pauses.holds_writes(session.pool) && is_held_up(session, spec)) [[unlikely]] {
     if (spec.id != RedisCommand::kFcall) {
-      relay_.wait_for_unpause(session);
+      relay_.pauses.hold(session);
       return false;
     }
     if (waits_as_function(session)) return false;
@@ -229,7 +251,8 @@ bool RedisDialect::dispatch_permitted(Session& session, const CommandSpec& spec,
   }
   const uint8_t key = wire::lone_key_of(spec.id);
   if (key == 0) return route(session, spec, raw);
-  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), request_.arguments[key]);
+  link::Backend& backend =
+      relay_.backends.for_key(relay_.pools[session.pool], request_.arguments[key]);
   return send_to(session, spec, backend, raw, kAsIs);
 }
 
@@ -253,7 +276,7 @@ size_t RedisDialect::step(Session& session, const char* begin, const char* end) 
                                                         .bulk = limits::kUnauthenticatedBulk,
                                                         .authenticated = false};
   const wire::RequestLimits& limits =
-      session.authenticated ? relay_.pool(session.pool).request_limits : kUnauthenticated;
+      session.authenticated ? relay_.pools[session.pool].request_limits : kUnauthenticated;
   switch (wire::frame_request(begin, end, limits, request_)) {
     case wire::RequestStatus::kComplete:
       if (request_.is_inline) [[unlikely]]
@@ -295,7 +318,7 @@ bool RedisDialect::step_held(Session& session) {
 
 void RedisDialect::refuse_framing(Session& session, std::string_view error) {
   text_.assign("-ERR Protocol error: ").append(error).append("\r\n");
-  relay_.reply_own_error(session, text_);
+  relay_.output.reply_own_error(session, text_);
   session.closing = true;
 }
 
@@ -307,14 +330,14 @@ void RedisDialect::refuse_held(Session& session) {
 bool RedisDialect::refuse(Session& session, std::string_view error) {
   text_.clear();
   wire::append_error(text_, error);
-  relay_.reply_own_error(session, text_);
+  relay_.output.reply_own_error(session, text_);
   return true;
 }
 
 bool RedisDialect::refuse_arity(Session& session, const CommandSpec& spec) {
   text_.clear();
   wire::append_wrong_arity(text_, spec);
-  relay_.reply_own_error(session, text_);
+  relay_.output.reply_own_error(session, text_);
   return true;
 }
 
@@ -331,7 +354,7 @@ bool RedisDialect::refuse_pick(Session& session, const link::Backend& backend) {
   if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
     return refuse(session, std::exchange(session.tracking->refusal, {}));
   }
-  if (session.side_deadline == relay_.now() && backend.available()) {
+  if (session.side_deadline == relay_.turn.now() && backend.available()) {
     return refuse(session,
                   "ERR all side_connections to backend " + backend.label() + " are in use");
   }
@@ -339,13 +362,13 @@ bool RedisDialect::refuse_pick(Session& session, const link::Backend& backend) {
     text_ = std::move(inquiry->second.refusal);
     const bool is_lost = inquiry->second.is_lost;
     inquiries_.erase(inquiry);
-    if (is_lost && relay_.hang_up(session, true)) return true;
+    if (is_lost && relay_.clients.hang_up(session, true)) return true;
   } else {
-    if (relay_.hang_up(session, true)) return true;
+    if (relay_.clients.hang_up(session, true)) return true;
     text_.clear();
     append_end(text_, backend, {}, RequestEnd::kNotExecuted);
   }
-  relay_.reply_own_error(session, text_);
+  relay_.output.reply_own_error(session, text_);
   return true;
 }
 
@@ -379,7 +402,7 @@ size_t RedisDialect::begin_large(Session& session, const char* begin, const char
         wire::RequestScanner(
             {.count = request_.declared_count - static_cast<int64_t>(arguments.size()),
              .bulk = session.authenticated
-                         ? static_cast<int64_t>(relay_.pool(session.pool).plan->limits.max_value)
+                         ? static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)
                          : limits::kUnauthenticatedBulk,
              .authenticated = session.authenticated}),
         sink);
@@ -392,19 +415,19 @@ size_t RedisDialect::begin_large(Session& session, const char* begin, const char
   const CommandSpec* spec = arguments.empty() ? nullptr : wire::find_command(request_.name());
   if (spec == nullptr || !may_stream(session, *spec)) return hold();
   // Where its slot is not, it has to be sent a second time.
-  if (relay_.pool(session.pool).plan->by_slot) return hold();
+  if (relay_.pools[session.pool].plan->by_slot) return hold();
   // They may name another database.
   if (spec->id == RedisCommand::kCopy || spec->id == RedisCommand::kMove) return hold();
   // What is queued, or has to wait, is decided upon when it is whole.
   const bool queues = session.transaction != nullptr && session.transaction->open;
   const bool is_told = session.tracking != nullptr && session.tracking->caching;
-  if (queues || is_told || relay_.is_paused(relay_.pool(session.pool))) return hold();
+  if (queues || is_told || relay_.pauses.holds_writes(session.pool)) return hold();
   if (!spec->accepts_count(count)) {
     refuse_arity(session, *spec);
     start(session::LargeInput::Sink::kNowhere);
     return request_.size;
   }
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const auto to = wire::route_of(*spec, arguments).to;
   const bool by_one_key =
       to == RouteClass::kByKey && spec->single_key != 0 && spec->single_key < arguments.size();
@@ -413,20 +436,20 @@ size_t RedisDialect::begin_large(Session& session, const char* begin, const char
                                 to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
   if (!by_one_key && !any_key_will_do) return hold();
 
-  link::Backend& backend = by_one_key ? relay_.backend_for(pool, arguments[spec->single_key])
-                                      : *relay_.backend(pool.plan->members.front());
+  link::Backend& backend = by_one_key ? relay_.backends.for_key(pool, arguments[spec->single_key])
+                                      : relay_.backends[pool.plan->members.front()];
   link::Link* link = nullptr;
-  switch (pick_for_database(session, backend, Relay::Use::kLarge, link)) {
-    case Relay::Pick::kWait: return 0;
-    case Relay::Pick::kUnavailable:
+  switch (pick_for_database(session, backend, Use::kLarge, link)) {
+    case Pick::kWait: return 0;
+    case Pick::kUnavailable:
       refuse_pick(session, backend);
       start(session::LargeInput::Sink::kNowhere);
       return request_.size;
-    case Relay::Pick::kLink: break;
+    case Pick::kLink: break;
   }
   start(session::LargeInput::Sink::kLink);
-  relay_.begin_upload(session, *link, {begin, request_.size},
-                      {.is_write = may_write(*spec), .detail = session.database});
+  relay_.uploads.begin(session, *link, {begin, request_.size},
+                       {.is_write = may_write(*spec), .detail = session.database});
   return request_.size;
 }
 
@@ -441,7 +464,7 @@ bool RedisDialect::may_replicate(const Session& session, const CommandSpec& spec
     case RedisCommand::kEval: return writes(request_.arguments[1]);
     case RedisCommand::kEvalsha: {
       const std::string name = base::lower(request_.arguments[1]);
-      const auto body = relay_.facts().scripts.find(session.pool, name);
+      const auto body = relay_.facts.scripts.find(session.pool, name);
       return body == nullptr || writes(*body);
     }
     case RedisCommand::kPfcount:
@@ -460,7 +483,7 @@ bool RedisDialect::is_held_up(const Session& session, const CommandSpec& spec) c
 
 bool RedisDialect::route(Session& session, const CommandSpec& spec, std::string_view raw) {
   const auto& arguments = request_.arguments;
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const wire::Route route = wire::route_of(spec, arguments);
   switch (route.to) {
     case RouteClass::kByKey: return to_keys_backend(session, spec, raw);
@@ -472,11 +495,11 @@ bool RedisDialect::route(Session& session, const CommandSpec& spec, std::string_
       return split(session, spec, route, 2, raw);
     case RouteClass::kByCursor: return scan(session, spec, raw);
     case RouteClass::kAnyBackend: {
-      link::Backend& any = relay_.any_backend(pool, session);
+      link::Backend& any = relay_.backends.any(pool, session);
       // Asked what runs it must not wait behind that.
       if (spec.id == RedisCommand::kFunctionStats && lets_wait(session, any) &&
-          relay_.keep_side_ready(session, any)) {
-        return send_for(session, spec, any, Relay::Use::kLarge, raw, kAsIs);
+          relay_.links.keep_side_ready(session, any)) {
+        return send_for(session, spec, any, Use::kLarge, raw, kAsIs);
       }
       return to_one(session, spec, any, raw);
     }
@@ -490,7 +513,7 @@ bool RedisDialect::route(Session& session, const CommandSpec& spec, std::string_
     case RouteClass::kAllBackends:
       if (!to_all(session, spec, route.join, raw)) return false;
       if (spec.container == RedisCommand::kScript) note_script_command(session, spec);
-      if (spec.id == RedisCommand::kConfigResetstat) relay_.facts().reset_statistics();
+      if (spec.id == RedisCommand::kConfigResetstat) relay_.facts.reset_statistics();
       return true;
     case RouteClass::kConnectionBound: return to_own_connection(session, spec, raw);
     case RouteClass::kAdminDenied: return to_servers(session, spec, raw);
@@ -528,7 +551,7 @@ bool RedisDialect::to_own_connection(Session& session, const CommandSpec& spec,
 bool RedisDialect::to_keys_backend(Session& session, const CommandSpec& spec,
                                    std::string_view raw) {
   const auto& arguments = request_.arguments;
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const wire::KeyWalk keys(spec, arguments);
   if (keys.error() == wire::KeyError::kAskServer) {
     return to_answered_keys_backend(session, spec, raw);
@@ -537,13 +560,13 @@ bool RedisDialect::to_keys_backend(Session& session, const CommandSpec& spec,
   // Without a key, or with arguments that name none: whichever server it is, it will say so. A
   // script without keys runs where all of them do: what it keeps for itself, it finds again.
   if (keys.empty()) {
-    link::Backend& any = is_script ? first_backend(pool) : relay_.any_backend(pool, session);
+    link::Backend& any = is_script ? first_backend(pool) : relay_.backends.any(pool, session);
     return is_script ? run_script(session, spec, any, raw) : to_one(session, spec, any, raw);
   }
-  link::Backend& backend = relay_.backend_for(pool, arguments[keys.front()]);
+  link::Backend& backend = relay_.backends.for_key(pool, arguments[keys.front()]);
   if (pool.plan->members.size() > 1) {
     for (const auto key : keys) {
-      if (&relay_.backend_for(pool, arguments[key.index]) != &backend) {
+      if (&relay_.backends.for_key(pool, arguments[key.index]) != &backend) {
         return refuse(session, kCrossSlot);
       }
     }
@@ -560,7 +583,7 @@ bool RedisDialect::frame_again(std::string_view request, wire::Request& framed) 
          !framed.arguments.empty();
 }
 
-std::optional<std::string> RedisDialect::first_key_of(std::string_view request) {
+std::optional<std::string> RedisDialect::first_key_of(std::string_view request) const {
   wire::Request framed;
   if (!frame_again(request, framed)) return std::nullopt;
   const auto lookup = wire::look_up_command(framed.arguments);
@@ -570,16 +593,11 @@ std::optional<std::string> RedisDialect::first_key_of(std::string_view request) 
   return std::string(framed.arguments[keys.front()]);
 }
 
-link::Backend* RedisDialect::home_of(PoolRuntime& pool, std::string_view request) {
-  const auto key = first_key_of(request);
-  return key ? &relay_.backend_for(pool, *key) : nullptr;
-}
-
 link::Backend& RedisDialect::first_backend(PoolRuntime& pool) {
   for (const cluster::BackendId member : pool.plan->members) {
-    if (relay_.backend(member)->available()) return *relay_.backend(member);
+    if (relay_.backends[member].available()) return relay_.backends[member];
   }
-  return *relay_.backend(pool.plan->members.front());
+  return relay_.backends[pool.plan->members.front()];
 }
 
 bool RedisDialect::run_script(Session& session, const CommandSpec& spec, link::Backend& backend,
@@ -591,7 +609,8 @@ bool RedisDialect::run_script(Session& session, const CommandSpec& spec, link::B
     case Prepared::kRefused: return true;
   }
   // PING and SCRIPT KILL will not get past it, and not connect either.
-  if (relay_.pool(session.pool).plan->members.size() == 1) relay_.keep_side_ready(session, backend);
+  if (relay_.pools[session.pool].plan->members.size() == 1)
+    relay_.links.keep_side_ready(session, backend);
   return to_one(session, spec, backend, raw);
 }
 
@@ -604,78 +623,79 @@ bool RedisDialect::to_one(Session& session, const CommandSpec& spec, link::Backe
   return send_to(session, spec, backend, raw, shape_of(spec.id));
 }
 
-Relay::Pick RedisDialect::pick_shared(Session& session, link::Backend& backend, link::Link*& link) {
-  return pick_for_database(session, backend, Relay::Use::kShared, link);
+Pick RedisDialect::pick_shared(Session& session, link::Backend& backend, link::Link*& link) {
+  return pick_for_database(session, backend, Use::kShared, link);
 }
 
 // To one backend, whose count of receivers is corrected by the clients it cannot see
 // (subscriber_counts.h); not so inside MULTI or a script.
 bool RedisDialect::publish(Session& session, const CommandSpec& spec, std::string_view raw) {
   const std::string_view channel = request_.arguments[1];
-  link::Backend& backend = relay_.backend_for(relay_.pool(session.pool), channel);
-  if (!relay_.facts().subscriber_counts.any_unseen()) return to_one(session, spec, backend, raw);
+  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], channel);
+  if (!relay_.facts.subscriber_counts.any_unseen()) return to_one(session, spec, backend, raw);
   link::Link* link = nullptr;
-  const auto use = raw.size() > limits::kReadBytes ? Relay::Use::kLarge : Relay::Use::kShared;
+  const auto use = raw.size() > limits::kReadBytes ? Use::kLarge : Use::kShared;
   switch (pick_for_database(session, backend, use, link)) {
-    case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse_pick(session, backend);
-    case Relay::Pick::kLink: break;
+    case Pick::kWait: return false;
+    case Pick::kUnavailable: return refuse_pick(session, backend);
+    case Pick::kLink: break;
   }
-  Join& join = relay_.open_join(session, JoinKind::kReceivers, 1, false);
+  Join& join = relay_.joins.open(session, JoinKind::kReceivers, 1, false);
   join.is_write = true;
   join.opcode = static_cast<uint16_t>(spec.id);
   join.memory.keys = channel;
-  relay_.append_fragment(*link, raw);
-  relay_.forward_fragment(session, *link, join, 0, true, form_of(spec).wrong_types);
+  relay_.requests.append(*link, raw);
+  relay_.joins.forward_fragment(session, *link, join, 0, true, form_of(spec).wrong_types);
   return true;
 }
 
 bool RedisDialect::to_all(Session& session, const CommandSpec& spec, wire::ReplyJoin how,
                           std::string_view raw) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const auto& members = pool.plan->members;
   parts_.clear();
   // What an ejected backend has is nobody's now; but it must not keep what is to be removed.
   std::set<cluster::BackendId> targets = pool.plan->holders;
   if (may_write(spec)) targets.insert(members.begin(), members.end());
   for (const cluster::BackendId target : targets) {
-    parts_.push_back({.backend = relay_.backend(target), .link = nullptr, .keys = 0});
+    parts_.push_back({.backend = relay_.backends.find(target), .link = nullptr, .keys = 0});
   }
-  if (parts_.empty()) return refuse_pick(session, *relay_.backend(members.front()));
+  if (parts_.empty()) return refuse_pick(session, relay_.backends[members.front()]);
   const bool kills = spec.id == RedisCommand::kScriptKill || spec.id == RedisCommand::kFunctionKill;
   const link::Backend* urgent = kills ? choose_where_to_kill(session) : nullptr;
   for (size_t i = 0; i < parts_.size(); ++i) {
-    const auto use = parts_[i].backend == urgent ? Relay::Use::kUrgent : Relay::Use::kShared;
+    const auto use = parts_[i].backend == urgent ? Use::kUrgent : Use::kShared;
     // A kill needs no database, and a server that runs a long script refuses SELECT.
-    switch (kills ? relay_.pick_link(session, *parts_[i].backend, use, parts_[i].link)
+    switch (kills ? relay_.links.pick(session, *parts_[i].backend, use, parts_[i].link)
                   : pick_for_database(session, *parts_[i].backend, use, parts_[i].link)) {
-      case Relay::Pick::kWait: return false;
-      case Relay::Pick::kUnavailable:
+      case Pick::kWait: return false;
+      case Pick::kUnavailable:
         if (!kills || parts_.size() == 1) return refuse_pick(session, *parts_[i].backend);
         parts_.erase(parts_.begin() + static_cast<std::ptrdiff_t>(i--));  // nothing to kill there
         break;
-      case Relay::Pick::kLink: break;
+      case Pick::kLink: break;
     }
   }
   const wire::CommandForm form = form_of(spec);
   if (parts_.size() == 1) {
-    const ReplyGuard::Fenced fenced(relay_.guard(), *parts_[0].link, !form.is_known);
-    relay_.forward(
+    const Fenced fenced(relay_.fences, *parts_[0].link, !form.is_known);
+    relay_.requests.forward(
         session, *parts_[0].link, raw.data(), raw.size(),
         {.is_write = may_write(spec), .detail = session.database, .wrong_types = form.wrong_types});
     return true;
   }
   Join& join =
-      relay_.open_join(session, join_kind(how), static_cast<uint32_t>(parts_.size()), false);
+      relay_.joins.open(session, join_kind(how), static_cast<uint32_t>(parts_.size()), false);
   join.is_write = may_write(spec);
   if (spec.id == RedisCommand::kScriptExists) note_known_scripts(session, join);
   if (spec.id == RedisCommand::kRandomkey) {
-    join.opaque = static_cast<uint32_t>(relay_.random().below(parts_.size()));
+    join.opaque = static_cast<uint32_t>(relay_.random.below(parts_.size()));
   }
   for (uint32_t i = 0; i < parts_.size(); ++i) {
-    const ReplyGuard::Fenced fenced(relay_.guard(), *parts_[i].link, !form.is_known);
-    relay_.append_fragment(*parts_[i].link, raw);
-    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write, form.wrong_types);
+    const Fenced fenced(relay_.fences, *parts_[i].link, !form.is_known);
+    relay_.requests.append(*parts_[i].link, raw);
+    relay_.joins.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
+                                  form.wrong_types);
   }
   return true;
 }
@@ -702,19 +722,20 @@ const link::Backend* RedisDialect::choose_where_to_kill(const Session& session) 
 bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route route,
                          uint32_t step, std::string_view raw) {
   const auto& arguments = request_.arguments;
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const PoolPlan& plan = *pool.plan;
   if (plan.members.size() == 1 && !plan.by_slot) {
-    return to_one(session, spec, *relay_.backend(plan.members.front()), raw);
+    return to_one(session, spec, relay_.backends[plan.members.front()], raw);
   }
   constexpr uint32_t kNone = UINT32_MAX;
-  const size_t groups = plan.by_slot ? cluster::kRedisClusterSlots : relay_.plan().backends.size();
+  const size_t groups =
+      plan.by_slot ? cluster::kRedisClusterSlots : relay_.pools.plan().backends.size();
   if (fragment_of_.size() < groups) fragment_of_.resize(groups, kNone);
   owners_.resize((arguments.size() - 1) / step);
   auto owner = owners_.begin();
   parts_.clear();
   for (size_t i = 1; i < arguments.size(); i += step) {
-    link::Backend& backend = relay_.backend_for(pool, arguments[i]);
+    link::Backend& backend = relay_.backends.for_key(pool, arguments[i]);
     const uint32_t group = plan.group_of(arguments[i], backend.number());
     uint32_t& fragment = fragment_of_[group];
     if (fragment == kNone) {
@@ -728,10 +749,10 @@ bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route 
   if (parts_.size() == 1) return to_one(session, spec, *parts_[0].backend, raw);
 
   for (Part& part : parts_) {
-    switch (pick_for_database(session, *part.backend, Relay::Use::kShared, part.link)) {
-      case Relay::Pick::kWait: return false;
-      case Relay::Pick::kUnavailable: return refuse_pick(session, *part.backend);
-      case Relay::Pick::kLink: break;
+    switch (pick_for_database(session, *part.backend, Use::kShared, part.link)) {
+      case Pick::kWait: return false;
+      case Pick::kUnavailable: return refuse_pick(session, *part.backend);
+      case Pick::kLink: break;
     }
   }
 
@@ -744,7 +765,7 @@ bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route 
     text_.clear();
     wire::append_array(text_, 1 + size_t{part.keys} * step);
     text_.append(name_element);
-    relay_.append_fragment(*part.link, text_);
+    relay_.requests.append(*part.link, text_);
   }
   for (size_t key = 0; key < owners_.size(); ++key) {
     // Neighbours that go the same way are copied as one.
@@ -752,20 +773,20 @@ bool RedisDialect::split(Session& session, const CommandSpec& spec, wire::Route 
     while (last + 1 < owners_.size() && owners_[last + 1] == owners_[key]) ++last;
     const char* element = end_of(key * step);
     const char* behind = end_of((last + 1) * step);
-    relay_.append_fragment(*parts_[owners_[key]].link,
+    relay_.requests.append(*parts_[owners_[key]].link,
                            {element, static_cast<size_t>(behind - element)});
     key = last;
   }
 
-  Join& join =
-      relay_.open_join(session, join_kind(route.join), static_cast<uint32_t>(parts_.size()), false);
+  Join& join = relay_.joins.open(session, join_kind(route.join),
+                                 static_cast<uint32_t>(parts_.size()), false);
   join.is_write = may_write(spec);
   if (join.kind == JoinKind::kElements) {
     join.memory.order.assign(owners_.begin(), owners_.end());
   }
   for (uint32_t i = 0; i < parts_.size(); ++i) {
-    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
-                            form_of(spec).wrong_types);
+    relay_.joins.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
+                                  form_of(spec).wrong_types);
   }
   return true;
 }
@@ -784,16 +805,16 @@ bool RedisDialect::send_by_slot(Session& session, const CommandSpec& spec, wire:
     const char* element = end_of(key * step);
     texts[owners_[key]].append(element, static_cast<size_t>(end_of((key + 1) * step) - element));
   }
-  Join& join =
-      relay_.open_join(session, join_kind(route.join), static_cast<uint32_t>(parts_.size()), false);
+  Join& join = relay_.joins.open(session, join_kind(route.join),
+                                 static_cast<uint32_t>(parts_.size()), false);
   join.is_write = may_write(spec);
   if (join.kind == JoinKind::kElements) {
     join.memory.order.assign(owners_.begin(), owners_.end());
   }
   for (uint32_t i = 0; i < parts_.size(); ++i) {
-    relay_.append_fragment(*parts_[i].link, texts[i]);
-    relay_.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
-                            form_of(spec).wrong_types);
+    relay_.requests.append(*parts_[i].link, texts[i]);
+    relay_.joins.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
+                                  form_of(spec).wrong_types);
   }
   return true;
 }
@@ -805,12 +826,12 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
   if (join.kind == JoinKind::kInfo) {
     text_.clear();
     render_info(session, join, text_);
-    return out.append(relay_.chunks(), text_);
+    return out.append(relay_.chunks, text_);
   }
   if (join.kind == JoinKind::kValues || join.kind == JoinKind::kParts) {
     text_.clear();
     render_parts(session, join, text_);
-    return out.append(relay_.chunks(), text_);
+    return out.append(relay_.chunks, text_);
   }
   size_t executed = 0;
   for (const Fragment& fragment : join.memory.fragments) {
@@ -820,7 +841,7 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
   const bool in_part = join.is_write && executed > 0 && join.kind != JoinKind::kFirstSuccess;
   const auto executed_in_part = [&](const Fragment& fragment, std::string_view why) {
     text_ = "INDETERMINATE executed in part: backend ";
-    text_.append(relay_.backend(fragment.backend)->label()).append(" ").append(why);
+    text_.append(relay_.backends[fragment.backend].label()).append(" ").append(why);
     std::string error;
     wire::append_error(error, text_);
     text_ = std::move(error);
@@ -830,7 +851,7 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
     if (in_part && failed->end != FragmentEnd::kUnknown) {
       executed_in_part(*failed, "unavailable");
     } else {
-      append_end(text_, *relay_.backend(failed->backend), {}, failed->request_end());
+      append_end(text_, relay_.backends[failed->backend], {}, failed->request_end());
     }
   } else if (join.is_too_large()) {
     wire::append_error(text_,
@@ -842,10 +863,10 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
   if (text_.empty() && join.kind == JoinKind::kReceivers) {
     const std::string_view reply = join.memory.fragments[0].reply;
     const auto counted = base::parse_integer<int64_t>(reply.substr(1, reply.find("\r\n") - 1));
-    if (!reply.starts_with(':') || !counted) return out.append(relay_.chunks(), reply);
+    if (!reply.starts_with(':') || !counted) return out.append(relay_.chunks, reply);
     const bool is_shard = join.opcode == static_cast<uint16_t>(RedisCommand::kSpublish);
-    const uint64_t unseen = relay_.facts().subscriber_counts.unseen_receivers(
-        relay_.backend(join.memory.fragments[0].backend)->pool(), join.memory.keys, is_shard);
+    const uint64_t unseen = relay_.facts.subscriber_counts.unseen_receivers(
+        relay_.backends[join.memory.fragments[0].backend].pool(), join.memory.keys, is_shard);
     wire::append_integer(text_, base::saturating_add(*counted, static_cast<int64_t>(unseen)));
   }
   if (text_.empty() && join.kind == JoinKind::kSettings) {
@@ -854,10 +875,10 @@ void RedisDialect::render_join(const Session& session, const Join& join, base::B
   if (text_.empty() && join.kind == JoinKind::kScan && !join.first_error())
     render_scan(join, text_);
   if (!text_.empty()) {
-    out.append(relay_.chunks(), text_);
-  } else if (!join.render(relay_.chunks(), out)) {
+    out.append(relay_.chunks, text_);
+  } else if (!join.render(relay_.chunks, out)) {
     wire::append_error(text_, "ERR the backends' replies do not fit together");
-    out.append(relay_.chunks(), text_);
+    out.append(relay_.chunks, text_);
   }
 }
 

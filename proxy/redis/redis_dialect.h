@@ -19,15 +19,21 @@
 #include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/route_class.h"
+#include "proxy/redis/invalidations.h"
+#include "proxy/redis/monitors.h"
+#include "proxy/redis/redirects.h"
+#include "proxy/redis/replication.h"
+#include "proxy/redis/rounds.h"
 #include "proxy/redis/script_guards.h"
+#include "proxy/redis/subscriptions.h"
+#include "proxy/relay/core.h"
 #include "proxy/relay/dialect.h"
-#include "proxy/relay/relay.h"
 
 namespace quorate::relay {
 
-class RedisDialect final : public Dialect {
+class RedisDialect final : public Dialect, QuestionReceiver {
  public:
-  explicit RedisDialect(Relay& relay);
+  explicit RedisDialect(Core& relay);
 
   size_t step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
@@ -38,21 +44,29 @@ class RedisDialect final : public Dialect {
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   RequestEnd end) override;
   void render_join(const Session& session, const Join& join, base::ByteChain& out) override;
-  void on_answer(Session* session, link::Backend& backend, const link::Pending& question,
+  void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
   void on_no_answer(Session& session, link::Backend& backend,
                     const link::Pending& question) override;
   void on_pin_lost(Session& session) override;
   void forget(Session& session) override;
+  link::Greeting greeting(const link::Link& link, const link::Credentials& credentials) override;
+  link::GreetingVerdict judge_greeting(const link::Link& link, std::string_view reply) override;
+  Pick pick_tracked(Session& session, link::Backend& backend, link::Link*& link) override;
+  void unblock_for_shutdown(Session& session) override { unblock(session, true); }
+  bool redirect(link::Link& link, const link::ReplyPiece& error) override {
+    return redirects_.follow(link, error);
+  }
+
+  Replication& replication() { return replication_; }
+  Invalidations& invalidations() { return invalidations_; }
+  /// Takes the answers of all workers to a question from Turn::gatherings.
+  void on_gathered(const Gathering& gathering, const std::vector<session::ClientAnswer>& answers);
 
   /// A step of session.blocked was answered (Relay::forward_round).
-  struct RoundPart {
-    bool is_reply = false;  ///< of the command itself; else it goes on, or waits for another answer
-    size_t without = 0;     ///< so many bytes in front are none of the client's
-  };
   RoundPart on_round(Session& session, const link::Pending& pending, const link::ReplyPiece& piece);
   /// The next step of session.blocked.
-  void go_on(Session& session);
+  void next_step(Session& session) override;
   /// A pop of session.blocked was answered, in a pool that keeps replicas.
   void on_tried(Session& session, bool got_nothing, std::string_view reply);
   /// Ends the blocking command of a session as CLIENT UNBLOCK does. REQUIRES: Wait::kBlocked.
@@ -64,28 +78,27 @@ class RedisDialect final : public Dialect {
   bool on_watch_refused(Session& session, uint32_t slot);
   /// The client sends no more: as a server does, answers its blocking command if that need not
   /// wait, and closes the session if it must. REQUIRES: Wait::kBlocked.
-  void stop_waiting(Session& session);
+  void stop_waiting(Session& session) override;
 
   /// Relay::locate() was answered.
   void on_located(const Session& session, const std::vector<session::ClientAnswer>& answers);
 
   /// What it kept a connection for is at another node now.
   void on_pin_moved(Session& session);
-  /// Whose the request is by the plan of today; nullptr: it names no key.
-  link::Backend* home_of(PoolRuntime& pool, std::string_view request);
+
   /// Of a request that was forwarded: its first key, if it has any.
-  static std::optional<std::string> first_key_of(std::string_view request);
+  std::optional<std::string> first_key_of(std::string_view request) const override;
   /// Until when an answer to a command that may wait, and is asked now, is to come.
-  base::Instant patience_with(std::string_view request) const;
+  base::Instant blocking_deadline(std::string_view request) const override;
   /// Whether `reply`, which looks like a redirection, may be a script's: it may have written
   /// before.
   static bool may_be_of_script(std::string_view request, std::string_view reply);
 
   /// A new client: the default user's, as far as no password is asked for.
-  void begin(Session& session);
+  void begin(Session& session) override;
   /// The users have changed. False: the session's is gone, or may not hear any more what it has
   /// subscribed to. What it has queued may not be permitted any more: EXEC will refuse it.
-  bool renew_user(Session& session);
+  bool renew_user(Session& session) override;
 
   /// What this worker says to a question that goes to all of them.
   session::ClientAnswer answer(const session::ClientQuestion& question);
@@ -108,12 +121,14 @@ class RedisDialect final : public Dialect {
   static bool is_client_name(std::string_view name) {
     return std::ranges::all_of(name, [](char c) { return c >= '!' && c <= '~'; });
   }
-  enum Question : uint32_t {
+  enum Question : uint16_t {
     kCommandInfo,
     kCommandGetkeys,
     kScriptLoad,
     kFunctionList,
     kUnblocking,
+    kUnblockingWithError,
+    kDatabase,
   };
   enum Step : uint16_t { kQueued, kExecuted, kWaited, kReplicas };  // of session.blocked
 
@@ -200,8 +215,8 @@ class RedisDialect final : public Dialect {
               std::string_view raw);
   bool send_to(Session& session, const wire::CommandSpec& spec, link::Backend& backend,
                std::string_view raw, uint8_t shape);
-  bool send_for(Session& session, const wire::CommandSpec& spec, link::Backend& backend,
-                Relay::Use use, std::string_view raw, uint8_t shape);
+  bool send_for(Session& session, const wire::CommandSpec& spec, link::Backend& backend, Use use,
+                std::string_view raw, uint8_t shape);
   void forward_config_get(Session& session, link::Link& link, std::string_view raw);
   static bool frame_again(std::string_view request, wire::Request& framed);
   const link::Backend* choose_where_to_kill(const session::Session& session);
@@ -215,10 +230,9 @@ class RedisDialect final : public Dialect {
              std::string_view raw);
   bool send_by_slot(Session& session, const wire::CommandSpec& spec, wire::Route route,
                     uint32_t step, std::string_view name_element);
-  Relay::Pick pick_for_database(Session& session, link::Backend& backend, Relay::Use use,
-                                link::Link*& link);
+  Pick pick_for_database(Session& session, link::Backend& backend, Use use, link::Link*& link);
 
-  Relay::Pick pick_shared(Session& session, link::Backend& backend, link::Link*& link);
+  Pick pick_shared(Session& session, link::Backend& backend, link::Link*& link);
 
   /// The pick was kUnavailable: says why.
   bool refuse_pick(Session& session, const link::Backend& backend);
@@ -289,7 +303,7 @@ class RedisDialect final : public Dialect {
                     std::string_view raw);
   bool block_on_several(Session& session, const wire::CommandSpec& spec, std::string_view raw);
   bool wait_for_replicas(Session& session, const wire::CommandSpec& spec, std::string_view raw);
-  bool refuse_pin(Session& session, const link::Backend& backend, Relay::PinResult result);
+  bool refuse_pin(Session& session, const link::Backend& backend, PinResult result);
   bool has_database(Session& session, link::Backend& backend);
   void send_poll(Session& session, const session::BlockedCommand::Run& run);
   void send_slice(Session& session, uint32_t group);
@@ -318,7 +332,7 @@ class RedisDialect final : public Dialect {
 
   // Commands about the connection or the proxy itself (redis_local.cpp). False: wait.
   bool answer_locally(Session& session, const wire::CommandSpec& spec, std::string_view raw);
-  std::optional<Relay::Use> use_for_ping(const Session& session);
+  std::optional<Use> use_for_ping(const Session& session);
   bool lets_wait(const Session& session, link::Backend& backend) const;
   bool hello(Session& session);
   bool auth(Session& session);
@@ -374,7 +388,17 @@ class RedisDialect final : public Dialect {
   bool monitor(Session& session, const wire::CommandSpec& spec);
   bool refuse_in_cluster(Session& session, std::string_view what);
 
-  Relay& relay_;
+  void ask_database(Session& session, link::Link& link, uint16_t database);
+  void locate(Session& session, uint64_t client_id);
+
+  Core& relay_;
+  // Events reach these four receivers in this order.
+  Replication replication_;
+  Subscriptions subscriptions_{relay_};
+  Invalidations invalidations_{relay_};
+  Monitors monitors_{relay_};
+  Rounds rounds_;
+  Redirects redirects_{relay_, *this};
   wire::Request request_;
   std::string encoded_;                  // an inline command, as an array
   std::string text_;                     // replies of our own

@@ -19,7 +19,7 @@ using wire::RedisCommand;
 bool RedisDialect::dispatch_guarded(Session& session, const CommandSpec& spec,
                                     std::string_view raw) {
   const auto& arguments = request_.arguments;
-  ScriptShelf& shelf = relay_.facts().scripts;
+  ScriptShelf& shelf = relay_.facts.scripts;
   const bool queues = session.transaction != nullptr && session.transaction->open;
   switch (spec.id) {
     case RedisCommand::kEval:
@@ -54,10 +54,10 @@ bool RedisDialect::eval_guarded(Session& session, const CommandSpec& spec,
                                 std::string_view script) {
   // Before 7.0 a server pastes a script into a function, and the script can end that function.
   const auto is_too_old = [this](cluster::BackendId member) {
-    const std::string_view version = relay_.backend(member)->server_version;
+    const std::string_view version = relay_.backends[member].server_version;
     return base::parse_integer<int>(version.substr(0, version.find('.'))).value_or(7) < 7;
   };
-  if (std::ranges::any_of(relay_.pool(session.pool).plan->members, is_too_old)) {
+  if (std::ranges::any_of(relay_.pools[session.pool].plan->members, is_too_old)) {
     abort_transaction(session);
     return refuse(session, "NOPERM scripts of restricted users need Redis 7.0 or later");
   }

@@ -39,27 +39,27 @@ std::optional<std::string_view> text_of(std::string_view reply) {
 }  // namespace
 
 bool RedisDialect::info(Session& session, std::string_view raw) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   parts_.clear();
   for (const cluster::BackendId member : pool.plan->holders) {
-    Part part{.backend = relay_.backend(member), .link = nullptr, .keys = 0};
-    switch (relay_.pick_link(session, *part.backend, Relay::Use::kShared, part.link)) {
-      case Relay::Pick::kWait: return false;
-      case Relay::Pick::kUnavailable: break;
-      case Relay::Pick::kLink: parts_.push_back(part); break;
+    Part part{.backend = relay_.backends.find(member), .link = nullptr, .keys = 0};
+    switch (relay_.links.pick(session, *part.backend, Use::kShared, part.link)) {
+      case Pick::kWait: return false;
+      case Pick::kUnavailable: break;
+      case Pick::kLink: parts_.push_back(part); break;
     }
   }
   if (parts_.empty()) {
     text_.clear();
     append_info(session, {}, text_);
-    relay_.reply(session, text_);
+    relay_.output.reply(session, text_);
     return true;
   }
   Join& join =
-      relay_.open_join(session, JoinKind::kInfo, static_cast<uint32_t>(parts_.size()), false);
+      relay_.joins.open(session, JoinKind::kInfo, static_cast<uint32_t>(parts_.size()), false);
   for (uint32_t i = 0; i < parts_.size(); ++i) {
-    relay_.append_fragment(*parts_[i].link, raw);
-    relay_.forward_fragment(session, *parts_[i].link, join, i, false);
+    relay_.requests.append(*parts_[i].link, raw);
+    relay_.joins.forward_fragment(session, *parts_[i].link, join, i, false);
   }
   return true;
 }
@@ -95,13 +95,14 @@ void RedisDialect::append_info(const Session& session, const std::vector<std::st
   InfoText info = InfoText::parse(texts.empty() ? kOwnSections : texts.front());
   if (!texts.empty()) info.merge(std::span(texts).subspan(1));
 
-  const ProcessFacts& facts = relay_.facts();
-  const PoolPlan& plan = *relay_.pool(session.pool).plan;
+  const ProcessFacts& facts = relay_.facts;
+  const PoolPlan& plan = *relay_.pools[session.pool].plan;
   const auto number = [&info](std::string_view name, uint64_t value) {
     info.set(name, std::to_string(value));
   };
   const auto uptime =
-      std::chrono::duration_cast<std::chrono::seconds>(relay_.wall_time() - facts.started).count();
+      std::chrono::duration_cast<std::chrono::seconds>(relay_.turn.wall_time() - facts.started)
+          .count();
   const auto seconds = static_cast<uint64_t>(std::max<int64_t>(uptime, 0));
   if (texts.empty()) {
     info.set("redis_version", server_version(session));

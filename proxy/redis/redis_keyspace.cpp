@@ -46,11 +46,11 @@ uint64_t number_of(const link::Backend& primary) {
 }  // namespace
 
 bool RedisDialect::scan(Session& session, const CommandSpec& spec, std::string_view raw) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const PoolPlan& plan = *pool.plan;
   const bool may_be_replaced = plan.follows_servers && !plan.by_slot;
   if (plan.members.size() == 1 && !may_be_replaced) {
-    return to_one(session, spec, relay_.any_backend(pool, session), raw);
+    return to_one(session, spec, relay_.backends.any(pool, session), raw);
   }
   std::vector<std::string_view> arguments(request_.arguments.begin(), request_.arguments.end());
   const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
@@ -58,15 +58,15 @@ bool RedisDialect::scan(Session& session, const CommandSpec& spec, std::string_v
   const uint64_t number = *cursor < kPlaces ? 0 : *cursor / kPlaces - 1;
   const auto member = may_be_replaced ? plan.members.front() : backend_from(plan, number);
   if (!member) {
-    relay_.reply(session, "*2\r\n$1\r\n0\r\n*0\r\n");
+    relay_.output.reply(session, "*2\r\n$1\r\n0\r\n*0\r\n");
     return true;
   }
-  link::Backend& backend = *relay_.backend(*member);
+  link::Backend& backend = relay_.backends[*member];
   link::Link* link = nullptr;
   switch (pick_shared(session, backend, link)) {
-    case Relay::Pick::kWait: return false;
-    case Relay::Pick::kUnavailable: return refuse_pick(session, backend);
-    case Relay::Pick::kLink: break;
+    case Pick::kWait: return false;
+    case Pick::kUnavailable: return refuse_pick(session, backend);
+    case Pick::kLink: break;
   }
   // Of a backend that was passed over nothing is left: the next one begins at its beginning.
   const uint64_t own = may_be_replaced ? number_of(backend) : *member;
@@ -75,11 +75,11 @@ bool RedisDialect::scan(Session& session, const CommandSpec& spec, std::string_v
   arguments[1] = place;
   text_.clear();
   wire::append_command(text_, arguments);
-  Join& join = relay_.open_join(session, JoinKind::kScan, 1, false);
+  Join& join = relay_.joins.open(session, JoinKind::kScan, 1, false);
   const wire::CommandForm form = form_of(spec);
-  const ReplyGuard::Fenced fenced(relay_.guard(), *link, !form.is_known);
-  relay_.append_fragment(*link, text_);
-  relay_.forward_fragment(session, *link, join, 0, false, form.wrong_types);
+  const Fenced fenced(relay_.fences, *link, !form.is_known);
+  relay_.requests.append(*link, text_);
+  relay_.joins.forward_fragment(session, *link, join, 0, false, form.wrong_types);
   return true;
 }
 
@@ -98,9 +98,9 @@ bool RedisDialect::render_scan(const Join& join, std::string& out) {
 
   uint64_t cursor = 0;
   const cluster::BackendId member = fragment.backend;
-  const PoolPlan& plan = *relay_.pool(relay_.backend(member)->pool()).plan;
+  const PoolPlan& plan = *relay_.pools[relay_.backends[member].pool()].plan;
   if (plan.follows_servers && !plan.by_slot) {
-    if (*place != 0) cursor = cursor_of(number_of(*relay_.backend(member)), *place);
+    if (*place != 0) cursor = cursor_of(number_of(relay_.backends[member]), *place);
   } else if (*place != 0) {
     cursor = cursor_of(member, *place);
   } else {

@@ -28,7 +28,7 @@ constexpr std::string_view kOutOfRange = "ERR DB index is out of range";
 }  // namespace
 
 bool RedisDialect::ok(Session& session) {
-  relay_.reply(session, "+OK\r\n");
+  relay_.output.reply(session, "+OK\r\n");
   return true;
 }
 
@@ -39,8 +39,8 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
     case RedisCommand::kPing:
       if (arguments.size() > 2) return refuse_arity(session, spec);
       if (const auto use = use_for_ping(session)) {
-        const PoolPlan& plan = *relay_.pool(session.pool).plan;
-        return send_for(session, spec, *relay_.backend(plan.members.front()), *use, raw, kAsIs);
+        const PoolPlan& plan = *relay_.pools[session.pool].plan;
+        return send_for(session, spec, relay_.backends[plan.members.front()], *use, raw, kAsIs);
       }
       if (session.in_subscriber_mode()) {
         wire::append_array(text_, 2);
@@ -59,7 +59,7 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
       return true;
     case RedisCommand::kTime: {
       const int64_t now =
-          (session.versioned() ? relay_.replication().now().wall : relay_.wall_time()).count();
+          (session.versioned() ? replication_.now().wall : relay_.turn.wall_time()).count();
       wire::append_array(text_, 2);
       wire::append_bulk(text_, std::to_string(now / 1'000'000));
       wire::append_bulk(text_, std::to_string(now % 1'000'000));
@@ -88,7 +88,7 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
           spec.id == RedisCommand::kCluster || spec.container == RedisCommand::kCluster ||
           spec.id == RedisCommand::kAsking || spec.id == RedisCommand::kReadonly ||
           spec.id == RedisCommand::kReadwrite;
-      if (is_cluster && !relay_.pool(session.pool).plan->emulates_cluster) {
+      if (is_cluster && !relay_.pools[session.pool].plan->emulates_cluster) {
         return refuse(session, "ERR This instance has cluster support disabled");
       }
       if (is_cluster) return cluster_command(session, spec);
@@ -96,7 +96,7 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
                                  "' is not answered by this version of quorate"));
     }
   }
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
@@ -104,21 +104,21 @@ bool RedisDialect::answer_locally(Session& session, const CommandSpec& spec, std
 // need not be asked, as it is at work; or the client will hear of it by what it asked before. One
 // that has let others wait for a while is asked on a connection on which nothing is ahead, if there
 // is one: while a script runs none may be had.
-std::optional<Relay::Use> RedisDialect::use_for_ping(const Session& session) {
-  const PoolPlan& plan = *relay_.pool(session.pool).plan;
+std::optional<Use> RedisDialect::use_for_ping(const Session& session) {
+  const PoolPlan& plan = *relay_.pools[session.pool].plan;
   const bool is_plain = plan.members.size() == 1 && !plan.by_slot && !session.versioned();
   if (!is_plain || session.in_subscriber_mode() || session.slots.in_flight() != 0) {
     return std::nullopt;
   }
-  link::Backend& backend = *relay_.backend(plan.members.front());
-  if (!backend.available()) return Relay::Use::kShared;         // which refuses
-  if (session.tracking != nullptr) return Relay::Use::kShared;  // its answer comes behind changes
+  link::Backend& backend = relay_.backends[plan.members.front()];
+  if (!backend.available()) return Use::kShared;         // which refuses
+  if (session.tracking != nullptr) return Use::kShared;  // its answer comes behind changes
   if (backend.main_link(session.flavor, session.id.place).pendings().empty()) {
-    return Relay::Use::kShared;
+    return Use::kShared;
   }
-  if (!lets_wait(session, backend) || !relay_.keep_side_ready(session, backend))
+  if (!lets_wait(session, backend) || !relay_.links.keep_side_ready(session, backend))
     return std::nullopt;
-  return Relay::Use::kLarge;
+  return Use::kLarge;
 }
 
 /// Others have been waiting for its answer for a while: a script runs there, perhaps.
@@ -126,7 +126,7 @@ bool RedisDialect::lets_wait(const Session& session, link::Backend& backend) con
   constexpr base::Duration kAtWork = std::chrono::milliseconds(50);
   if (!backend.available()) return false;
   const auto& ahead = backend.main_link(session.flavor, session.id.place).pendings();
-  return !ahead.empty() && ahead.front().arrival + kAtWork <= relay_.now();
+  return !ahead.empty() && ahead.front().arrival + kAtWork <= relay_.turn.now();
 }
 
 // --- who the client is ---
@@ -141,9 +141,9 @@ bool RedisDialect::auth(Session& session) {
                   "user. Are you sure your configuration is correct?");
   }
   const std::string_view user = named ? arguments[1] : "default";
-  if (relay_.logins().must_wait(session, user)) return false;
+  if (relay_.logins.must_wait(session, user)) return false;
   if (!authenticate(session, user, arguments.back())) {
-    relay_.logins().on_failure(session, user);
+    relay_.logins.on_failure(session, user);
     return refuse(session, kWrongPassword);
   }
   return ok(session);
@@ -158,7 +158,7 @@ bool RedisDialect::switch_flavor(Session& session, link::Flavor flavor) {
     return false;
   }
   // What it watches it watches in the old one: that counts as changed.
-  if (session.pin != nullptr) relay_.lose_pin(session);
+  if (session.pin != nullptr) relay_.lent.lose_pin(session);
   session.flavor = flavor;
   return true;
 }
@@ -180,9 +180,9 @@ bool RedisDialect::hello(Session& session) {
   for (size_t i = 2; i < arguments.size(); ++i) {
     const size_t left = arguments.size() - i - 1;
     if (equal_ignoring_case(arguments[i], "AUTH") && left >= 2) {
-      if (relay_.logins().must_wait(session, arguments[i + 1])) return false;
+      if (relay_.logins.must_wait(session, arguments[i + 1])) return false;
       if (!password_matches(session, arguments[i + 1], arguments[i + 2])) {
-        relay_.logins().on_failure(session, arguments[i + 1]);
+        relay_.logins.on_failure(session, arguments[i + 1]);
         return refuse(session, kWrongPassword);
       }
       credentials = {arguments[i + 1], arguments[i + 2]};
@@ -221,18 +221,18 @@ bool RedisDialect::hello(Session& session) {
   wire::append_integer(text_, static_cast<int64_t>(session.client_id));
   wire::append_bulk(text_, "mode");
   wire::append_bulk(text_,
-                    relay_.pool(session.pool).plan->emulates_cluster ? "cluster" : "standalone");
+                    relay_.pools[session.pool].plan->emulates_cluster ? "cluster" : "standalone");
   wire::append_bulk(text_, "role");
   wire::append_bulk(text_, "master");
   wire::append_bulk(text_, "modules");
   wire::append_array(text_, 0);
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
 std::string_view RedisDialect::server_version(const Session& session) const {
-  for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
-    const link::Backend* backend = relay_.backend(member);
+  for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+    const link::Backend* backend = relay_.backends.find(member);
     if (backend != nullptr && !backend->server_version.empty()) return backend->server_version;
   }
   return kVersionUntilKnown;
@@ -245,16 +245,16 @@ bool RedisDialect::reset(Session& session) {
     return false;
   }
   if (!switch_flavor(session, link::Flavor::kResp2)) return false;
-  if (session.pin != nullptr) relay_.drop_pin(session);  // its state is not ours to undo
+  if (session.pin != nullptr) relay_.lent.drop_pin(session);  // its state is not ours to undo
   session.end_transaction();
   session.database = 0;
   session.replies_off = false;
   session.details.reset();
-  relay_.invalidations().turn_off(session);
-  relay_.monitors().end(session);
-  relay_.subscriptions().forget(session);
+  invalidations_.turn_off(session);
+  monitors_.end(session);
+  subscriptions_.forget(session);
   begin(session);
-  relay_.reply(session, "+RESET\r\n");
+  relay_.output.reply(session, "+RESET\r\n");
   return true;
 }
 
@@ -270,8 +270,8 @@ bool RedisDialect::refuse_database(Session& session, const CommandSpec& spec) {
     }
   };
   if (!names_one()) return false;
-  const link::Backend& any = relay_.any_backend(relay_.pool(session.pool), session);
-  if (relay_.plan().backends[any.number()]->database == 0) return false;
+  const link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);
+  if (relay_.pools.plan().backends[any.number()]->database == 0) return false;
   abort_transaction(session);
   const bool is_here = spec.id == RedisCommand::kMove && request_.arguments[2] == "0";
   return refuse(session, is_here ? "ERR source and destination objects are the same" : kOutOfRange);
@@ -288,23 +288,23 @@ bool RedisDialect::select(Session& session) {
   const auto database = static_cast<uint16_t>(*index);
   if (database != 0) {
     // It exists if a backend has it; the others are asked when they are first used for it.
-    PoolRuntime& pool = relay_.pool(session.pool);
-    link::Backend& backend = relay_.any_backend(pool, session);
-    if (relay_.plan().backends[backend.number()]->database != 0) {
+    PoolRuntime& pool = relay_.pools[session.pool];
+    link::Backend& backend = relay_.backends.any(pool, session);
+    if (relay_.pools.plan().backends[backend.number()]->database != 0) {
       return refuse(session, kOutOfRange);
     }
     if (!backend.knows_database(database)) {
       const auto inquiry = inquiries_.find(session.client_id);
       const bool is_refused = inquiry != inquiries_.end() && !inquiry->second.refusal.empty();
       const bool is_lost = is_refused && inquiry->second.is_lost;
-      link::Link* link = is_refused ? nullptr : relay_.question_link(backend);
+      link::Link* link = is_refused ? nullptr : relay_.links.for_question(backend);
       if (link == nullptr) {
         refuse_pick(session, backend);
         // Many a client would go on all the same, in another database.
         session.closing = session.closing || is_lost || !is_refused;
         return true;
       }
-      relay_.ask_database(session, *link, database);
+      ask_database(session, *link, database);
       return false;
     }
   }

@@ -51,13 +51,13 @@ bool RedisDialect::subscribe(Session& session, TopicKind kind) {
     return false;
   }
   const std::span<const std::string_view> names = std::span(request_.arguments).subspan(1);
-  Subscriptions& subscriptions = relay_.subscriptions();
+  Subscriptions& subscriptions = subscriptions_;
   switch (subscriptions.prepare(session, kind, names)) {
     case Subscriptions::Verdict::kWait: return false;
     case Subscriptions::Verdict::kRefused: return refuse(session, subscriptions.refusal());
     case Subscriptions::Verdict::kLost:
       // Nobody subscribes again who is still connected.
-      if (!relay_.hang_up(session, true)) refuse(session, subscriptions.refusal());
+      if (!relay_.clients.hang_up(session, true)) refuse(session, subscriptions.refusal());
       session.closing = true;
       return true;
     case Subscriptions::Verdict::kReady: break;
@@ -68,7 +68,7 @@ bool RedisDialect::subscribe(Session& session, TopicKind kind) {
     append_subscription(session, kSubscribed[static_cast<size_t>(kind)], &name, kind);
   }
   session.restrict_commands();
-  relay_.reply_always(session, text_);
+  relay_.output.reply_always(session, text_);
   subscriptions.tell_early(session);
   return true;
 }
@@ -79,7 +79,7 @@ bool RedisDialect::unsubscribe(Session& session, TopicKind kind) {
     return false;
   }
   const std::string_view what = kUnsubscribed[static_cast<size_t>(kind)];
-  Subscriptions& subscriptions = relay_.subscriptions();
+  Subscriptions& subscriptions = subscriptions_;
   if (session.subscriber != nullptr && !session.subscriber->farewell.empty()) {
     return say_farewell(session);
   }
@@ -97,7 +97,7 @@ bool RedisDialect::unsubscribe(Session& session, TopicKind kind) {
   }
   session.restrict_commands();
   if (session.subscriber == nullptr) {
-    relay_.reply_always(session, text_);
+    relay_.output.reply_always(session, text_);
     return true;
   }
   session.subscriber->farewell = text_;
@@ -106,9 +106,9 @@ bool RedisDialect::unsubscribe(Session& session, TopicKind kind) {
 
 /// The reply to UNSUBSCRIBE, once the backends send its client nothing any more.
 bool RedisDialect::say_farewell(Session& session) {
-  if (relay_.subscriptions().await_removals(session)) return false;
+  if (subscriptions_.await_removals(session)) return false;
   const std::string farewell = std::exchange(session.subscriber->farewell, {});
-  relay_.reply_always(session, farewell);
+  relay_.output.reply_always(session, farewell);
   return true;
 }
 
@@ -134,7 +134,7 @@ bool RedisDialect::refuse_for_subscriber(Session& session, const CommandSpec& sp
 
 bool RedisDialect::pubsub(Session& session, RedisCommand command) {
   const auto& arguments = request_.arguments;
-  const SubscriberCounts& counts = relay_.facts().subscriber_counts;
+  const SubscriberCounts& counts = relay_.facts.subscriber_counts;
   const bool is_shard =
       command == RedisCommand::kPubsubShardchannels || command == RedisCommand::kPubsubShardnumsub;
   const TopicKind kind = is_shard ? TopicKind::kShard : TopicKind::kChannel;
@@ -162,7 +162,7 @@ bool RedisDialect::pubsub(Session& session, RedisCommand command) {
             text_, static_cast<int64_t>(counts.clients(session.pool, kind, arguments[i])));
       }
   }
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 

@@ -1,6 +1,7 @@
 // What backends are asked for the sake of a client's command: which command a name is, where its
 // keys are, whether a database exists, what a function does. The session waits, and its command is
 // dispatched again once there is an answer.
+#include "backends/redis/handshake.h"
 #include "backends/redis/replicated_command.h"
 #include "backends/wire/command_error.h"
 #include "backends/wire/function_list.h"
@@ -36,10 +37,11 @@ std::vector<std::string> bulks_of(std::string_view reply) {
 }  // namespace
 
 bool RedisDialect::ask_backend(Session& session, std::string_view command, Question question) {
-  link::Backend& backend = relay_.any_backend(relay_.pool(session.pool), session);
-  link::Link* link = relay_.question_link(backend);
+  link::Backend& backend = relay_.backends.any(relay_.pools[session.pool], session);
+  link::Link* link = relay_.links.for_question(backend);
   if (link == nullptr) return false;
-  relay_.ask(session, *link, command, question);
+  ask(session, *link, command, link->database(), question);
+  session.wait = Wait::kQuestion;
   return true;
 }
 
@@ -58,7 +60,7 @@ RedisDialect::LearnedName RedisDialect::learned(Session& session) {
     if (found->second.spec != nullptr) {
       return {.verdict = Verdict::kKnown, .spec = &found->second.spec->spec()};
     }
-    if (relay_.now() < found->second.until) return {.verdict = Verdict::kUnknown};
+    if (relay_.turn.now() < found->second.until) return {.verdict = Verdict::kUnknown};
   }
   const auto asked = inquiries_.find(session.client_id);
   if (asked != inquiries_.end() && !asked->second.refusal.empty()) {
@@ -75,7 +77,7 @@ bool RedisDialect::refuse_unknown(Session& session) {
   abort_transaction(session);
   text_.clear();
   wire::append_unknown_command(text_, request_.arguments);
-  relay_.reply_own_error(session, text_);
+  relay_.output.reply_own_error(session, text_);
   return true;
 }
 
@@ -88,7 +90,7 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
     session.closing = true;
     return true;
   }
-  const std::string_view pool = relay_.pool(session.pool).plan->name;
+  const std::string_view pool = relay_.pools[session.pool].plan->name;
   if (session.versioned()) {
     if (const auto refusal = redis::refusal_of_newer(request_.name(), pool)) {
       abort_transaction(session);
@@ -100,7 +102,7 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
     case LearnedName::Verdict::kAsking: return false;
     case LearnedName::Verdict::kUnavailable:
       abort_transaction(session);
-      return refuse_pick(session, relay_.any_backend(relay_.pool(session.pool), session));
+      return refuse_pick(session, relay_.backends.any(relay_.pools[session.pool], session));
     case LearnedName::Verdict::kUnknown: return refuse_unknown(session);
     case LearnedName::Verdict::kKnown: break;
   }
@@ -124,7 +126,7 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
       abort_transaction(session);
       text_.clear();
       wire::append_unknown_subcommand(text_, arguments);
-      relay_.reply_own_error(session, text_);
+      relay_.output.reply_own_error(session, text_);
       return true;
     }
   }
@@ -143,9 +145,9 @@ bool RedisDialect::dispatch_unknown(Session& session, std::string_view raw) {
 // The keys of this call are known to a server alone: COMMAND GETKEYS, then as ever.
 bool RedisDialect::to_answered_keys_backend(Session& session, const CommandSpec& spec,
                                             std::string_view raw) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   if (pool.plan->members.size() == 1) {
-    return to_one(session, spec, relay_.any_backend(pool, session), raw);
+    return to_one(session, spec, relay_.backends.any(pool, session), raw);
   }
   const auto found = inquiries_.find(session.client_id);
   if (found == inquiries_.end() || !found->second.answered) {
@@ -154,16 +156,16 @@ bool RedisDialect::to_answered_keys_backend(Session& session, const CommandSpec&
     std::string bytes;
     wire::append_command(bytes, question);
     if (ask_backend(session, bytes, kCommandGetkeys)) return false;
-    return refuse_pick(session, relay_.any_backend(pool, session));
+    return refuse_pick(session, relay_.backends.any(pool, session));
   }
   if (!found->second.refusal.empty()) {
-    return refuse_pick(session, relay_.any_backend(pool, session));
+    return refuse_pick(session, relay_.backends.any(pool, session));
   }
   const auto& keys = found->second.keys;
-  link::Backend& backend =
-      keys.empty() ? relay_.any_backend(pool, session) : relay_.backend_for(pool, keys.front());
+  link::Backend& backend = keys.empty() ? relay_.backends.any(pool, session)
+                                        : relay_.backends.for_key(pool, keys.front());
   for (const std::string& key : keys) {
-    if (&relay_.backend_for(pool, key) == &backend) continue;
+    if (&relay_.backends.for_key(pool, key) == &backend) continue;
     inquiries_.erase(found);
     return refuse(session, kCrossSlot);
   }
@@ -172,31 +174,42 @@ bool RedisDialect::to_answered_keys_backend(Session& session, const CommandSpec&
   return true;
 }
 
-void RedisDialect::on_answer(Session* session, link::Backend& backend,
-                             const link::Pending& question, std::string_view answer) {
-  if (question.slot == kDatabaseQuestion) {
+void RedisDialect::ask_database(Session& session, link::Link& link, uint16_t database) {
+  std::string command;
+  redis::append_select(command, database);
+  link.set_database(link::kOpenDatabase);
+  ask(session, link, command, database, kDatabase);
+  session.wait = Wait::kQuestion;
+}
+
+void RedisDialect::on_answer(Session* session, link::Link& link, const link::Pending& question,
+                             std::string_view answer) {
+  link::Backend& backend = relay_.backends.of(link);
+  if (question.opcode == kDatabase) {
     if (answer.starts_with('+')) {
-      backend.learn_database(static_cast<uint16_t>(question.detail));
+      const auto database = static_cast<uint16_t>(question.detail);
+      if (link.database() == link::kOpenDatabase) link.set_database(database);
+      backend.learn_database(database);
     } else if (session != nullptr) {
       inquiries_[session->client_id].refusal = answer;
     }
     return;
   }
   if (session == nullptr) return;
-  if (question.slot == kUnblocking) {
+  if (question.opcode == kUnblocking || question.opcode == kUnblockingWithError) {
     // The two travel on different connections: perhaps it had not begun to wait yet.
     const bool same = session->wait == Wait::kBlocked && session->slots.is_open(question.detail);
     if (!same || answer == ":1\r\n") return;
     if (session->has_left) {
-      answer == ":0\r\n" ? stop_waiting(*session) : relay_.kill(*session);
+      answer == ":0\r\n" ? stop_waiting(*session) : relay_.clients.kill(*session);
     } else if (answer == ":0\r\n") {
-      unblock(*session, question.opcode != 0);
+      unblock(*session, question.opcode == kUnblockingWithError);
     }
     return;
   }
-  if (question.slot == kScriptLoad) return on_script_loaded(*session, backend);
+  if (question.opcode == kScriptLoad) return on_script_loaded(*session, backend);
   const auto found = inquiries_.find(session->client_id);
-  if (question.slot == kCommandInfo) {
+  if (question.opcode == kCommandInfo) {
     if (found == inquiries_.end()) return;
     // It is loading, or busy, or does not let us ask: that says nothing about the command. A server
     // without COMMAND INFO has an error of its own for it.
@@ -208,14 +221,14 @@ void RedisDialect::on_answer(Session* session, link::Backend& backend,
     auto parsed = wire::parse_command_info(answer);
     learned_[found->second.name] = {
         .spec = parsed.ok() ? std::move(parsed).value() : nullptr,
-        .until = relay_.now() + kUnknownFor,
+        .until = relay_.turn.now() + kUnknownFor,
     };
     inquiries_.erase(found);
     return;
   }
   Inquiry& inquiry = inquiries_[session->client_id];
   inquiry.answered = true;
-  if (question.slot == kFunctionList) {
+  if (question.opcode == kFunctionList) {
     inquiry.only_reads = wire::has_function_flag(answer, inquiry.name, "no-writes");
   } else if (answer.starts_with('-')) {
     inquiry.refusal = answer;
@@ -226,13 +239,13 @@ void RedisDialect::on_answer(Session* session, link::Backend& backend,
 
 void RedisDialect::on_no_answer(Session& session, link::Backend& backend,
                                 const link::Pending& question) {
-  if (question.slot == kUnblocking) {
-    if (session.has_left && session.wait == Wait::kBlocked) relay_.kill(session);
+  if (question.opcode == kUnblocking || question.opcode == kUnblockingWithError) {
+    if (session.has_left && session.wait == Wait::kBlocked) relay_.clients.kill(session);
     return;
   }
   Inquiry& inquiry = inquiries_[session.client_id];
   // A connection that is lost just then is asked for once more; a server that is silent is not.
-  if (question.slot == kCommandInfo && !question.is_timed_out && !inquiry.is_repeated) {
+  if (question.opcode == kCommandInfo && !question.is_timed_out && !inquiry.is_repeated) {
     inquiry.is_repeated = true;
     return;
   }
@@ -244,7 +257,7 @@ void RedisDialect::on_no_answer(Session& session, link::Backend& backend,
 
 void RedisDialect::forget(Session& session) {
   if (!inquiries_.empty()) inquiries_.erase(session.client_id);
-  if (session.subscriber != nullptr) relay_.subscriptions().forget(session);
+  if (session.subscriber != nullptr) subscriptions_.forget(session);
 }
 
 }  // namespace quorate::relay

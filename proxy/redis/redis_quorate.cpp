@@ -75,14 +75,14 @@ bool RedisDialect::quorate(Session& session) {
   } else {
     return refuse(session, "ERR try QUORATE STATUS or QUORATE ROUTE key");
   }
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
 void RedisDialect::append_status(const Session& session) {
-  const ProcessFacts& facts = relay_.facts();
+  const ProcessFacts& facts = relay_.facts;
   const auto group = facts.group.load();
-  const PoolPlan& pool = *relay_.pool(session.pool).plan;
+  const PoolPlan& pool = *relay_.pools[session.pool].plan;
   const bool resp3 = session.flavor == link::Flavor::kResp3;
   Answer answer(text_, resp3);
   answer.open(12);
@@ -99,7 +99,7 @@ void RedisDialect::append_status(const Session& session) {
   answer.add("epoch", pool.epoch);
   wire::append_bulk(text_, "backends");
   std::vector<const BackendPlan*> backends;
-  for (const auto& backend : relay_.plan().backends) {
+  for (const auto& backend : relay_.pools.plan().backends) {
     if (backend == nullptr || backend->pool != pool.id || backend->is_nobody()) continue;
     backends.push_back(backend.get());
   }
@@ -135,7 +135,7 @@ void RedisDialect::append_replicas(const PoolPlan& pool, std::string_view key, b
   for (const auto& place : slot.members.all()) {
     if (place.backend == cluster::kNobody) continue;
     const cluster::BackendSerial serial = table.backends()[place.backend].serial;
-    for (const auto& backend : relay_.plan().backends) {
+    for (const auto& backend : relay_.pools.plan().backends) {
       if (backend != nullptr && backend->serial == serial) backends.push_back(backend.get());
     }
   }
@@ -144,13 +144,13 @@ void RedisDialect::append_replicas(const PoolPlan& pool, std::string_view key, b
 }
 
 void RedisDialect::append_route(const Session& session, std::string_view key) {
-  const PoolPlan& pool = *relay_.pool(session.pool).plan;
+  const PoolPlan& pool = *relay_.pools[session.pool].plan;
   if (pool.replica_table != nullptr) {
     return append_replicas(pool, key, session.flavor == link::Flavor::kResp3);
   }
   const auto how = pool.placement.explain(key);
   const BackendPlan* backend =
-      how.member ? relay_.plan().backends[pool.members[*how.member]].get() : nullptr;
+      how.member ? relay_.pools.plan().backends[pool.members[*how.member]].get() : nullptr;
   Answer answer(text_, session.flavor == link::Flavor::kResp3);
   answer.open(8);
   answer.add("pool", pool.name);

@@ -22,7 +22,7 @@ bool RedisDialect::reads_only(const Session& session, const CommandSpec& spec) c
     case RouteClass::kByKey: return true;
     case RouteClass::kSplitGet:
     case RouteClass::kSplitCount: {
-      const PoolPlan& plan = *relay_.pool(session.pool).plan;
+      const PoolPlan& plan = *relay_.pools[session.pool].plan;
       return plan.members.size() == 1 && !plan.by_slot;
     }
     default: return false;
@@ -30,17 +30,17 @@ bool RedisDialect::reads_only(const Session& session, const CommandSpec& spec) c
 }
 
 bool RedisDialect::to_replica(Session& session, const CommandSpec& spec, std::string_view raw) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   session.last_command = static_cast<uint16_t>(spec.id);
-  if (relay_.is_paused(pool) && is_held_up(session, spec)) {
-    relay_.wait_for_unpause(session);
+  if (relay_.pauses.holds_writes(session.pool) && is_held_up(session, spec)) {
+    relay_.pauses.hold(session);
     return false;
   }
   const wire::KeyWalk keys(spec, request_.arguments);
   if (keys.empty()) return route(session, spec, raw);
-  link::Backend* owner = &relay_.backend_for(pool, request_.arguments[keys.front()]);
+  link::Backend* owner = &relay_.backends.for_key(pool, request_.arguments[keys.front()]);
   for (const auto key : keys) {
-    if (&relay_.backend_for(pool, request_.arguments[key.index]) == owner) continue;
+    if (&relay_.backends.for_key(pool, request_.arguments[key.index]) == owner) continue;
     return refuse(session, kCrossSlot);
   }
   const PoolPlan& plan = *pool.plan;
@@ -49,11 +49,11 @@ bool RedisDialect::to_replica(Session& session, const CommandSpec& spec, std::st
   if (member >= plan.replicas.size()) return to_one(session, spec, *owner, raw);
   const auto& replicas = plan.replicas[member];
   for (size_t i = 0; i < replicas.size(); ++i) {
-    link::Backend& replica = *relay_.backend(replicas[(session.id.place + i) % replicas.size()]);
+    link::Backend& replica = relay_.backends[replicas[(session.id.place + i) % replicas.size()]];
     if (!replica.available()) continue;
     const link::Link& link = replica.main_link(session.flavor, session.id.place);
     const bool just_failed =
-        link.state() == link::LinkState::kClosed && relay_.now() < link.not_before();
+        link.state() == link::LinkState::kClosed && relay_.turn.now() < link.not_before();
     if (!just_failed) return to_one(session, spec, replica, raw);
   }
   return to_one(session, spec, *owner, raw);

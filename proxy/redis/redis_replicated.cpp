@@ -28,9 +28,9 @@ constexpr size_t kBytesOfPart = 100;
 bool RedisDialect::dispatch_replicated(Session& session, const CommandSpec& spec,
                                        std::string_view raw) {
   session.last_command = static_cast<uint16_t>(spec.id);
-  PoolRuntime& pool = relay_.pool(session.pool);
-  if (relay_.is_paused(pool) && is_held_up(session, spec)) {
-    relay_.wait_for_unpause(session);
+  PoolRuntime& pool = relay_.pools[session.pool];
+  if (relay_.pauses.holds_writes(session.pool) && is_held_up(session, spec)) {
+    relay_.pauses.hold(session);
     return false;
   }
   if (const auto done = transact_replicated(session, spec)) return *done;
@@ -66,7 +66,7 @@ bool RedisDialect::list_replicated(Session& session) {
   if (const auto error = replicate::Listing::parse(arguments, wanted)) {
     return refuse(session, *error);
   }
-  if (!relay_.replication().list(session, std::move(wanted))) return false;
+  if (!replication_.list(session, std::move(wanted))) return false;
   if (session.slots.in_flight() != 0) session.wait = Wait::kAnswered;
   return true;
 }
@@ -91,14 +91,14 @@ bool RedisDialect::names_reserved_key(const CommandSpec& spec) const {
 bool RedisDialect::replicate(Session& session, const CommandSpec& spec) {
   if (names_reserved_key(spec)) return refuse(session, kReservedKey);
   const auto refusal =
-      replicated_.assign(spec, request_.arguments, relay_.pool(session.pool).plan->name);
+      replicated_.assign(spec, request_.arguments, relay_.pools[session.pool].plan->name);
   if (refusal) return refuse(session, *refusal);
   return submit_replicated(session);
 }
 
 /// What is at hand in replicated_.
 bool RedisDialect::submit_replicated(Session& session) {
-  const bool is_submitted = relay_.replication().submit(session, replicated_);
+  const bool is_submitted = replication_.submit(session, replicated_);
   if (replicated_.size() > replicate::limits::kWarmBytes) base::release(replicated_);
   return is_submitted;
 }
@@ -111,13 +111,13 @@ bool RedisDialect::split_replicated(Session& session, const CommandSpec& spec) {
   const bool elements = spec.id == RedisCommand::kMget;
   if (arguments.size() == 2 && !elements) return replicate(session, spec);
   const auto keys = std::span(arguments).subspan(1);
-  if (keys.size() * kBytesOfPart > relay_.pool(session.pool).plan->limits.max_split) {
+  if (keys.size() * kBytesOfPart > relay_.pools[session.pool].plan->limits.max_split) {
     return refuse(session, "ERR more keys than max_split has room for: say it in several commands");
   }
-  Replication& replication = relay_.replication();
+  Replication& replication = replication_;
   if (!replication.has_room_for_parts(session, keys.size())) return false;
-  Join& join = relay_.open_join(session, elements ? JoinKind::kValues : JoinKind::kParts,
-                                static_cast<uint32_t>(keys.size()), false);
+  Join& join = relay_.joins.open(session, elements ? JoinKind::kValues : JoinKind::kParts,
+                                 static_cast<uint32_t>(keys.size()), false);
   join.is_write = !elements && spec.id != RedisCommand::kExists && spec.id != RedisCommand::kTouch;
   replication.submit_each(session, join.id, elements ? *wire::find_command("GET") : spec, keys);
   return true;

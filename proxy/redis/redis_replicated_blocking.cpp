@@ -48,7 +48,7 @@ bool RedisDialect::block_replicated(Session& session, const CommandSpec& spec) {
     return true;
   }
   const auto& arguments = request_.arguments;
-  const std::string& pool = relay_.pool(session.pool).plan->name;
+  const std::string& pool = relay_.pools[session.pool].plan->name;
   if (names_reserved_key(spec)) return refuse(session, kReservedKey);
   const auto timeout = timeout_of(spec.id, arguments);
   if (!timeout) return refuse(session, timeout_error(spec.id, arguments));
@@ -62,7 +62,7 @@ bool RedisDialect::block_replicated(Session& session, const CommandSpec& spec) {
     if (!seen.insert(arguments[key.index]).second) continue;
     const auto pop = redis::for_key(spec.id, arguments, arguments[key.index]);
     for (const std::string_view word : pop) bytes += word.size();
-    if (bytes > relay_.pool(session.pool).plan->limits.max_split)
+    if (bytes > relay_.pools[session.pool].plan->limits.max_split)
       return refuse(session, kWaitsWithTooMuch);
     auto refusal = replicated_.assign(spec, pop, pool);
     if (!refusal && spec.id == RedisCommand::kXread && redis::reads_from_now(pop)) {
@@ -79,9 +79,10 @@ bool RedisDialect::block_replicated(Session& session, const CommandSpec& spec) {
     session.wait = Wait::kAnswered;
     return false;
   }
-  blocked->deadline = *timeout == Milliseconds::zero() ? base::kNever : relay_.now() + *timeout;
+  blocked->deadline =
+      *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
   session.blocked = std::move(blocked);
-  relay_.begin_rounds(session, true);
+  rounds_.begin(session, true);
   try_to_pop(session);
   return true;
 }
@@ -90,17 +91,17 @@ void RedisDialect::try_to_pop(Session& session) {
   BlockedCommand& blocked = *session.blocked;
   if (blocked.is_asked) return;
   if (blocked.unblock == BlockedCommand::Unblock::kError) {
-    return relay_.end_rounds(session, kUnblocked);
+    return rounds_.end(session, kUnblocked);
   }
   const bool was_tried = blocked.turn > 0;
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout ||
-      (was_tried && blocked.next == 0 && relay_.now() >= blocked.deadline)) {
+      (was_tried && blocked.next == 0 && relay_.turn.now() >= blocked.deadline)) {
     const auto command = static_cast<wire::RedisCommand>(session.last_command);
-    return relay_.end_rounds(session, nothing_of(command, is_resp3(session)));
+    return rounds_.end(session, nothing_of(command, is_resp3(session)));
   }
-  if (relay_.now() < blocked.again_at) return;
+  if (relay_.turn.now() < blocked.again_at) return;
   blocked.is_asked = true;
-  if (relay_.replication().try_to_pop(session, blocked.pops[blocked.next])) return;
+  if (replication_.try_to_pop(session, blocked.pops[blocked.next])) return;
   blocked.is_asked = false;
   pause(session);
 }
@@ -113,9 +114,9 @@ void RedisDialect::on_tried(Session& session, bool got_nothing, std::string_view
   }
   // As on a server, what another client puts there is not what it waits for.
   const bool is_foreign = blocked.turn > 0 && reply.starts_with("-WRONGTYPE");
-  if (!got_nothing && !is_foreign) return relay_.end_rounds(session, reply);
+  if (!got_nothing && !is_foreign) return rounds_.end(session, reply);
   if (session.has_left && blocked.turn > 0) return pause(session);
-  if (++blocked.next < blocked.pops.size()) return relay_.go_on_later(session);
+  if (++blocked.next < blocked.pops.size()) return relay_.clients.schedule(session);
   blocked.next = 0;
   ++blocked.turn;
   pause(session);
@@ -131,7 +132,7 @@ std::optional<std::string> RedisDialect::ask_for_last_id(std::string_view key,
 /// The stream that was asked for its last ID is read from there on. `reply`: what it told.
 void RedisDialect::read_from(Session& session, std::optional<std::string_view> id,
                              std::string_view reply) {
-  if (!id) return relay_.end_rounds(session, reply);
+  if (!id) return rounds_.end(session, reply);
   BlockedCommand& blocked = *session.blocked;
   redis::ReplicatedCommand& asked = blocked.pops[blocked.next];
   const std::vector<std::string_view> words(blocked.words.begin(), blocked.words.end());
@@ -140,24 +141,24 @@ void RedisDialect::read_from(Session& session, std::optional<std::string_view> i
   read.back() = *id;
   const auto refusal =
       asked.assign(wire::redis_command_table()[static_cast<size_t>(RedisCommand::kXread)], read,
-                   relay_.pool(session.pool).plan->name);
+                   relay_.pools[session.pool].plan->name);
   ASSERT(!refusal);
-  relay_.go_on_later(session);
+  relay_.clients.schedule(session);
 }
 
 void RedisDialect::pause(Session& session) {
   BlockedCommand& blocked = *session.blocked;
   if (session.has_left) {
     session.closing = true;
-    return relay_.end_rounds(session, {});
+    return rounds_.end(session, {});
   }
-  if (blocked.turn > 0) relay_.count_blocked(session, true);
-  const auto waiting = static_cast<int64_t>(relay_.pool(session.pool).counters.blocked);
+  if (blocked.turn > 0) relay_.clients.count_blocked(session, true);
+  const auto waiting = static_cast<int64_t>(relay_.pools[session.pool].counters.blocked);
   const auto length = std::clamp(kPausePerClient * waiting, kShortestPause, kLongestPause);
-  blocked.again_at = std::min(relay_.now() + length, blocked.deadline);
-  if (blocked.unblock != BlockedCommand::Unblock::kNo) return relay_.go_on_later(session);
+  blocked.again_at = std::min(relay_.turn.now() + length, blocked.deadline);
+  if (blocked.unblock != BlockedCommand::Unblock::kNo) return relay_.clients.schedule(session);
   for (const redis::ReplicatedCommand& pop : blocked.pops) {
-    relay_.replication().sleep(session.id, pop.key(), blocked.again_at);
+    replication_.sleep(session.id, pop.key(), blocked.again_at);
   }
 }
 

@@ -80,20 +80,20 @@ bool RedisDialect::watch_replicated(Session& session, const CommandSpec& spec) {
   const std::string_view key = watches ? std::string_view(*transaction->watched_key) : arguments[1];
   for (size_t i = 1; i < arguments.size(); ++i) {
     if (arguments[i] == key) continue;
-    return refuse(session, another_key(relay_.pool(session.pool).plan->name));
+    return refuse(session, another_key(relay_.pools[session.pool].plan->name));
   }
   if (watches) return ok(session);
   const std::array<std::string_view, 2> one{arguments[0], key};
-  const auto refusal = replicated_.assign(spec, one, relay_.pool(session.pool).plan->name);
+  const auto refusal = replicated_.assign(spec, one, relay_.pools[session.pool].plan->name);
   if (refusal) return refuse(session, *refusal);
-  if (!relay_.replication().has_room(session)) return false;
+  if (!replication_.has_room(session)) return false;
   if (transaction == nullptr) session.transaction = std::make_unique<Transaction>();
   session.transaction->watched_key = key;
-  return relay_.replication().watch(session, replicated_);
+  return replication_.watch(session, replicated_);
 }
 
 bool RedisDialect::enqueue_replicated(Session& session, const CommandSpec& spec) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   redis::ReplicatedCommand& queued = *session.transaction->replicated;
   if (names_reserved_key(spec)) return refuse_in_transaction(session, kReservedKey);
   const auto refusal = queued.add_to_transaction(spec, request_.arguments, pool.plan->name);
@@ -106,7 +106,7 @@ bool RedisDialect::enqueue_replicated(Session& session, const CommandSpec& spec)
     return refuse_in_transaction(session, "ERR transaction is larger than max_split");
   }
   session.transaction->writes = session.transaction->writes || may_replicate(session, spec);
-  relay_.reply(session, "+QUEUED\r\n");
+  relay_.output.reply(session, "+QUEUED\r\n");
   return true;
 }
 
@@ -118,20 +118,20 @@ bool RedisDialect::exec_replicated(Session& session) {
   }
   if (transaction.replicated->empty() && !transaction.watched_key) {
     session.transaction.reset();
-    relay_.reply(session, "*0\r\n");
+    relay_.output.reply(session, "*0\r\n");
     return true;
   }
   if (transaction.watch_lost) {
     session.transaction.reset();
     text_.clear();
     text_.append(is_resp3(session) ? "_\r\n" : "*-1\r\n");
-    relay_.reply(session, text_);
+    relay_.output.reply(session, text_);
     return true;
   }
   if (transaction.watched_key) {
     transaction.replicated->set_watched(*transaction.watched_key, transaction.watched);
   }
-  if (!relay_.replication().submit(session, *transaction.replicated)) return false;
+  if (!replication_.submit(session, *transaction.replicated)) return false;
   session.transaction.reset();
   return true;
 }
@@ -139,7 +139,7 @@ bool RedisDialect::exec_replicated(Session& session) {
 /// EVAL, EVALSHA and SCRIPT. Nothing: it is none of these.
 std::optional<bool> RedisDialect::script_replicated(Session& session, const CommandSpec& spec) {
   const auto& arguments = request_.arguments;
-  ScriptShelf& shelf = relay_.facts().scripts;
+  ScriptShelf& shelf = relay_.facts.scripts;
   if (is_script(spec.id)) return eval_replicated(session, spec);
   switch (spec.id) {
     case RedisCommand::kScriptLoad:
@@ -159,7 +159,7 @@ std::optional<bool> RedisDialect::script_replicated(Session& session, const Comm
     }
     default: return std::nullopt;
   }
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
@@ -176,14 +176,14 @@ bool RedisDialect::eval_replicated(Session& session, const CommandSpec& spec) {
   if (names_reserved_key(spec)) return refuse(session, kReservedKey);
   std::shared_ptr<const std::string> body;
   if (by_name) {
-    body = relay_.facts().scripts.find(session.pool, base::lower(arguments[1]));
+    body = relay_.facts.scripts.find(session.pool, base::lower(arguments[1]));
     if (body == nullptr) return refuse(session, kNoScript);
   }
   const std::span<const std::string_view> rest = std::span(arguments).subspan(3);
   const size_t keys = static_cast<size_t>(*count);
   const bool read_only = spec.id == RedisCommand::kEvalRo || spec.id == RedisCommand::kEvalshaRo;
   const std::string_view source = by_name ? std::string_view(*body) : arguments[1];
-  const std::string_view pool = relay_.pool(session.pool).plan->name;
+  const std::string_view pool = relay_.pools[session.pool].plan->name;
   const bool has_latch = !read_only && redis::LatchedScript::has_latch(rest.first(keys));
   auto latched = has_latch ? std::make_unique<redis::LatchedScript>() : nullptr;
   const auto refusal = has_latch
@@ -192,7 +192,7 @@ bool RedisDialect::eval_replicated(Session& session, const CommandSpec& spec) {
                                                        read_only, pool);
   if (refusal) return refuse(session, *refusal);
   if (!by_name) show_script(session, arguments[1]);
-  if (has_latch) return relay_.replication().submit(session, std::move(latched));
+  if (has_latch) return replication_.submit(session, std::move(latched));
   return submit_replicated(session);
 }
 

@@ -43,7 +43,7 @@ uint64_t unknown_note(const ScriptShelf& scripts) { return 1 + 2 * scripts.puts(
 
 // What was noted before a SCRIPT FLUSH, of whichever worker's client, is void.
 void RedisDialect::drop_stale_script_notes() {
-  const uint64_t flushes = relay_.facts().scripts.flushes();
+  const uint64_t flushes = relay_.facts.scripts.flushes();
   if (flushes == script_flushes_ && seen_scripts_.size() < kMostNotes &&
       loaded_scripts_.size() < kMostNotes) [[likely]]
     return;
@@ -56,7 +56,7 @@ void RedisDialect::show_script(const Session& session, std::string_view body) {
   if (!guards_.of(session).empty()) return;  // dispatch_guarded() has shelved it without the guard
   drop_stale_script_notes();
   const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, body) ^ session.pool;
-  if (seen_scripts_.insert(hash).second) relay_.facts().scripts.put(session.pool, body);
+  if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.pool, body);
 }
 
 uint64_t& RedisDialect::script_note(const link::Backend& backend, const std::string& name) {
@@ -78,9 +78,9 @@ RedisDialect::Prepared RedisDialect::prepare_script(Session& session, const Comm
   drop_stale_script_notes();
   std::string name = base::lower(arguments[1]);
   uint64_t& note = script_note(backend, name);
-  const uint64_t unknown = unknown_note(relay_.facts().scripts);
+  const uint64_t unknown = unknown_note(relay_.facts.scripts);
   if (note == loaded_note(backend) || note == unknown) return Prepared::kReady;
-  const auto body = relay_.facts().scripts.find(session.pool, name);
+  const auto body = relay_.facts.scripts.find(session.pool, name);
   if (body == nullptr) {  // the backend may know it; if not, it will say so
     note = unknown;
     return Prepared::kReady;
@@ -89,12 +89,13 @@ RedisDialect::Prepared RedisDialect::prepare_script(Session& session, const Comm
     session.wait = Wait::kAnswered;
     return Prepared::kWait;
   }
-  link::Link* link = relay_.question_link(backend);
+  link::Link* link = relay_.links.for_question(backend);
   if (link == nullptr) return Prepared::kReady;  // which finds out that it is unavailable
   std::string question;
   wire::append_command(question, {"SCRIPT", "LOAD", *body});
   inquiries_[session.client_id].name = std::move(name);
-  relay_.ask(session, *link, question, kScriptLoad);
+  ask(session, *link, question, link->database(), kScriptLoad);
+  session.wait = Wait::kQuestion;
   return Prepared::kWait;
 }
 
@@ -109,11 +110,11 @@ void RedisDialect::on_script_loaded(Session& session, link::Backend& backend) {
 // -NOSCRIPT in the reply of EXEC comes too late to be mended.
 void RedisDialect::load_queued_scripts(Session& session) {
   for (const std::string& name : std::exchange(session.transaction->scripts, {})) {
-    const auto body = relay_.facts().scripts.find(session.pool, name);
+    const auto body = relay_.facts.scripts.find(session.pool, name);
     if (body == nullptr) continue;
     std::string load;
     wire::append_command(load, {"SCRIPT", "LOAD", *body});
-    relay_.forward_quietly(session, *session.pin, load, session.database);
+    relay_.requests.forward_quietly(session, *session.pin, load, session.database);
   }
 }
 
@@ -132,7 +133,7 @@ bool RedisDialect::waits_as_function(Session& session) {
   std::string question;
   wire::append_command(question, {"FUNCTION", "LIST"});
   if (is_answered || !ask_backend(session, question, kFunctionList)) {
-    relay_.wait_for_unpause(session);
+    relay_.pauses.hold(session);
   } else {
     inquiries_[session.client_id].name = request_.arguments[1];
   }
@@ -144,23 +145,23 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
   if (pending.is_blocking) {  // stop_waiting()
     if (reply != kUnblocked) return false;
     session.closing = true;
-    relay_.answer_slot(session.id, pending.slot, {});
+    relay_.output.answer_slot(session.id, pending.slot, {});
     return true;
   }
   // In other words it is what a script returned, which may have written before.
   if (reply != "-NOSCRIPT No matching script. Please use EVAL.\r\n") return false;
   if (link.front_begin() >= pending.end || pending.is_upload) return false;
   std::string bytes;
-  relay_.copy_request(link, pending, bytes);
+  relay_.requests.copy_front(link, pending, bytes);
   wire::Request request;
   const auto status = wire::frame_request(bytes.data(), bytes.data() + bytes.size(), {}, request);
   if (status != wire::RequestStatus::kComplete || request.arguments.size() < 2) return false;
   if (request.arguments[1].size() != kScriptNameSize) return false;
   const std::string name = base::lower(request.arguments[1]);
-  const auto note = std::exchange(script_note(*relay_.backend(link.backend()), name), 0);
+  const auto note = std::exchange(script_note(relay_.backends[link.backend()], name), 0);
   // What was sent on from another server is as good as new here.
-  const bool was_loaded = note == loaded_note(*relay_.backend(link.backend()));
-  const auto body = relay_.facts().scripts.find(session.pool, name);
+  const bool was_loaded = note == loaded_note(relay_.backends[link.backend()]);
+  const auto body = relay_.facts.scripts.find(session.pool, name);
   const bool is_alone = session.slots.in_flight() == 1;
   if (body == nullptr || (pending.is_retry && (was_loaded || !link.follows())) || !is_alone ||
       link.state() != link::LinkState::kReady) {
@@ -169,10 +170,10 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
   std::string load;
   wire::append_command(load, {"SCRIPT", "LOAD", *body});
   const auto database = static_cast<uint16_t>(pending.detail);
-  relay_.forward_quietly(session, link, load, link.database());
-  relay_.select_database(link, database);
-  relay_.forward_again(link, pending, bytes);
-  script_note(*relay_.backend(link.backend()), name) = loaded_note(*relay_.backend(link.backend()));
+  relay_.requests.forward_quietly(session, link, load, link.database());
+  relay_.requests.select_database(link, database);
+  relay_.requests.forward_again(link, pending, bytes);
+  script_note(relay_.backends[link.backend()], name) = loaded_note(relay_.backends[link.backend()]);
   return true;
 }
 
@@ -194,7 +195,7 @@ void RedisDialect::note_known_scripts(Session& session, Join& join) {
   for (size_t i = 2; i < arguments.size(); ++i) {
     const bool known =
         arguments[i].size() == kScriptNameSize &&
-        relay_.facts().scripts.find(session.pool, base::lower(arguments[i])) != nullptr;
+        relay_.facts.scripts.find(session.pool, base::lower(arguments[i])) != nullptr;
     join.memory.order.push_back(known ? 1 : 0);
   }
 }
@@ -204,10 +205,10 @@ bool RedisDialect::tell_shelved_scripts(Session& session) {
   text_.clear();
   wire::append_array(text_, names.size());
   for (const std::string_view name : names) {
-    const bool known = relay_.facts().scripts.find(session.pool, base::lower(name)) != nullptr;
+    const bool known = relay_.facts.scripts.find(session.pool, base::lower(name)) != nullptr;
     wire::append_integer(text_, known ? 1 : 0);
   }
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
@@ -226,7 +227,7 @@ void RedisDialect::note_script_command(Session& session, const CommandSpec& spec
     }
     case RedisCommand::kScriptLoad: return show_script(session, arguments[2]);
     case RedisCommand::kScriptFlush:
-      if (is_valid_flush(arguments)) relay_.facts().scripts.flush(session.pool);
+      if (is_valid_flush(arguments)) relay_.facts.scripts.flush(session.pool);
       return;
     default: return;
   }

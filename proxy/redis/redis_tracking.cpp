@@ -40,7 +40,7 @@ bool RedisDialect::client_tracking(Session& session) {
       if (!inquiry.answered) {
         session.wait = Wait::kQuestion;
         if (!std::exchange(inquiry.is_asked, true)) {
-          relay_.locate(session, static_cast<uint64_t>(*id));
+          locate(session, static_cast<uint64_t>(*id));
         }
         return false;
       }
@@ -68,7 +68,7 @@ bool RedisDialect::client_tracking(Session& session) {
       session.wait = Wait::kAnswered;
       return false;
     }
-    relay_.invalidations().turn_off(session);
+    invalidations_.turn_off(session);
     return ok(session);
   }
   if (!equal_ignoring_case(arguments[2], "on")) return refuse(session, kSyntaxError);
@@ -77,7 +77,7 @@ bool RedisDialect::client_tracking(Session& session) {
 
 bool RedisDialect::track(Session& session, TrackingOptions options,
                          const std::vector<std::string>& prefixes) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   if (pool.plan->by_slot) return refuse_in_cluster(session, "CLIENT TRACKING");
   if (session.slots.in_flight() != 0) {
     session.wait = Wait::kAnswered;
@@ -95,14 +95,14 @@ bool RedisDialect::track(Session& session, TrackingOptions options,
   if (bytes > limits::kPrefixBytes) {
     return refuse(session, "ERR the prefixes of CLIENT TRACKING are too long, or too many");
   }
-  Invalidations& invalidations = relay_.invalidations();
+  Invalidations& invalidations = invalidations_;
   switch (invalidations.turn_on(session, std::move(options), prefixes)) {
     case Invalidations::Verdict::kReady: return ok(session);
     case Invalidations::Verdict::kWait: return false;
     case Invalidations::Verdict::kRefused: return refuse(session, invalidations.refusal());
     case Invalidations::Verdict::kUnavailable: break;
   }
-  return refuse_pick(session, *relay_.backend(pool.plan->members.front()));
+  return refuse_pick(session, relay_.backends[pool.plan->members.front()]);
 }
 
 void RedisDialect::on_located(const Session& session,
@@ -147,7 +147,7 @@ void RedisDialect::end_tracked_command(Session& session, const wire::CommandSpec
                                                 spec->container == RedisCommand::kClient);
   const bool is_queued = session.transaction != nullptr && session.transaction->open;
   if (session.tracking->caching && !is_of_client && !is_queued) {
-    relay_.invalidations().end_caching(session);
+    invalidations_.end_caching(session);
   }
 }
 
@@ -183,7 +183,7 @@ int64_t RedisDialect::redirect_of(const Session& session) {
 
 // It shows what all clients say: to those only that may operate the servers.
 bool RedisDialect::monitor(Session& session, const wire::CommandSpec& spec) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   if (session.user == nullptr) return refuse(session, no_permission(spec));
   if (pool.plan->by_slot) return refuse_in_cluster(session, "MONITOR");
   if (session.slots.in_flight() != 0) {
@@ -191,14 +191,14 @@ bool RedisDialect::monitor(Session& session, const wire::CommandSpec& spec) {
     return false;
   }
   if (session.monitor != nullptr && session.monitor->has_begun) return true;  // as a server: silent
-  Monitors& monitors = relay_.monitors();
+  Monitors& monitors = monitors_;
   switch (monitors.begin(session)) {
     case Monitors::Verdict::kReady: return ok(session);
     case Monitors::Verdict::kWait: return false;
     case Monitors::Verdict::kRefused: return refuse(session, monitors.refusal());
     case Monitors::Verdict::kUnavailable: break;
   }
-  return refuse_pick(session, *relay_.backend(pool.plan->members.front()));
+  return refuse_pick(session, relay_.backends[pool.plan->members.front()]);
 }
 
 }  // namespace quorate::relay

@@ -120,18 +120,18 @@ bool RedisDialect::refuse_in_transaction(Session& session, std::string_view erro
 /// The one backend of all keys; nullptr without keys.
 link::Backend* RedisDialect::backend_of_keys(Session& session, const CommandSpec& spec,
                                              bool& crosses) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const wire::KeyWalk keys(spec, request_.arguments);
   crosses = false;
   if (keys.empty()) return nullptr;
   const auto group_of = [&](std::string_view key) {
-    return pool.plan->group_of(key, relay_.backend_for(pool, key).number());
+    return pool.plan->group_of(key, relay_.backends.for_key(pool, key).number());
   };
   const uint32_t group = group_of(request_.arguments[keys.front()]);
   for (const auto key : keys) {
     crosses = crosses || group_of(request_.arguments[key.index]) != group;
   }
-  return &relay_.backend_for(pool, request_.arguments[keys.front()]);
+  return &relay_.backends.for_key(pool, request_.arguments[keys.front()]);
 }
 
 // The connection of a transaction that has ended is kept until all is answered there. If the next
@@ -151,8 +151,8 @@ bool RedisDialect::watch(Session& session, const CommandSpec& spec, std::string_
   const bool elsewhere = session.holds_pin && session.pin->backend() != backend.number();
   if (crosses || elsewhere) return refuse(session, kCrossSlot);
   if (!begin_there(session, backend)) return session.wait == Wait::kNone;
-  relay_.forward(session, *session.pin, raw.data(), raw.size(),
-                 {.opcode = kWatching, .detail = session.database});
+  relay_.requests.forward(session, *session.pin, raw.data(), raw.size(),
+                          {.opcode = kWatching, .detail = session.database});
   Transaction& transaction = transaction_of(session);
   transaction.watching = true;
   if (transaction.watches++ == 0) {
@@ -178,14 +178,15 @@ bool RedisDialect::unwatch(Session& session) {
   }
   text_.clear();
   wire::append_command(text_, {"UNWATCH"});
-  relay_.forward(session, *session.pin, text_.data(), text_.size(), {.detail = session.database});
+  relay_.requests.forward(session, *session.pin, text_.data(), text_.size(),
+                          {.detail = session.database});
   end_transaction(session);
   return true;
 }
 
 void RedisDialect::end_transaction(Session& session) {
   session.end_transaction();
-  relay_.unpin(session);
+  relay_.lent.unpin(session);
 }
 
 bool RedisDialect::discard(Session& session) {
@@ -193,7 +194,8 @@ bool RedisDialect::discard(Session& session) {
   if (session.pin != nullptr && (transaction.begun || transaction.watching)) {
     text_.clear();
     wire::append_command(text_, {transaction.begun ? "DISCARD" : "UNWATCH"});
-    relay_.forward(session, *session.pin, text_.data(), text_.size(), {.detail = session.database});
+    relay_.requests.forward(session, *session.pin, text_.data(), text_.size(),
+                            {.detail = session.database});
   } else {
     ok(session);
   }
@@ -204,14 +206,14 @@ bool RedisDialect::discard(Session& session) {
 bool RedisDialect::exec(Session& session, std::string_view raw) {
   Transaction& transaction = *session.transaction;
   if (transaction.aborted) {
-    if (!transaction.begun && relay_.facts().pool_monitors[session.pool] != 0) {
+    if (!transaction.begun && relay_.facts.pool_monitors[session.pool] != 0) {
       show_as_empty(session, raw);
     }
     drop_transaction(session);
     return refuse(session, kAborted);
   }
   if (transaction.watch_lost) {
-    relay_.reply(session, session.flavor == link::Flavor::kResp3 ? "_\r\n" : "*-1\r\n");
+    relay_.output.reply(session, session.flavor == link::Flavor::kResp3 ? "_\r\n" : "*-1\r\n");
     end_transaction(session);
     return true;
   }
@@ -225,8 +227,8 @@ bool RedisDialect::exec(Session& session, std::string_view raw) {
     // No key has chosen a backend, or WATCH has and nothing with a key came: the one that watches,
     // or the first, where scripts without keys run.
     link::Backend& backend = session.pin != nullptr  // if only until all is answered there
-                                 ? *relay_.backend(session.pin->backend())
-                                 : first_backend(relay_.pool(session.pool));
+                                 ? relay_.backends[session.pin->backend()]
+                                 : first_backend(relay_.pools[session.pool]);
     if (!begin_there(session, backend)) {
       if (session.wait != Wait::kNone) return false;
       end_transaction(session);  // it was refused, and nothing of it will run
@@ -237,8 +239,8 @@ bool RedisDialect::exec(Session& session, std::string_view raw) {
     exec_there(session, raw);
     return false;
   }
-  relay_.forward(session, *session.pin, raw.data(), raw.size(),
-                 {.is_write = true, .detail = session.database});
+  relay_.requests.forward(session, *session.pin, raw.data(), raw.size(),
+                          {.is_write = true, .detail = session.database});
   end_transaction(session);
   return true;
 }
@@ -246,11 +248,11 @@ bool RedisDialect::exec(Session& session, std::string_view raw) {
 // A client says MONITOR, and no server has heard of this transaction, which comes to nothing: it is
 // shown as one of no commands, as a server would show it.
 void RedisDialect::show_as_empty(Session& session, std::string_view exec) {
-  link::Backend& any = relay_.any_backend(relay_.pool(session.pool), session);
-  link::Link* link = relay_.question_link(any);
+  link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);
+  link::Link* link = relay_.links.for_question(any);
   if (link == nullptr) return;
-  relay_.forward_quietly(session, *link, session.transaction->multi, link->database());
-  relay_.forward_quietly(session, *link, exec, link->database());
+  relay_.requests.forward_quietly(session, *link, session.transaction->multi, link->database());
+  relay_.requests.forward_quietly(session, *link, exec, link->database());
 }
 
 // It waits for EXEC, or for a key that chooses the backend. What will not be executed is answered
@@ -259,11 +261,11 @@ bool RedisDialect::hold_in_transaction(Session& session, const CommandSpec& spec
                                        std::string_view raw) {
   Transaction& transaction = *session.transaction;
   if (transaction.aborted || transaction.watch_lost) {
-    relay_.reply(session, "+QUEUED\r\n");
+    relay_.output.reply(session, "+QUEUED\r\n");
     return true;
   }
   transaction.held_bytes += sizeof(std::string) + raw.size();
-  if (transaction.held_bytes > relay_.pool(session.pool).plan->limits.max_split) {
+  if (transaction.held_bytes > relay_.pools[session.pool].plan->limits.max_split) {
     return refuse_in_transaction(session, kTooLarge);
   }
   if (is_own(session, spec)) {
@@ -277,7 +279,7 @@ bool RedisDialect::hold_in_transaction(Session& session, const CommandSpec& spec
     if (by_name) transaction.scripts.insert(base::lower(request_.arguments[1]));
   }
   ++transaction.queue_length;
-  relay_.reply(session, "+QUEUED\r\n");
+  relay_.output.reply(session, "+QUEUED\r\n");
   return true;
 }
 
@@ -295,7 +297,7 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
     return refuse_in_transaction(session, "ERR too many commands of this kind in a MULTI");
   }
   if (is_own(session, spec)) return hold_in_transaction(session, spec, raw);
-  const std::vector<cluster::BackendId>& members = relay_.pool(session.pool).plan->members;
+  const std::vector<cluster::BackendId>& members = relay_.pools[session.pool].plan->members;
   const bool one_backend = members.size() == 1;
   if (changes_connection(spec) && !(one_backend && operates_server(session, spec))) {
     return refuse_in_transaction(
@@ -315,9 +317,9 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
   bool crosses = false;
   link::Backend* backend = backend_of_keys(session, spec, crosses);
   if (backend == nullptr && session.holds_pin) {
-    backend = relay_.backend(session.pin->backend());
+    backend = relay_.backends.find(session.pin->backend());
   } else if (backend == nullptr && one_backend) {
-    backend = relay_.backend(members.front());
+    backend = relay_.backends.find(members.front());
   }
   if (backend != nullptr && waits_for_pin(session, *backend)) return false;
   const bool elsewhere =
@@ -342,7 +344,8 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
     transaction.own.push_back({transaction.queue_length, {}});
     forward_config_get(session, *session.pin, raw);  // a server that refused MULTI answers at once
   } else {
-    relay_.forward(session, *session.pin, raw.data(), raw.size(), {.detail = session.database});
+    relay_.requests.forward(session, *session.pin, raw.data(), raw.size(),
+                            {.detail = session.database});
   }
   if (!form_of(spec).is_known) session.pin->fences.ran_unknown = true;
   ++transaction.queue_length;
@@ -352,23 +355,23 @@ bool RedisDialect::enqueue(Session& session, const CommandSpec& spec, std::strin
 // Pins a connection to `backend` and tells it what it has missed. False: the session has to wait,
 // or was refused.
 bool RedisDialect::begin_there(Session& session, link::Backend& backend) {
-  switch (relay_.pin(session, backend)) {
-    case Relay::PinResult::kWait: return false;
-    case Relay::PinResult::kUnavailable: refuse_pick(session, backend); return false;
-    case Relay::PinResult::kAllLent: refuse(session, Relay::all_lent_error(backend)); return false;
-    case Relay::PinResult::kPinned: break;
+  switch (relay_.links.pin(session, backend)) {
+    case PinResult::kWait: return false;
+    case PinResult::kUnavailable: refuse_pick(session, backend); return false;
+    case PinResult::kAllLent: refuse(session, Links::all_lent_error(backend)); return false;
+    case PinResult::kPinned: break;
   }
   session.holds_pin = true;
-  if (relay_.waits_for(session, *session.pin)) return false;
-  relay_.select_database(*session.pin, session.database);
+  if (relay_.links.waits_for(session, *session.pin)) return false;
+  relay_.requests.select_database(*session.pin, session.database);
   Transaction& transaction = transaction_of(session);
   if (!transaction.open || transaction.begun) return true;
   transaction.begun = true;
   load_queued_scripts(session);
-  relay_.invalidations().say_caching(session, *session.pin);
-  relay_.forward_quietly(session, *session.pin, transaction.multi, session.database);
+  invalidations_.say_caching(session, *session.pin);
+  relay_.requests.forward_quietly(session, *session.pin, transaction.multi, session.database);
   for (const std::string& command : transaction.queued) {
-    relay_.forward_quietly(session, *session.pin, command, session.database);
+    relay_.requests.forward_quietly(session, *session.pin, command, session.database);
   }
   if (!transaction.queued.empty()) session.pin->fences.ran_unknown = true;  // scripts, mostly
   transaction.queued.clear();
@@ -378,7 +381,7 @@ bool RedisDialect::begin_there(Session& session, link::Backend& backend) {
 void RedisDialect::say_quietly(Session& session, std::string_view command) {
   std::string bytes;
   wire::append_command(bytes, {command});
-  relay_.forward_quietly(session, *session.pin, bytes, session.database);
+  relay_.requests.forward_quietly(session, *session.pin, bytes, session.database);
 }
 
 // What was queued is refused by the server itself, at EXEC. Keys that were to be watched there are
@@ -386,7 +389,7 @@ void RedisDialect::say_quietly(Session& session, std::string_view command) {
 void RedisDialect::on_pin_moved(Session& session) {
   if (session.transaction == nullptr || session.transaction->begun) return;
   on_pin_lost(session);
-  relay_.unpin(session);
+  relay_.lent.unpin(session);
 }
 
 void RedisDialect::on_pin_lost(Session& session) {

@@ -55,10 +55,10 @@ bool RedisDialect::is_own(const Session& session, const CommandSpec& spec) {
 void RedisDialect::exec_there(Session& session, std::string_view raw) {
   const bool skips = session.skip_next_reply;
   inquiries_[session.client_id] = {.own = std::move(session.transaction->own)};
-  Join& join = relay_.open_join(session, JoinKind::kExec, 1, true);
+  Join& join = relay_.joins.open(session, JoinKind::kExec, 1, true);
   join.is_write = true;
-  relay_.append_fragment(*session.pin, raw);
-  relay_.forward_fragment(session, *session.pin, join, 0, true);
+  relay_.requests.append(*session.pin, raw);
+  relay_.joins.forward_fragment(session, *session.pin, join, 0, true);
   end_transaction(session);
   session.skip_next_reply = skips;
   session.wait = Wait::kAnswered;
@@ -73,7 +73,7 @@ void RedisDialect::keep_exec(const Session& session, const Join& join) {
     wire::append_error(inquiry.reply,
                        "ERR EXEC was executed, but its reply is larger than max_split");
   } else if (fragment.end != FragmentEnd::kAnswered) {
-    append_end(inquiry.reply, *relay_.backend(fragment.backend), {}, fragment.request_end());
+    append_end(inquiry.reply, relay_.backends[fragment.backend], {}, fragment.request_end());
   } else {
     inquiry.reply = fragment.reply;
   }
@@ -94,7 +94,7 @@ void RedisDialect::tell_exec(Session& session, std::string_view reply,
                              const std::vector<Transaction::Own>& own, std::string_view raw) {
   const size_t line_end = reply.find("\r\n");
   const auto count = base::parse_integer<int64_t>(reply.substr(1, line_end - 1));
-  if (!reply.starts_with('*') || !count || *count < 0) return relay_.reply(session, reply);
+  if (!reply.starts_with('*') || !count || *count < 0) return relay_.output.reply(session, reply);
   // One reply, though in several slots: all of it is wanted, or nothing.
   const bool were_off = session.replies_off;
   session.replies_off = were_off || std::exchange(session.skip_next_reply, false);
@@ -119,14 +119,14 @@ void RedisDialect::tell_exec(Session& session, std::string_view reply,
       ++next;
       continue;
     }
-    if (!text.empty()) relay_.reply(session, text);
+    if (!text.empty()) relay_.output.reply(session, text);
     text.clear();
     wire::frame_request(next->command.data(), next->command.data() + next->command.size(), {},
                         request_);
     answer_locally(session, *wire::look_up_command(request_.arguments).spec, next->command);
     ++next;
   }
-  if (!text.empty()) relay_.reply(session, text);
+  if (!text.empty()) relay_.output.reply(session, text);
   session.replies_off = were_off;
   wire::frame_request(raw.data(), raw.data() + raw.size(), {}, request_);  // EXEC, as before
 }

@@ -58,7 +58,7 @@ std::string RedisDialect::no_permission(const CommandSpec& spec) {
 
 std::shared_ptr<const AclUser> RedisDialect::user_named(const Session& session,
                                                         std::string_view name) const {
-  const auto& users = relay_.pool(session.pool).plan->users;
+  const auto& users = relay_.pools[session.pool].plan->users;
   const AclUser* found = users != nullptr ? users->find(name) : nullptr;
   if (found == nullptr) return nullptr;
   return {users, found};  // shares the ownership of all
@@ -67,7 +67,7 @@ std::shared_ptr<const AclUser> RedisDialect::user_named(const Session& session,
 void RedisDialect::begin(Session& session) {
   session.user = user_named(session, kDefault);
   session.authenticated = password_matches(session, kDefault, "");
-  session.reads_replicas = relay_.pool(session.pool).plan->reads_from_replicas;
+  session.reads_replicas = relay_.pools[session.pool].plan->reads_from_replicas;
   session.restrict_commands();
 }
 
@@ -90,7 +90,7 @@ bool RedisDialect::may_hear_all(const Session& session) const {
   using Kind = session::TopicKind;
   return std::ranges::all_of(
       std::array{Kind::kChannel, Kind::kPattern, Kind::kShard}, [&](Kind kind) {
-        return std::ranges::all_of(relay_.subscriptions().names(session, kind), [&](auto name) {
+        return std::ranges::all_of(subscriptions_.names(session, kind), [&](auto name) {
           return session.user->allows_channel(name, kind == Kind::kPattern);
         });
       });
@@ -100,7 +100,7 @@ bool RedisDialect::password_matches(const Session& session, std::string_view use
                                     std::string_view password) const {
   if (const auto named = user_named(session, user)) return named->accepts(password);
   if (user != kDefault) return false;
-  const std::string& secret = relay_.pool(session.pool).plan->password;
+  const std::string& secret = relay_.pools[session.pool].plan->password;
   return secret.empty() || wire::sha256_hex(password) == wire::sha256_hex(secret);
 }
 
@@ -134,7 +134,7 @@ bool RedisDialect::needs_named_user(const Session& session, const CommandSpec& s
     case RedisCommand::kClientUnpause:
     case RedisCommand::kPfselftest: return true;
     case RedisCommand::kAclList:  // it shows the hashes of the other users' passwords
-      return relay_.pool(session.pool).plan->users != nullptr;
+      return relay_.pools[session.pool].plan->users != nullptr;
     default: return false;
   }
 }
@@ -163,14 +163,14 @@ bool RedisDialect::refuse_by_user(Session& session, const CommandSpec& spec) {
 }
 
 bool RedisDialect::acl(Session& session, const CommandSpec& spec) {
-  const auto& users = relay_.pool(session.pool).plan->users;
+  const auto& users = relay_.pools[session.pool].plan->users;
   if (spec.id == RedisCommand::kAclWhoami) {
     wire::append_bulk(text_, session.details != nullptr ? session.details->user : kDefault);
-    relay_.reply(session, text_);
+    relay_.output.reply(session, text_);
     return true;
   }
   AclUser unlimited{.name = std::string(kDefault), .enabled = true};
-  const std::string& secret = relay_.pool(session.pool).plan->password;
+  const std::string& secret = relay_.pools[session.pool].plan->password;
   unlimited.needs_no_password = secret.empty();
   if (!secret.empty()) unlimited.passwords.push_back(wire::sha256_hex(secret));
   unlimited.keys = {{"*", true, true}};
@@ -185,7 +185,7 @@ bool RedisDialect::acl(Session& session, const CommandSpec& spec) {
   for (const AclUser* user : all) {
     wire::append_bulk(text_, spec.id == RedisCommand::kAclList ? user->line() : user->name);
   }
-  relay_.reply(session, text_);
+  relay_.output.reply(session, text_);
   return true;
 }
 
@@ -201,11 +201,11 @@ bool RedisDialect::to_servers(Session& session, const CommandSpec& spec, std::st
     if (!base::equal_ignoring_case(arguments[i], "requirepass")) continue;
     return refuse(session, "ERR CONFIG SET requirepass is not possible through quorate");
   }
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   const wire::KeyWalk keys(spec, arguments);
   size_t key = keys.empty() ? 0 : keys.front();
   if (spec.id == RedisCommand::kDebug) key = key_of_debug(arguments);
-  if (key != 0) return to_one(session, spec, relay_.backend_for(pool, arguments[key]), raw);
+  if (key != 0) return to_one(session, spec, relay_.backends.for_key(pool, arguments[key]), raw);
   return to_all(session, spec, wire::ReplyJoin::kAllOk, raw);
 }
 

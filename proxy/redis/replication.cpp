@@ -11,8 +11,9 @@
 #include "consensus/base/assert.h"
 #include "consensus/base/release.h"
 #include "proxy/redis/publications.h"
+#include "proxy/redis/versioned_links.h"
+#include "proxy/relay/core.h"
 #include "proxy/relay/process_facts.h"
-#include "proxy/relay/relay.h"
 #include "proxy/replicate/limits.h"
 
 namespace quorate::relay {
@@ -21,7 +22,7 @@ namespace acceptor = redis::acceptor;
 using replicate::End;
 
 struct Replication::PoolReplicas {
-  PoolReplicas(Relay& relay, cluster::PoolId pool_id, const replicate::Options& options)
+  PoolReplicas(Core& relay, cluster::PoolId pool_id, const replicate::Options& options)
       : id(pool_id), coordinator(options), publications(relay, pool_id) {}
 
   const cluster::PoolId id;
@@ -71,13 +72,14 @@ std::string text_of(End end, std::string_view reply) {
 
 }  // namespace
 
-Replication::Replication(Relay& relay) : relay_(relay) {}
+Replication::Replication(Core& relay, OnTried on_tried)
+    : Receiver(relay.receivers), relay_(relay), on_tried_(std::move(on_tried)) {}
 Replication::~Replication() = default;
 
 // --- the plan ---
 
-void Replication::adopt() {
-  const ServingPlan& plan = relay_.plan();
+void Replication::on_plan() {
+  const ServingPlan& plan = relay_.pools.plan();
   for (const auto& pool : plan.pools) {
     if (pool == nullptr || pool->replica_table == nullptr) continue;
     if (pools_.size() <= pool->id) pools_.resize(pool->id + 1);
@@ -85,10 +87,10 @@ void Replication::adopt() {
     if (replicas == nullptr) {
       replicas = std::make_unique<PoolReplicas>(
           relay_, pool->id,
-          replicate::Options{.worker = relay_.worker(),
-                             .workers = relay_.facts().workers,
+          replicate::Options{.worker = relay_.worker,
+                             .workers = relay_.facts.workers,
                              .request_timeout = pool->limits.request_timeout,
-                             .seed = relay_.random().next(),
+                             .seed = relay_.random.next(),
                              .pool = pool->replica_table->pool(),
                              .sweep_rate = pool->limits.sweep_rate});
     }
@@ -124,12 +126,12 @@ void Replication::on_time() {
   wake_sleepers();
   for (const auto& pool : pools_) {
     if (pool == nullptr) continue;
-    pool->publications.send();
-    if (pool->coordinator.next_deadline() <= relay_.now()) {
-      pool->coordinator.note_in_touch(relay_.facts().in_touch);
+    pool->publications.send(*this);
+    if (pool->coordinator.next_deadline() <= relay_.turn.now()) {
+      pool->coordinator.note_in_touch(relay_.facts.in_touch);
       coordinator_of(*pool).on_time(now());
     } else {
-      relay_.wake_at(pool->coordinator.next_deadline());
+      relay_.turn.wake_at(pool->coordinator.next_deadline());
     }
   }
 }
@@ -160,7 +162,7 @@ bool Replication::submit(session::Session& session, const redis::ReplicatedComma
   if (!has_room(session)) return false;
   Operation& operation = operations_.emplace(session.pool);
   operation.owner = session.id;
-  operation.slot = relay_.open_slot(session, operation.is_silent);
+  operation.slot = relay_.output.open_slot(session, operation.is_silent);
   operation.resp3 = session.flavor == link::Flavor::kResp3;
   begin(operation, command);
   return true;
@@ -170,7 +172,7 @@ bool Replication::submit(session::Session& session, std::unique_ptr<redis::Latch
   if (!has_room(session)) return false;
   Operation& operation = operations_.emplace(session.pool);
   operation.owner = session.id;
-  operation.slot = relay_.open_slot(session, operation.is_silent);
+  operation.slot = relay_.output.open_slot(session, operation.is_silent);
   operation.resp3 = session.flavor == link::Flavor::kResp3;
   operation.latched = std::move(script);
   begin(operation, operation.latched->command());
@@ -193,7 +195,7 @@ bool Replication::watch(session::Session& session, const redis::ReplicatedComman
   if (!has_room(session)) return false;
   Operation& operation = operations_.emplace(session.pool);
   operation.owner = session.id;
-  operation.slot = relay_.open_slot(session, operation.is_silent);
+  operation.slot = relay_.output.open_slot(session, operation.is_silent);
   operation.resp3 = session.flavor == link::Flavor::kResp3;
   session.transaction->watch = operation.id;
   begin(operation, command);
@@ -202,7 +204,7 @@ bool Replication::watch(session::Session& session, const redis::ReplicatedComman
 
 /// What is seen of a watched key, RESP3, to whom asked, if he still wants it: the reply for him.
 std::string_view Replication::watched(const Operation& operation, std::string_view reply) {
-  session::Session* session = relay_.find_session(operation.owner);
+  session::Session* session = relay_.clients.find(operation.owner);
   session::Transaction* transaction = session == nullptr ? nullptr : session->transaction.get();
   if (transaction == nullptr || transaction->watch != operation.id) return reply;
   transaction->watch.reset();
@@ -264,10 +266,10 @@ bool Replication::submit_some_parts(size_t count) {
   waiting_parts_.pop_front();
   const uint32_t before = parts.next;
   const bool is_pointless = parts.spec->flags.has(wire::CommandFlag::kReadonly) &&
-                            relay_.find_session(parts.session) == nullptr;
+                            relay_.clients.find(parts.session) == nullptr;
   while (!parts.keys.empty() && parts.next < before + count) {
     if (is_pointless) {
-      relay_.answer_fragment(parts.join, parts.next++, {});
+      relay_.joins.answer_fragment(parts.join, parts.next++, {});
     } else if (!is_full(parts.pool)) {
       submit_part(parts, parts.keys.front());
     } else {
@@ -341,11 +343,12 @@ void Replication::finish(base::SlabId id, std::string_view reply) {
   operations_.erase(id);
   if (is_part) --parts_under_way_;
   if (is_try) {
-    relay_.on_tried(owner, got_nothing, reply);
+    Session* session = relay_.clients.find_live(owner);
+    if (session != nullptr && session->blocked != nullptr) on_tried_(*session, got_nothing, reply);
   } else if (is_part) {
-    relay_.answer_fragment(owner, slot, reply);
+    relay_.joins.answer_fragment(owner, slot, reply);
   } else {
-    relay_.answer_slot(owner, slot, reply);
+    relay_.output.answer_slot(owner, slot, reply);
   }
 }
 
@@ -358,23 +361,23 @@ bool Replication::list(session::Session& session, replicate::Listing::Wanted wan
     return false;
   }
   bool is_silent = false;
-  const uint32_t slot = relay_.open_slot(session, is_silent);
+  const uint32_t slot = relay_.output.open_slot(session, is_silent);
   const bool is_known = session.pool < pools_.size() && pools_[session.pool] != nullptr;
   if (!is_known) {
-    relay_.answer_slot(session.id, slot,
-                       "-CLUSTERDOWN this proxy has not heard of the pool's slots yet\r\n");
+    relay_.output.answer_slot(session.id, slot,
+                              "-CLUSTERDOWN this proxy has not heard of the pool's slots yet\r\n");
     return true;
   }
   PoolReplicas& pool = *pools_[session.pool];
   const auto answers = [&](cluster::BackendSerial serial) {
     const auto known = pool.backends.find(serial);
-    return known != pool.backends.end() && relay_.backend(known->second)->available() &&
-           relay_.versioned_link(*relay_.backend(known->second)) != nullptr;
+    return known != pool.backends.end() && relay_.backends[known->second].available() &&
+           versioned_link(relay_, relay_.backends[known->second]) != nullptr;
   };
   ListingUnderWay& listing = listings_.emplace(
       session.pool,
       std::make_unique<replicate::Listing>(std::move(wanted), pool.table, answers,
-                                           now().wall.count() / 1000, relay_.random().next()));
+                                           now().wall.count() / 1000, relay_.random.next()));
   listing.session = session.id;
   listing.slot = slot;
   listing.is_silent = is_silent;
@@ -388,7 +391,7 @@ void Replication::go_on(base::SlabId id) {
   if (listing == nullptr) return;
   size_t remembered = 0;
   listings_.for_each([&](const ListingUnderWay& one) { remembered += one.keys->remembered(); });
-  const bool is_pointless = relay_.find_session(listing->session) == nullptr;
+  const bool is_pointless = relay_.clients.find(listing->session) == nullptr;
   if (is_pointless || remembered > replicate::limits::kListedKeys) listing->keys->give_up();
   PoolReplicas& pool = *pools_[listing->pool];
   for (const replicate::Listing::Asked& one : listing->keys->take_asked()) {
@@ -403,7 +406,7 @@ void Replication::go_on(base::SlabId id) {
     if (!listing->resp3) wire::append_as_resp2(resp3, wire::ReplyShape{}, reply);
     if (listing->resp3) reply = std::move(resp3);
   }
-  relay_.answer_slot(listing->session, listing->slot, reply);
+  relay_.output.answer_slot(listing->session, listing->slot, reply);
   listings_.erase(id);
 }
 
@@ -419,30 +422,37 @@ void Replication::sleep(base::SlabId session, std::string_view key, base::Instan
   } else {
     sleepers_.erase(std::exchange(*before, sleeper));
   }
-  relay_.wake_at(until);
+  relay_.turn.wake_at(until);
 }
 
 void Replication::wake(std::string_view key) {
   const auto known = sleepers_of_.find(key);
   if (known == sleepers_of_.end()) return;
   for (const Sleepers::iterator sleeper : known->second) {
-    relay_.wake_blocked(sleeper->second.first, true);
+    wake_blocked(sleeper->second.first, true);
     sleepers_.erase(sleeper);
   }
   sleepers_of_.erase(known);
 }
 
 void Replication::wake_sleepers() {
-  while (!sleepers_.empty() && sleepers_.begin()->first <= relay_.now()) {
+  while (!sleepers_.empty() && sleepers_.begin()->first <= relay_.turn.now()) {
     const auto sleeper = sleepers_.begin();
     const auto& [session, key] = sleeper->second;
-    relay_.wake_blocked(session, false);
+    wake_blocked(session, false);
     const auto known = sleepers_of_.find(key);
     std::erase(known->second, sleeper);
     if (known->second.empty()) sleepers_of_.erase(known);
     sleepers_.erase(sleeper);
   }
-  if (!sleepers_.empty()) relay_.wake_at(sleepers_.begin()->first);
+  if (!sleepers_.empty()) relay_.turn.wake_at(sleepers_.begin()->first);
+}
+
+void Replication::wake_blocked(base::SlabId id, bool at_once) {
+  Session* session = relay_.clients.find_live(id);
+  if (session == nullptr || session->blocked == nullptr) return;
+  if (at_once) session->blocked->again_at = relay_.turn.now();
+  relay_.clients.schedule(*session);
 }
 
 // --- links ---
@@ -479,8 +489,8 @@ void Replication::tell(PoolReplicas& pool, replicate::RequestId request,
   coordinator_of(pool).on_answer(request, answer, now());
 }
 
-void Replication::on_answer(link::Link& link, link::Pending& pending,
-                            const link::ReplyPiece& piece) {
+void Replication::on_reply(link::Link& link, link::Pending& pending,
+                           const link::ReplyPiece& piece) {
   Question* question = questions_.find(pending.owner);
   if (question == nullptr) {
     pending.kind = link::PendingKind::kDiscard;
@@ -554,7 +564,7 @@ void Replication::on_forward(const Forward& forward) {
   Guest& guest = guests_.emplace(forward);
   const base::SlabId id = guest.id;
   if (pool == nullptr || guests_.size() > limits::kReplicatedOperations ||
-      forward.header.to != relay_.plan().session || !command_.decode(forward.bytes)) {
+      forward.header.to != relay_.pools.plan().session || !command_.decode(forward.bytes)) {
     return answer_guest(id, End::kNotOwner, "0:0");
   }
   if (forward.is_restricted && !command_.is_allowed_to_clients()) {
@@ -574,7 +584,7 @@ void Replication::answer_guest(base::SlabId id, End end, std::string_view reply)
   forward.way_back = guest->way_back;
   forward.is_reply = true;
   forward.is_local = guest->is_local;
-  relay_.forwards().push_back(std::move(forward));
+  relay_.turn.forwards.push_back(std::move(forward));
   guests_.erase(id);
 }
 
@@ -596,14 +606,14 @@ void Replication::on_peer_absent(cluster::SessionId session) {
 void Replication::pump() {
   has_output_ = false;
   for (const auto& [backend, opening] : std::exchange(broken_, {})) {
-    relay_.renew_versioned(backend, opening);
+    renew_versioned(relay_, backend, opening);
   }
   for (const auto& pool : pools_) {
     if (pool == nullptr || !std::exchange(pool->touched, false)) continue;
     carry_out(*pool);
     send(*pool);
-    pool->publications.send();
-    relay_.wake_at(pool->coordinator.next_deadline());
+    pool->publications.send(*this);
+    relay_.turn.wake_at(pool->coordinator.next_deadline());
   }
   for (const base::SlabId question : std::exchange(lost_, {})) on_lost(question, true);
   submit_next_steps();
@@ -620,7 +630,7 @@ void Replication::wake_some(std::deque<base::SlabId>& waiters, size_t count) {
   for (; count > 0 && !waiters.empty(); --count) {
     const base::SlabId session = waiters.front();
     waiters.pop_front();
-    relay_.wake_waiter(session);
+    relay_.clients.on_room(session);
   }
 }
 
@@ -634,7 +644,7 @@ void Replication::carry_out(PoolReplicas& pool) {
     answer_guest(slab_id(static_cast<uint64_t>(one.id)), one.end, one.reply);
   }
   for (const auto& one : output.wishes) {
-    relay_.wishes().push_back({.pool = pool.table->pool(), .wish = one});
+    relay_.turn.wishes.push_back({.pool = pool.table->pool(), .wish = one});
   }
   for (const std::string& messages : output.published) pool.publications.add(messages);
   pool.coordinator.carried_out();
@@ -653,7 +663,7 @@ Replication::Parcel& Replication::parcel_to(PoolReplicas& pool, cluster::Backend
 link::Link* Replication::link_to(PoolReplicas& pool, cluster::BackendSerial backend) {
   const auto known = pool.backends.find(backend);
   if (known == pool.backends.end()) return nullptr;
-  return relay_.versioned_link(*relay_.backend(known->second));
+  return versioned_link(relay_, relay_.backends[known->second]);
 }
 
 /// Leaves at the end of the turn. Strings travel together; what only reads may overtake them.
@@ -706,16 +716,17 @@ void Replication::send(PoolReplicas& pool) {
     if (parcel.letters.empty()) continue;
     link::Link* link = link_to(pool, parcel.backend);
     std::string_view rest = parcel.bytes;
-    if (link != nullptr) relay_.guard().add_fence(*link, link::FencePurpose::kCheck);
+    if (link != nullptr) relay_.fences.add(*link, link::FencePurpose::kCheck);
     size_t in_batch = 0;
     const auto end_batch = [&] {
       in_batch = 0;
-      relay_.guard().add_fence(*link, link::FencePurpose::kBatch);
+      relay_.fences.add(*link, link::FencePurpose::kBatch);
     };
     for (const Parcel::Letter& letter : parcel.letters) {
       if (link != nullptr && link->has_room()) {
         if (letter.is_alone) end_batch();
-        relay_.send_versioned(*link, rest.substr(0, letter.size), letter.question, letter.replies);
+        send_versioned(relay_, *this, *link, rest.substr(0, letter.size), letter.question,
+                       letter.replies);
         if (letter.is_alone || ++in_batch == kLettersPerFence) end_batch();
       } else {
         lost_.push_back(letter.question);
@@ -758,16 +769,16 @@ void Replication::give_back(std::vector<replicate::RequestId> list) {
 
 void Replication::forward(PoolReplicas& pool, const replicate::Output::Forwarded& forwarded) {
   Forward forward;
-  forward.header = {.from = relay_.plan().session,
-                    .worker = relay_.worker(),
+  forward.header = {.from = relay_.pools.plan().session,
+                    .worker = relay_.worker,
                     .to = forwarded.to,
                     .pool = pool.table->pool(),
                     .slot = forwarded.slot,
                     .id = static_cast<uint64_t>(forwarded.id),
                     .seen = forwarded.seen};
   forwarded.command->encode(forward.bytes);
-  forward.is_local = forwarded.to == relay_.plan().session;
-  relay_.forwards().push_back(std::move(forward));
+  forward.is_local = forwarded.to == relay_.pools.plan().session;
+  relay_.turn.forwards.push_back(std::move(forward));
 }
 
 void Replication::hand_over() {
@@ -804,10 +815,11 @@ uint32_t Replication::owned_slots(cluster::PoolId pool) const {
 }
 
 replicate::Now Replication::now() const {
-  const base::WallTime offset(relay_.facts().cluster_offset_us.load(std::memory_order_relaxed));
-  if (offset == base::WallTime::zero()) return {relay_.now(), relay_.wall_time()};
-  return {relay_.now(),
-          std::chrono::duration_cast<base::WallTime>(relay_.now().time_since_epoch()) + offset};
+  const base::WallTime offset(relay_.facts.cluster_offset_us.load(std::memory_order_relaxed));
+  if (offset == base::WallTime::zero()) return {relay_.turn.now(), relay_.turn.wall_time()};
+  return {
+      relay_.turn.now(),
+      std::chrono::duration_cast<base::WallTime>(relay_.turn.now().time_since_epoch()) + offset};
 }
 
 }  // namespace quorate::relay

@@ -13,6 +13,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <span>
@@ -28,6 +29,7 @@
 #include "backends/redis/replicated_command.h"
 #include "backends/wire/resp_downgrade.h"
 #include "consensus/base/slab.h"
+#include "proxy/relay/core.h"
 #include "proxy/relay/forward.h"
 #include "proxy/relay/serving_plan.h"
 #include "proxy/replicate/coordinator.h"
@@ -36,16 +38,16 @@
 
 namespace quorate::relay {
 
-class Relay;
-
-class Replication {
+class Replication final : public Receiver {
  public:
-  explicit Replication(Relay& relay);
-  ~Replication();
+  /// Takes the result of try_to_pop().
+  using OnTried = std::function<void(Session& session, bool got_nothing, std::string_view reply)>;
 
-  /// The relay has a new plan.
-  void adopt();
-  void on_time();
+  Replication(Core& relay, OnTried on_tried);
+  ~Replication() override;
+
+  void on_plan() override;
+  void on_time() override;
   /// Its `wall` is the cluster's time, by which keys expire.
   replicate::Now now() const;
 
@@ -75,9 +77,10 @@ class Replication {
   static link::Greeting greeting(const link::Credentials& credentials);
   link::GreetingVerdict judge_greeting(const BackendPlan& backend, const link::Link& link,
                                        std::string_view reply);
-  void on_answer(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece);
-  /// What a link was asked will not be answered.
-  void on_lost(base::SlabId question, bool certainly_not_sent);
+  void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
+  void on_no_reply(link::Backend&, const link::Pending& pending, RequestEnd end) override {
+    on_lost(pending.owner, end == RequestEnd::kNotExecuted);
+  }
 
   // Other workers and proxies.
   void on_forward(const Forward& forward);
@@ -220,7 +223,11 @@ class Replication {
   void forward(PoolReplicas& pool, const replicate::Output::Forwarded& forwarded);
   void touched(PoolReplicas& pool);
 
-  Relay& relay_;
+  void on_lost(base::SlabId question, bool certainly_not_sent);
+  void wake_blocked(base::SlabId id, bool at_once);
+
+  Core& relay_;
+  const OnTried on_tried_;
   bool has_output_ = false;
   std::vector<std::unique_ptr<PoolReplicas>> pools_;  // by PoolId
   base::Slab<Operation> operations_;

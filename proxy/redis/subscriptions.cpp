@@ -5,7 +5,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/relay/relay.h"
+#include "proxy/relay/core.h"
 
 namespace quorate::relay {
 
@@ -82,16 +82,16 @@ Subscriptions::Topic& Subscriptions::find_or_add(uint32_t pool, Kind kind, std::
 /// Returns true if the message is a cluster's copy, which the channel's own node also sends.
 bool Subscriptions::is_broadcast(uint32_t pool, std::string_view channel,
                                  const Backend& from) const {
-  PoolRuntime& runtime = relay_.pool(pool);
+  PoolRuntime& runtime = relay_.pools[pool];
   if (!runtime.plan->by_slot || is_of_keyspace(channel)) return false;
-  return &relay_.backend_for(runtime, channel) != &from;
+  return &relay_.backends.for_key(runtime, channel) != &from;
 }
 
 /// Returns true if the backend's feed must subscribe to the topic.
 bool Subscriptions::belongs(const Topic& topic, const Backend& backend) const {
-  PoolRuntime& pool = relay_.pool(topic.pool);
+  PoolRuntime& pool = relay_.pools[topic.pool];
   if (!pool.plan->by_slot || topic.kind != Kind::kShard) return true;
-  return &relay_.backend_for(pool, topic.name) == &backend;
+  return &relay_.backends.for_key(pool, topic.name) == &backend;
 }
 
 bool Subscriptions::comes_from_everywhere(const Topic& topic) const {
@@ -100,8 +100,8 @@ bool Subscriptions::comes_from_everywhere(const Topic& topic) const {
 }
 
 bool Subscriptions::has_home(const Topic& topic, const Backend& backend) const {
-  PoolRuntime& pool = relay_.pool(topic.pool);
-  if (!comes_from_everywhere(topic)) return &relay_.backend_for(pool, topic.name) == &backend;
+  PoolRuntime& pool = relay_.pools[topic.pool];
+  if (!comes_from_everywhere(topic)) return &relay_.backends.for_key(pool, topic.name) == &backend;
   return std::ranges::find(pool.plan->members, backend.number()) != pool.plan->members.end();
 }
 
@@ -114,7 +114,7 @@ void Subscriptions::drop_if_unused(Topic& topic, Subscriber& last) {
   if (!topic.subscribers.empty() || !topic.candidates.empty()) return;
   for (uint32_t id = 0; id < feeds_.size(); ++id) {
     if (feeds_[id] == nullptr || feeds_[id]->topics.erase(topic.number) == 0) continue;
-    Backend& backend = *relay_.backend(id);
+    Backend& backend = relay_.backends[id];
     feeds_[id]->errors.erase(topic.number);
     if (backend.feed().state() == LinkState::kClosed) continue;
     send(backend, *feeds_[id], {kUnsubscribe[index_of(topic.kind)], topic.name});
@@ -131,7 +131,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
                                               std::span<const std::string_view> names) {
   if (session.subscriber == nullptr) session.subscriber = std::make_unique<Subscriber>();
   Subscriber& subscriber = *session.subscriber;
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = relay_.pools[session.pool];
   if (subscriber.wanted.empty()) {
     for (const std::string_view name : names) {
       Topic& topic = find_or_add(session.pool, kind, name);
@@ -147,7 +147,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
     return Verdict::kRefused;
   };
   for (const cluster::BackendId member : pool.plan->members) {
-    Backend& backend = *relay_.backend(member);
+    Backend& backend = relay_.backends[member];
     const bool is_open = open_feed(backend);
     Feed& feed = feed_of(backend);
     for (const uint32_t number : subscriber.wanted) {
@@ -165,7 +165,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
   }
   for (const cluster::BackendId member : pool.plan->members) {
     for (const uint32_t number : subscriber.wanted) {
-      if (await_confirmation(session, *relay_.backend(member), *topics_[number])) {
+      if (await_confirmation(session, relay_.backends[member], *topics_[number])) {
         return Verdict::kWait;
       }
     }
@@ -201,7 +201,7 @@ bool Subscriptions::add(Session& session, Kind kind, std::string_view name) {
   auto& topics = session.subscriber->topics[index_of(kind)];
   const bool is_new = topics.emplace(topic.number, place).second;
   if (is_new) {
-    relay_.facts().subscriber_counts.add(topic.pool, kind, name, topic.subscribers.empty());
+    relay_.facts.subscriber_counts.add(topic.pool, kind, name, topic.subscribers.empty());
     topic.subscribers.push_back(session.id);
   }
   auto& wanted = session.subscriber->wanted;  // in the order of the names
@@ -215,15 +215,15 @@ bool Subscriptions::add(Session& session, Kind kind, std::string_view name) {
 void Subscriptions::tell_early(Session& session) {
   const auto early = std::exchange(session.subscriber->early, {});
   session.subscriber->early_bytes = 0;
-  for (const std::string& message : early) relay_.push(session.id, message);
+  for (const std::string& message : early) relay_.output.push(session.id, message);
 }
 
 bool Subscriptions::has_heard_all(Session& session) {
   if (session.subscriber == nullptr || !session.subscriber->any()) return true;
   Subscriber& subscriber = *session.subscriber;
   if (!std::exchange(subscriber.has_pinged, true)) {
-    for (const cluster::BackendId member : relay_.pool(session.pool).plan->members) {
-      Backend& backend = *relay_.backend(member);
+    for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+      Backend& backend = relay_.backends[member];
       if (backend.feed().state() == LinkState::kClosed) continue;
       Feed& feed = feed_of(backend);
       send(backend, feed, {"PING"});
@@ -247,13 +247,12 @@ bool Subscriptions::remove(Session& session, Kind kind, std::string_view name) {
   topic->subscribers[place] = last;
   topic->subscribers.pop_back();
   if (last != session.id) {
-    Session* moved = relay_.find_session(last);
+    Session* moved = relay_.clients.find(last);
     ASSERT(moved != nullptr);
     moved->subscriber->topics[index_of(kind)].find(topic->number)->second = place;
   }
   topics.erase(found);
-  relay_.facts().subscriber_counts.remove(topic->pool, kind, topic->name,
-                                          topic->subscribers.empty());
+  relay_.facts.subscriber_counts.remove(topic->pool, kind, topic->name, topic->subscribers.empty());
   drop_if_unused(*topic, *session.subscriber);
   return true;
 }
@@ -313,8 +312,8 @@ bool Subscriptions::open_feed(Backend& backend) {
   if (link.state() != LinkState::kClosed) return true;
   Feed& feed = feed_of(backend);
   // Sessions that waited for the lost connection get an error and do not wait again.
-  if (relay_.now() < link.not_before() || relay_.now() == feed.lost_at) return false;
-  relay_.open_feed(link);
+  if (relay_.turn.now() < link.not_before() || relay_.turn.now() == feed.lost_at) return false;
+  relay_.backends.open(link);
   for (const auto& topic : topics_) {
     if (topic == nullptr || topic->pool != backend.pool() || !belongs(*topic, backend)) continue;
     subscribe(backend, feed, *topic);
@@ -324,7 +323,7 @@ bool Subscriptions::open_feed(Backend& backend) {
 
 void Subscriptions::revive(Backend& backend) {
   if (!is_used(backend.pool())) return;
-  const auto& members = relay_.pool(backend.pool()).plan->members;
+  const auto& members = relay_.pools[backend.pool()].plan->members;
   if (std::ranges::find(members, backend.number()) == members.end()) return;
   const bool was_open = backend.feed().state() != LinkState::kClosed;
   if (!open_feed(backend) || !was_open) return;
@@ -353,39 +352,55 @@ void Subscriptions::send(Backend& backend, Feed& feed,
                          std::initializer_list<std::string_view> words) {
   bytes_.clear();
   wire::append_command(bytes_, words);
-  relay_.append_fragment(backend.feed(), bytes_);
+  relay_.requests.append(backend.feed(), bytes_);
   if (feed.asked == feed.answered) {
-    feed.oldest = relay_.now();
-    relay_.wake_in(backend.limits().wait_limit());
+    feed.oldest = relay_.turn.now();
+    relay_.turn.wake_in(backend.limits().wait_limit());
   }
   ++feed.asked;
 }
 
-void Subscriptions::on_time(Backend& backend) {
+bool Subscriptions::on_push(link::Link& link, const link::ReplyPiece& piece) {
+  if (!link.is_feed() || link.piece_is_push()) return false;
+  on_piece(link, piece);
+  return true;
+}
+
+void Subscriptions::on_backend_ready(Backend& backend, const link::Link& link) {
+  if (!link.is_feed()) revive(backend);
+}
+
+void Subscriptions::on_plan() {
+  relay_.backends.for_each([this](Backend& backend) {
+    if (backend.available()) revive(backend);
+  });
+}
+
+void Subscriptions::check_timeouts(Backend& backend) {
   if (backend.number() >= feeds_.size() || feeds_[backend.number()] == nullptr) return;
   link::Link& link = backend.feed();
   if (link.state() == LinkState::kClosed) {
     if (!backend.available()) return;
     revive(backend);
-    return relay_.wake_in(link.not_before() - relay_.now());
+    return relay_.turn.wake_in(link.not_before() - relay_.turn.now());
   }
   const Feed& feed = feed_of(backend);
   const base::Duration timeout = backend.limits().wait_limit();
   if (feed.asked == feed.answered) return;
-  if (feed.oldest + timeout <= relay_.now()) return relay_.drop_stuck(link);
-  relay_.wake_in(feed.oldest + timeout - relay_.now());
+  if (feed.oldest + timeout <= relay_.turn.now()) return relay_.losses.drop(link, LinkLoss::kStuck);
+  relay_.turn.wake_in(feed.oldest + timeout - relay_.turn.now());
 }
 
 void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
   Feed& feed = feed_of(backend);
   const auto waiters = std::move(feed.waiters);
   feed = Feed{};
-  feed.lost_at = relay_.now();
-  for (const auto& [number, id] : waiters) relay_.wake_questioner(id);
+  feed.lost_at = relay_.turn.now();
+  for (const auto& [number, id] : waiters) relay_.clients.on_answer(id);
   if (misses) tell_missing(backend);
   if (!backend.available()) return;
   constexpr base::Duration kSoon = std::chrono::milliseconds(1);
-  relay_.wake_in(std::max(backend.feed().not_before() - relay_.now(), kSoon));
+  relay_.turn.wake_in(std::max(backend.feed().not_before() - relay_.turn.now(), kSoon));
 }
 
 void Subscriptions::tell_missing(const Backend& backend) {
@@ -400,34 +415,34 @@ void Subscriptions::tell_missing(const Backend& backend) {
 void Subscriptions::end_subscribers(Topic& topic, std::string_view error) {
   bytes_.clear();
   wire::append_error(bytes_, error);
-  for (const base::SlabId id : topic.subscribers) relay_.end_session(id, bytes_, true);
+  for (const base::SlabId id : topic.subscribers) relay_.output.end_session(id, bytes_, true);
 }
 
 // --- replies and messages on feeds ---
 
 void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
-  Feed& feed = feed_of(*relay_.backend(link.backend()));
-  const Backend& backend = *relay_.backend(link.backend());
-  link.requests().release_sent(relay_.chunks());
-  if (piece.whole()) return on_reply(feed, backend, piece.view());
+  Feed& feed = feed_of(relay_.backends[link.backend()]);
+  const Backend& backend = relay_.backends[link.backend()];
+  link.requests().release_sent(relay_.chunks);
+  if (piece.whole()) return on_feed_reply(feed, backend, piece.view());
   // Hold no more than a subscriber's output limit. A longer message closes the subscriber anyway.
   if (!feed.is_too_long) feed.held.append(piece.bytes, piece.size);
   if (feed.held.size() > limits::kSubscriberOutput) feed.is_too_long = true;
   if (!piece.last) return;
   const std::string whole = std::exchange(feed.held, {});
-  if (!std::exchange(feed.is_too_long, false)) return on_reply(feed, backend, whole);
+  if (!std::exchange(feed.is_too_long, false)) return on_feed_reply(feed, backend, whole);
   BulkReader reader(whole);
   const std::string_view what = reader.next();
   const Kind kind = what == "pmessage"   ? Kind::kPattern
                     : what == "smessage" ? Kind::kShard
                                          : Kind::kChannel;
   if (Topic* topic = find(backend.pool(), kind, reader.next())) {
-    for (const base::SlabId id : topic->subscribers) relay_.cut_off_subscriber(id);
-    for (const base::SlabId id : topic->candidates) relay_.cut_off_subscriber(id);
+    for (const base::SlabId id : topic->subscribers) relay_.output.cut_off_subscriber(id);
+    for (const base::SlabId id : topic->candidates) relay_.output.cut_off_subscriber(id);
   }
 }
 
-void Subscriptions::on_reply(Feed& feed, const Backend& backend, std::string_view reply) {
+void Subscriptions::on_feed_reply(Feed& feed, const Backend& backend, std::string_view reply) {
   if (reply.starts_with("-MOVED ")) {
     return on_answered(feed, "TRYAGAIN the channel's slot has moved to another node: try again");
   }
@@ -449,7 +464,7 @@ void Subscriptions::on_reply(Feed& feed, const Backend& backend, std::string_vie
 void Subscriptions::on_answered(Feed& feed, std::string_view error) {
   if (feed.answered == feed.asked) return;  // the server sent a reply without a request
   ++feed.answered;
-  feed.oldest = relay_.now();
+  feed.oldest = relay_.turn.now();
   if (!feed.subscribing.empty() && feed.subscribing.front().first == feed.answered) {
     const auto topic = feed.topics.find(feed.subscribing.front().second);
     feed.subscribing.pop_front();
@@ -459,20 +474,20 @@ void Subscriptions::on_answered(Feed& feed, std::string_view error) {
   while (!feed.waiters.empty() && feed.waiters.front().first <= feed.answered) {
     const base::SlabId id = feed.waiters.front().second;
     feed.waiters.pop_front();
-    relay_.wake_questioner(id);
+    relay_.clients.on_answer(id);
   }
 }
 
 void Subscriptions::deliver(Topic& topic, std::string_view message) {
-  for (const base::SlabId id : topic.subscribers) relay_.push(id, message);
+  for (const base::SlabId id : topic.subscribers) relay_.output.push(id, message);
   for (const base::SlabId id : topic.candidates) {
-    Session* session = relay_.find_session(id);
+    Session* session = relay_.clients.find(id);
     if (session == nullptr) continue;
     Subscriber& subscriber = *session->subscriber;
     if (subscriber.topics[index_of(topic.kind)].contains(topic.number)) continue;
     subscriber.early_bytes += message.size();
     if (subscriber.early_bytes > limits::kSubscriberOutput) {
-      relay_.cut_off_subscriber(id);
+      relay_.output.cut_off_subscriber(id);
     } else {
       subscriber.early.emplace_back(message);
     }

@@ -29,20 +29,17 @@
 #include <vector>
 
 #include "backends/link/backend.h"
+#include "proxy/relay/core.h"
 #include "proxy/relay/subscriber_counts.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
 
-class Relay;
-struct PoolRuntime;
-
-class Subscriptions {
+class Subscriptions final : public Receiver {
  public:
   using Kind = session::TopicKind;
-  using Session = session::Session;
 
-  explicit Subscriptions(Relay& relay) : relay_(relay) {}
+  explicit Subscriptions(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
 
   enum class Verdict : uint8_t {
     kReady,    ///< the backends send messages of all topics
@@ -70,14 +67,12 @@ class Subscriptions {
   /// Removes all subscriptions of a session that has closed or sent RESET.
   void forget(Session& session);
 
-  /// Handles a reply, or a part of a reply, on a feed.
-  void on_piece(link::Link& feed, const link::ReplyPiece& piece);
-  /// Handles the loss of a feed's connection. `misses` is true if messages may have been lost.
-  void on_feed_lost(link::Backend& backend, bool misses);
-  /// Opens the backend's feed if its pool has subscribers. Subscribes to the shard channels that
-  /// have moved to this backend.
-  void revive(link::Backend& backend);
-  void on_time(link::Backend& backend);
+  /// Takes everything that arrives on a feed.
+  bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
+  void on_feed_lost(link::Backend& backend, bool misses) override;
+  void on_backend_ready(link::Backend& backend, const link::Link& link) override;
+  void on_plan() override;
+  void check_timeouts(link::Backend& backend) override;
 
  private:
   struct Topic {
@@ -112,6 +107,9 @@ class Subscriptions {
   bool has_home(const Topic& topic, const link::Backend& backend) const;
   bool is_used(uint32_t pool) const;
 
+  void on_piece(link::Link& feed, const link::ReplyPiece& piece);
+  /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
+  void revive(link::Backend& backend);
   Feed& feed_of(const link::Backend& backend);
   bool open_feed(link::Backend& backend);
   void subscribe(link::Backend& backend, Feed& feed, const Topic& topic);
@@ -120,12 +118,12 @@ class Subscriptions {
   void drop_if_unused(Topic& topic, session::Subscriber& last);
   void release_wanted(Session& session);
   void on_answered(Feed& feed, std::string_view error);
-  void on_reply(Feed& feed, const link::Backend& backend, std::string_view reply);
+  void on_feed_reply(Feed& feed, const link::Backend& backend, std::string_view reply);
   void deliver(Topic& topic, std::string_view message);
   void tell_missing(const link::Backend& backend);
   void end_subscribers(Topic& topic, std::string_view error);
 
-  Relay& relay_;
+  Core& relay_;
   std::vector<std::unique_ptr<Topic>> topics_;  // by number; nullptr if the number is free
   std::vector<uint32_t> free_numbers_;
   // A tree, because clients can choose names that all have the same std::hash.

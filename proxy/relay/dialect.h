@@ -1,68 +1,132 @@
-// Dialect: what commands mean, in one protocol. The relay moves bytes, opens slots and keeps order;
-// a dialect frames a client's bytes, chooses backends and knows what its protocol calls an error.
+// Dialect: the meaning of commands in one protocol. The relay moves bytes and keeps their order. A
+// dialect frames a client's bytes, chooses backends, and writes its protocol's errors. The dialects
+// are in proxy/redis and proxy/memcached, and the relay knows them only by this interface.
 //
-// A command that must wait is not consumed: the session says what it waits for, and the very same
-// bytes are framed and dispatched again when that has come. So a command is decided upon only once
-// everything it needs is there, and nothing is kept of a decision that was not made.
+// A command that must wait is not consumed. The same bytes are framed and dispatched again when the
+// wait is over, so a dialect keeps no half-made decision.
 #pragma once
 
+#include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "backends/link/backend.h"
-#include "backends/link/link.h"
+#include "backends/link/greeting.h"
 #include "proxy/relay/join.h"
+#include "proxy/relay/pick.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
 
+// The values of Pending::shape that the relay knows. A dialect's own values begin at kOwnShapes.
+inline constexpr uint8_t kAsIs = 0;
+inline constexpr uint8_t kSilent = 1;  ///< the client wants no reply
+inline constexpr uint8_t kRepeat = 2;  ///< Dialect::repeat() sees the reply first
+inline constexpr uint8_t kOwnShapes = 3;
+
 class Dialect {
  public:
+  using Session = session::Session;
+
   virtual ~Dialect() = default;
 
-  /// Frames and dispatches one command. Returns how many bytes are done with; 0: more are needed,
-  /// or the session has to wait.
-  virtual size_t step(session::Session& session, const char* begin, const char* end) = 0;
+  // --- sessions ---
 
-  /// A part of a large command (session.large).
+  /// Prepares a new session, and logs it in as the default user if that user needs no password.
+  virtual void begin(Session& session) = 0;
+  /// Returns false if the session must be closed: its user was deleted, or lost a channel that the
+  /// session is subscribed to. Applies a changed user list.
+  virtual bool renew_user(Session&) { return true; }
+  /// Drops the dialect's state for a session that is being freed.
+  virtual void forget(Session&) {}
+
+  // --- commands ---
+
+  /// Returns the number of bytes consumed; 0 if more bytes are needed or the session has to wait.
+  /// Frames and dispatches one command.
+  virtual size_t step(Session& session, const char* begin, const char* end) = 0;
+  /// Continues a command that has several steps (Session::has_steps()), after Clients::schedule().
+  virtual void next_step(Session&) {}
+
+  /// The result of scanning further bytes of a large command.
   struct LargePart {
-    size_t consumed = 0;       ///< bytes that belong to it
-    size_t passed_on = 0;      ///< those of them, in front, that go where the command goes
-    std::string_view tail{};   ///< with `done`: bytes to go there behind them
+    size_t consumed = 0;       ///< bytes that belong to the command
+    size_t passed_on = 0;      ///< the first so many consumed bytes are forwarded or collected
+    std::string_view tail{};   ///< with `done`: extra bytes to forward behind the command
     bool done = false;         ///< the command ends here
-    bool broken = false;       ///< framing is lost
-    std::string_view error{};  ///< with `broken`, if not empty: the reply that says so
+    bool broken = false;       ///< the bytes break the protocol
+    std::string_view error{};  ///< with `broken`: the client's reply, or empty
   };
-  virtual LargePart feed_large(session::Session& session, const char* begin, const char* end) = 0;
-  /// A large command that had to be seen whole is here (session.large). False: it has to wait.
-  virtual bool step_held(session::Session& session) = 0;
-  /// It had to be held, and is larger than max_split: the error for it.
-  virtual void refuse_held(session::Session& session) = 0;
+  /// Scans further bytes of session.large.
+  virtual LargePart feed_large(Session& session, const char* begin, const char* end) = 0;
+  /// Returns false if the command has to wait. Dispatches a large command that was collected whole.
+  virtual bool step_held(Session& session) = 0;
+  /// Sends the error for a collected command that exceeds max_split.
+  virtual void refuse_held(Session& session) = 0;
 
-  /// The first piece of a reply whose shape is none of the relay's own: may be changed in place.
-  /// False: the client is not to see the reply.
+  // --- replies ---
+
+  /// Returns false if the client must not see the reply. May change the first piece of a reply
+  /// whose request has a shape of the dialect.
   virtual bool shape(const link::Pending&, char* /*bytes*/, size_t /*size*/) { return true; }
-  /// The reply to a request of shape kRepeat: asks again, if it must be, in place of this reply.
-  virtual bool repeat(session::Session&, link::Link&, const link::Pending&, std::string_view) {
+  /// Returns true if the dialect has replaced the reply to a request of shape kRepeat, for example
+  /// by sending the request again.
+  virtual bool repeat(Session&, link::Link&, const link::Pending&, std::string_view /*reply*/) {
     return false;
   }
-  /// The error for a request that ended without a reply.
+  /// Appends the client's error for a request that ended without a reply.
   virtual void append_end(std::string& out, const link::Backend& backend,
                           const link::Pending& pending, RequestEnd end) = 0;
-  /// The one reply of a split command.
-  virtual void render_join(const session::Session& session, const Join& join,
-                           base::ByteChain& out) = 0;
+  /// Renders the reply of a split command from its fragments.
+  virtual void render_join(const Session& session, const Join& join, base::ByteChain& out) = 0;
 
-  /// The answer to a question of Relay::ask(); the session may be gone.
-  virtual void on_answer(session::Session* session, link::Backend& backend,
-                         const link::Pending& question, std::string_view answer) = 0;
-  virtual void on_no_answer(session::Session& session, link::Backend& backend,
-                            const link::Pending& question) = 0;
-  /// The connection that the session kept for a state of its own is lost, and the state with it.
-  virtual void on_pin_lost(session::Session&) {}
-  /// The session is gone.
-  virtual void forget(session::Session& session) = 0;
+  // --- links ---
+
+  /// Returns the handshake for a new connection.
+  virtual link::Greeting greeting(const link::Link& link, const link::Credentials& credentials) = 0;
+  /// Returns the meaning of one reply to the handshake.
+  virtual link::GreetingVerdict judge_greeting(const link::Link& link, std::string_view reply) = 0;
+  /// Replaces Links::pick() for a session with CLIENT TRACKING, which has its own links.
+  virtual Pick pick_tracked(Session&, link::Backend&, link::Link*&) { return Pick::kUnavailable; }
+  /// The session's pinned link is lost, and the session's state on the server is lost too.
+  virtual void on_pin_lost(Session&) {}
+
+  // --- blocked sessions (Wait::kBlocked) ---
+
+  /// Handles a client that has ended its input. As on a server, its blocking command is answered if
+  /// the command need not wait, and the session is closed otherwise.
+  virtual void stop_waiting(Session&) {}
+  /// Ends the blocking command with an error, because the proxy is shutting down.
+  virtual void unblock_for_shutdown(Session&) {}
+
+  // --- pools that follow their servers' redirections ---
+
+  /// Returns true if the error was a redirection and the link's oldest request is finished.
+  virtual bool redirect(link::Link&, const link::ReplyPiece& /*error*/) { return false; }
+  /// Returns the first key of a forwarded request, if the request has a key.
+  virtual std::optional<std::string> first_key_of(std::string_view /*request*/) const {
+    return std::nullopt;
+  }
+  /// Returns the time by which a blocking request is answered if it is sent now, or kNever.
+  virtual base::Instant blocking_deadline(std::string_view /*request*/) const {
+    return base::kNever;
+  }
+};
+
+/// The dialect of each protocol.
+class Dialects {
+ public:
+  Dialects() = default;
+  Dialects(Dialect& resp, Dialect& memcached_text, Dialect& memcached_binary)
+      : by_flavor_{&resp, &resp, &memcached_text, &memcached_binary} {}
+
+  Dialect& of(link::Flavor flavor) const { return *by_flavor_[static_cast<size_t>(flavor)]; }
+  Dialect& of(const session::Session& session) const { return of(session.flavor); }
+
+ private:
+  std::array<Dialect*, 4> by_flavor_{};  // in the order of link::Flavor
 };
 
 }  // namespace quorate::relay

@@ -3,7 +3,6 @@
 #include <string>
 
 #include "consensus/cluster/hash.h"
-#include "proxy/relay/relay.h"
 
 namespace quorate::relay {
 
@@ -17,7 +16,7 @@ constexpr base::Duration kHostDelay = std::chrono::milliseconds(100);
 
 // All unknown names count as one. The log never shows them: one may be a misplaced password.
 std::string_view Logins::known_name(const Session& session, std::string_view user) const {
-  const auto& users = relay_.pool(session.pool).plan->users;
+  const auto& users = pools_[session.pool].plan->users;
   const bool is_known = user == "default" || (users != nullptr && users->find(user) != nullptr);
   return is_known ? user : "(unknown)";
 }
@@ -35,37 +34,37 @@ bool Logins::must_wait(Session& session, std::string_view user) {
   if (session.has_waited_to_log_in) return false;
   const bool has_failed_often = session.failed_logins >= kFreeFailures;
   if (!has_failed_often &&
-      !relay_.facts().login_failures.is_guessing(source_of(session, user), relay_.now())) {
+      !facts_.login_failures.is_guessing(source_of(session, user), turn_.now())) {
     return false;
   }
-  const base::Instant due = relay_.now() + (has_failed_often ? kConnectionDelay : kHostDelay);
+  const base::Instant due = turn_.now() + (has_failed_often ? kConnectionDelay : kHostDelay);
   waiting_.emplace(due, session.id);
-  relay_.wake_at(due);
+  turn_.wake_at(due);
   session.wait = Wait::kLogin;
   return true;
 }
 
 void Logins::on_failure(Session& session, std::string_view user) {
-  PoolRuntime& pool = relay_.pool(session.pool);
+  PoolRuntime& pool = pools_[session.pool];
   ++pool.counters.auth_failures;
   session.has_waited_to_log_in = false;
   if (session.failed_logins < kFreeFailures) ++session.failed_logins;
-  relay_.facts().login_failures.add(source_of(session, user),
-                                    {.pool = pool.plan->name,
-                                     .client = session.peer.text(session.local_address()),
-                                     .user = std::string(known_name(session, user))},
-                                    relay_.now());
+  facts_.login_failures.add(source_of(session, user),
+                            {.pool = pool.plan->name,
+                             .client = session.peer.text(session.local_address()),
+                             .user = std::string(known_name(session, user))},
+                            turn_.now());
 }
 
 void Logins::on_time() {
-  while (!waiting_.empty() && waiting_.begin()->first <= relay_.now()) {
-    Session* session = relay_.find_session(waiting_.begin()->second);
+  while (!waiting_.empty() && waiting_.begin()->first <= turn_.now()) {
+    Session* session = clients_.find(waiting_.begin()->second);
     waiting_.erase(waiting_.begin());
     if (session == nullptr || session->dead || session->wait != Wait::kLogin) continue;
     session->has_waited_to_log_in = true;
-    relay_.make_runnable(*session);
+    clients_.resume(*session);
   }
-  if (!waiting_.empty()) relay_.wake_at(waiting_.begin()->first);
+  if (!waiting_.empty()) turn_.wake_at(waiting_.begin()->first);
 }
 
 }  // namespace quorate::relay

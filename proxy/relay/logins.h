@@ -13,28 +13,33 @@
 #include <map>
 #include <string_view>
 
-#include "proxy/session/session.h"
+#include "proxy/relay/clients.h"
+#include "proxy/relay/pools.h"
+#include "proxy/relay/process_facts.h"
+#include "proxy/relay/turn.h"
 
 namespace quorate::relay {
 
-class Relay;
-
 class Logins {
  public:
-  explicit Logins(Relay& relay) : relay_(relay) {}
+  Logins(ProcessFacts& facts, Turn& turn, Pools& pools, Clients& clients)
+      : facts_(facts), turn_(turn), pools_(pools), clients_(clients) {}
 
   /// Returns true if the session has to wait before its password for `user` is checked. The command
   /// is then dispatched again.
-  bool must_wait(session::Session& session, std::string_view user);
+  bool must_wait(Session& session, std::string_view user);
   /// Counts a wrong password.
-  void on_failure(session::Session& session, std::string_view user);
+  void on_failure(Session& session, std::string_view user);
   void on_time();
 
  private:
-  std::string_view known_name(const session::Session& session, std::string_view user) const;
-  uint64_t source_of(const session::Session& session, std::string_view user) const;
+  std::string_view known_name(const Session& session, std::string_view user) const;
+  uint64_t source_of(const Session& session, std::string_view user) const;
 
-  Relay& relay_;
+  ProcessFacts& facts_;
+  Turn& turn_;
+  Pools& pools_;
+  Clients& clients_;
   std::multimap<base::Instant, base::SlabId> waiting_;  // no entry stays longer than a second
 };
 

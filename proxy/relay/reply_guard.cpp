@@ -4,102 +4,23 @@
 
 #include "backends/wire/memcached_match.h"
 #include "consensus/base/release.h"
-#include "proxy/relay/relay.h"
 
 namespace quorate::relay {
 
 using link::Fence;
-using link::FenceForm;
 using link::FencePurpose;
 using link::Link;
 
 namespace {
 
-/// Timers fire late, and 100 ms are promised.
-constexpr std::chrono::milliseconds kFenceInterval{90};
 /// A client can provoke a mismatch that closes nobody with every command; the log gets fewer.
 constexpr std::chrono::seconds kMismatchLogInterval{1};
 /// A server that has refused ECHO is expected to refuse it for so long.
 constexpr std::chrono::seconds kRefusalMemory{60};
 
-bool has_unfenced_requests(const Link& link) { return link.pushed() != link.fences.last_position; }
-
 }  // namespace
 
-// --- sending fences ---
-
-FenceForm ReplyGuard::form_for(const Link& link, FencePurpose purpose) const {
-  if (link.speaks_resp()) {
-    const link::Backend& backend = relay_.backend_of(link);
-    // A refusal of such a fence closes the link, which may have its next client by then.
-    const bool is_at_risk = purpose == FencePurpose::kHandover && link.fences.ran_unknown &&
-                            relay_.now() < backend.may_refuse_echo_until;
-    return backend.refuses_echo || is_at_risk ? FenceForm::kUnknownCommand : FenceForm::kEcho;
-  }
-  if (link.flavor() == link::Flavor::kMemcachedBinary) return FenceForm::kNoop;
-  return purpose == FencePurpose::kCommand ? FenceForm::kManyVersions : FenceForm::kVersion;
-}
-
-Fence& ReplyGuard::queue_fence(Link& link, FencePurpose purpose, FenceForm form) {
-  if (relay_.through_.link == &link) relay_.settle_through();
-  Fence& fence = link.fences.in_flight.push_back(
-      {.begin = link.requests().end(), .position = link.pushed(), .purpose = purpose});
-  fence.choose(form, random_.next());
-  scratch_.clear();
-  fence.append_request(scratch_);
-  link.requests().append(relay_.chunks(), scratch_);
-  fence.end = link.requests().end();
-  link.fences.last_position = fence.position;
-  return fence;
-}
-
-void ReplyGuard::add_fence(Link& link, FencePurpose purpose) {
-  if (!has_unfenced_requests(link)) return;
-  if (purpose == FencePurpose::kCommand) link.pendings().back().needs_fences = true;
-  if (link.is_lent()) {
-    link.fences.ran_unknown = true;
-    return;
-  }
-  const uint32_t requests = link.pushed() - link.fences.last_position;
-  Fence& fence = queue_fence(link, purpose, form_for(link, purpose));
-  if (purpose != FencePurpose::kCheck) fence.held = requests;
-  relay_.attend(link);
-}
-
-void ReplyGuard::on_given_back(Link& lent) {
-  if (!has_unfenced_requests(lent)) return;
-  Fence& fence =
-      queue_fence(lent, FencePurpose::kHandover, form_for(lent, FencePurpose::kHandover));
-  fence.client = lent.owner;
-  fence.follows_unknown = std::exchange(lent.fences.ran_unknown, false);
-  if (fence.follows_unknown) return relay_.attend(lent);
-  start_interval();
-}
-
-void ReplyGuard::start_interval_for(const Link& link) {
-  if (link.kind() == link::LinkKind::kMain && has_unfenced_requests(link)) start_interval();
-}
-
-void ReplyGuard::start_interval() {
-  if (std::exchange(is_timed_, true)) return;
-  due_ = relay_.now() + kFenceInterval;
-  relay_.wake_at(due_);
-}
-
-void ReplyGuard::on_time() {
-  if (!is_timed_) return;
-  if (relay_.now() < due_) return relay_.wake_at(due_);
-  is_timed_ = false;
-  base::release(released_);
-  for (const auto& backend : relay_.backends_) {
-    if (backend == nullptr) continue;
-    backend->for_each_link([this](Link& link) {
-      if (link.state() < link::LinkState::kReady) return;
-      if (link.kind() == link::LinkKind::kMain) add_fence(link, FencePurpose::kCheck);
-      if (link.unsent() > 0) relay_.attend(link);
-    });
-  }
-}
+void ReplyGuard::free_released() { base::release(released_); }
 
 // --- checking replies ---
 
@@ -138,10 +59,10 @@ ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiec
   const auto refusal =
       piece.whole() ? link::fence_refusal(piece.view()) : link::FenceRefusal::kNone;
   if (refusal != link::FenceRefusal::kNone) {
-    if (refusal == link::FenceRefusal::kForGood) relay_.backend_of(link).refuses_echo = true;
-    relay_.backend_of(link).may_refuse_echo_until = relay_.now() + kRefusalMemory;
+    if (refusal == link::FenceRefusal::kForGood) backends_.of(link).refuses_echo = true;
+    backends_.of(link).may_refuse_echo_until = turn_.now() + kRefusalMemory;
     if (fence.follows_unknown) {  // the last client may have made this error itself
-      relay_.give_up(link);
+      losses_.give_up(link);
       return Outcome::kClosed;
     }
     link.pop_fence();  // it proves nothing: the answered clients stay noted
@@ -159,7 +80,7 @@ ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiec
 }
 
 bool ReplyGuard::accepts_memcached(Link& link, link::ReplyPiece& piece) {
-  const std::string_view request = link.front_request(relay_.chunks(), scratch_);
+  const std::string_view request = link.front_request(chunks_, scratch_);
   // Only a lent link gives up the bytes of its requests, for an upload.
   if (link.flavor() == link::Flavor::kMemcachedBinary) {
     return request.empty() || wire::binary_reply_matches(request, piece.view());
@@ -191,30 +112,30 @@ void ReplyGuard::close_out_of_step(Link& link, std::string_view why) {
   report(link, why, closed);
   // A client may have provoked this, and must not be able to take the backend from the others.
   // A server that talks before any request is at fault, and gets a pause before the next attempt.
-  relay_.drop_link(link, link.requests().end() == 0 ? LinkLoss::kProtocol : LinkLoss::kUnwanted);
+  losses_.drop(link, link.requests().end() == 0 ? LinkLoss::kProtocol : LinkLoss::kUnwanted);
 }
 
 /// Returns how many clients were closed: 0 if this one is gone already.
 uint32_t ReplyGuard::close_client(base::SlabId id) {
-  Session* session = relay_.find_live(id);
+  Session* session = clients_.find_live(id);
   if (session == nullptr) return 0;
-  relay_.kill(*session);
+  clients_.kill(*session);
   return 1;
 }
 
 void ReplyGuard::report(const Link& link, std::string_view why, uint32_t closed_clients) {
-  link::Backend& backend = relay_.backend_of(link);
+  link::Backend& backend = backends_.of(link);
   ++backend.counters.reply_mismatches;
-  if (closed_clients == 0 && relay_.now() < backend.next_mismatch_log) return;
-  if (relay_.events().size() >= Relay::kKeptEvents) return;
-  backend.next_mismatch_log = relay_.now() + kMismatchLogInterval;
+  if (closed_clients == 0 && turn_.now() < backend.next_mismatch_log) return;
+  if (!turn_.has_room_for_event()) return;
+  backend.next_mismatch_log = turn_.now() + kMismatchLogInterval;
   LinkEvent event{};
   event.backend = link.backend();
   event.kind = LinkEvent::Kind::kMismatch;
   event.loss = LinkLoss::kUnwanted;
   event.mismatch = why;
   event.closed_clients = closed_clients;
-  relay_.events().push_back(std::move(event));
+  turn_.events.push_back(std::move(event));
 }
 
 }  // namespace quorate::relay

@@ -10,7 +10,7 @@
 //   idle by then. A wrong fence, type, key or opaque, or a reply that nobody waits for, closes the
 //   link and the clients that were answered on it since the last right fence.
 //
-// Pure. Called by the relay and its dialects.
+// Fences (fences.h) sends the fences. LinkReader calls this class for every reply.
 #pragma once
 
 #include <cstdint>
@@ -19,48 +19,31 @@
 
 #include "backends/link/link.h"
 #include "backends/wire/known_forms.h"
-#include "consensus/base/random.h"
-#include "consensus/base/time.h"
+#include "consensus/base/byte_chain.h"
+#include "proxy/relay/backends.h"
+#include "proxy/relay/clients.h"
+#include "proxy/relay/delivery.h"
+#include "proxy/relay/fences.h"
+#include "proxy/relay/joins.h"
+#include "proxy/relay/links.h"
+#include "proxy/relay/losses.h"
+#include "proxy/relay/turn.h"
 
 namespace quorate::relay {
 
-class Relay;
-
 class ReplyGuard {
  public:
-  ReplyGuard(Relay& relay, uint64_t seed) : relay_(relay), random_(seed) {}
-
-  /// Puts the requests that are queued on `link` during its life between fences, if `is_needed`.
-  /// A lent link gets no fences, as it has only one client.
-  class Fenced {
-   public:
-    Fenced(ReplyGuard& guard, link::Link& link, bool is_needed)
-        : guard_(guard), link_(is_needed ? &link : nullptr) {
-      if (link_ != nullptr) guard_.add_fence(*link_, link::FencePurpose::kCheck);
-    }
-    ~Fenced() {
-      if (link_ != nullptr) guard_.add_fence(*link_, link::FencePurpose::kCommand);
-    }
-    Fenced(const Fenced&) = delete;
-    Fenced& operator=(const Fenced&) = delete;
-
-   private:
-    ReplyGuard& guard_;
-    link::Link* link_;
-  };
-
-  /// Queues a fence behind the requests of a shared link, unless one is there. kCommand and kBatch
-  /// hold the replies to all requests since the last fence.
-  void add_fence(link::Link& link, link::FencePurpose purpose);
-  /// The owner of `lent` gives it back. The fence leaves with the next client's first request, or
-  /// when the interval is over.
-  void on_given_back(link::Link& lent);
-
-  void on_sent(const link::Link& link) {
-    if (!is_timed_) [[unlikely]]
-      start_interval_for(link);
-  }
-  void on_time();
+  ReplyGuard(base::ChunkPool& chunks, Turn& turn, Backends& backends, Clients& clients,
+             Fences& fences, Joins& joins, Links& links, Losses& losses, Delivery& delivery)
+      : chunks_(chunks),
+        turn_(turn),
+        backends_(backends),
+        clients_(clients),
+        fences_(fences),
+        joins_(joins),
+        links_(links),
+        losses_(losses),
+        delivery_(delivery) {}
 
   /// Link::next_piece() for a link with fences in flight: takes their replies out, and holds what
   /// waits for them. Returns kBroken also if it has closed the link.
@@ -73,21 +56,14 @@ class ReplyGuard {
     const wire::ReplyTypes type = wire::kReplyTypeOf[static_cast<unsigned char>(*piece.bytes)];
     return (type & link.pendings().front().wrong_types) == 0 || !piece.first;
   }
-  /// The session `client`, which must exist, gets a reply that came on `link`.
-  [[gnu::always_inline]] static void note_answered(link::Link& link, base::SlabId client) {
-    if (!link.fences.answered.contains(client) && !link.is_lent()) [[unlikely]]
-      link.fences.answered.add(client);
-  }
   /// Closes the link, and the clients that may have got wrong replies on it. `why` is for the log.
   void close_out_of_step(link::Link& link, std::string_view why);
+  /// Frees the bytes that were held and have been delivered. REQUIRES: no link is being read.
+  void free_released();
 
  private:
   enum class Outcome : uint8_t { kGoOn, kWait, kClosed };
 
-  link::Fence& queue_fence(link::Link& link, link::FencePurpose purpose, link::FenceForm form);
-  link::FenceForm form_for(const link::Link& link, link::FencePurpose purpose) const;
-  void start_interval_for(const link::Link& link);
-  void start_interval();
   bool accepts_memcached(link::Link& link, link::ReplyPiece& piece);
   Outcome on_fence_reply(link::Link& link, const link::ReplyPiece& piece);
   uint32_t close_client(base::SlabId id);
@@ -104,10 +80,15 @@ class ReplyGuard {
   void note_large_reply(const link::Link& link, size_t size);
   Outcome limit_held(link::Link& link, link::HeldReplies& held);
 
-  Relay& relay_;
-  base::Random random_;
-  bool is_timed_ = false;  // an interval runs, until due_
-  base::Instant due_{};
+  base::ChunkPool& chunks_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Fences& fences_;
+  Joins& joins_;
+  Links& links_;
+  Losses& losses_;
+  Delivery& delivery_;
   std::string scratch_;
   std::string released_;  // bytes that were held, while a link reads them
 };

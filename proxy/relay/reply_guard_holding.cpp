@@ -8,7 +8,6 @@
 #include <cstring>
 #include <utility>
 
-#include "proxy/relay/relay.h"
 #include "proxy/relay/reply_guard.h"
 
 namespace quorate::relay {
@@ -80,7 +79,7 @@ bool may_lack_fence(HeldReplies& held, uint32_t expected) {
 size_t ReplyGuard::find_reply(const Link& link, const Fence& fence, std::string_view bytes,
                               size_t searched) {
   scratch_.clear();
-  fence.append_mark(relay_.backend_of(link).server_version, scratch_);
+  fence.append_mark(backends_.of(link).server_version, scratch_);
   const size_t from = searched - std::min(searched, scratch_.size());
   const void* mark =
       memmem(bytes.data() + from, bytes.size() - from, scratch_.data(), scratch_.size());
@@ -97,7 +96,7 @@ ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
   if (!link.fences.held) {  // most often the fence comes in the same read, and nothing is copied
     const size_t size = find_reply(link, fence, unread, 0);
     if (size != kNoFenceReply) return release(link, size, false);
-    link.fences.held.emplace().since = relay_.now();
+    link.fences.held.emplace().since = turn_.now();
   }
   HeldReplies& held = *link.fences.held;
   const size_t searched = held.bytes.size();
@@ -112,15 +111,15 @@ ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
     const size_t size = find_reply(link, *held.probe, held.bytes, searched);
     if (size != kNoFenceReply) return release_up_to_probe(link, held, *held.probe, size);
   } else if (link.speaks_resp() && may_lack_fence(held, fence.held)) {
-    held.probe = queue_fence(link, FencePurpose::kCheck, link::FenceForm::kUnknownCommand);
-    relay_.attend(link);
+    held.probe = fences_.queue(link, FencePurpose::kCheck, link::FenceForm::kUnknownCommand);
+    turn_.attend(link);
   }
   const bool may_be_one_reply = link.speaks_resp() && !held.probe;
-  if (relay_.now() - held.since > (may_be_one_reply ? kLongestReply : kLongestDoubt)) {
+  if (turn_.now() - held.since > (may_be_one_reply ? kLongestReply : kLongestDoubt)) {
     close_out_of_step(link, "a fence was not answered");
     return Outcome::kClosed;
   }
-  if (held.is_cut || held.bytes.size() > limits::kReadBytes) link.note_progress(relay_.now());
+  if (held.is_cut || held.bytes.size() > limits::kReadBytes) link.note_progress(turn_.now());
   return limit_held(link, held);
 }
 
@@ -129,8 +128,8 @@ void ReplyGuard::read_held_again(Link& link, HeldReplies& held) {
   released_ = std::move(held.bytes);
   link.fences.held.reset();
   link.read_from(released_);
-  relay_.may_borrow_ = false;
-  start_interval();  // its end frees them
+  turn_.allow_borrowing(false);
+  fences_.start_interval();  // its end frees them
 }
 
 /// The reply to the first fence begins behind `size` unread bytes.
@@ -147,9 +146,9 @@ ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
     const link::Pending pending = link.pendings().front();
     link.pendings().front().kind = link::PendingKind::kDiscard;
     if (pending.kind != link::PendingKind::kDiscard) {
-      relay_.end_request(relay_.backend_of(link), pending, RequestEnd::kUnknown);
+      losses_.end_request(backends_.of(link), pending, RequestEnd::kUnknown);
     }
-    relay_.finish_pending(link);
+    delivery_.finish_request(link);
     if (link.opening() != opening || link.state() == link::LinkState::kClosed) {
       return Outcome::kClosed;
     }
@@ -166,7 +165,7 @@ ReplyGuard::Outcome ReplyGuard::release_up_to_probe(Link& link, HeldReplies& hel
   for (uint32_t i = 0; fences[i].begin != probe.begin; ++i, ++count) fences[i].held = 0;
   const std::string_view bytes = std::string_view(held.bytes).substr(0, size);
   if (held.is_cut || !are_replies(link.flavor(), bytes, count)) {
-    relay_.backend_of(link).refuses_echo = true;  // the next connection then needs no probe
+    backends_.of(link).refuses_echo = true;  // the next connection then needs no probe
     close_out_of_step(link, "a fence was not answered");
     return Outcome::kClosed;
   }
@@ -177,10 +176,8 @@ ReplyGuard::Outcome ReplyGuard::release_up_to_probe(Link& link, HeldReplies& hel
 /// The relay gets a held reply in one piece, and would not learn that its client reads large
 /// values.
 void ReplyGuard::note_large_reply(const Link& link, size_t size) {
-  Session* session = relay_.session_of(link.pendings().front());
-  if (session == nullptr) return;
-  session->bulky = Relay::kBulkyFor;
-  relay_.note_large_value(*session, size);
+  Session* session = joins_.session_of(link.pendings().front());
+  if (session != nullptr) delivery_.note_large_reply(*session, size);
 }
 
 /// A large reply is treated as on any shared link: a read is asked again on a side link, and
@@ -196,16 +193,16 @@ ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
   if (!held.is_cut) {
     if (held.bytes.size() <= limits::kHeldReplyBytes) return Outcome::kWait;
     link::Pending& pending = link.pendings().front();
-    Session* session = relay_.session_of(pending);
+    Session* session = joins_.session_of(pending);
     const bool may_go_aside = session != nullptr && link.speaks_resp() && !held.probe &&
-                              pending.kind == link::PendingKind::kReply;
+                              pending.kind == link::PendingKind::kClient;
     note_large_reply(link, held.bytes.size());
-    if (may_go_aside && relay_.ask_again_aside(link, pending, *session)) {
+    if (may_go_aside && links_.retry_on_side(link, pending, *session)) {
       pending.kind = link::PendingKind::kDiscard;
-    } else if (held.bytes.size() <= relay_.pool_of(link).plan->limits.max_client_output) {
+    } else if (held.bytes.size() <= backends_.pool_of(link).plan->limits.max_client_output) {
       return Outcome::kWait;
     } else if (session != nullptr) {
-      relay_.cut_off(*session);
+      clients_.cut_off(*session);
     }
     held.is_cut = true;
   }

@@ -133,7 +133,7 @@ struct Detours {
   bool skip_next_reply = false;  ///< CLIENT REPLY SKIP
   bool has_lent = false;         ///< connections are lent to the session
   uint8_t bulky = 0;             ///< > 0: recent replies were large; prefer a side connection
-  bool unsettled = false;        ///< keys have moved; the commands in flight must finish first
+  bool keeps_order = false;      ///< keys have moved; the commands in flight must finish first
   uint16_t deferred = 0;         ///< requests that wait for a retry
 
   bool any_detour() const { return std::bit_cast<uint64_t>(*this) != 0; }

@@ -69,7 +69,12 @@ struct Tracking {
   std::deque<Invalidation> waiting;
   size_t waiting_bytes = 0;
   std::unique_ptr<Change> change;
-  std::string refusal;  ///< the error for the current command, without its "-"
+  std::string
+      refusal;  /// Records that `link` has brought a reply, or a part of a reply, for `slot`.
+  void note_reply(const link::Link& link, uint32_t slot) {
+    if (Source* source = find(link)) source->last_slot = slot;
+  }
+  ///< the error for the current command, without its "-"
 
   Source* find(const link::Link& link) {
     for (Source& source : sources) {

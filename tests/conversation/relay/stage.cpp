@@ -240,7 +240,7 @@ bool Stage::speak(std::string_view who, std::string_view text, bool raw) {
         const auto& fences = socket->link->fences.in_flight;
         const auto index = static_cast<uint32_t>(size_of(part.substr(6)) - 1);
         if (index >= fences.size()) return false;
-        bytes += reply_to(fences[index], loop_->relay().backend(socket->backend)->server_version);
+        bytes += reply_to(fences[index], loop_->core().backends[socket->backend].server_version);
         continue;
       }
       if (part.starts_with("bin ")) part.remove_prefix(4);
@@ -341,7 +341,7 @@ void Stage::pump() {
       busy = true;
       loop_->flush();
     }
-    busy = busy || !loop_->relay().links_to_open().empty();
+    busy = busy || !loop_->core().turn.links_to_open.empty();
   }
   loop_->flush();
   answer_dials();
@@ -370,7 +370,7 @@ std::string Stage::name_for(const Socket& socket) const {
     }
   }
   for (uint32_t place = 1; place < settings_.limits.connections; ++place) {
-    if (&loop_->relay().backend(socket.backend)->main_link(link.flavor(), place) == &link) {
+    if (&loop_->core().backends[socket.backend].main_link(link.flavor(), place) == &link) {
       base += ":" + std::to_string(place + 1);
       break;
     }
@@ -389,7 +389,7 @@ void Stage::answer_dials() {
       loop_->refused(dial);
       loop_->flush();
     } else if (welcome == Welcome::kHangs) {
-      if (loop_->relay().find_opening(dial.backend, dial.opening) != nullptr) {
+      if (loop_->core().backends.find_opening(dial.backend, dial.opening) != nullptr) {
         waiting_.push_back(dial);
       }
     } else if (Socket* socket = loop_->connected(dial)) {
@@ -402,7 +402,7 @@ void Stage::answer_dials() {
     }
   }
   // A refusal may have led to the next attempt.
-  if (!loop_->relay().links_to_open().empty()) loop_->flush();
+  if (!loop_->core().turn.links_to_open.empty()) loop_->flush();
 }
 
 void Stage::answer_greetings() {
@@ -421,13 +421,13 @@ void Stage::answer_fences() {
   if (shows_fences_) return;
   // The fence behind a client of a lent link is sent at once, so that no case has to wait for it.
   loop_->for_each_socket([&](Socket& socket) {
-    if (socket.link != nullptr && socket.link->unsent() > 0) loop_->relay().attend(*socket.link);
+    if (socket.link != nullptr && socket.link->unsent() > 0)
+      loop_->core().turn.attend(*socket.link);
   });
   loop_->flush();
   loop_->for_each_socket([&](Socket& socket) {
     if (socket.link == nullptr) return;
-    fences_[socket.number].take_from(socket,
-                                     loop_->relay().backend(socket.backend)->server_version);
+    fences_[socket.number].take_from(socket, loop_->core().backends[socket.backend].server_version);
   });
 }
 
@@ -443,7 +443,7 @@ void Stage::collect() {
   for (Socket* socket : sockets) {
     Seen& seen = seen_.at(socket->number);
     if (socket->is_client && socket->open) {
-      if (const auto* session = loop_->relay().find_session(socket->session)) {
+      if (const auto* session = loop_->core().clients.find(socket->session)) {
         seen.flavor = session->flavor;
       }
     }
@@ -467,15 +467,15 @@ void Stage::show() {
     say(std::move(name));
   };
   auto& relay = loop_->relay();
-  const auto& pool = relay.pool(0).counters;
+  const auto& pool = relay.core().pools[0].counters;
   line_of("pool", {{"clients", pool.clients},
                    {"blocked", pool.blocked},
                    {"commands", pool.commands},
                    {"own_errors", pool.own_errors},
                    {"cut_off", pool.clients_cut_off}});
   for (uint32_t id = 0; id < 26; ++id) {
-    if (relay.backend(id) == nullptr) continue;
-    const auto& backend = *relay.backend(id);
+    if (relay.core().backends.find(id) == nullptr) continue;
+    const auto& backend = *relay.core().backends.find(id);
     const auto& c = backend.counters;
     std::string name(1, static_cast<char>('A' + id));
     if (backend.down()) name += " down";
@@ -494,8 +494,8 @@ void Stage::show() {
                               {"in_flight", c.in_flight},
                               {"connected", c.connected}});
   }
-  if (relay.chunks().bytes_in_use() != 0) {
-    say("chunks " + std::to_string(relay.chunks().bytes_in_use()) + " bytes");
+  if (relay.core().chunks.bytes_in_use() != 0) {
+    say("chunks " + std::to_string(relay.core().chunks.bytes_in_use()) + " bytes");
   }
 }
 

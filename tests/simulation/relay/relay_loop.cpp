@@ -40,14 +40,15 @@ std::vector<Socket::Span> spans_of(const link::Link& link, size_t most) {
 
 }  // namespace
 
-RelayLoop::RelayLoop(uint64_t seed, std::shared_ptr<const relay::ServingPlan> plan) {
+RelayLoop::RelayLoop(uint64_t seed, std::shared_ptr<const relay::ServingPlan> plan)
+    : relay_(0, seed, facts_) {
   facts_.version = "0.0.0";
   facts_.run_id = std::string(40, 'f');
   facts_.os = "none";
   facts_.process_id = 1;
-  relay_ = std::make_unique<relay::Relay>(0, seed, facts_);
-  relay_->set_wall_time(std::chrono::seconds(1'700'000'000));
-  relay_->adopt(std::move(plan), now_);
+  relay_.set_dialects({redis_, memcached_text_, memcached_binary_});
+  core_.turn.set_wall_time(std::chrono::seconds(1'700'000'000));
+  relay_.adopt(std::move(plan), now_);
   flush();
 }
 
@@ -56,12 +57,11 @@ RelayLoop::~RelayLoop() = default;
 void RelayLoop::advance_to(base::Instant now) {
   ASSERT(now >= now_);
   // The worker's timer counts whole milliseconds, and at least one.
-  while (relay_->next_deadline() <= now) {
-    const auto due = std::max(relay_->next_deadline(), now_) + std::chrono::milliseconds(1);
+  while (core_.turn.next_deadline() <= now) {
+    const auto due = std::max(core_.turn.next_deadline(), now_) + std::chrono::milliseconds(1);
     if (due > now) break;
     now_ = due;
-    relay_->set_wall_time(relay_->wall_time());
-    relay_->on_time(now_);
+    relay_.on_time(now_);
     flush();
   }
   now_ = now;
@@ -85,7 +85,7 @@ void RelayLoop::forget(Socket& socket) {
 
 Socket& RelayLoop::accept(uint32_t pool) {
   Socket& socket = add_socket();
-  Session& session = relay_->open_session(pool, ++last_client_id_, now_);
+  Session& session = relay_.open_session(pool, ++last_client_id_, now_);
   socket.is_client = true;
   socket.session = session.id;
   socket.reading = true;
@@ -94,21 +94,21 @@ Socket& RelayLoop::accept(uint32_t pool) {
 }
 
 Socket* RelayLoop::connected(const Dial& dial) {
-  link::Link* link = relay_->find_opening(dial.backend, dial.opening);
+  link::Link* link = core_.backends.find_opening(dial.backend, dial.opening);
   if (link == nullptr) return nullptr;
   Socket& socket = add_socket();
   socket.link = link;
   socket.backend = dial.backend;
   socket.opening = dial.opening;
   link->io = &socket;
-  relay_->on_link_connected(*link, now_);
+  relay_.on_link_connected(*link, now_);
   socket.reading = true;
   return &socket;
 }
 
 void RelayLoop::refused(const Dial& dial) {
-  link::Link* link = relay_->find_opening(dial.backend, dial.opening);
-  if (link != nullptr) relay_->on_link_closed(*link, LinkLoss::kRefused, now_);
+  link::Link* link = core_.backends.find_opening(dial.backend, dial.opening);
+  if (link != nullptr) relay_.on_link_closed(*link, LinkLoss::kRefused, now_);
 }
 
 // --- reading ---
@@ -126,18 +126,18 @@ bool RelayLoop::read(Socket& socket, size_t at_most) {
   if (!socket.is_client) {
     lose_link(socket, LinkLoss::kClosed);
   } else {
-    Session& session = *relay_->find_session(socket.session);
+    Session& session = *core_.clients.find(socket.session);
     if (socket.broken) {
       close_session(session);
     } else {
-      relay_->on_client_end(session, now_);
+      relay_.on_client_end(session, now_);
     }
   }
   return true;
 }
 
 void RelayLoop::on_read(Socket& socket, std::string bytes) {
-  Session* session = socket.is_client ? relay_->find_session(socket.session) : nullptr;
+  Session* session = socket.is_client ? core_.clients.find(socket.session) : nullptr;
   link::Channel& channel =
       session != nullptr ? static_cast<link::Channel&>(*session) : *socket.link;
   const size_t carried = channel.carry.size();
@@ -149,37 +149,37 @@ void RelayLoop::on_read(Socket& socket, std::string bytes) {
   std::memcpy(buffer.get() + carried, bytes.data(), bytes.size());
   const char* end = buffer.get() + carried + bytes.size();
   if (session != nullptr) {
-    relay_->on_client_bytes(*session, buffer.get(), end, now_);
+    relay_.on_client_bytes(*session, buffer.get(), end, now_);
     if (!session->wants_reading) socket.reading = false;
   } else {
     link::Link& link = *socket.link;
-    relay_->on_link_bytes(link, buffer.get(), end, now_);
+    relay_.on_link_bytes(link, buffer.get(), end, now_);
     if (!link.wants_reading || link.wants_close) socket.reading = false;
   }
-  if (relay_->has_through()) write_through();
+  if (core_.turn.has_borrowed()) write_borrowed();
 }
 
-void RelayLoop::write_through() {
-  const relay::Through through = relay_->take_through();
+void RelayLoop::write_borrowed() {
+  const relay::BorrowedBytes borrowed = core_.turn.take_borrowed();
   link::Channel& channel =
-      through.session != nullptr ? static_cast<link::Channel&>(*through.session) : *through.link;
-  ++counters.through;
+      borrowed.session != nullptr ? static_cast<link::Channel&>(*borrowed.session) : *borrowed.link;
+  ++counters.borrowed;
   if (channel.io == nullptr || socket_of(channel).is_writing()) {
-    return relay_->keep_rest(through, 0);
+    return core_.clients.keep_rest(borrowed, 0);
   }
   Socket& socket = socket_of(channel);
   std::vector<Socket::Span> spans;
-  if (through.session != nullptr) spans = spans_of(through.session->output, kMostBuffers);
-  if (spans.size() == kMostBuffers) return relay_->keep_rest(through, 0);
+  if (borrowed.session != nullptr) spans = spans_of(borrowed.session->output, kMostBuffers);
+  if (spans.size() == kMostBuffers) return core_.clients.keep_rest(borrowed, 0);
   const size_t queued = size_of(spans);
-  spans.push_back({through.bytes, through.size});
-  if (socket.broken) return relay_->keep_rest(through, 0);
+  spans.push_back({borrowed.bytes, borrowed.size});
+  if (socket.broken) return core_.clients.keep_rest(borrowed, 0);
   const size_t taken = try_write(socket, spans);
-  const size_t of_through = taken > queued ? taken - queued : 0;
-  counters.through_kept += of_through < through.size ? 1 : 0;
-  relay_->keep_rest(through, of_through);
-  if (through.session != nullptr && taken > 0) {
-    relay_->on_client_sent(*through.session, std::min(taken, queued), now_);
+  const size_t of_borrowed = taken > queued ? taken - queued : 0;
+  counters.through_kept += of_borrowed < borrowed.size ? 1 : 0;
+  core_.clients.keep_rest(borrowed, of_borrowed);
+  if (borrowed.session != nullptr && taken > 0) {
+    relay_.on_client_sent(*borrowed.session, std::min(taken, queued), now_);
   }
 }
 
@@ -228,11 +228,11 @@ void RelayLoop::go_on_writing(Socket& socket) {
   socket.writing_copy.clear();
   socket.owned.clear();
   if (socket.is_client) {
-    Session& session = *relay_->find_session(socket.session);
-    relay_->on_client_sent(session, bytes.size(), now_);
-    relay_->attend(session);
+    Session& session = *core_.clients.find(socket.session);
+    relay_.on_client_sent(session, bytes.size(), now_);
+    core_.turn.attend(session);
   } else {
-    relay_->attend(*socket.link);
+    core_.turn.attend(*socket.link);
   }
 }
 
@@ -241,32 +241,35 @@ void RelayLoop::go_on_writing(Socket& socket) {
 void RelayLoop::flush() {
   ++counters.flushes;
   do {
-    relay_->finish_turn();
+    while (redis_.replication().has_output()) {
+      relay_.handle(core_.turn.now(), [this] { redis_.replication().pump(); });
+    }
     flush_links();
     std::vector<link::Link*> opening;
-    opening.swap(relay_->links_to_open());
+    opening.swap(core_.turn.links_to_open);
     for (link::Link* link : opening) {
       if (link->state() != LinkState::kConnecting) continue;
       dials_.push_back({link->backend(), link->opening(), link});
     }
     flush_sessions();
-  } while (!relay_->attention_links().empty() || !relay_->attention_sessions().empty() ||
-           !relay_->links_to_open().empty() || !relay_->has_finished_turn());
-  for (const relay::LinkEvent& event : relay_->events()) events.push_back(event);
-  relay_->events().clear();
+  } while (!core_.turn.attention_links.empty() || !core_.turn.attention_sessions.empty() ||
+           !core_.turn.links_to_open.empty() || redis_.replication().has_output());
+  for (const relay::LinkEvent& event : core_.turn.events) events.push_back(event);
+  core_.turn.events.clear();
   // One worker: what it says is what all say.
-  std::vector<relay::Relay::Gathering> gatherings;
-  gatherings.swap(relay_->gatherings());
+  std::vector<relay::Gathering> gatherings;
+  gatherings.swap(core_.turn.gatherings);
   for (const auto& gathering : gatherings) {
-    const auto answer = relay_->answer(gathering.question, now_);
-    relay_->on_gathered(gathering, {answer}, now_);
+    session::ClientAnswer answer;
+    relay_.handle(now_, [&] { answer = redis_.answer(gathering.question); });
+    relay_.handle(now_, [&] { redis_.on_gathered(gathering, {answer}); });
   }
   if (!gatherings.empty()) flush();
 }
 
 void RelayLoop::flush_links() {
   std::vector<link::Link*> links;
-  links.swap(relay_->attention_links());
+  links.swap(core_.turn.attention_links);
   for (link::Link* link : links) {
     link->listed = false;
     flush_link(*link);
@@ -274,9 +277,9 @@ void RelayLoop::flush_links() {
 }
 
 void RelayLoop::flush_sessions() {
-  auto& attended = relay_->attention_sessions();
+  auto& attended = core_.turn.attention_sessions;
   for (uint32_t left = attended.size(); left > 0; --left) {
-    Session* session = relay_->find_session(attended.front());
+    Session* session = core_.clients.find(attended.front());
     attended.pop_front();
     if (session == nullptr) continue;
     session->listed = false;
@@ -298,12 +301,12 @@ void RelayLoop::flush_link(link::Link& link) {
     const auto spans = spans_of(link, kMostBuffers);
     const size_t offered = size_of(spans);
     const size_t taken = try_write(socket, spans);
-    if (taken > 0) relay_->on_link_sent(link, taken, now_);
+    if (taken > 0) relay_.on_link_sent(link, taken, now_);
     if (taken == offered) continue;
     const auto rest = spans_of(link, kMostBuffers);
     start_write(socket, rest, true);
     ++counters.link_writes;
-    relay_->on_link_sent(link, size_of(rest), now_);
+    relay_.on_link_sent(link, size_of(rest), now_);
   }
   socket.reading = link.wants_reading;
 }
@@ -317,11 +320,11 @@ void RelayLoop::flush_session(Session& session) {
     const size_t offered = size_of(spans);
     const size_t taken = try_write(socket, spans);
     if (taken < offered) {
-      if (taken > 0) relay_->on_client_sent(session, taken, now_);
+      if (taken > 0) relay_.on_client_sent(session, taken, now_);
       start_write(socket, spans_of(session.output, kMostBuffers), false);
       ++counters.session_writes;
     } else {
-      relay_->on_client_sent(session, taken, now_);
+      relay_.on_client_sent(session, taken, now_);
     }
   }
   if (session.must_close_now()) return close_session(session);
@@ -341,23 +344,23 @@ void RelayLoop::lose_link(Socket& socket, LinkLoss loss) {
   link::Link& link = *socket.link;
   link.io = nullptr;
   close(socket);
-  relay_->on_link_closed(link, loss, now_);
+  relay_.on_link_closed(link, loss, now_);
 }
 
 void RelayLoop::close_session(Session& session) {
-  if (session.io == nullptr) return relay_->on_unread(session, now_);
+  if (session.io == nullptr) return relay_.on_unread(session, now_);
   Socket& socket = socket_of(session);
-  relay_->on_client_closed(session, now_);
+  relay_.on_client_closed(session, now_);
   close(socket);
 }
 
 // --- the whole ---
 
 void RelayLoop::adopt(std::shared_ptr<const relay::ServingPlan> plan) {
-  relay_->adopt(std::move(plan), now_);
+  relay_.adopt(std::move(plan), now_);
 }
 
-void RelayLoop::drain() { relay_->drain(now_); }
+void RelayLoop::drain() { relay_.drain(now_); }
 
 // --- what must hold between two turns ---
 
@@ -365,7 +368,7 @@ void RelayLoop::check_invariants() {
   using session::Wait;
   std::map<const link::Link*, const Session*> lent;
   std::map<uint32_t, uint64_t> blocked;
-  relay_->for_each_session([&](Session& session) {
+  core_.clients.for_each([&](Session& session) {
     if (session.counts_as_blocked) ++blocked[session.pool];
     ASSERT(session.is_blocked() || !session.counts_as_blocked);
     if (session.dead) return;
@@ -427,10 +430,10 @@ void RelayLoop::check_invariants() {
              session.tracking->find(*session.large->link) != nullptr);
     }
   });
-  ASSERT(relay_->pool(0).counters.blocked == blocked[0]);
+  ASSERT(core_.pools[0].counters.blocked == blocked[0]);
   constexpr uint32_t kMostBackends = 32;
   for (uint32_t id = 0; id < kMostBackends; ++id) {
-    link::Backend* backend = relay_->backend(id);
+    link::Backend* backend = core_.backends.find(id);
     if (backend == nullptr) continue;
     uint64_t pendings = 0;
     uint64_t connected = 0;

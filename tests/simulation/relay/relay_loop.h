@@ -15,6 +15,9 @@
 #include <string>
 #include <vector>
 
+#include "proxy/memcached/binary_dialect.h"
+#include "proxy/memcached/text_dialect.h"
+#include "proxy/redis/redis_dialect.h"
 #include "proxy/relay/relay.h"
 
 namespace quorate::simulation {
@@ -58,7 +61,7 @@ struct Dial {
 
 /// What happened, for who counts how often interesting things do.
 struct LoopCounters {
-  uint64_t through = 0;         ///< pieces written without a copy
+  uint64_t borrowed = 0;        ///< pieces written without a copy
   uint64_t through_kept = 0;    ///< of them, those that the socket did not take whole
   uint64_t session_writes = 0;  ///< handed to libuv, as the socket was full
   uint64_t link_writes = 0;
@@ -73,11 +76,12 @@ class RelayLoop {
   RelayLoop(const RelayLoop&) = delete;
   RelayLoop& operator=(const RelayLoop&) = delete;
 
-  relay::Relay& relay() { return *relay_; }
+  relay::Relay& relay() { return relay_; }
+  relay::Core& core() const { return core_; }
   base::Instant now() const { return now_; }
   /// Time only grows. Deadlines that pass are told one by one, each followed by a flush.
   void advance_to(base::Instant now);
-  base::Instant next_deadline() const { return relay_->next_deadline(); }
+  base::Instant next_deadline() const { return core().turn.next_deadline(); }
 
   Socket& accept(uint32_t pool);
   /// Connections asked for since the last call, in order.
@@ -119,7 +123,7 @@ class RelayLoop {
   void flush_link(link::Link& link);
   void flush_sessions();
   void flush_session(relay::Session& session);
-  void write_through();
+  void write_borrowed();
   void lose_link(Socket& socket, relay::LinkLoss loss);
   void close_session(relay::Session& session);
   void close(Socket& socket);
@@ -131,7 +135,11 @@ class RelayLoop {
 
   relay::ProcessFacts facts_;
   base::Instant now_{std::chrono::seconds(1000)};
-  std::unique_ptr<relay::Relay> relay_;
+  relay::Relay relay_;
+  relay::Core& core_ = relay_.core();
+  relay::RedisDialect redis_{core_};
+  relay::MemcachedTextDialect memcached_text_{core_};
+  relay::MemcachedBinaryDialect memcached_binary_{core_};
   uint64_t last_number_ = 0;
   uint64_t last_client_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Socket>> sockets_;

@@ -1,0 +1,36 @@
+// QuestionReceiver: a Receiver for short questions that the proxy sends on behalf of a session,
+// such as COMMAND INFO. Each answer arrives whole, and a session in Wait::kQuestion is resumed
+// after it.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "proxy/relay/core.h"
+
+namespace quorate::relay {
+
+class QuestionReceiver : public Receiver {
+ public:
+  explicit QuestionReceiver(Core& relay) : Receiver(relay.receivers), core_(relay) {}
+
+  void on_reply(link::Link& link, link::Pending& question, const link::ReplyPiece& piece) final;
+  void on_no_reply(link::Backend& backend, const link::Pending& question, RequestEnd end) final;
+
+ protected:
+  /// Sends a question. `detail` and `opcode` come back in its Pending. The caller decides whether
+  /// the session waits.
+  void ask(const Session& session, link::Link& link, std::string_view bytes, uint32_t detail = 0,
+           uint16_t opcode = 0);
+
+ private:
+  /// Takes the answer. `session` is nullptr if the session is gone.
+  virtual void on_answer(Session* session, link::Link& link, const link::Pending& question,
+                         std::string_view answer) = 0;
+  /// The question was lost or has timed out.
+  virtual void on_no_answer(Session&, link::Backend&, const link::Pending& /*question*/) {}
+
+  Core& core_;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,93 @@
+#include "proxy/redis/redirects.h"
+
+#include <string>
+#include <utility>
+
+#include "backends/redis/redirection.h"
+#include "proxy/redis/redis_dialect.h"
+
+namespace quorate::relay {
+
+using redis::Redirection;
+
+namespace {
+
+constexpr std::string_view kMovedAway =
+    "-TRYAGAIN the key's slot has moved to another node: try again\r\n";
+/// The shortest time between two reports to the control thread.
+constexpr std::chrono::milliseconds kMoveReportInterval{50};
+
+bool is_watch(const link::Pending& pending) {
+  return pending.kind == link::PendingKind::kClient && pending.opcode == RedisDialect::kWatching;
+}
+
+}  // namespace
+
+bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
+  using Kind = Redirection::Kind;
+  if (!error.whole()) return false;
+  const Redirection to = redis::redirection_of(error.view());
+  if (to.kind == Kind::kNone) return false;
+  link::Backend& backend = relay_.backends.of(link);
+  if (to.kind == Kind::kNotHere && !relay_.backends.is_replica(backend)) return false;
+  const link::Pending pending = link.pendings().front();
+  const bool is_kept = !pending.is_upload && link.front_begin() < pending.end;
+  if (is_kept) {
+    std::string request;
+    relay_.requests.copy_front(link, pending, request);
+    if (RedisDialect::may_be_of_script(request, error.view())) return false;
+  }
+  // The other redirections do not mean that the slot has a new owner.
+  if (to.kind == Kind::kMoved || to.kind == Kind::kPrimary ||
+      error.view().starts_with("-CLUSTERDOWN ")) {
+    report_move(backend);
+  }
+  if (!is_kept) return false;  // requests stream only in pools without hash slots
+  const bool names_server = to.kind == Kind::kMoved || to.kind == Kind::kAsk;
+  // A plain blocking command can move to another server; a step of Rounds cannot.
+  const bool can_move = pending.is_blocking && pending.kind != link::PendingKind::kReceiver;
+  if (link.kind() == link::LinkKind::kPinned && !can_move) {
+    if (names_server) {
+      refuse_on_pin(link, pending);
+      return true;
+    }
+    Session* watcher = is_watch(pending) ? relay_.clients.find_live(pending.owner) : nullptr;
+    if (watcher != nullptr) dialect_.on_watch_refused(*watcher, pending.slot);
+    return false;
+  }
+  Session* session = relay_.joins.session_of(pending);
+  if (session == nullptr) return false;
+  Fences::note_answered(link, session->id);
+  HeldRequest request = relay_.held.copy_front(link, names_server ? kMovedAway : error.view());
+  link::Backend* target = nullptr;
+  if (names_server) {
+    const std::string_view own_host = relay_.backends.plan_of(link.backend()).host;
+    target = relay_.backends.at_address(*relay_.backends.pool_of(link).plan,
+                                        to.host.empty() ? own_host : to.host, to.port);
+  }
+  relay_.delivery.finish_request(link);
+  // A second MOVED waits, so that two nodes that name each other cause no busy loop.
+  const bool asks = to.kind == Kind::kAsk;
+  const bool at_once = target != nullptr && (asks || !pending.is_retry) && session->deferred == 0;
+  if (!at_once || !relay_.held.send_again(*session, *target, pending, request.bytes, asks)) {
+    relay_.held.hold(*session, std::move(request));
+  }
+  return true;
+}
+
+void Redirects::report_move(const link::Backend& backend) {
+  if (relay_.turn.now() - last_report_ < kMoveReportInterval) return;
+  last_report_ = relay_.turn.now();
+  relay_.backends.report(backend.number(), LinkEvent::Kind::kMoved, LinkLoss::kUnwanted);
+}
+
+void Redirects::refuse_on_pin(link::Link& link, const link::Pending& pending) {
+  Session* session = relay_.clients.find_live(pending.owner);
+  relay_.delivery.deliver(
+      link, {.bytes = kMovedAway.data(), .size = kMovedAway.size(), .first = true, .last = true});
+  if (session == nullptr || pending.kind != link::PendingKind::kClient) return;
+  const bool is_over = is_watch(pending) && dialect_.on_watch_refused(*session, pending.slot);
+  if (!is_over) dialect_.on_pin_moved(*session);
+}
+
+}  // namespace quorate::relay

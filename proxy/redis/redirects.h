@@ -1,0 +1,38 @@
+// Redirects: follows the redirections of Redis Cluster and Sentinel servers, in pools with
+// PoolPlan::follows_servers. The client sees none of these errors.
+//
+//   MOVED, ASK       The request goes to the named server, behind the client's other requests
+//                    there. After MOVED, the control thread reads the slot map again.
+//   TRYAGAIN, CLUSTERDOWN, READONLY; MOVED to an unknown server; a second MOVED
+//                    The request is held and retried (proxy/relay/held_requests.h).
+//
+// These requests were certainly not executed, so writes may be repeated. A script's own error can
+// look like a redirection; such an error is passed on, because the script may have written.
+//
+// State on a pinned link cannot move. A transaction there is refused with -TRYAGAIN, and begins on
+// the right server when the client tries again.
+#pragma once
+
+#include "proxy/relay/core.h"
+
+namespace quorate::relay {
+
+class RedisDialect;
+
+class Redirects {
+ public:
+  Redirects(Core& relay, RedisDialect& dialect) : relay_(relay), dialect_(dialect) {}
+
+  /// Returns true if `error` was a redirection and the link's oldest request is finished.
+  bool follow(link::Link& link, const link::ReplyPiece& error);
+
+ private:
+  void report_move(const link::Backend& backend);
+  void refuse_on_pin(link::Link& link, const link::Pending& pending);
+
+  Core& relay_;
+  RedisDialect& dialect_;
+  base::Instant last_report_{};
+};
+
+}  // namespace quorate::relay

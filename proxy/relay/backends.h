@@ -1,0 +1,106 @@
+// Backends: one worker's backends and their links. It finds the backend of a key and opens links.
+//
+// A backend that the plan has removed stays in the table, because requests may still name it.
+// Links (links.h) chooses the link for a request, and Losses (losses.h) closes links.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "backends/link/backend.h"
+#include "consensus/base/byte_chain.h"
+#include "consensus/base/random.h"
+#include "proxy/relay/pools.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class Backends {
+ public:
+  Backends(base::ChunkPool& chunks, base::Random& random, Turn& turn, Pools& pools)
+      : chunks_(chunks), random_(random), turn_(turn), pools_(pools) {}
+  ~Backends();
+  Backends(const Backends&) = delete;
+  Backends& operator=(const Backends&) = delete;
+
+  /// REQUIRES: a plan has had this backend.
+  link::Backend& operator[](cluster::BackendId id) const { return *table_[id]; }
+  /// Returns nullptr if no plan has had this backend.
+  link::Backend* find(cluster::BackendId id) const {
+    return id < table_.size() ? table_[id].get() : nullptr;
+  }
+  /// Returns a number above every id in the table.
+  size_t size() const { return table_.size(); }
+  template <class Visit>
+  void for_each(Visit&& visit) const {
+    for (const auto& backend : table_) {
+      if (backend != nullptr) visit(*backend);
+    }
+  }
+  link::Backend& of(const link::Link& link) const { return *table_[link.backend()]; }
+  PoolRuntime& pool_of(const link::Link& link) { return pools_[of(link).pool()]; }
+  /// Returns the backend's entry in the last plan that had the backend.
+  const BackendPlan& plan_of(cluster::BackendId id) const { return *plans_[id]; }
+  /// Returns true if this plan ejects the backend. Adds the backend, or updates it from the plan.
+  bool adopt(const std::shared_ptr<const BackendPlan>& plan);
+
+  /// Returns the backend that owns `key`.
+  [[gnu::always_inline]] link::Backend& for_key(PoolRuntime& pool, std::string_view key) {
+    const PoolPlan& plan = *pool.plan;
+    return *table_[plan.members[plan.placement.owner(key, random_)]];
+  }
+  /// Returns the backend that owns a command's only key. A pool of one backend hashes nothing.
+  [[gnu::always_inline]] link::Backend& for_only_key(PoolRuntime& pool, std::string_view key) {
+    const auto& members = pool.plan->members;
+    return members.size() == 1 ? *table_[members.front()] : for_key(pool, key);
+  }
+  /// Returns an available backend, if the pool has any. Sessions are spread over the backends.
+  link::Backend& any(PoolRuntime& pool, const Session& session);
+  /// Returns the pool's primary or replica at this address, or nullptr.
+  link::Backend* at_address(const PoolPlan& plan, std::string_view host, uint16_t port);
+  bool is_replica(const link::Backend& backend) const;
+
+  /// Starts to connect a closed link.
+  void open(link::Link& link);
+  /// Returns false if the link is closed and its backoff is not over. Opens a closed link.
+  bool ensure_open(link::Link& link);
+  /// Opens the pool's main links before a client needs them.
+  void preconnect(PoolRuntime& pool);
+  /// Starts a new connection attempt to a backend that is down.
+  void reconnect(link::Backend& backend);
+  /// Returns the link whose connection attempt has the number `opening`, or nullptr if that attempt
+  /// was given up.
+  link::Link* find_opening(cluster::BackendId server, uint64_t opening);
+  /// Returns the number of the latest connection attempt.
+  uint64_t last_opening() const { return openings_; }
+
+  /// Schedules a link whose reading was paused, so that its buffered replies are delivered.
+  void resume_later(link::Link& link) { resumable_.push_back(&link); }
+  /// Returns nullptr if no link is scheduled.
+  link::Link* take_resumable();
+
+  /// Returns the time at which a request times out. A large reply extends the time as long as it
+  /// makes progress, or as long as its own client is slow. The extension has a limit for the
+  /// requests that wait behind the reply.
+  base::Instant deadline_of(const link::Pending& pending, const link::Link& link) const;
+  /// Reports an event to the control thread.
+  void report(uint32_t backend, LinkEvent::Kind kind, LinkLoss loss);
+
+ private:
+  /// Returns the protocol for a link that no client has asked for. A memcached with a password
+  /// accepts the login in only one protocol, so failed attempts alternate between the two.
+  link::Flavor first_flavor(const link::Backend& backend) const;
+
+  base::ChunkPool& chunks_;
+  base::Random& random_;
+  Turn& turn_;
+  Pools& pools_;
+  std::vector<std::unique_ptr<link::Backend>> table_;      // by BackendId
+  std::vector<std::shared_ptr<const BackendPlan>> plans_;  // by BackendId
+  std::vector<link::Link*> resumable_;
+  uint64_t openings_ = 0;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,149 @@
+#include "proxy/relay/client_reader.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <string_view>
+
+namespace quorate::relay {
+
+void ClientReader::read(Session& session, const char* begin, const char* end) {
+  session.last_input = turn_.now();
+  const size_t fresh = static_cast<size_t>(end - begin) - session.carry.size();
+  pools_[session.pool].counters.bytes_in += fresh;
+  turn_.allow_borrowing(true);
+  if (session.wait != Wait::kNone || session.backlog != nullptr ||
+      session.output.size() > limits::kOutputHighWater / 2) [[unlikely]] {
+    consume_with_care(session, begin, end, fresh);
+  } else {
+    consume(session, begin, end);
+  }
+  turn_.allow_borrowing(false);
+}
+
+void ClientReader::consume(Session& session, const char* begin, const char* end) {
+  const char* rest = dispatch_all(session, begin, end);
+  const size_t left = static_cast<size_t>(end - rest);
+  if (session.wait == Wait::kNone && !session.closing) [[likely]]
+    return session.carry.keep(rest, left);
+  if (session.closing) turn_.attend(session);
+  // The client may be read while it waits, and a carry has to fit in front of the next read.
+  if (left > limits::kReadBytes) {
+    keep_in_backlog(session, rest, end);
+  } else {
+    session.carry.keep(rest, left);
+  }
+  clients_.decide_on_reading(session);
+}
+
+void ClientReader::consume_with_care(Session& session, const char* begin, const char* end,
+                                     size_t fresh) {
+  if (session.closing) {
+    session.carry.release();
+    return clients_.decide_on_reading(session);
+  }
+  if (session.output.size() > limits::kOutputHighWater / 2) {
+    if (!session.authenticated) return clients_.cut_off(session);  // a stranger gets no memory
+    session.pacing.limit_credit(session.held_bytes());
+    session.pacing.on_sent_without_reading(fresh);
+  }
+  if (session.wait == Wait::kNone && session.backlog == nullptr) {
+    consume(session, begin, end);
+  } else {
+    keep_in_backlog(session, begin, end);
+  }
+  output_.pace(session);
+}
+
+const char* ClientReader::dispatch_all(Session& session, const char* begin, const char* end) {
+  if (!session.flavor_known && begin != end) [[unlikely]] {
+    session.flavor_known = true;
+    if (session.flavor == link::Flavor::kMemcachedText &&
+        static_cast<unsigned char>(*begin) == wire::kBinaryRequestMagic) {
+      session.flavor = link::Flavor::kMemcachedBinary;
+    }
+  }
+  Dialect& dialect = dialects_.of(session);
+  const char* p = begin;
+  const auto has_more = [&] {
+    return p != end || (session.large != nullptr && session.large->complete);
+  };
+  while (has_more() && session.wait == Wait::kNone && !session.closing) {
+    if (session.slots.in_flight() >= session.pacing.window() && session.large == nullptr) {
+      session.wait = Wait::kPipeline;
+      break;
+    }
+    if (session.output.size() > limits::kOutputHighWater && session.large == nullptr) [[unlikely]] {
+      session.pacing.limit_credit(session.held_bytes());
+      if (session.output.size() > session.pacing.high_water()) {
+        session.wait = Wait::kOutput;
+        break;
+      }
+    }
+    if (pauses_.holds_all(session.pool)) [[unlikely]] {
+      pauses_.hold(session);
+      break;
+    }
+    size_t used = 0;
+    if (session.large != nullptr) [[unlikely]] {
+      if (session.large->complete) {
+        if (!dialect.step_held(session)) break;
+        continue;
+      }
+      used = uploads_.consume(session, p, end);
+    } else {
+      used = dialect.step(session, p, end);
+    }
+    if (used == 0) break;
+    p += used;
+  }
+  return session.closing ? end : p;
+}
+
+void ClientReader::keep_in_backlog(Session& session, const char* begin, const char* end) {
+  if (session.backlog == nullptr && begin != end) {
+    session.backlog = std::make_unique<base::ByteChain>();
+  }
+  if (begin != end) session.backlog->append(chunks_, begin, static_cast<size_t>(end - begin));
+  session.carry.release();
+}
+
+void ClientReader::dispatch_backlog(Session& session) {
+  base::ByteChain& backlog = *session.backlog;
+  std::string joined;
+  bool spans_chunks = false;  // the next command does not end in the first chunk
+  while (!backlog.empty() && session.wait == Wait::kNone && !session.closing && !session.runnable) {
+    std::string_view piece(backlog.head()->data() + backlog.head()->begin, backlog.head()->size());
+    if (spans_chunks) {
+      joined.resize(std::min(backlog.size(), 2 * limits::kReadBytes));
+      backlog.copy_out(0, joined.size(), joined.data());
+      piece = joined;
+    }
+    const char* rest = dispatch_all(session, piece.data(), piece.data() + piece.size());
+    const size_t used = static_cast<size_t>(rest - piece.data());
+    backlog.consume(chunks_, used);
+    if (used == 0 && spans_chunks && session.wait == Wait::kNone && !session.runnable) {
+      // A command whose end is yet to be read, and so there is nothing behind it.
+      session.carry.keep(piece.data(), piece.size());
+      backlog.clear(chunks_);
+    }
+    spans_chunks = used == 0;
+  }
+  if (backlog.empty() || session.closing) clients_.drop_backlog(session);
+}
+
+void ClientReader::resume(Session& session) {
+  if (session.has_steps() && !session.dead) dialects_.of(session).next_step(session);
+  if (session.postponed != nullptr && !session.dead) delivery_.retry_postponed(session);
+  if (session.wait != Wait::kNone) return;
+  if (session.backlog != nullptr) [[unlikely]] {
+    dispatch_backlog(session);
+  } else {
+    consume(session, session.carry.data(), session.carry.data() + session.carry.size());
+  }
+  clients_.decide_on_reading(session);
+  if (session.input_ended && session.wait == Wait::kNone) departures_.end_input(session);
+  turn_.attend(session);
+}
+
+}  // namespace quorate::relay

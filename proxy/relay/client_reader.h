@@ -1,0 +1,61 @@
+// ClientReader: passes a client's bytes to its dialect, one command at a time, until the bytes end
+// or the session has to wait. Unused bytes stay in the session's carry or backlog.
+#pragma once
+
+#include "consensus/base/byte_chain.h"
+#include "proxy/relay/clients.h"
+#include "proxy/relay/delivery.h"
+#include "proxy/relay/departures.h"
+#include "proxy/relay/dialect.h"
+#include "proxy/relay/output.h"
+#include "proxy/relay/pauses.h"
+#include "proxy/relay/pools.h"
+#include "proxy/relay/turn.h"
+#include "proxy/relay/uploads.h"
+
+namespace quorate::relay {
+
+class ClientReader {
+ public:
+  ClientReader(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools,
+               Clients& clients, Pauses& pauses, Output& output, Delivery& delivery,
+               Uploads& uploads, Departures& departures)
+      : chunks_(chunks),
+        dialects_(dialects),
+        turn_(turn),
+        pools_(pools),
+        clients_(clients),
+        pauses_(pauses),
+        output_(output),
+        delivery_(delivery),
+        uploads_(uploads),
+        departures_(departures) {}
+
+  /// Dispatches new bytes. `begin` points to the session's carry, and the new bytes follow it.
+  void read(Session& session, const char* begin, const char* end);
+  /// Continues a scheduled session: its current command first, then the commands that have waited.
+  void resume(Session& session);
+
+ private:
+  void consume(Session& session, const char* begin, const char* end);
+  /// Handles input of a session that waits or has unsent replies. The last `fresh` bytes are new.
+  void consume_with_care(Session& session, const char* begin, const char* end, size_t fresh);
+  /// Returns the first byte that was not used: the rest is incomplete, or has to wait.
+  const char* dispatch_all(Session& session, const char* begin, const char* end);
+  void keep_in_backlog(Session& session, const char* begin, const char* end);
+  /// Dispatches the backlog piece by piece, as if it were read now.
+  void dispatch_backlog(Session& session);
+
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Clients& clients_;
+  Pauses& pauses_;
+  Output& output_;
+  Delivery& delivery_;
+  Uploads& uploads_;
+  Departures& departures_;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,57 @@
+// Core: the parts of a relay that dialects and receivers work with, and their wiring.
+//
+// Each part owns its state and calls only the parts that its constructor takes. These parts are
+// always declared above it, so the list is also a reading order. Calls in the other direction go
+// through the interfaces Dialect and Receiver.
+#pragma once
+
+#include <cstdint>
+
+#include "proxy/relay/delivery.h"
+#include "proxy/relay/logins.h"
+#include "proxy/relay/pauses.h"
+#include "proxy/relay/uploads.h"
+
+namespace quorate::relay {
+
+struct Core {
+  Core(uint32_t worker_number, uint64_t seed, ProcessFacts& process_facts)
+      : worker(worker_number),
+        facts(process_facts),
+        random(seed),
+        fences(chunks, turn, backends, ~seed) {}
+
+  const uint32_t worker;
+  ProcessFacts& facts;
+  base::Random random;
+  base::ChunkPool chunks;
+  Turn turn;
+  Pools pools;
+  Dialects dialects;
+  Receivers receivers{turn};
+
+  // The two sides.
+  Backends backends{chunks, random, turn, pools};
+  Clients clients{chunks, dialects, turn, pools};
+  Pauses pauses{turn, clients};
+  Logins logins{facts, turn, pools, clients};
+  Output output{chunks, turn, pools, backends, clients};
+
+  // The start of a request.
+  Fences fences;
+  Requests requests{chunks, turn, pools, backends, clients, fences};
+  Joins joins{chunks, dialects, turn, pools, backends, clients, output, requests, receivers};
+  Links links{chunks, dialects, turn, backends, clients, requests};
+  HeldRequests held{chunks, dialects, turn,     pools, backends, clients,
+                    output, fences,   requests, joins, links};
+
+  // The end of a request.
+  Losses losses{chunks,  random, dialects, receivers, turn,  pools, backends,
+                clients, output, fences,   requests,  joins, links, held};
+  LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
+  Delivery delivery{dialects, receivers, turn,  pools,  backends, clients,
+                    output,   requests,  links, losses, lent};
+  Uploads uploads{chunks, dialects, turn, pools, backends, clients, output, requests, losses, lent};
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,144 @@
+#include "proxy/relay/failover.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "backends/redis/redirection.h"
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::LinkState;
+
+namespace {
+
+/// Returns a copy, because closing or retiring a link changes the backend's lists.
+std::vector<Link*> open_links_of(Backend& backend) {
+  std::vector<Link*> links;
+  backend.for_each_link([&links](Link& link) {
+    if (link.state() != LinkState::kClosed) links.push_back(&link);
+  });
+  return links;
+}
+
+}  // namespace
+
+void Failover::on_news(cluster::BackendId id, BackendNews news) {
+  Backend* subject = backends_.find(id);
+  if (subject == nullptr || subject->removed()) return;
+  switch (news) {
+    case BackendNews::kAnswers: reconnect_now(*subject); break;
+    case BackendNews::kUnreachable: abandon_links(*subject); break;
+    case BackendNews::kReadonly: renew_links(*subject); break;
+    case BackendNews::kReplaced: close_stale_links(*subject); break;
+  }
+}
+
+void Failover::on_removed(Backend& backend) {
+  backend.set_removed();
+  std::vector<Link*> links;
+  backend.for_each_link([&links](Link& link) { links.push_back(&link); });
+  for (Link* link : links) {
+    if (link->pendings().empty()) {
+      losses_.drop(*link, LinkLoss::kUnwanted);
+    } else if (!link->is_lent() && link->state() == LinkState::kReady) {
+      backend.retire(*link);
+    } else if (!link->is_lent() || !link->pendings().back().is_blocking) {
+      continue;  // being opened, it retires when it is ready; lent, it goes when it is given back
+    } else {
+      // Nobody writes there any more, and a primary that was replaced may not say so itself.
+      link->pendings().back().arrival = std::min(link->pendings().back().arrival, turn_.now());
+      turn_.wake_at(turn_.now() + backend.limits().wait_limit());
+    }
+  }
+}
+
+void Failover::close_waiting_links(Backend& backend) {
+  std::vector<Link*> links;
+  backend.for_each_link([&](Link& link) {
+    const Session* owner = link.is_lent() ? clients_.find_live(link.owner) : nullptr;
+    const bool listens =
+        owner != nullptr && (owner->tracking != nullptr || owner->monitor != nullptr);
+    const bool waits = !link.pendings().empty() && link.pendings().back().is_blocking;
+    if (waits || listens || (link.is_feed() && link.state() != LinkState::kClosed)) {
+      links.push_back(&link);
+    }
+  });
+  for (Link* link : links) {
+    losses_.drop(*link, link->is_feed() ? LinkLoss::kStuck : LinkLoss::kUnwanted);
+  }
+}
+
+void Failover::look_for_readonly(Link& link, std::string_view replies) {
+  if (link.pendings().empty() || link.state() != LinkState::kReady) return;
+  if (link.in_large_reply()) return;  // the bytes may begin in the middle of a value
+  const PoolPlan& plan = *backends_.pool_of(link).plan;
+  const bool is_plain =
+      plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers && !plan.versioned();
+  if (!is_plain || !redis::has_replica_error(replies)) return;
+  Backend& backend = backends_.of(link);
+  const auto is_stale_lent = [&] {
+    return link.is_lent() && backend.renewal.is_stale(link.opening());
+  };
+  if (!is_stale_lent() && renew_links(backend)) {
+    backends_.report(backend.number(), LinkEvent::Kind::kReadonly, LinkLoss::kUnwanted);
+  }
+  // A client that tracks keys would never give its connection back.
+  if (is_stale_lent()) link.retire();
+}
+
+void Failover::reconnect_now(Backend& backend) {
+  backend.forgive(turn_.now());
+  if (!backend.down()) return;
+  // An attempt from the time of the outage may never be answered.
+  for (Link* link : open_links_of(backend)) {
+    if (link->kind() == link::LinkKind::kMain && link->pendings().empty()) {
+      losses_.drop(*link, LinkLoss::kUnwanted);
+    }
+  }
+  turn_.wake_at(turn_.now());
+}
+
+void Failover::abandon_links(Backend& backend) {
+  const auto links = open_links_of(backend);
+  const bool answers_here = std::ranges::any_of(
+      links, [this](const Link* link) { return link->heard() + link::kLateReply > turn_.now(); });
+  if (answers_here || backend.down()) return;
+  close_waiting_links(backend);
+  backend.set_down(turn_.now());
+  backends_.report(backend.number(), LinkEvent::Kind::kDown, LinkLoss::kTimedOut);
+  for (Link* link : links) losses_.drop(*link, LinkLoss::kUnwanted);
+  turn_.wake_at(turn_.now());
+}
+
+bool Failover::renew_links(Backend& backend) {
+  if (!backend.renewal.begin(backends_.last_opening(), turn_.now())) return false;
+  for (Link* link : open_links_of(backend)) {
+    if (link->is_feed() || link->owner != base::SlabId{}) continue;
+    if (link->pendings().empty()) {
+      losses_.drop(*link, LinkLoss::kUnwanted);
+    } else if (link->state() == LinkState::kReady) {
+      backend.retire(*link);
+    }
+  }
+  return true;
+}
+
+void Failover::close_stale_links(Backend& backend) {
+  for (Link* link : open_links_of(backend)) {
+    if (!backend.renewal.is_stale(link->opening())) continue;
+    if (link->is_feed()) {
+      losses_.drop(*link, LinkLoss::kClosed);  // its subscribers are told
+    } else if (link->kind() == link::LinkKind::kPinned) {
+      const bool ends_soon = !link->pendings().empty() && !link->pendings().back().is_blocking;
+      if (!ends_soon) {
+        losses_.drop(*link, LinkLoss::kUnwanted);
+      } else if (link->state() == LinkState::kReady) {
+        link->retire();
+      }
+    }
+  }
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,54 @@
+// Failover: replaces or closes the links of a backend that has failed, was removed, or is no longer
+// a primary. A worker never decides that a backend is unhealthy. It reports a LinkEvent, the
+// control thread runs a health check, and the result comes back as BackendNews or as a new plan.
+//
+// A failover behind a name or a virtual address takes two steps, as -READONLY alone proves nothing:
+//
+//   -READONLY --> renew_links(), in every worker: new commands use new connections, and no client
+//        |        loses anything
+//        +------> the health check connects again. If it finds another process, kReplaced closes
+//                 the links to the old process (subscriptions, WATCH, tracking, blocked commands)
+#pragma once
+
+#include <string_view>
+
+#include "proxy/relay/backend_news.h"
+#include "proxy/relay/backends.h"
+#include "proxy/relay/clients.h"
+#include "proxy/relay/losses.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class Failover {
+ public:
+  Failover(Turn& turn, Backends& backends, Clients& clients, Losses& losses)
+      : turn_(turn), backends_(backends), clients_(clients), losses_(losses) {}
+
+  void on_news(cluster::BackendId id, BackendNews news);
+  /// Closes the links of a backend that the plan no longer has, after their last replies.
+  void on_removed(link::Backend& backend);
+  /// Closes the links that wait without a time limit. An ejected backend may be frozen with open
+  /// connections, and these links would then wait for ever.
+  void close_waiting_links(link::Backend& backend);
+  /// Renews the backend's links if `replies` show that it has become a replica. The call comes
+  /// before the delivery, so that the client's next command finds a new connection.
+  void look_for_readonly(link::Link& link, std::string_view replies);
+
+ private:
+  void reconnect_now(link::Backend& backend);
+  /// Closes the links to an unreachable host. Such a host closes nothing itself, and the backend
+  /// may never be ejected.
+  void abandon_links(link::Backend& backend);
+  /// Returns false if the last renewal was too recent. Commands in flight are answered on their old
+  /// links; a lent link is closed when it is given back.
+  bool renew_links(link::Backend& backend);
+  void close_stale_links(link::Backend& backend);
+
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Losses& losses_;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,208 @@
+#include "proxy/relay/held_requests.h"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+#include <vector>
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::Pending;
+
+namespace {
+
+constexpr std::string_view kAsking = "*1\r\n$6\r\nASKING\r\n";
+/// The time between two attempts.
+constexpr std::chrono::milliseconds kPause{20};
+/// The start of a hold is stored in 16 bits, in this unit. kLongestHold fits into these bits.
+constexpr std::chrono::milliseconds kTick{16};
+constexpr base::Duration kLongestHold = std::chrono::minutes(15);
+
+/// Never returns 0, which marks a request that was not held yet.
+uint16_t tick_of(base::Instant now) {
+  const auto ticks = static_cast<uint16_t>(now.time_since_epoch() / kTick);
+  return ticks == 0 ? uint16_t{1} : ticks;
+}
+
+}  // namespace
+
+HeldRequests::~HeldRequests() {
+  for (HeldRequest& held : queue_) held.bytes.clear(chunks_);
+}
+
+HeldRequest HeldRequests::copy_front(Link& link, std::string_view answer) {
+  HeldRequest held{.pending = link.pendings().front(),
+                   .bytes = {},
+                   .backend = link.backend(),
+                   .retry_at = turn_.now() + kPause,
+                   .answer = std::string(answer)};
+  link.requests().copy_range(chunks_, link.front_begin(), held.pending.end, held.bytes);
+  return held;
+}
+
+void HeldRequests::hold(Session& session, HeldRequest held) {
+  const base::Duration limit = backends_[held.backend].limits().wait_limit();
+  const size_t size = held.bytes.size();
+  const uint16_t tick = tick_of(turn_.now());
+  if (held.pending.opcode == 0) held.pending.opcode = tick;  // since when
+  const base::Duration waited = kTick * static_cast<uint16_t>(tick - held.pending.opcode);
+  if (waited >= std::min(limit, kLongestHold) || session.deferred == UINT16_MAX ||
+      queue_.size() >= limits::kHeldRequests || held_bytes_ + size > limits::kHeldRequestBytes) {
+    return give_up(held);
+  }
+  if (!held.key_slot) {
+    std::string text(size, '\0');
+    held.bytes.copy_out(0, size, text.data());
+    held.key_slot = key_slot_in(session, text);
+  }
+  ++session.deferred;
+  held_bytes_ += size;
+  turn_.wake_at(held.retry_at);
+  queue_.push_back(std::move(held));
+}
+
+void HeldRequests::hold_for_primary(Link& link, const Pending& pending, uint64_t begin) {
+  Session* session = joins_.session_of(pending);
+  if (session == nullptr) return;
+  Backend& backend = backends_.of(link);
+  HeldRequest held{.pending = pending,
+                   .bytes = {},
+                   .backend = backend.number(),
+                   .retry_at = turn_.now(),
+                   .answer = {}};
+  link.requests().copy_range(chunks_, begin, pending.end, held.bytes);
+  dialects_.of(*session).append_end(held.answer, backend, pending, RequestEnd::kNotExecuted);
+  hold(*session, std::move(held));
+}
+
+bool HeldRequests::send_again(Session& session, Backend& backend, Pending pending,
+                              base::ByteChain& bytes, bool asking) {
+  if (!backend.available()) return false;
+  Link* link = nullptr;
+  if (pending.is_blocking) {
+    const Wait wait = session.wait;
+    const auto result = links_.pin(session, backend, session.slots.in_flight());
+    session.wait = wait;  // it waits for the reply, whatever pin() would have it wait for
+    if (result != PinResult::kPinned) return false;
+    link = session.pin;
+    std::string text(bytes.size(), '\0');
+    bytes.copy_out(0, text.size(), text.data());
+    pending.arrival = dialects_.of(session).blocking_deadline(text);  // it waits as long again
+  } else {
+    link = &backend.main_link(session.flavor, session.id.place);
+    if (!backends_.ensure_open(*link) || !link->has_room()) return false;
+    pending.arrival = turn_.now();
+  }
+  pending.is_retry = true;
+  requests_.select_database(*link, static_cast<uint16_t>(pending.detail));
+  const Fenced fenced(fences_, *link, pending.needs_fences);
+  if (asking) {
+    requests_.append(*link, kAsking);
+    requests_.expect(*link, {.detail = link->database(), .arrival = turn_.now()});
+  }
+  turn_.copy_borrowed(*link, chunks_);
+  link->requests().append(chunks_, bytes);
+  requests_.expect(*link, pending);
+  ++backend.counters.requests;
+  ++backend.counters.retried;
+  if (joins_.receives(pending)) joins_.move_fragment(pending, backend.number());
+  turn_.attend(*link);
+  return true;
+}
+
+void HeldRequests::retry(bool all) {
+  if (queue_.empty()) return;
+  auto waiting = std::exchange(queue_, {});
+  held_bytes_ = 0;
+  std::set<uint64_t> behind;  // sessions one of whose requests is held on
+  std::string text;
+  for (HeldRequest& held : waiting) {
+    Session* session = joins_.session_of(held.pending);
+    if (session == nullptr) {
+      give_up(held);
+      continue;
+    }
+    const bool due = all || held.retry_at <= turn_.now();
+    if (!due || behind.contains(session->client_id)) {
+      behind.insert(session->client_id);
+      held_bytes_ += held.bytes.size();
+      turn_.wake_at(std::max(held.retry_at, turn_.now()));
+      queue_.push_back(std::move(held));
+      continue;
+    }
+    --session->deferred;
+    text.resize(held.bytes.size());
+    held.bytes.copy_out(0, text.size(), text.data());
+    const auto key = dialects_.of(*session).first_key_of(text);
+    Backend& home = key ? backends_.for_key(pools_[session->pool], *key) : backends_[held.backend];
+    if (send_again(*session, home, held.pending, held.bytes, false)) continue;
+    behind.insert(session->client_id);
+    held.retry_at = turn_.now() + kPause;
+    hold(*session, std::move(held));
+  }
+}
+
+void HeldRequests::give_up(HeldRequest& held) {
+  held.bytes.clear(chunks_);
+  const Pending& pending = held.pending;
+  if (joins_.receives(pending)) {
+    joins_.end_fragment(pending, held.answer);
+  } else if (Session* session = clients_.find_live(pending.owner)) {
+    const size_t size = pending.shape == kSilent ? 0 : held.answer.size();
+    output_.fill_slot(*session, pending.slot, held.answer.data(), size, true);
+  }
+}
+
+uint16_t HeldRequests::key_slot_in(const Session& session, std::string_view request) const {
+  const auto key = dialects_.of(session).first_key_of(request);
+  return key ? cluster::redis_cluster_slot(*key) : uint16_t{UINT16_MAX};
+}
+
+std::optional<HeldRequests::Answered> HeldRequests::find_overtaking(Link& link) {
+  const Pending& pending = link.pendings().front();
+  Session* session = joins_.session_of(pending);
+  if (session == nullptr || session->deferred == 0 || pending.is_upload ||
+      link.front_begin() >= pending.end) {
+    return std::nullopt;
+  }
+  std::string text;
+  requests_.copy_front(link, pending, text);
+  const uint16_t key_slot = key_slot_in(*session, text);
+  const auto slot = joins_.slot_of(pending);
+  if (key_slot == UINT16_MAX || !slot) return std::nullopt;
+  const Answered later{
+      .session = *session, .slot = *slot, .backend = link.backend(), .key_slot = key_slot};
+  for (const HeldRequest& held : queue_) {
+    if (is_overtaken(held, later)) return later;
+  }
+  return std::nullopt;
+}
+
+bool HeldRequests::is_overtaken(const HeldRequest& held, const Answered& later) {
+  if (held.key_slot != later.key_slot || held.backend != later.backend) return false;
+  if (joins_.session_of(held.pending) != &later.session) return false;
+  const auto slot = joins_.slot_of(held.pending);
+  return slot && static_cast<int32_t>(*slot - later.slot) < 0;
+}
+
+void HeldRequests::end_overtaken(const Answered& later) {
+  std::vector<HeldRequest> overtaken;
+  for (auto held = queue_.begin(); held != queue_.end();) {
+    if (!is_overtaken(*held, later)) {
+      ++held;
+      continue;
+    }
+    held_bytes_ -= held->bytes.size();
+    overtaken.push_back(std::move(*held));
+    held = queue_.erase(held);
+  }
+  for (HeldRequest& held : overtaken) {
+    --later.session.deferred;
+    give_up(held);
+  }
+}
+
+}  // namespace quorate::relay

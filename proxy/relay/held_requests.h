@@ -1,0 +1,108 @@
+// HeldRequests: requests that no server takes now, for example during a failover. They were
+// certainly not executed, so writes may be repeated too. proxy/redis/redirects.h lists the cases.
+//
+// A held request is retried until the pool's wait limit; then its client gets the server's last
+// reply. The session's later commands wait meanwhile, so commands on one key keep their order.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "consensus/base/byte_chain.h"
+#include "proxy/relay/backends.h"
+#include "proxy/relay/clients.h"
+#include "proxy/relay/dialect.h"
+#include "proxy/relay/fences.h"
+#include "proxy/relay/joins.h"
+#include "proxy/relay/links.h"
+#include "proxy/relay/output.h"
+#include "proxy/relay/pools.h"
+#include "proxy/relay/requests.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+/// A request that waits for a retry.
+struct HeldRequest {
+  link::Pending pending;  ///< its opcode is the tick at which the request was first held
+  base::ByteChain bytes;
+  uint32_t backend;  ///< the backend that refused or lost the request
+  base::Instant retry_at;
+  std::string answer;                  ///< the client's reply if no retry succeeds
+  std::optional<uint16_t> key_slot{};  ///< set by hold(); UINT16_MAX for a request without a key
+};
+
+class HeldRequests {
+ public:
+  HeldRequests(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools,
+               Backends& backends, Clients& clients, Output& output, Fences& fences,
+               Requests& requests, Joins& joins, Links& links)
+      : chunks_(chunks),
+        dialects_(dialects),
+        turn_(turn),
+        pools_(pools),
+        backends_(backends),
+        clients_(clients),
+        output_(output),
+        fences_(fences),
+        requests_(requests),
+        joins_(joins),
+        links_(links) {}
+  ~HeldRequests();
+  HeldRequests(const HeldRequests&) = delete;
+  HeldRequests& operator=(const HeldRequests&) = delete;
+
+  bool empty() const { return queue_.empty(); }
+  /// Returns a copy of the link's oldest request, for hold(). `answer` is the reply of last resort.
+  HeldRequest copy_front(link::Link& link, std::string_view answer);
+  /// Holds the request. Answers it instead if its time is over or the queue is full.
+  void hold(Session& session, HeldRequest held);
+  /// Holds a read that was lost with a replica, so that the primary answers it. `begin` is the
+  /// offset of the request in the link's queue.
+  void hold_for_primary(link::Link& link, const link::Pending& pending, uint64_t begin);
+  /// Returns false if `backend` cannot take the request now; the caller then keeps `bytes`. With
+  /// `asking`, ASKING is sent before the request.
+  bool send_again(Session& session, link::Backend& backend, link::Pending pending,
+                  base::ByteChain& bytes, bool asking);
+  /// Retries the requests that are due, or `all` requests. Each session's requests keep their
+  /// order.
+  void retry(bool all);
+
+  /// The position of a command that a server has answered.
+  struct Answered {
+    Session& session;
+    uint32_t slot;
+    uint32_t backend;
+    uint16_t key_slot;
+  };
+  /// Returns the position of the link's oldest command, if that command has overtaken a held
+  /// request of its session on the same hash slot.
+  std::optional<Answered> find_overtaking(link::Link& link);
+  /// Answers the overtaken requests, because they must not run after the later command.
+  void end_overtaken(const Answered& later);
+
+ private:
+  bool is_overtaken(const HeldRequest& held, const Answered& later);
+  /// Returns the Redis Cluster slot of the request's keys, or UINT16_MAX if it has no key.
+  uint16_t key_slot_in(const Session& session, std::string_view request) const;
+  void give_up(HeldRequest& held);
+
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  Output& output_;
+  Fences& fences_;
+  Requests& requests_;
+  Joins& joins_;
+  Links& links_;
+  std::deque<HeldRequest> queue_;
+  size_t held_bytes_ = 0;
+};
+
+}  // namespace quorate::relay

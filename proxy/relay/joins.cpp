@@ -1,0 +1,173 @@
+#include "proxy/relay/joins.h"
+
+#include <utility>
+
+#include "consensus/base/release.h"
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::Pending;
+using link::PendingKind;
+using link::ReplyPiece;
+
+Join& Joins::open(Session& session, JoinKind kind, uint32_t fragments, bool is_silent) {
+  session.pacing.begin_carefully();
+  Join& join = open_.emplace();
+  join.session = session.id;
+  join.slot = session.slots.open();
+  join.kind = kind;
+  join.open_fragments = fragments;
+  if (!free_join_memory_.empty()) {
+    join.memory = std::move(free_join_memory_.back());
+    free_join_memory_.pop_back();
+  }
+  join.memory.fragments.resize(fragments);
+  join.is_silent = is_silent || session.replies_off || session.skip_next_reply;
+  session.skip_next_reply = false;
+  ++pools_[session.pool].counters.commands;
+  return join;
+}
+
+void Joins::forward_fragment(Session& session, Link& link, Join& join, uint32_t fragment,
+                             bool is_write, wire::ReplyTypes wrong_types) {
+  if (is_write) {  // a part that is lost may have been executed
+    session.last_write_slot = join.slot;
+    session.has_written = true;
+  }
+  requests_.expect(link, *this,
+                   {.owner = join.id,
+                    .slot = fragment,
+                    .detail = session.database,
+                    .arrival = turn_.now(),
+
+                    .is_write = is_write,
+                    .wrong_types = wrong_types});
+  ++backends_[link.backend()].counters.requests;
+  join.fragments()[fragment].backend = link.backend();
+  turn_.attend(link);
+}
+
+void Joins::answer_fragment(base::SlabId id, uint32_t number, std::string_view reply) {
+  Join* join = open_.find(id);
+  if (join == nullptr) return;
+  Fragment& fragment = join->fragments()[number];
+  hold(clients_.find_live(join->session), *join, fragment, reply);
+  if (fragment.end == FragmentEnd::kOpen) fragment.end = FragmentEnd::kAnswered;
+  if (--join->open_fragments == 0) finish(*join);
+}
+
+Session* Joins::session_of(const Pending& pending) {
+  if (pending.kind == PendingKind::kClient) return clients_.find_live(pending.owner);
+  if (!receives(pending)) return nullptr;
+  Join* join = open_.find(pending.owner);
+  return join != nullptr ? clients_.find_live(join->session) : nullptr;
+}
+
+std::optional<uint32_t> Joins::slot_of(const Pending& pending) {
+  if (pending.kind == PendingKind::kClient) return pending.slot;
+  if (!receives(pending)) return std::nullopt;
+  const Join* join = open_.find(pending.owner);
+  return join != nullptr ? std::optional(join->slot) : std::nullopt;
+}
+
+bool Joins::is_abandoned(const Pending& pending) {
+  const Join* join = receives(pending) ? open_.find(pending.owner) : nullptr;
+  const bool is_clients = pending.kind == PendingKind::kClient || join != nullptr;
+  if (!is_clients) return false;
+  const Session* session = clients_.find(join != nullptr ? join->session : pending.owner);
+  return session != nullptr && session->dead;
+}
+
+void Joins::on_reply(Link& link, Pending& pending, const ReplyPiece& piece) {
+  Join* join = open_.find(pending.owner);
+  if (join == nullptr) {
+    pending.kind = PendingKind::kDiscard;
+    return;
+  }
+  if (clients_.find_live(join->session) != nullptr) Fences::note_answered(link, join->session);
+  Fragment& fragment = join->fragments()[pending.slot];
+  if (fragment.end == FragmentEnd::kOpen) {
+    Session* session = clients_.find_live(join->session);
+    // A read is asked again if its connection ends, also in the middle of a large reply.
+    if (piece.first) fragment.reply.clear();
+    hold(session, *join, fragment, piece.view());
+    if (link.is_lent() && session != nullptr && session->tracking != nullptr) [[unlikely]]
+      session->tracking->note_reply(link, join->slot);
+  }
+  if (!piece.last) return;
+  if (fragment.end == FragmentEnd::kOpen) fragment.end = FragmentEnd::kAnswered;
+  if (--join->open_fragments == 0) finish(*join);
+}
+
+void Joins::hold(Session* session, Join& join, Fragment& fragment, std::string_view bytes) {
+  join.held_bytes += bytes.size();
+  if (session == nullptr || join.held_bytes > pools_[session->pool].plan->limits.max_split) {
+    base::release(fragment.reply);
+    fragment.end = FragmentEnd::kTooLarge;
+  } else {
+    fragment.reply.append(bytes);
+  }
+  if (session == nullptr) return;
+  session->joined_bytes += bytes.size();
+  output_.check_joined(*session, join.held_bytes);
+}
+
+void Joins::finish(Join& join) {
+  Session* session = clients_.find_live(join.session);
+  if (session != nullptr) session->joined_bytes -= join.held_bytes;
+  // (INFO does without, and of EXEC more is to come.)
+  const bool may_hang_up = session != nullptr && pools_[session->pool].plan->closes_on_failure &&
+                           !join.is_silent && join.kind != JoinKind::kInfo &&
+                           join.kind != JoinKind::kExec;
+  if (may_hang_up && join.first_without_reply() != nullptr) {
+    clients_.hang_up(*session);
+  } else if (session != nullptr) {
+    base::ByteChain rendered;
+    dialects_.of(*session).render_join(*session, join, rendered);
+    if (join.is_silent) rendered.clear(chunks_);
+    output_.fill_joined(*session, join.slot, rendered, join.held_bytes);
+  }
+  if (free_join_memory_.size() < kKeptJoinMemory) {
+    for (Fragment& fragment : join.fragments()) {
+      fragment.end = FragmentEnd::kOpen;
+      if (fragment.reply.capacity() > limits::kReadBytes) base::release(fragment.reply);
+      fragment.reply.clear();
+    }
+    join.memory.order.clear();
+    join.memory.keys.clear();
+    join.memory.key_sizes.clear();
+    const bool is_large = join.memory.fragments.capacity() > limits::kPartsAtOnce ||
+                          join.memory.order.capacity() > limits::kReadBytes ||
+                          join.memory.keys.capacity() > limits::kReadBytes;
+    if (!is_large) free_join_memory_.push_back(std::move(join.memory));
+  }
+  open_.erase(join.id);
+}
+
+void Joins::on_no_reply(Backend&, const Pending& pending, RequestEnd end) {
+  Join* join = open_.find(pending.owner);
+  if (join == nullptr) return;
+  Fragment& fragment = join->fragments()[pending.slot];
+  fragment.reply.clear();
+  fragment.end = end == RequestEnd::kNotExecuted ? FragmentEnd::kNotExecuted
+                 : end == RequestEnd::kTimedOut  ? FragmentEnd::kTimedOut
+                                                 : FragmentEnd::kUnknown;
+  if (--join->open_fragments == 0) finish(*join);
+}
+
+void Joins::end_fragment(const Pending& pending, std::string_view reply) {
+  Join* join = open_.find(pending.owner);
+  if (join == nullptr) return;
+  Fragment& fragment = join->fragments()[pending.slot];
+  fragment.reply = reply;
+  fragment.end = FragmentEnd::kAnswered;
+  if (--join->open_fragments == 0) finish(*join);
+}
+
+void Joins::move_fragment(const Pending& pending, cluster::BackendId backend) {
+  if (Join* join = open_.find(pending.owner)) join->fragments()[pending.slot].backend = backend;
+}
+
+}  // namespace quorate::relay

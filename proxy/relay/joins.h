@@ -1,0 +1,82 @@
+// Joins: the commands in flight whose reply is made from several fragments, such as an MGET over
+// three backends. It collects the fragments in a Join (join.h), and the dialect renders the reply.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "consensus/base/byte_chain.h"
+#include "proxy/relay/backends.h"
+#include "proxy/relay/clients.h"
+#include "proxy/relay/dialect.h"
+#include "proxy/relay/join.h"
+#include "proxy/relay/output.h"
+#include "proxy/relay/pools.h"
+#include "proxy/relay/receiver.h"
+#include "proxy/relay/requests.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class Joins final : public Receiver {
+ public:
+  Joins(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
+        Clients& clients, Output& output, Requests& requests, Receivers& receivers)
+      : Receiver(receivers),
+        chunks_(chunks),
+        dialects_(dialects),
+        turn_(turn),
+        pools_(pools),
+        backends_(backends),
+        clients_(clients),
+        output_(output),
+        requests_(requests) {}
+
+  /// Opens a join and the reply slot that it will fill.
+  Join& open(Session& session, JoinKind kind, uint32_t fragments, bool is_silent);
+  /// Completes the bytes that were appended to `link` as the request for one fragment.
+  void forward_fragment(Session& session, link::Link& link, Join& join, uint32_t fragment,
+                        bool is_write, wire::ReplyTypes wrong_types = 0);
+  /// Fills a fragment whose reply does not come from a link. Does nothing if the join is gone.
+  void answer_fragment(base::SlabId id, uint32_t number, std::string_view reply);
+  /// Ends the fragment of a held request with the last reply of its server.
+  void end_fragment(const link::Pending& pending, std::string_view reply);
+  /// Records that a fragment's request was sent again, to `backend`.
+  void move_fragment(const link::Pending& pending, cluster::BackendId backend);
+
+  /// Returns true if the request is a client's command, or a fragment of a command.
+  bool is_command(const link::Pending& pending) const {
+    return pending.kind == link::PendingKind::kClient || receives(pending);
+  }
+  /// Returns the live session that sent the command, or nullptr.
+  Session* session_of(const link::Pending& pending);
+  /// Returns the reply slot of the command; nothing if the request is no command.
+  std::optional<uint32_t> slot_of(const link::Pending& pending);
+  /// Returns true if the command's session is dead, but not yet freed.
+  bool is_abandoned(const link::Pending& pending);
+
+  void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
+  void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;
+
+ private:
+  static constexpr size_t kKeptJoinMemory = 256;
+
+  /// Adds bytes to a fragment, up to max_split for the join. Nothing is kept without a session.
+  void hold(Session* session, Join& join, Fragment& fragment, std::string_view bytes);
+  void finish(Join& join);
+
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  Output& output_;
+  Requests& requests_;
+  base::Slab<Join> open_;
+  std::vector<JoinMemory> free_join_memory_;
+};
+
+}  // namespace quorate::relay

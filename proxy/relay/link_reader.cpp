@@ -1,0 +1,118 @@
+#include "proxy/relay/link_reader.h"
+
+#include <cstdint>
+#include <utility>
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::LinkState;
+using link::Pending;
+using link::PendingKind;
+using link::ReplyPiece;
+
+void LinkReader::read(Link& link, const char* begin, const char* end) {
+  backends_[link.backend()].counters.reply_bytes +=
+      static_cast<size_t>(end - begin) - link.carry.size();
+  link.note_heard(turn_.now());
+  if (link.kind() == link::LinkKind::kPinned) [[unlikely]]  // EXEC has errors inside its reply
+    failover_.look_for_readonly(link, {begin, static_cast<size_t>(end - begin)});
+  turn_.allow_borrowing(true);
+  read_replies(link, begin, end);
+  turn_.allow_borrowing(false);
+}
+
+bool LinkReader::may_be_broken_by_client(const Link& link) {
+  if (!link.is_lent()) return false;
+  if (link.fences.may_get_anything()) return true;
+  const Session* session = clients_.find_live(link.owner);
+  return session != nullptr && session->dump != nullptr && session->dump->is_raw;
+}
+
+void LinkReader::resume(Link& link) {
+  if (!link.wants_reading || link.carry.empty()) return;
+  read_replies(link, link.carry.data(), link.carry.data() + link.carry.size());
+}
+
+[[gnu::always_inline]] inline void LinkReader::on_reply(Link& link, ReplyPiece& piece) {
+  if (!guard_.accepts(link, piece)) [[unlikely]]
+    return guard_.close_out_of_step(link, "a reply with the wrong type, key or opaque");
+  if (*piece.bytes == '-' && intercept_error(link, piece)) [[unlikely]]
+    return;
+  if (link.follows() && !held_.empty() && hold_if_overtaking(link, piece)) [[unlikely]]
+    return;
+  if (!piece.is_plain || link.pendings().front().kind != PendingKind::kClient) [[unlikely]]
+    return delivery_.deliver(link, piece);
+  // The common case of deliver(), without a call.
+  delivery_.to_client(link, link.pendings().front(), piece);
+  if (link.state() != LinkState::kClosed) delivery_.finish_request(link);
+}
+
+void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
+  link.begin_bytes(begin, end);
+  const uint64_t opening = link.opening();
+  ReplyPiece piece;
+  while (link.wants_reading) {
+    const auto result =
+        link.fences.in_flight.empty() ? link.next_piece(piece) : guard_.next_piece(link, piece);
+    if (result == link::ReadResult::kMore) break;
+    if (result == link::ReadResult::kBroken) {
+      if (link.opening() != opening) return;  // the guard has closed the link, and it is reopened
+      return losses_.drop(
+          link, may_be_broken_by_client(link) ? LinkLoss::kUnwanted : LinkLoss::kProtocol);
+    }
+    if (link.state() == LinkState::kHandshake) [[unlikely]] {
+      handshakes_.on_reply(link, piece);
+    } else if (link.piece_is_push() || link.pendings().empty()) [[unlikely]] {
+      // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.
+      if (receivers_.offer_push(link, piece) || link.piece_is_push()) continue;
+      return guard_.close_out_of_step(link, "a reply that nobody waits for");
+    } else {
+      on_reply(link, piece);
+    }
+    if (link.opening() != opening || link.state() == LinkState::kClosed) [[unlikely]]
+      return;
+  }
+  link.end_bytes(chunks_);
+  if (link.in_large_reply()) [[unlikely]]
+    on_incomplete_reply(link);
+}
+
+bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
+  if (Requests::is_refused_select(link.pendings().front(), piece.view())) {
+    losses_.give_up(link);
+    return true;
+  }
+  if (link.follows() && dialects_.of(link.flavor()).redirect(link, piece)) return true;
+  if (piece.whole()) failover_.look_for_readonly(link, piece.view());
+  return false;
+}
+
+bool LinkReader::hold_if_overtaking(Link& link, const ReplyPiece& piece) {
+  if (!piece.first) return false;
+  const auto later = held_.find_overtaking(link);
+  if (!later) return false;
+  const Pending pending = link.pendings().front();
+  if (pending.is_write || !piece.whole() || link.kind() == link::LinkKind::kPinned) {
+    held_.end_overtaken(*later);
+    return false;
+  }
+  HeldRequest read = held_.copy_front(link, piece.view());
+  delivery_.finish_request(link);
+  held_.hold(later->session, std::move(read));
+  return true;
+}
+
+void LinkReader::on_incomplete_reply(Link& link) {
+  link.note_progress(turn_.now());
+  // New requests get a new link, so that they do not wait behind a large reply that is dropped.
+  Backend& backend = backends_.of(link);
+  if (!link.is_lent() && link.takes_requests() && !link.pendings().empty() &&
+      link.pendings().front().kind == PendingKind::kDiscard &&
+      backend.retiring_count() < limits::kRetiringLinks) {
+    backend.retire(link);
+  }
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,72 @@
+// LinkReader: splits a backend's bytes into replies, has each reply checked, and passes it on: to
+// the handshake, to a receiver of pushes, to the dialect's redirections, or to Delivery.
+#pragma once
+
+#include "consensus/base/byte_chain.h"
+#include "proxy/relay/backends.h"
+#include "proxy/relay/clients.h"
+#include "proxy/relay/delivery.h"
+#include "proxy/relay/dialect.h"
+#include "proxy/relay/failover.h"
+#include "proxy/relay/handshakes.h"
+#include "proxy/relay/held_requests.h"
+#include "proxy/relay/losses.h"
+#include "proxy/relay/receiver.h"
+#include "proxy/relay/reply_guard.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class LinkReader {
+ public:
+  LinkReader(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
+             Backends& backends, Clients& clients, HeldRequests& held, Losses& losses,
+             Delivery& delivery, Failover& failover, Handshakes& handshakes, ReplyGuard& guard)
+      : chunks_(chunks),
+        dialects_(dialects),
+        receivers_(receivers),
+        turn_(turn),
+        backends_(backends),
+        clients_(clients),
+        held_(held),
+        losses_(losses),
+        delivery_(delivery),
+        failover_(failover),
+        handshakes_(handshakes),
+        guard_(guard) {}
+
+  /// Reads new bytes. `begin` points to the link's carry, and the new bytes follow it.
+  void read(link::Link& link, const char* begin, const char* end);
+  /// Reads the replies that were kept while the link was paused.
+  void resume(link::Link& link);
+
+ private:
+  void read_replies(link::Link& link, const char* begin, const char* end);
+  /// Handles a piece of the reply to the link's oldest request. The link may be closed afterwards.
+  void on_reply(link::Link& link, link::ReplyPiece& piece);
+  /// Returns true if the error was handled and must not be delivered.
+  bool intercept_error(link::Link& link, const link::ReplyPiece& piece);
+  /// Returns true if the reply must not be delivered. A server may answer a command that its client
+  /// sent after a held request on the same hash slot. Such a read is held too, and is repeated in
+  /// order. After such a write, the held request fails.
+  bool hold_if_overtaking(link::Link& link, const link::ReplyPiece& piece);
+  void on_incomplete_reply(link::Link& link);
+  /// Returns true if a client can cause a framing error on this link, by a key in a dump or by a
+  /// command of an unknown form. The error is then no failure of the backend.
+  bool may_be_broken_by_client(const link::Link& link);
+
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  HeldRequests& held_;
+  Losses& losses_;
+  Delivery& delivery_;
+  Failover& failover_;
+  Handshakes& handshakes_;
+  ReplyGuard& guard_;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,263 @@
+#include "proxy/relay/links.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::LinkState;
+using link::Pending;
+
+PinResult Links::pin(Session& session, Backend& backend, uint32_t own) {
+  if (session.pin != nullptr) {
+    if (session.pin->backend() == backend.number()) return PinResult::kPinned;
+    session.wait = Wait::kAnswered;  // it is given back when what is in flight there is answered
+    return PinResult::kWait;
+  }
+  Link* link = nullptr;
+  if (session.tracking != nullptr &&
+      backend.available()) {  // what it says there it says on one connection
+    const auto verdict = dialects_.of(session).pick_tracked(session, backend, link);
+    if (verdict == Pick::kWait) return PinResult::kWait;
+    if (verdict != Pick::kLink) return PinResult::kUnavailable;
+    session.set_pin(link);
+    return PinResult::kPinned;
+  }
+  if (session.slots.in_flight() > own) {  // nothing of its own may be overtaken
+    session.wait = Wait::kAnswered;
+    return PinResult::kWait;
+  }
+  const auto result = lend(session, backend, session.flavor, link);
+  if (result == PinResult::kWait) wait_to_open(session, backend);
+  if (result == PinResult::kPinned) session.set_pin(link);
+  return result;
+}
+
+PinResult Links::lend(const Session& session, Backend& backend, link::Flavor flavor, Link*& link) {
+  if (!backend.available()) {
+    ++backend.counters.unavailable;
+    return PinResult::kUnavailable;
+  }
+  Link* free = backend.take(link::LinkKind::kPinned, flavor, turn_.now());
+  if (free == nullptr) {
+    const bool just_failed = backend.has_free(link::LinkKind::kPinned, flavor);
+    return just_failed ? PinResult::kUnavailable : PinResult::kAllLent;
+  }
+  if (free->state() == LinkState::kClosed) {
+    if (backend.pinned_opening() >= limits::kPinnedOpening) {
+      backend.give_back(*free);
+      return PinResult::kWait;
+    }
+    backends_.open(*free);
+  }
+  free->owner = session.id;
+  link = free;
+  return PinResult::kPinned;
+}
+
+Link* Links::for_question(Backend& backend) {
+  if (!backend.available()) return nullptr;
+  Link& link = backend.main_link(link::Flavor::kResp2, 0);
+  if (!backends_.ensure_open(link)) return nullptr;
+  return link.pendings().size() < limits::kPendingPerLink ? &link : nullptr;
+}
+
+bool Links::keep_side_ready(const Session& session, Backend& backend) {
+  if (!backend.available()) return false;
+  Link* link = backend.take(link::LinkKind::kSide, session.flavor, turn_.now());
+  if (link == nullptr) return false;
+  if (link->state() == LinkState::kClosed) backends_.open(*link);
+  backend.give_back(*link);
+  return link->state() == LinkState::kReady;
+}
+
+bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) {
+  const bool later_write = session.has_write_after(pending.slot);
+  Backend& backend = backends_.of(link);
+  // A session is asked aside by one backend at a time: it has one side link.
+  const auto here = std::ranges::count_if(backend.deferred(), [&](const link::DeferredAsk& ask) {
+    return ask.pending.owner == session.id;
+  });
+  const bool is_aside_elsewhere =
+      session.deferred != here ||
+      (session.side != nullptr &&
+       (session.side->backend() != link.backend() || session.side->flavor() != link.flavor()));
+  if (pending.is_write || pending.is_retry || later_write || is_aside_elsewhere ||
+      session.deferred == UINT16_MAX) {
+    return false;
+  }
+  link::DeferredAsk ask;
+  ask.pending = pending;
+  ask.pending.is_retry = true;
+  ask.pending.arrival = turn_.now();  // the server has answered in time
+  link.requests().copy_range(chunks_, link.front_begin(), pending.end, ask.bytes);
+  ++backend.counters.retried;
+  ++session.deferred;
+  // Its next commands must not get onto the side link before earlier ones that may still go there.
+  session.keeps_order = true;
+  clients_.check_stalls_soon();
+  backend.deferred().push_back(std::move(ask));
+  serve_side_waiters(backend);
+  return true;
+}
+
+bool Links::waits_for(Session& session, Link& link) {
+  if (link.has_room()) [[likely]]
+    return false;
+  backends_.of(link).queue_waiters().push_back(session.id);
+  session.wait = Wait::kBackend;
+  return true;
+}
+
+void Links::wait_to_open(Session& session, Backend& backend) {
+  backend.pin_waiters().push_back(session.id);
+  if (!session.has_steps()) session.wait = Wait::kBackend;
+}
+
+void Links::wake_queue_waiters(Backend& backend) {
+  for (const base::SlabId session : backend.queue_waiters()) clients_.on_room(session);
+  backend.queue_waiters().clear();
+}
+
+void Links::wake_pin_waiters(Backend& backend) {
+  const uint32_t opening = backend.pinned_opening();
+  uint32_t room = limits::kPinnedOpening > opening ? limits::kPinnedOpening - opening : 1;
+  while (!backend.pin_waiters().empty() && (room > 0 || !backend.available())) {
+    Session* session = clients_.find_live(backend.pin_waiters().front());
+    backend.pin_waiters().pop_front();
+    if (session == nullptr) continue;
+    if (session->has_steps()) {
+      clients_.schedule(*session);
+    } else if (session->wait == Wait::kBackend) {
+      clients_.resume(*session);
+    } else {
+      continue;
+    }
+    if (room > 0) --room;
+  }
+}
+
+void Links::serve_side_waiters(Backend& backend) {
+  while (!backend.deferred().empty()) {
+    link::DeferredAsk& ask = backend.deferred().front();
+    Session* session = clients_.find_live(ask.pending.owner);
+    if (session != nullptr) {
+      Link* side = session->side;
+      if (side == nullptr) {
+        side = backend.take(link::LinkKind::kSide, session->flavor, turn_.now());
+        if (side == nullptr) return;
+        side->owner = session->id;
+        session->set_side(side);
+        if (side->state() == LinkState::kClosed) backends_.open(*side);
+      }
+      --session->deferred;
+      if (side->speaks_resp()) {
+        requests_.select_database(*side, static_cast<uint16_t>(ask.pending.detail));
+      }
+      if (ask.pending.needs_fences) side->fences.ran_unknown = true;
+      side->requests().append(chunks_, ask.bytes);
+      ask.pending.arrival = turn_.now();
+      requests_.expect(*side, ask.pending);
+      turn_.attend(*side);
+      if (session->wait != Wait::kNone) clients_.resume_if_possible(*session);
+    }
+    ask.bytes.clear(chunks_);
+    backend.deferred().pop_front();
+  }
+  while (!backend.side_waiters().empty()) {
+    Session* session = clients_.find(backend.side_waiters().front());
+    if (session != nullptr && session->wait == Wait::kSideLink) {
+      if (!backend.has_free(link::LinkKind::kSide, session->flavor)) return;
+      clients_.resume(*session);  // it takes the link when it runs
+      backend.side_waiters().pop_front();
+      return;  // the next one is served when that link is given back
+    }
+    backend.side_waiters().pop_front();
+  }
+}
+
+std::string Links::all_lent(const Backend& backend) {
+  return "all " + std::to_string(backend.limits().pinned_connections) +
+         " pinned_connections to backend " + backend.label() + " are in use";
+}
+
+std::string Links::all_lent_error(const Backend& backend) {
+  return "ERR " + all_lent(backend) +
+         " by blocked clients, transactions, CLIENT TRACKING and MONITOR";
+}
+
+Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& link) {
+  const bool large = use == Use::kLarge || use == Use::kUrgent;
+  const auto wait = [&session](Wait what) {
+    session.wait = what;
+    return Pick::kWait;
+  };
+  const auto refuse = [&backend] {
+    ++backend.counters.unavailable;
+    return Pick::kUnavailable;
+  };
+  const bool may_pass = use == Use::kUrgent && backend.merely_ejected();
+  if (!backend.available() && !may_pass) [[unlikely]]
+    return refuse();
+
+  if (session.keeps_order) [[unlikely]] {
+    if (session.slots.in_flight() != 0) return wait(Wait::kAnswered);
+    session.keeps_order = false;
+  }
+  if (session.tracking != nullptr) [[unlikely]]
+    return dialects_.of(session).pick_tracked(session, backend, link);
+  Link* chosen = nullptr;
+  if (session.pin != nullptr && session.pin->backend() == backend.number()) [[unlikely]] {
+    chosen = session.pin;  // what it does there, it does in order, large or small
+  } else if (session.side != nullptr || session.deferred != 0) [[unlikely]] {
+    // While some of its requests are on a side link, those to the same backend follow them there.
+    if (session.side == nullptr || session.deferred != 0) return wait(Wait::kAnswered);
+    if (session.side->backend() == backend.number() && session.side->flavor() == session.flavor) {
+      // A long pipeline gives the link back when others wait for one.
+      const bool is_needed = !backend.side_waiters().empty() || !backend.deferred().empty();
+      if (is_needed && session.slots.in_flight() != 0) return wait(Wait::kAnswered);
+      chosen = session.side;
+    } else if (large) {
+      return wait(Wait::kAnswered);
+    }
+  } else if (large || (session.bulky > 0 && use == Use::kAny)) [[unlikely]] {
+    if (session.slots.in_flight() == 0) {
+      chosen = backend.take(link::LinkKind::kSide, session.flavor, turn_.now());
+      if (chosen != nullptr) {
+        chosen->owner = session.id;
+        session.set_side(chosen);
+      } else if (large) {
+        const bool just_failed = backend.has_free(link::LinkKind::kSide, session.flavor);
+        if (just_failed || backend.side_waiters().size() >= limits::kSideWaiters) {
+          return Pick::kUnavailable;
+        }
+        if (session.side_deadline == turn_.now()) {
+          clients_.report_limit(session, link::ClientLimit::kSideConnections,
+                                "a command was refused: none was free in time");
+          return Pick::kUnavailable;
+        }
+        session.side_deadline = turn_.now() + backend.limits().side_wait();
+        clients_.check_stalls_soon();
+        backend.side_waiters().push_back(session.id);
+        return wait(Wait::kSideLink);
+      }
+    } else if (large) {
+      return wait(Wait::kAnswered);
+    }
+  }
+  if (chosen == nullptr) {
+    if (backend.has_retiring() && session.slots.in_flight() != 0) [[unlikely]] {
+      return wait(Wait::kAnswered);
+    }
+    chosen = &backend.main_link(session.flavor, session.id.place);
+  }
+  if (!backends_.ensure_open(*chosen)) return refuse();
+  if (waits_for(session, *chosen)) [[unlikely]]
+    return Pick::kWait;
+  link = chosen;
+  return Pick::kLink;
+}
+
+}  // namespace quorate::relay

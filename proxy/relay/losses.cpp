@@ -1,0 +1,208 @@
+#include "proxy/relay/losses.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::LinkState;
+using link::Pending;
+using link::PendingKind;
+
+void Losses::drop(Link& link, LinkLoss loss) {
+  if (link.state() == LinkState::kClosed) return;
+  Backend& backend = backends_.of(link);
+  const LinkState state = link.state();
+  const bool served = state == LinkState::kReady || state == LinkState::kRetiring;
+  record(link, loss, served);
+
+  if (turn_.borrowed().link == &link) turn_.take_borrowed();
+  const bool may_retry = served && state != LinkState::kRetiring && !link.is_lent() &&
+                         backend.available() && turn_.now() >= link.not_before();
+  std::vector<Pending> again;
+  base::ByteChain bytes;
+  end_requests(link, may_retry, again, bytes);
+
+  // Also one that is dead: what it has lost may be lent to another before it is gone.
+  Session* owner = link.is_lent() ? clients_.find(link.owner) : nullptr;
+  link.close(chunks_);
+  if (link.io != nullptr) {
+    link.wants_close = true;
+    turn_.attend(link);
+  }
+  if (link.is_lent()) {
+    if (owner != nullptr) lose_lent(*owner, link);
+    if (link.owner != base::SlabId{}) backend.give_back(link);  // else it lay idle
+  } else if (link.is_feed()) {
+    receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
+  } else if (state == LinkState::kRetiring) {
+    // Backend::forget_closed() has the last word once the io layer is done with it.
+  } else if (!again.empty()) {
+    requeue(link, again, bytes);
+  } else if (backend.available() && backend.limits().preconnect &&
+             turn_.now() >= link.not_before()) {
+    backends_.open(link);
+  }
+
+  if (!backend.available()) refuse_waiters(backend);
+  if (backend.down()) turn_.wake_at(backend.retry_at());
+  links_.serve_side_waiters(backend);
+  links_.wake_queue_waiters(backend);
+  if (!backend.pin_waiters().empty()) links_.wake_pin_waiters(backend);
+}
+
+void Losses::record(Link& link, LinkLoss loss, bool served) {
+  Backend& backend = backends_.of(link);
+  const bool was_down = backend.down();
+  if (served) --backend.counters.connected;
+  if (!served && link.kind() == link::LinkKind::kPinned) backend.on_pinned_opened();
+  // Nobody waited for it: a server that is busy for so long is not failing for that.
+  const bool was_ahead_of_need =
+      !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};
+  if (was_ahead_of_need) {
+    link.set_not_before(turn_.now() + backend.limits().reconnect_backoff_max);
+  } else if (loss != LinkLoss::kUnwanted) {
+    ++(served ? backend.counters.connections_lost : backend.counters.connect_failures);
+    // Healthy servers close connections, too (idle time-outs, CLIENT KILL). A pause is needed only
+    // if the next connection may end as quickly.
+    const base::Duration age = turn_.now() - link.since();
+    const bool was_useful = loss == LinkLoss::kClosed &&
+                            (link.has_answered() || age >= backend.limits().reconnect_backoff);
+    if (!served || (age < kYoungLink && !was_useful))
+      backend.on_failure(link, turn_.now(), random_);
+    const auto kind = backend.down() && !was_down ? LinkEvent::Kind::kDown
+                      : served                    ? LinkEvent::Kind::kLost
+                                                  : LinkEvent::Kind::kFailed;
+    backends_.report(link.backend(), kind, loss);
+  }
+}
+
+void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd end) {
+  switch (end) {
+    case RequestEnd::kNotExecuted: ++backend.counters.unavailable; break;
+    case RequestEnd::kTimedOut: ++backend.counters.timed_out; break;
+    case RequestEnd::kUnknown: ++backend.counters.unknown; break;
+  }
+  if (pending.kind == PendingKind::kDiscard) return;
+  if (pending.kind == PendingKind::kReceiver) {
+    return receivers_[pending.receiver].on_no_reply(backend, pending, end);
+  }
+  Session* session = clients_.find_live(pending.owner);
+  if (session == nullptr) return;
+  ++pools_[session->pool].counters.own_errors;
+  scratch_.clear();
+  if (pending.shape != kSilent) {
+    if (clients_.hang_up(*session)) return;
+    dialects_.of(*session).append_end(scratch_, backend, pending, end);
+  }
+  output_.fill_slot(*session, pending.slot, scratch_.data(), scratch_.size(), true);
+}
+
+void Losses::cancel_partial_reply(Link& link) {
+  if (!link.partly_delivered() || link.pendings().empty()) return;
+  const Pending& front = link.pendings().front();
+  Session* session = front.kind == PendingKind::kClient ? clients_.find_live(front.owner) : nullptr;
+  if (session == nullptr) return;
+  if (!session->slots.take_back(chunks_, front.slot)) clients_.break_off(*session);
+}
+
+void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& again,
+                          base::ByteChain& bytes) {
+  auto& pendings = link.pendings();
+  const auto& requests = link.requests();
+  Backend& backend = backends_.of(link);
+  backend.counters.in_flight -= pendings.size();
+
+  // A read may be asked again only if no later write of its session is in doubt: it would see it.
+  ++loss_number_;
+  for (uint32_t i = pendings.size(); i-- > 0;) {
+    Pending& pending = pendings[i];
+    Session* session = joins_.session_of(pending);
+    if (session == nullptr) continue;
+    const bool sent = pending.end <= requests.sent();
+    if (sent && pending.is_write) session->loss_number = loss_number_;
+    if (sent && session->loss_number == loss_number_) pending.is_retry = true;
+  }
+
+  cancel_partial_reply(link);
+
+  const bool is_of_replica = link.follows() && backends_.is_replica(backend);
+  uint64_t begin = link.front_begin();
+  for (uint32_t i = 0; i < pendings.size(); ++i) {
+    const Pending& pending = pendings[i];
+    begin = link.fences.skip(begin);
+    const uint64_t first = std::exchange(begin, std::min(pending.end, requests.end()));
+    if (pending.kind == PendingKind::kDiscard) continue;
+    const bool sent = pending.end <= requests.sent();
+    const bool kept = first >= requests.kept() && !pending.is_upload;
+    const bool is_wanted =
+        !pending.is_write && !pending.is_retry && joins_.session_of(pending) != nullptr;
+    // Who hung up for what was lost before it may have connected again, and said it again.
+    const bool is_abandoned = !sent && joins_.is_abandoned(pending);
+    const bool repeatable = kept && joins_.is_command(pending) && !pending.is_timed_out &&
+                            !is_abandoned && (!sent || is_wanted);
+    if (may_retry && repeatable && is_of_replica) {
+      held_.hold_for_primary(link, pending, first);
+    } else if (may_retry && repeatable) {
+      requests.copy_range(chunks_, first, begin, bytes);
+      again.push_back(pending);
+      again.back().end = begin - first;  // for now: its length
+      if (sent) {
+        again.back().is_retry = true;
+        ++backend.counters.retried;
+      }
+    } else {
+      end_request(backend, pending,
+                  sent && pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted);
+    }
+  }
+}
+
+void Losses::requeue(Link& link, const std::vector<Pending>& again, base::ByteChain& bytes) {
+  backends_.open(link);
+  for (Pending pending : again) {
+    if (link.speaks_resp()) requests_.select_database(link, static_cast<uint16_t>(pending.detail));
+    const Fenced fenced(fences_, link, pending.needs_fences);
+    base::ByteChain one;
+    const size_t length = static_cast<size_t>(pending.end);
+    bytes.append_range_to(chunks_, 0, length, one);
+    bytes.consume(chunks_, length);
+    link.requests().append(chunks_, one);
+    requests_.expect(link, pending);
+  }
+}
+
+void Losses::lose_lent(Session& session, Link& lent) {
+  if (session.large != nullptr && session.large->link == &lent) {
+    session.large->link = nullptr;
+    session.large->sink = session::LargeInput::Sink::kNowhere;
+  }
+  if (&lent == session.pin) {
+    session.set_pin(nullptr);
+    if (std::exchange(session.holds_pin, false)) dialects_.of(session).on_pin_lost(session);
+  } else if (&lent == session.side) {
+    session.set_side(nullptr);
+  }
+  receivers_.notify(&Receiver::on_link_lost, session, lent);
+  if (session.wait != Wait::kNone && !session.dead) clients_.resume_if_possible(session);
+}
+
+void Losses::refuse_waiters(Backend& backend) {
+  auto deferred = std::move(backend.deferred());
+  backend.deferred().clear();
+  for (link::DeferredAsk& ask : deferred) {
+    ask.bytes.clear(chunks_);
+    if (Session* session = clients_.find_live(ask.pending.owner)) --session->deferred;
+    end_request(backend, ask.pending, RequestEnd::kNotExecuted);
+  }
+  auto waiters = std::move(backend.side_waiters());
+  backend.side_waiters().clear();
+  for (const base::SlabId id : waiters) {
+    Session* session = clients_.find(id);
+    if (session != nullptr && session->wait == Wait::kSideLink) clients_.resume(*session);
+  }
+}
+
+}  // namespace quorate::relay

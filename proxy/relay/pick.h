@@ -1,0 +1,29 @@
+// The arguments and results of choosing a link (links.h).
+#pragma once
+
+#include <cstdint>
+
+namespace quorate::relay {
+
+/// The kind of link that a request needs.
+enum class Use : uint8_t {
+  kAny,     ///< a side link if the session had large replies lately, else a main link
+  kLarge,   ///< a side link
+  kUrgent,  ///< a side link, even to an ejected backend
+  kShared,  ///< a main link, unless the session already has requests on a side link
+};
+
+enum class Pick : uint8_t {
+  kLink,         ///< the link takes the request now
+  kUnavailable,  ///< the backend is down: refuse the command
+  kWait,         ///< session.wait is set: the command is dispatched again later
+};
+
+enum class PinResult : uint8_t {
+  kPinned,
+  kUnavailable,  ///< the backend is down: refuse the command
+  kAllLent,      ///< every pinned link is in use: refuse the command
+  kWait,         ///< as Pick::kWait; a command with several steps gets Dialect::next_step()
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,71 @@
+// Pools: one worker's copy of the serving plan, and its counters for each pool.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "backends/link/counters.h"
+#include "backends/wire/resp_request.h"
+#include "proxy/relay/serving_plan.h"
+
+namespace quorate::relay {
+
+/// A pool as one worker serves it.
+struct PoolRuntime {
+  std::shared_ptr<const PoolPlan> plan;
+  wire::RequestLimits request_limits;  ///< Redis: the limits for framing, from the plan
+  link::PoolCounters counters;
+};
+
+class Pools {
+ public:
+  /// The counters of all pools, added up.
+  struct Totals {
+    uint64_t commands = 0;
+    uint64_t bytes_in = 0;
+    uint64_t bytes_out = 0;
+  };
+
+  const ServingPlan& plan() const { return *plan_; }
+  /// REQUIRES: a plan has had this pool. A pool that was removed keeps its last PoolPlan.
+  PoolRuntime& operator[](cluster::PoolId id) const { return *runtimes_[id]; }
+
+  /// Stores the plan. Each pool keeps its old PoolPlan until update().
+  void adopt(std::shared_ptr<const ServingPlan> plan) {
+    plan_ = std::move(plan);
+    runtimes_.resize(std::max(runtimes_.size(), plan_->pools.size()));
+  }
+  /// Returns the pool's previous PoolPlan, or nullptr if the pool is new. Switches the pool to the
+  /// adopted plan.
+  std::shared_ptr<const PoolPlan> update(cluster::PoolId id) {
+    if (runtimes_[id] == nullptr) runtimes_[id] = std::make_unique<PoolRuntime>();
+    runtimes_[id]->request_limits.bulk = static_cast<int64_t>(plan_->pools[id]->limits.max_value);
+    return std::exchange(runtimes_[id]->plan, plan_->pools[id]);
+  }
+
+  bool any_has_idle_timeout() const {
+    return std::ranges::any_of(runtimes_, [](const auto& runtime) {
+      return runtime != nullptr &&
+             runtime->plan->limits.client_idle_timeout > base::Duration::zero();
+    });
+  }
+  Totals totals() const {
+    Totals sum;
+    for (const auto& runtime : runtimes_) {
+      if (runtime == nullptr) continue;
+      sum.commands += runtime->counters.commands;
+      sum.bytes_in += runtime->counters.bytes_in;
+      sum.bytes_out += runtime->counters.bytes_out;
+    }
+    return sum;
+  }
+
+ private:
+  std::shared_ptr<const ServingPlan> plan_;
+  std::vector<std::unique_ptr<PoolRuntime>> runtimes_;  // by PoolId
+};
+
+}  // namespace quorate::relay

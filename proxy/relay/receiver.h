@@ -1,0 +1,93 @@
+// Receiver: takes the replies that do not go straight to a client, such as the fragments of a split
+// command, the votes of replicas, and the messages of channels.
+//
+// A new user of backends is a new Receiver; the relay needs no change. The receiver sends with
+// Requests::send(), and each request ends once: in on_reply() with its last piece, or in
+// on_no_reply(). The other functions are events for receivers that keep state on a server.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "backends/link/backend.h"
+#include "proxy/relay/join.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class Receivers;
+
+class Receiver {
+ public:
+  /// Registers the receiver. It must live as long as the relay gets events.
+  explicit Receiver(Receivers& receivers);
+  virtual ~Receiver() = default;
+  Receiver(const Receiver&) = delete;
+  Receiver& operator=(const Receiver&) = delete;
+
+  /// Returns the number by which Pending::receiver names this receiver.
+  uint8_t id() const { return id_; }
+  /// Returns true if the reply to the request goes to this receiver.
+  bool receives(const link::Pending& pending) const {
+    return pending.kind == link::PendingKind::kReceiver && pending.receiver == id_;
+  }
+
+  /// Takes a piece of the reply to a request of this receiver. Setting the request's kind to
+  /// kDiscard drops the remaining pieces.
+  virtual void on_reply(link::Link&, link::Pending&, const link::ReplyPiece&) {}
+  /// A request of this receiver was lost or has timed out.
+  virtual void on_no_reply(link::Backend&, const link::Pending&, RequestEnd) {}
+  /// Returns true if this receiver takes the piece, which answers no request.
+  virtual bool on_push(link::Link&, const link::ReplyPiece&) { return false; }
+
+  /// A link to the backend has finished its handshake.
+  virtual void on_backend_ready(link::Backend&, const link::Link&) {}
+  /// A link that was lent to the session is closed.
+  virtual void on_link_lost(Session&, const link::Link&) {}
+  /// The backend's feed is closed. `misses` means that messages may have been lost.
+  virtual void on_feed_lost(link::Backend&, bool /*misses*/) {}
+  /// The session is about to be freed.
+  virtual void on_session_end(Session&) {}
+  /// The pool has a new epoch, so its keys may have new owners. on_plan() follows.
+  virtual void on_keys_moved(uint32_t /*pool*/) {}
+  /// The relay has adopted a new plan.
+  virtual void on_plan() {}
+  /// A timer event checks this backend. on_time() follows after the last backend.
+  virtual void check_timeouts(link::Backend&) {}
+  virtual void on_time() {}
+  /// Returns true to be called after the next event too. See Receivers::call_after_event().
+  virtual bool after_event() { return false; }
+
+ private:
+  const uint8_t id_;
+};
+
+/// All receivers of one worker. Events reach them in the order in which they were registered.
+class Receivers {
+ public:
+  explicit Receivers(Turn& turn) : turn_(turn) {}
+
+  /// Returns the new receiver's id. A worker has at most 256 receivers.
+  uint8_t add(Receiver& receiver);
+  Receiver& operator[](uint8_t id) const { return *all_[id]; }
+
+  /// Calls the member function `event` of every receiver.
+  template <class Event, class... Arguments>
+  void notify(Event event, Arguments&&... arguments) const {
+    for (Receiver* receiver : all_) (receiver->*event)(arguments...);
+  }
+  /// Returns false if no receiver takes the piece in on_push().
+  bool offer_push(link::Link& link, const link::ReplyPiece& piece) const;
+
+  /// Requests a call of after_event(), when the current event and its sessions are done.
+  void call_after_event(Receiver& receiver);
+  /// Makes the calls that call_after_event() has requested.
+  void finish_event();
+
+ private:
+  Turn& turn_;
+  std::vector<Receiver*> all_;
+  std::vector<Receiver*> after_event_;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,82 @@
+#include "proxy/relay/requests.h"
+
+#include "backends/redis/handshake.h"
+
+namespace quorate::relay {
+
+using link::Link;
+using link::LinkState;
+using link::Pending;
+using link::PendingKind;
+
+namespace {
+
+constexpr auto kWrongForSelect = static_cast<wire::ReplyTypes>(~wire::kStatusReply);
+
+}  // namespace
+
+void Requests::forward_blocking(Session& session, std::string_view bytes, RequestTraits traits,
+                                base::Instant until) {
+  Link& link = *session.pin;
+  forward(session, link, bytes.data(), bytes.size(), traits);
+  link.pendings().back().is_blocking = true;
+  link.pendings().back().arrival = until;
+  session.wait = Wait::kBlocked;
+  // Who counts as blocked is served before those that ask later, hence must have reached the
+  // server.
+  if (link.state() == LinkState::kReady) clients_.count_blocked(session, true);
+}
+
+void Requests::forward_quietly(Session& session, Link& link, std::string_view bytes,
+                               uint16_t database) {
+  append(link, bytes);
+  expect(link, {.owner = session.id,
+                .detail = database,
+                .arrival = turn_.now(),
+                .kind = PendingKind::kDiscard});
+}
+
+void Requests::forward_again(Link& link, Pending pending, std::string_view bytes) {
+  const Fenced fenced(fences_, link, pending.needs_fences);
+  append(link, bytes);
+  pending.is_retry = true;
+  expect(link, pending);
+}
+
+void Requests::select_database(Link& link, uint16_t database) {
+  if (link.database() == database) [[likely]]
+    return;
+  std::string& text = scratch_;
+  text.clear();
+  const BackendPlan& server = backends_.plan_of(link.backend());
+  redis::append_select(text, database == 0 ? server.database : database);
+  append(link, text);
+  expect(link, {.detail = database,
+                .arrival = turn_.now(),
+                .kind = PendingKind::kDiscard,
+                .wrong_types = kWrongForSelect});
+  link.set_database(database);
+}
+
+void Requests::copy_front(Link& link, const Pending& pending, std::string& bytes) {
+  base::ByteChain copy;
+  link.requests().copy_range(chunks_, link.front_begin(), pending.end, copy);
+  bytes.resize(copy.size());
+  copy.copy_out(0, copy.size(), bytes.data());
+  copy.clear(chunks_);
+}
+
+void Requests::send(Link& link, std::string_view bytes, const Receiver& receiver,
+                    const Pending& pending) {
+  append(link, bytes);
+  backends_.of(link).counters.request_bytes += bytes.size();
+  ++backends_.of(link).counters.requests;
+  expect(link, receiver, pending);
+}
+
+bool Requests::is_refused_select(const Pending& pending, std::string_view reply) {
+  return pending.owner == base::SlabId{} && pending.wrong_types == kWrongForSelect &&
+         reply.starts_with("-BUSY ");
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,55 @@
+// Timeouts: the time limits of a backend's links and requests, and the retry of a backend that is
+// down. No request has a timer: each timer event checks the oldest requests of every link.
+#pragma once
+
+#include <vector>
+
+#include "consensus/base/byte_chain.h"
+#include "proxy/relay/backends.h"
+#include "proxy/relay/clients.h"
+#include "proxy/relay/lent_links.h"
+#include "proxy/relay/links.h"
+#include "proxy/relay/losses.h"
+#include "proxy/relay/receiver.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class Timeouts {
+ public:
+  Timeouts(base::ChunkPool& chunks, Receivers& receivers, Turn& turn, Backends& backends,
+           Clients& clients, Links& links, Losses& losses, LentLinks& lent)
+      : chunks_(chunks),
+        receivers_(receivers),
+        turn_(turn),
+        backends_(backends),
+        clients_(clients),
+        links_(links),
+        losses_(losses),
+        lent_(lent) {}
+
+  /// Ends everything that is overdue at this backend, and requests the next timer event.
+  void check(link::Backend& backend);
+
+ private:
+  void expire_link(link::Backend& backend, link::Link& link);
+  void expire_request(link::Backend& backend, link::Link& link, link::Pending& pending, bool sent);
+  /// Fails the reads that have waited too long for a side link.
+  void expire_deferred(link::Backend& backend);
+  /// Resumes the sessions that have waited too long for a side link; their command is refused.
+  void expire_side_waiters(link::Backend& backend);
+  /// Reports a late reply, because only a health check can tell a busy server from a dead host.
+  void watch_silence(link::Backend& backend, const link::Link& link);
+
+  base::ChunkPool& chunks_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Links& links_;
+  Losses& losses_;
+  LentLinks& lent_;
+  std::vector<link::Link*> open_links_;  // of the backend that is being checked
+};
+
+}  // namespace quorate::relay

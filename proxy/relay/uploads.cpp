@@ -1,0 +1,127 @@
+#include "proxy/relay/uploads.h"
+
+#include <utility>
+
+#include "consensus/base/release.h"
+
+namespace quorate::relay {
+
+using link::Link;
+using link::LinkState;
+using link::Pending;
+using link::PendingKind;
+
+void Uploads::begin(Session& session, Link& link, std::string_view bytes, RequestTraits traits) {
+  // What was sent before cannot be asked again once bytes are no longer kept.
+  link.requests().release_sent(chunks_);
+  requests_.append(link, bytes);
+  traits.is_upload = true;
+  link.fences.ran_unknown = true;  // its options are still to come
+  requests_.open(session, link, traits);
+  // Not complete: until it is, whatever was sent of it is certainly not executed.
+  link.pendings().back().end = UINT64_MAX;
+  session.large->link = &link;
+  session.last_input = turn_.now();
+  clients_.check_stalls_soon();
+}
+
+size_t Uploads::consume(Session& session, const char* begin, const char* end) {
+  using Sink = session::LargeInput::Sink;
+  session::LargeInput& large = *session.large;
+  if (large.sink == Sink::kLink && large.link->requests().unsent() > limits::kOutputHighWater) {
+    session.wait = Wait::kBackend;
+    backends_.of(*large.link).queue_waiters().push_back(session.id);
+    return 0;
+  }
+  const auto part = dialects_.of(session).feed_large(session, begin, end);
+  if (part.broken) {
+    lose_framing(session, part.error);
+    return static_cast<size_t>(end - begin);
+  }
+  switch (large.sink) {
+    case Sink::kLink:
+      send(session, begin, part.passed_on);
+      if (!part.tail.empty()) {
+        requests_.append(*large.link, part.tail);
+      }
+      break;
+    case Sink::kHold:
+      large.held.append(begin, part.passed_on);
+      if (large.held_bytes() > pools_[session.pool].plan->limits.max_split) {
+        dialects_.of(session).refuse_held(session);
+        large.sink = Sink::kNowhere;
+        base::release(large.held);
+        base::release(large.key_sizes);
+      }
+      break;
+    case Sink::kNowhere: break;
+  }
+  if (part.done) finish(session);
+  return part.consumed;
+}
+
+void Uploads::abandon(Session& session) {
+  if (session.large == nullptr) return;
+  if (session.large->sink == session::LargeInput::Sink::kLink) {
+    losses_.drop(*session.large->link, LinkLoss::kUnwanted);
+  }
+  session.large.reset();
+}
+
+void Uploads::send(Session& session, const char* bytes, size_t count) {
+  if (count == 0) return;
+  session::LargeInput& large = *session.large;
+  Link& link = *large.link;
+  large.uploaded += count;
+  session.last_input = turn_.now();  // the bytes may have waited for the backend, unread
+  if (!large.answered)
+    link.pendings().back().arrival = turn_.now();  // the limit is for standing still
+  link.requests().release_sent(chunks_);
+  if (turn_.may_borrow(count) && link.state() == LinkState::kReady &&
+      link.requests().unsent() == 0) {
+    clients_.copy_borrowed();
+    turn_.borrow({.session = nullptr, .link = &link, .bytes = bytes, .size = count});
+  } else {
+    requests_.append(link, {bytes, count});
+  }
+}
+
+void Uploads::finish(Session& session) {
+  session::LargeInput& large = *session.large;
+  output_.note_large_value(session, large.uploaded + large.held.size());  // it may be read next
+  switch (large.sink) {
+    case session::LargeInput::Sink::kHold: large.complete = true; return;
+    case session::LargeInput::Sink::kNowhere: break;
+    case session::LargeInput::Sink::kLink: {
+      Link& link = *large.link;
+      clients_.copy_borrowed();
+      if (!large.answered) {
+        link.pendings().back().end = link.requests().end();
+        link.pendings().back().arrival = turn_.now();
+        backends_.of(link).counters.request_bytes += large.uploaded;
+      }
+      session.large.reset();
+      lent_.release_if_idle(session, link);
+      return;
+    }
+  }
+  session.large.reset();
+}
+
+void Uploads::lose_framing(Session& session, std::string_view error) {
+  session::LargeInput& large = *session.large;
+  if (large.sink == session::LargeInput::Sink::kLink && !large.answered) {
+    Pending& pending = large.link->pendings().back();
+    const bool silent =
+        std::exchange(pending.kind, PendingKind::kDiscard) != PendingKind::kClient ||
+        pending.shape == kSilent;
+    ++pools_[session.pool].counters.own_errors;
+    output_.fill_slot(session, pending.slot, error.data(), silent ? 0 : error.size(), true);
+  } else if (!error.empty()) {
+    output_.reply_own_error(session, error);
+  }
+  abandon(session);
+  session.closing = true;
+}
+
+}  // namespace quorate::relay
