@@ -117,7 +117,7 @@ base::Instant Backends::deadline_of(const Pending& pending, const Link& link) co
     return std::clamp(link.progress(), pending.arrival, pending.arrival + patience) + limit;
   }
   if (!link.wants_reading) limit = std::max(limit, patience);
-  // A command that the server may let wait for ever: what counts is its reply, which has begun.
+  // The command may block without a limit, so only the progress of its reply counts.
   if (pending.arrival == base::kNever) return link.progress() + limit;
   return std::max(pending.arrival, link.progress()) + limit;
 }

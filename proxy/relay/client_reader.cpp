@@ -43,7 +43,8 @@ void ClientReader::consume_with_care(Session& session, const char* begin, const 
     return clients_.decide_on_reading(session);
   }
   if (session.output.size() > limits::kOutputHighWater / 2) {
-    if (!session.authenticated) return clients_.cut_off(session);  // a stranger gets no memory
+    // A client without a login may not make the proxy hold memory.
+    if (!session.authenticated) return clients_.cut_off(session);
     session.pacing.limit_credit(session.held_bytes());
     session.pacing.on_sent_without_reading(fresh);
   }
@@ -123,7 +124,7 @@ void ClientReader::dispatch_backlog(Session& session) {
     const size_t used = static_cast<size_t>(rest - piece.data());
     backlog.consume(chunks_, used);
     if (used == 0 && spans_chunks && session.wait == Wait::kNone && !session.runnable) {
-      // A command whose end is yet to be read, and so there is nothing behind it.
+      // The backlog holds only the beginning of one command.
       session.carry.keep(piece.data(), piece.size());
       backlog.clear(chunks_);
     }

@@ -119,8 +119,8 @@ void Clients::count_blocked(Session& session, bool is_blocked) {
 void Clients::decide_on_reading(Session& session) {
   bool wants = session.wait == Wait::kNone;
   if (session.closing) {
-    wants =
-        !session.wants_close;  // its bytes are dropped, so that it gets to read its last replies
+    // The input is read and dropped, so that a client that is still writing gets to its replies.
+    wants = !session.wants_close;
   } else if (session.wait == Wait::kPaused) {
     wants = session.backlog_bytes() <= limits::kOutputHighWater;
   } else if (!wants && (session.wait == Wait::kBlocked || session.is_output_full())) {
@@ -172,7 +172,7 @@ void Clients::kill(Session& session) {
   session.closing = true;
   session.wants_reading = false;
   session.slots.clear(chunks_);
-  // The output stays until the socket is closed, which may be sending it.
+  // The output stays until the socket is closed, because a write may still use it.
   if (turn_.borrowed().session == &session) turn_.take_borrowed();
   turn_.attend(session);
 }
@@ -217,12 +217,13 @@ void Clients::close_idle() {
     turn_.wake_at(next_idle_sweep_);
     return;
   }
-  // A whole sweep every now and then instead of a timer for each client: up to an eighth late.
+  // One sweep replaces a timer for each client. The timeout is up to an eighth late.
   base::Instant next = base::kNever;
   sessions_.for_each([&](Session& session) {
     const base::Duration timeout = pools_[session.pool].plan->limits.client_idle_timeout;
     if (timeout == base::Duration::zero() || session.slots.in_flight() != 0) return;
-    if (session.is_subscribed() || session.monitor != nullptr) return;  // it has nothing to send
+    // A subscriber or monitor sends nothing, and is still not idle.
+    if (session.is_subscribed() || session.monitor != nullptr) return;
     if (session.last_input + timeout <= turn_.now()) {
       session.closing = true;
       turn_.attend(session);

@@ -74,7 +74,7 @@ void Delivery::fill_shaped(Session& session, Pending& pending, const ReplyPiece&
 bool Delivery::is_hidden(Session& session, Pending& pending, const ReplyPiece& piece) {
   if (pending.shape < kOwnShapes) return pending.shape == kSilent;
   if (!piece.first) return false;
-  // The bytes are the worker's own buffer, or a carry: nobody else reads them.
+  // The bytes are in the worker's read buffer or in a carry, so they may be changed.
   const bool seen =
       dialects_.of(session).shape(pending, const_cast<char*>(piece.bytes), piece.size);
   if (!seen) pending.shape = kSilent;
@@ -89,14 +89,14 @@ bool Delivery::postpone(Link& link, const Pending& pending, Session& session) {
   if (session.is_blocked() || session.wait == Wait::kQuestion || session.wait == Wait::kLogin) {
     return false;
   }
-  // The session would wait for the reply to an upload whose rest it does not read any more.
+  // During an upload, the wait would deadlock: a waiting session does not read the upload's rest.
   if (session.large != nullptr && session.large->link != nullptr) return false;
   session::PostponedReads::Read read{
       .pending = pending, .backend = link.backend(), .flavor = link.flavor(), .request = {}};
   requests_.copy_front(link, pending, read.request);
   if (session.postponed == nullptr) session.postponed = std::make_unique<session::PostponedReads>();
   session.postponed->add(std::move(read));
-  session.wait = Wait::kAnswered;  // no later command may overtake it
+  session.wait = Wait::kAnswered;  // no later command may overtake the read
   output_.pace(session);
   return true;
 }

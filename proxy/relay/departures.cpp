@@ -25,7 +25,7 @@ void Departures::on_closed(Session& session) {
   session.io = nullptr;
   session.has_left = true;
   if (turn_.borrowed().session == &session) turn_.take_borrowed();
-  if (leavers_.size() >= limits::kLeavers) {  // most of them are done
+  if (leavers_.size() >= limits::kLeavers) {  // most of these sessions are already freed
     std::erase_if(leavers_, [this](const Leaver& one) { return !clients_.find(one.session); });
   }
   if (has_work_left(session) && leavers_.size() < limits::kLeavers) {
@@ -72,7 +72,7 @@ bool Departures::has_work_left(const Session& session) {
   if (session.dead || session.dump != nullptr) return false;
   if (!session.is_blocked()) {
     if (session.wait != Wait::kNone) return true;
-    // What is in flight may have to be asked again elsewhere.
+    // A command in flight may be redirected, and the retry needs the session.
     if (pools_[session.pool].plan->follows_servers && session.slots.in_flight() != 0) return true;
   }
   bool has_any = false;
@@ -91,7 +91,7 @@ void Departures::forget(Session& session) {
   session.dead = true;
   if (session.side != nullptr) losses_.drop(*session.side, LinkLoss::kUnwanted);
   if (session.pin != nullptr) {
-    // What it only waited for is no failure of the backend's.
+    // The end of a blocked command or a dump must not count as a failure of the backend.
     if (session.wait == Wait::kBlocked || session.dump != nullptr) discard_replies(*session.pin);
     losses_.drop(*session.pin, LinkLoss::kUnwanted);
   }

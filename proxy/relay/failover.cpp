@@ -45,9 +45,9 @@ void Failover::on_removed(Backend& backend) {
     } else if (!link->is_lent() && link->state() == LinkState::kReady) {
       backend.retire(*link);
     } else if (!link->is_lent() || !link->pendings().back().is_blocking) {
-      continue;  // being opened, it retires when it is ready; lent, it goes when it is given back
+      continue;  // a connecting link retires when it is ready, a lent link when it is given back
     } else {
-      // Nobody writes there any more, and a primary that was replaced may not say so itself.
+      // The blocked command gets a timeout: no write will wake it, and the server may stay silent.
       link->pendings().back().arrival = std::min(link->pendings().back().arrival, turn_.now());
       turn_.wake_at(turn_.now() + backend.limits().wait_limit());
     }
@@ -129,7 +129,7 @@ void Failover::close_stale_links(Backend& backend) {
   for (Link* link : open_links_of(backend)) {
     if (!backend.renewal.is_stale(link->opening())) continue;
     if (link->is_feed()) {
-      losses_.drop(*link, LinkLoss::kClosed);  // its subscribers are told
+      losses_.drop(*link, LinkLoss::kClosed);  // the subscribers get an error
     } else if (link->kind() == link::LinkKind::kPinned) {
       const bool ends_soon = !link->pendings().empty() && !link->pendings().back().is_blocking;
       if (!ends_soon) {

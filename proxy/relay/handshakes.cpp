@@ -35,8 +35,7 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
 void Handshakes::on_ready(Backend& backend, Link& link) {
   link.become_ready();
   if (backend.removed()) [[unlikely]]
-    backend.retire(link);  // it does what it was opened for
-  // What was queued meanwhile counts on the database it was queued for, beginning with 0.
+    backend.retire(link);  // the link serves only the requests that are already queued
   const bool was_down = backend.down();
   backend.on_ready();
   if (was_down) backends_.report(link.backend(), LinkEvent::Kind::kUp, LinkLoss::kUnwanted);

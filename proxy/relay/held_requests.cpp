@@ -47,7 +47,7 @@ void HeldRequests::hold(Session& session, HeldRequest held) {
   const base::Duration limit = backends_[held.backend].limits().wait_limit();
   const size_t size = held.bytes.size();
   const uint16_t tick = tick_of(turn_.now());
-  if (held.pending.opcode == 0) held.pending.opcode = tick;  // since when
+  if (held.pending.opcode == 0) held.pending.opcode = tick;  // the first hold
   const base::Duration waited = kTick * static_cast<uint16_t>(tick - held.pending.opcode);
   if (waited >= std::min(limit, kLongestHold) || session.deferred == UINT16_MAX ||
       queue_.size() >= limits::kHeldRequests || held_bytes_ + size > limits::kHeldRequestBytes) {
@@ -85,12 +85,13 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
   if (pending.is_blocking) {
     const Wait wait = session.wait;
     const auto result = links_.pin(session, backend, session.slots.in_flight());
-    session.wait = wait;  // it waits for the reply, whatever pin() would have it wait for
+    session.wait = wait;  // the session still waits for the reply, even if pin() has failed
     if (result != PinResult::kPinned) return false;
     link = session.pin;
     std::string text(bytes.size(), '\0');
     bytes.copy_out(0, text.size(), text.data());
-    pending.arrival = dialects_.of(session).blocking_deadline(text);  // it waits as long again
+    // The command's own timeout starts again on the new server.
+    pending.arrival = dialects_.of(session).blocking_deadline(text);
   } else {
     link = &backend.main_link(session.flavor, session.id.place);
     if (!backends_.ensure_open(*link) || !link->has_room()) return false;
@@ -117,7 +118,7 @@ void HeldRequests::retry(bool all) {
   if (queue_.empty()) return;
   auto waiting = std::exchange(queue_, {});
   held_bytes_ = 0;
-  std::set<uint64_t> behind;  // sessions one of whose requests is held on
+  std::set<uint64_t> behind;  // clients with an earlier request that is still held
   std::string text;
   for (HeldRequest& held : waiting) {
     Session* session = joins_.session_of(held.pending);

@@ -32,7 +32,7 @@ Join& Joins::open(Session& session, JoinKind kind, uint32_t fragments, bool is_s
 
 void Joins::forward_fragment(Session& session, Link& link, Join& join, uint32_t fragment,
                              bool is_write, wire::ReplyTypes wrong_types) {
-  if (is_write) {  // a part that is lost may have been executed
+  if (is_write) {  // a lost fragment may have been executed
     session.last_write_slot = join.slot;
     session.has_written = true;
   }
@@ -90,7 +90,7 @@ void Joins::on_reply(Link& link, Pending& pending, const ReplyPiece& piece) {
   Fragment& fragment = join->fragments()[pending.slot];
   if (fragment.end == FragmentEnd::kOpen) {
     Session* session = clients_.find_live(join->session);
-    // A read is asked again if its connection ends, also in the middle of a large reply.
+    // A read is retried if its connection ends, even in the middle of a large reply.
     if (piece.first) fragment.reply.clear();
     hold(session, *join, fragment, piece.view());
     if (link.is_lent() && session != nullptr && session->tracking != nullptr) [[unlikely]]
@@ -117,7 +117,7 @@ void Joins::hold(Session* session, Join& join, Fragment& fragment, std::string_v
 void Joins::finish(Join& join) {
   Session* session = clients_.find_live(join.session);
   if (session != nullptr) session->joined_bytes -= join.held_bytes;
-  // (INFO does without, and of EXEC more is to come.)
+  // INFO tolerates missing backends, and the dialect reports a failed EXEC itself.
   const bool may_hang_up = session != nullptr && pools_[session->pool].plan->closes_on_failure &&
                            !join.is_silent && join.kind != JoinKind::kInfo &&
                            join.kind != JoinKind::kExec;

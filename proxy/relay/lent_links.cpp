@@ -50,7 +50,7 @@ void LentLinks::finish_request(Link& lent) {
     session->tracking->note_reply(lent, pending.slot);
   }
   release_if_idle(*session, lent);
-  // What was said quietly fills no slot, but something may wait until all is answered here.
+  // A discarded reply fills no slot, but the session may wait until this link is idle.
   if (session->wait != Wait::kNone) clients_.resume_if_possible(*session);
 }
 
@@ -73,7 +73,7 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
   } else {
     session.set_side(nullptr);
   }
-  if (!lent.wants_reading) {  // it was not read for the sake of this client
+  if (!lent.wants_reading) {  // reading was paused for this client only
     lent.wants_reading = true;
     turn_.attend(lent);
     if (!lent.carry.empty()) backends_.resume_later(lent);
@@ -93,7 +93,7 @@ void LentLinks::reclaim_stalled(Backend& backend, const std::vector<Link*>& link
     if (holder == nullptr) continue;
     const bool uploads = holder->large != nullptr && holder->large->link == lent;
     const bool is_unread = !lent->wants_reading && !lent->pendings().empty();
-    if (holder->dead) {  // it only waits to read its last replies
+    if (holder->dead) {  // a dead session needs no more replies
       losses_.drop(*lent, LinkLoss::kUnwanted);
     } else if (uploads || is_unread) {
       clients_.check_stalls_soon();

@@ -13,19 +13,19 @@ using link::Pending;
 PinResult Links::pin(Session& session, Backend& backend, uint32_t own) {
   if (session.pin != nullptr) {
     if (session.pin->backend() == backend.number()) return PinResult::kPinned;
-    session.wait = Wait::kAnswered;  // it is given back when what is in flight there is answered
+    session.wait = Wait::kAnswered;  // the other pinned link is released after its last reply
     return PinResult::kWait;
   }
   Link* link = nullptr;
-  if (session.tracking != nullptr &&
-      backend.available()) {  // what it says there it says on one connection
+  // A tracking session pins its tracking link, because all its requests must use that link.
+  if (session.tracking != nullptr && backend.available()) {
     const auto verdict = dialects_.of(session).pick_tracked(session, backend, link);
     if (verdict == Pick::kWait) return PinResult::kWait;
     if (verdict != Pick::kLink) return PinResult::kUnavailable;
     session.set_pin(link);
     return PinResult::kPinned;
   }
-  if (session.slots.in_flight() > own) {  // nothing of its own may be overtaken
+  if (session.slots.in_flight() > own) {  // the session's earlier requests must finish first
     session.wait = Wait::kAnswered;
     return PinResult::kWait;
   }
@@ -76,7 +76,7 @@ bool Links::keep_side_ready(const Session& session, Backend& backend) {
 bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) {
   const bool later_write = session.has_write_after(pending.slot);
   Backend& backend = backends_.of(link);
-  // A session is asked aside by one backend at a time: it has one side link.
+  // A session has one side link, so it retries at only one backend at a time.
   const auto here = std::ranges::count_if(backend.deferred(), [&](const link::DeferredAsk& ask) {
     return ask.pending.owner == session.id;
   });
@@ -95,7 +95,7 @@ bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) 
   link.requests().copy_range(chunks_, link.front_begin(), pending.end, ask.bytes);
   ++backend.counters.retried;
   ++session.deferred;
-  // Its next commands must not get onto the side link before earlier ones that may still go there.
+  // The session's next commands must wait, because earlier reads may still move to the side link.
   session.keeps_order = true;
   clients_.check_stalls_soon();
   backend.deferred().push_back(std::move(ask));
@@ -170,9 +170,9 @@ void Links::serve_side_waiters(Backend& backend) {
     Session* session = clients_.find(backend.side_waiters().front());
     if (session != nullptr && session->wait == Wait::kSideLink) {
       if (!backend.has_free(link::LinkKind::kSide, session->flavor)) return;
-      clients_.resume(*session);  // it takes the link when it runs
+      clients_.resume(*session);  // the session takes the link when it runs
       backend.side_waiters().pop_front();
-      return;  // the next one is served when that link is given back
+      return;  // the next session is served when that link is given back
     }
     backend.side_waiters().pop_front();
   }
@@ -210,12 +210,12 @@ Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& l
     return dialects_.of(session).pick_tracked(session, backend, link);
   Link* chosen = nullptr;
   if (session.pin != nullptr && session.pin->backend() == backend.number()) [[unlikely]] {
-    chosen = session.pin;  // what it does there, it does in order, large or small
+    chosen = session.pin;  // requests of every size follow the pin, to keep their order
   } else if (session.side != nullptr || session.deferred != 0) [[unlikely]] {
-    // While some of its requests are on a side link, those to the same backend follow them there.
+    // While the session has requests on a side link, its next requests to that backend follow.
     if (session.side == nullptr || session.deferred != 0) return wait(Wait::kAnswered);
     if (session.side->backend() == backend.number() && session.side->flavor() == session.flavor) {
-      // A long pipeline gives the link back when others wait for one.
+      // A long pipeline gives the link back when other sessions need a side link.
       const bool is_needed = !backend.side_waiters().empty() || !backend.deferred().empty();
       if (is_needed && session.slots.in_flight() != 0) return wait(Wait::kAnswered);
       chosen = session.side;

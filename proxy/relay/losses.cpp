@@ -25,7 +25,8 @@ void Losses::drop(Link& link, LinkLoss loss) {
   base::ByteChain bytes;
   end_requests(link, may_retry, again, bytes);
 
-  // Also one that is dead: what it has lost may be lent to another before it is gone.
+  // A dead session must forget the link too: the link may be lent again before the session is
+  // freed.
   Session* owner = link.is_lent() ? clients_.find(link.owner) : nullptr;
   link.close(chunks_);
   if (link.io != nullptr) {
@@ -34,11 +35,11 @@ void Losses::drop(Link& link, LinkLoss loss) {
   }
   if (link.is_lent()) {
     if (owner != nullptr) lose_lent(*owner, link);
-    if (link.owner != base::SlabId{}) backend.give_back(link);  // else it lay idle
+    if (link.owner != base::SlabId{}) backend.give_back(link);
   } else if (link.is_feed()) {
     receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
   } else if (state == LinkState::kRetiring) {
-    // Backend::forget_closed() has the last word once the io layer is done with it.
+    // Backend::forget_closed() frees the link when the io layer is done with it.
   } else if (!again.empty()) {
     requeue(link, again, bytes);
   } else if (backend.available() && backend.limits().preconnect &&
@@ -58,7 +59,7 @@ void Losses::record(Link& link, LinkLoss loss, bool served) {
   const bool was_down = backend.down();
   if (served) --backend.counters.connected;
   if (!served && link.kind() == link::LinkKind::kPinned) backend.on_pinned_opened();
-  // Nobody waited for it: a server that is busy for so long is not failing for that.
+  // A link that no session has waited for may time out on a busy server. That is not a failure.
   const bool was_ahead_of_need =
       !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};
   if (was_ahead_of_need) {
@@ -115,7 +116,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
   Backend& backend = backends_.of(link);
   backend.counters.in_flight -= pendings.size();
 
-  // A read may be asked again only if no later write of its session is in doubt: it would see it.
+  // A read is not retried if a later write of its session was sent: the read could see that write.
   ++loss_number_;
   for (uint32_t i = pendings.size(); i-- > 0;) {
     Pending& pending = pendings[i];
@@ -139,7 +140,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
     const bool kept = first >= requests.kept() && !pending.is_upload;
     const bool is_wanted =
         !pending.is_write && !pending.is_retry && joins_.session_of(pending) != nullptr;
-    // Who hung up for what was lost before it may have connected again, and said it again.
+    // A client that was closed for an earlier loss may have reconnected and repeated the command.
     const bool is_abandoned = !sent && joins_.is_abandoned(pending);
     const bool repeatable = kept && joins_.is_command(pending) && !pending.is_timed_out &&
                             !is_abandoned && (!sent || is_wanted);
@@ -148,7 +149,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
     } else if (may_retry && repeatable) {
       requests.copy_range(chunks_, first, begin, bytes);
       again.push_back(pending);
-      again.back().end = begin - first;  // for now: its length
+      again.back().end = begin - first;  // the length, until requeue() sets the new end
       if (sent) {
         again.back().is_retry = true;
         ++backend.counters.retried;

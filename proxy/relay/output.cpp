@@ -49,7 +49,7 @@ void Output::stream(Link& link, Session& session, uint32_t slot, std::string_vie
     turn_.borrow(
         {.session = &session, .link = nullptr, .bytes = bytes.data(), .size = bytes.size()});
     if (last) {
-      if (session.slots.holds_any()) clients_.copy_borrowed();  // what was held comes behind it
+      if (session.slots.holds_any()) clients_.copy_borrowed();  // buffered replies follow
       session.slots.advance(chunks_, session.output);
     } else {
       session.slots.begin_front();
@@ -101,7 +101,7 @@ void Output::end_session(base::SlabId id, std::string_view error, bool is_lost) 
 }
 
 void Output::pace(Session& session) {
-  // During CLIENT PAUSE a client is not read any more long before that.
+  // A paused client is exempt: its socket is not read beyond a much lower limit.
   if (session.wait != Wait::kPaused &&
       session.held_bytes() > pools_[session.pool].plan->limits.max_client_output) {
     clients_.cut_off(session);
@@ -128,7 +128,7 @@ void Output::update_flow(Session& session, Link& lent) {
   const size_t most = lent.wants_reading ? session.pacing.high_water() : session.pacing.low_water();
   bool wants = session.output.size() <= most;
   const bool in_reply = lent.in_large_reply() && !lent.pendings().empty();
-  // Invalidations are not to pile up at the backend.
+  // A tracking link is read between replies, so that invalidations do not pile up on the server.
   if (!in_reply && session.tracking != nullptr) wants = true;
   if (wants && in_reply) {
     const Pending& front = lent.pendings().front();
@@ -165,7 +165,7 @@ void Output::after_fill_of_waiting(Session& session, size_t count, bool last) {
 void Output::check_subscriber_output(Session& session) {
   const size_t unsent = session.output.size() + session.slots.held_bytes();
   const size_t most_for_any = pools_[session.pool].plan->limits.max_client_output;
-  // Who only tracks keys reads them, too: most of it are replies.
+  // The output of a tracking client is mostly replies, so the subscriber limits do not apply.
   if (!session.is_subscribed() && session.monitor == nullptr) {
     if (unsent > most_for_any) clients_.cut_off(session);
     return;
@@ -200,8 +200,8 @@ void Output::check_joined(Session& session, size_t exempt) {
 
 void Output::on_sent_while_paced(Session& session, size_t count) {
   session.pacing.on_read(count);
-  session.last_input =
-      turn_.now();  // a client that reads the replies of a long pipeline is not idle
+  // A client that reads the replies of a long pipeline is not idle.
+  session.last_input = turn_.now();
   session.for_each_lent([&](Link& lent) {
     if (lent.in_large_reply() || !lent.wants_reading) lent.note_progress(turn_.now());
     update_flow(session, lent);

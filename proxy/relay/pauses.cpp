@@ -21,7 +21,7 @@ const Pauses::Pause* Pauses::find(cluster::PoolId pool) const {
 }
 
 void Pauses::hold(Session& session) {
-  if (session.has_left) {  // as on a server, it goes with what it has not done
+  if (session.has_left) {  // as on a server, the waiting commands are dropped
     session.closing = true;
     return turn_.attend(session);
   }

@@ -13,7 +13,7 @@ using link::Link;
 
 namespace {
 
-/// A client can provoke a mismatch that closes nobody with every command; the log gets fewer.
+/// A client can cause a harmless mismatch with every command, so the log is rate-limited.
 constexpr std::chrono::seconds kMismatchLogInterval{1};
 /// A server that has refused ECHO is expected to refuse it for so long.
 constexpr std::chrono::seconds kRefusalMemory{60};
@@ -37,7 +37,7 @@ link::ReadResult ReplyGuard::next_piece(Link& link, link::ReplyPiece& piece) {
       if (replies_before == 0) {
         outcome = on_fence_reply(link, piece);
       } else if (link.speaks_resp() && piece.whole() && fence.is_answered_by(piece.view())) {
-        close_out_of_step(link, "a reply is missing");  // for memcached accepts() finds this
+        close_out_of_step(link, "a reply is missing");  // memcached: see accepts()
       } else {
         return result;
       }
@@ -48,7 +48,7 @@ link::ReadResult ReplyGuard::next_piece(Link& link, link::ReplyPiece& piece) {
   return link.next_piece(piece);
 }
 
-/// `piece` stands where the reply to the first fence should.
+/// Checks `piece`, which has arrived in the place of the first fence's reply.
 ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiece& piece) {
   Fence& fence = link.fences.in_flight.front();
   if (piece.whole() && fence.is_answered_by(piece.view())) {
@@ -65,7 +65,7 @@ ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiec
       losses_.give_up(link);
       return Outcome::kClosed;
     }
-    link.pop_fence();  // it proves nothing: the answered clients stay noted
+    link.pop_fence();  // a refusal proves nothing, so the answered clients stay recorded
     return Outcome::kGoOn;
   }
   if (fence.purpose == FencePurpose::kHandover && !link.pendings().empty()) {
@@ -91,7 +91,7 @@ bool ReplyGuard::accepts_memcached(Link& link, link::ReplyPiece& piece) {
   if (!matches) return false;
   const auto added_flag = static_cast<char>(link.pendings().front().detail);
   if (added_flag != 0) {
-    // The bytes are the worker's own buffer, or a carry: nobody else reads them.
+    // The bytes are in the worker's read buffer or in a carry, so they may be changed.
     const size_t removed =
         wire::remove_meta_flag(const_cast<char*>(piece.bytes), piece.size, added_flag);
     piece.bytes += removed;
@@ -110,12 +110,12 @@ void ReplyGuard::close_out_of_step(Link& link, std::string_view why) {
     closed += close_client(fences.empty() ? link.owner : fences.front().client);
   }
   report(link, why, closed);
-  // A client may have provoked this, and must not be able to take the backend from the others.
-  // A server that talks before any request is at fault, and gets a pause before the next attempt.
+  // A client may have caused the mismatch, and must not be able to make the backend unavailable. A
+  // server that sends bytes before any request is at fault, and gets a backoff.
   losses_.drop(link, link.requests().end() == 0 ? LinkLoss::kProtocol : LinkLoss::kUnwanted);
 }
 
-/// Returns how many clients were closed: 0 if this one is gone already.
+/// Returns 1 if the client was closed, and 0 if it was already gone.
 uint32_t ReplyGuard::close_client(base::SlabId id) {
   Session* session = clients_.find_live(id);
   if (session == nullptr) return 0;

@@ -45,12 +45,12 @@ class ReplyGuard {
         losses_(losses),
         delivery_(delivery) {}
 
-  /// Link::next_piece() for a link with fences in flight: takes their replies out, and holds what
-  /// waits for them. Returns kBroken also if it has closed the link.
+  /// Replaces Link::next_piece() for a link with fences in flight: removes the fences' replies, and
+  /// holds the replies that wait for a fence. Returns kBroken also after closing the link.
   link::ReadResult next_piece(link::Link& link, link::ReplyPiece& piece);
 
-  /// Returns false if `piece` cannot belong to the reply to the link's first Pending. Removes a
-  /// meta flag that was asked for only for this check.
+  /// Returns false if `piece` cannot belong to the reply to the link's oldest request. Removes the
+  /// meta flag that the proxy has added for this check.
   [[gnu::always_inline]] bool accepts(link::Link& link, link::ReplyPiece& piece) {
     if (!link.speaks_resp()) return !piece.first || accepts_memcached(link, piece);
     const wire::ReplyTypes type = wire::kReplyTypeOf[static_cast<unsigned char>(*piece.bytes)];

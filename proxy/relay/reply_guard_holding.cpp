@@ -22,7 +22,7 @@ namespace {
 constexpr size_t kNoFenceReply = std::string_view::npos;
 /// The replies to a batch are passed on unchecked if they are larger; the fence is checked later.
 constexpr size_t kHeldBatchBytes = 8 * limits::kMiB;
-/// The last bytes of a reply that nobody wants are kept: the fence's reply may begin in them.
+/// The last bytes of a dropped reply are kept, because the fence's reply may begin in them.
 constexpr size_t kKeptTailBytes = 8 * limits::kKiB;
 /// A server that has lost a fence and goes on answering is never silent, so no other time limit
 /// would end the wait.
@@ -74,8 +74,8 @@ bool may_lack_fence(HeldReplies& held, uint32_t expected) {
 
 }  // namespace
 
-/// Returns where the reply to `fence` begins in `bytes`. The first `searched` bytes did not hold
-/// it.
+/// Returns the offset of the fence's reply in `bytes`. The first `searched` bytes were searched
+/// before.
 size_t ReplyGuard::find_reply(const Link& link, const Fence& fence, std::string_view bytes,
                               size_t searched) {
   scratch_.clear();
@@ -123,13 +123,13 @@ ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
   return limit_held(link, held);
 }
 
-/// Makes the held bytes the link's unread ones.
+/// Makes the link read the held bytes next.
 void ReplyGuard::read_held_again(Link& link, HeldReplies& held) {
   released_ = std::move(held.bytes);
   link.fences.held.reset();
   link.read_from(released_);
   turn_.allow_borrowing(false);
-  fences_.start_interval();  // its end frees them
+  fences_.start_interval();  // the bytes are freed at the end of the interval
 }
 
 /// The reply to the first fence begins behind `size` unread bytes.

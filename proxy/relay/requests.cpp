@@ -22,8 +22,8 @@ void Requests::forward_blocking(Session& session, std::string_view bytes, Reques
   link.pendings().back().is_blocking = true;
   link.pendings().back().arrival = until;
   session.wait = Wait::kBlocked;
-  // Who counts as blocked is served before those that ask later, hence must have reached the
-  // server.
+  // A client that counts as blocked must be served before later clients, so it counts only when its
+  // command can reach the server.
   if (link.state() == LinkState::kReady) clients_.count_blocked(session, true);
 }
 

@@ -114,7 +114,7 @@ class Requests {
     shape = kSilent;
     session.skip_next_reply = false;
   }
-  // Where it lies: a copy of it would be a fifth of what a command costs.
+  // The Pending is filled in place: a copy would add a fifth to the cost of a command.
   link::Pending& pending = link.push_blank();
   pending.owner = session.id;
   pending.slot = slot;
@@ -144,7 +144,7 @@ class Requests {
                                                            base::Instant arrival) {
   link::Backend& backend = backends_.of(link);
   ++backend.counters.in_flight;
-  // A blocking command that is asked of another backend may wait for ever there, too.
+  // A redirected blocking command may have no deadline.
   if (link.pendings().size() == 1 && arrival != base::kNever) {
     turn_.wake_at(arrival + backend.first_check());
   }

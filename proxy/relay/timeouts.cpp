@@ -44,10 +44,10 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
     return turn_.wake_at(deadline);
   }
   if (clients_.stalls(link)) {
-    if (rules.request_timeout == base::Duration::zero()) return;  // reclaim_lent() has a limit
+    if (rules.request_timeout == base::Duration::zero()) return;  // LentLinks has its own limit
     const base::Instant deadline = backends_.deadline_of(pendings.front(), link);
     if (deadline <= turn_.now())
-      return losses_.drop(link, LinkLoss::kUnwanted);  // no failure of the server's
+      return losses_.drop(link, LinkLoss::kUnwanted);  // the server has not failed
     return turn_.wake_at(deadline);
   }
 
@@ -72,9 +72,9 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   if (!expired) return;
   backend.on_timeout();
   backends_.report(link.backend(), LinkEvent::Kind::kFailed, LinkLoss::kStuck);
-  // What was called "not executed" must not be sent later: then the connection has to go, and so it
-  // does when nobody waits for it any more. Else it only takes no more, so that those whose time is
-  // not up may still be answered.
+  // The link is closed if no request is left on it, or if a request that was reported as not
+  // executed could still be sent. Otherwise the link retires, so that later requests get their
+  // replies.
   if (link.is_lent() || !live || !all_sent) return losses_.drop(link, LinkLoss::kStuck);
   if (link.takes_requests()) backend.retire(link);
 }
@@ -112,7 +112,7 @@ void Timeouts::expire_side_waiters(Backend& backend) {
     Session* session = clients_.find_live(waiters.front());
     if (session == nullptr || session->wait != Wait::kSideLink) continue;
     if (turn_.now() < session->side_deadline) break;
-    session->side_deadline = turn_.now();  // its command is dispatched again, and is refused then
+    session->side_deadline = turn_.now();  // the next dispatch refuses the command
     clients_.resume(*session);
   }
   // A client that was woken for a free connection may not have taken it.

@@ -12,13 +12,13 @@ using link::Pending;
 using link::PendingKind;
 
 void Uploads::begin(Session& session, Link& link, std::string_view bytes, RequestTraits traits) {
-  // What was sent before cannot be asked again once bytes are no longer kept.
+  // An upload keeps no sent bytes, so the link's earlier requests cannot be retried either.
   link.requests().release_sent(chunks_);
   requests_.append(link, bytes);
   traits.is_upload = true;
-  link.fences.ran_unknown = true;  // its options are still to come
+  link.fences.ran_unknown = true;  // the command's options have not arrived yet
   requests_.open(session, link, traits);
-  // Not complete: until it is, whatever was sent of it is certainly not executed.
+  // The request has no end yet, so it counts as not sent: a server executes no incomplete command.
   link.pendings().back().end = UINT64_MAX;
   session.large->link = &link;
   session.last_input = turn_.now();
@@ -75,7 +75,7 @@ void Uploads::send(Session& session, const char* bytes, size_t count) {
   large.uploaded += count;
   session.last_input = turn_.now();  // the bytes may have waited for the backend, unread
   if (!large.answered)
-    link.pendings().back().arrival = turn_.now();  // the limit is for standing still
+    link.pendings().back().arrival = turn_.now();  // progress restarts the timeout
   link.requests().release_sent(chunks_);
   if (turn_.may_borrow(count) && link.state() == LinkState::kReady &&
       link.requests().unsent() == 0) {
@@ -88,7 +88,8 @@ void Uploads::send(Session& session, const char* bytes, size_t count) {
 
 void Uploads::finish(Session& session) {
   session::LargeInput& large = *session.large;
-  output_.note_large_value(session, large.uploaded + large.held.size());  // it may be read next
+  // The client may read this value next.
+  output_.note_large_value(session, large.uploaded + large.held.size());
   switch (large.sink) {
     case session::LargeInput::Sink::kHold: large.complete = true; return;
     case session::LargeInput::Sink::kNowhere: break;
