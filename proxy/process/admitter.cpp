@@ -91,7 +91,7 @@ void Admitter::on_dialed(cluster::BackendSerial backend, uint64_t number, io::St
 void Admitter::send(Visit& visit, std::string_view bytes) {
   if (!bytes.empty()) {
     visit.link.requests().append(chunks_, bytes);
-    visit.link.push({.kind = link::PendingKind::kInternal});
+    visit.link.push({.kind = link::PendingKind::kReceiver});
   }
   std::string unsent;
   visit.link.visit_unsent([&unsent](const char* part, size_t size) {

@@ -205,7 +205,7 @@ void Discoverer::send_questions(Asker& asker) {
     wire::append_command(bytes, {"SENTINEL", "REPLICAS", name});
   }
   asker.link.requests().append(chunks_, bytes);
-  for (size_t i = 0; i < kQuestions; ++i) asker.link.push({.kind = link::PendingKind::kInternal});
+  for (size_t i = 0; i < kQuestions; ++i) asker.link.push({.kind = link::PendingKind::kReceiver});
   send(asker);
 }
 

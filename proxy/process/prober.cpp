@@ -197,7 +197,7 @@ void Prober::ping(Probe& probe) {
                                  probe.target.protocol == cluster::Protocol::kRedis
                                      ? std::string(redis::kProbe)
                                      : memcached::greeting(probe.link().flavor(), {}).bytes);
-  probe.link().push({.kind = link::PendingKind::kInternal});
+  probe.link().push({.kind = link::PendingKind::kReceiver});
   send(probe);
 }
 
@@ -334,7 +334,7 @@ void Prober::ask_who(Probe& probe) {
   if (probe.unanswered >= kAsksForIdentity) return;
   probe.asks_who = true;
   probe.link().requests().append(chunks_, "*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n");
-  probe.link().push({.kind = link::PendingKind::kInternal});
+  probe.link().push({.kind = link::PendingKind::kReceiver});
   send(probe);
 }
 
