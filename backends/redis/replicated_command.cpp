@@ -14,6 +14,7 @@
 namespace quorate::redis {
 
 using base::equal_ignoring_case;
+using wire::CommandTrait;
 using wire::RedisCommand;
 
 namespace {
@@ -84,10 +85,6 @@ std::string_view reading_name(RedisCommand id) {
     case RedisCommand::kGeoradiusbymember: return "GEORADIUSBYMEMBER_RO";
     default: return {};
   }
-}
-
-bool is_scan(RedisCommand id) {
-  return id == RedisCommand::kHscan || id == RedisCommand::kSscan || id == RedisCommand::kZscan;
 }
 
 /// Arguments that name no key: what a server says.
@@ -182,28 +179,80 @@ std::string_view name_of(acceptor::Type type) {
   return "none";
 }
 
+/// Returns the error if a replicated pool refuses this form of the command. Otherwise adjusts
+/// `replication` where one call differs from the command's line in the sheet.
+std::optional<std::string> classify_call(const wire::CommandSpec& spec,
+                                         std::span<const std::string_view> args,
+                                         std::string_view pool, bool in_transaction,
+                                         ReplicationClass& replication) {
+  switch (spec.id) {
+    case RedisCommand::kSet:
+      for (const char* newer : {"IFEQ", "IFNE", "IFDEQ", "IFDNE"}) {
+        if (!has_option(args, 3, newer)) continue;
+        return refusal_text(spec, ReplicationClass::kUnsupported, pool) + " with " + newer;
+      }
+      if (!is_blind_set(args)) replication = ReplicationClass::kDelta;
+      break;
+    case RedisCommand::kDel:
+    case RedisCommand::kUnlink: replication = ReplicationClass::kDelta; break;
+    case RedisCommand::kExists:
+    case RedisCommand::kTouch: replication = ReplicationClass::kRead; break;
+    case RedisCommand::kMget: return refusal_text(spec, ReplicationClass::kUnsupported, pool);
+    case RedisCommand::kXinfoStream:
+    case RedisCommand::kXinfoGroups:
+    case RedisCommand::kXinfoConsumers:
+      if (in_transaction) {  // Lua would drop what has no value
+        return refusal_text(spec, ReplicationClass::kUnsupported, pool) + " in a transaction";
+      }
+      break;
+    case RedisCommand::kBitfield:
+      if (has_wide_field(args)) {
+        return refusal_text(spec, ReplicationClass::kUnsupported, pool) +
+               " for fields of more than 53 bits";
+      }
+      break;
+    default: break;
+  }
+  return std::nullopt;
+}
+
+/// Appends the reply of a read whose key does not exist.
+void append_absent(const ReplicatedCommand& command, std::string& out) {
+  using enum wire::AbsentReply;
+  const auto repeat = [&](size_t times, std::string_view element) {
+    wire::append_array(out, times);
+    for (; times > 0; --times) out.append(element);
+  };
+  const size_t count = command.argument_count();
+  switch (wire::rule_of(command.id()).absent) {
+    case kNotNeeded:
+    case kNil: out.append("_\r\n"); return;
+    case kZero: out.append(":0\r\n"); return;
+    case kEmptyString: out.append("$0\r\n\r\n"); return;
+    case kEmptyArray: out.append("*0\r\n"); return;
+    case kEmptyMap: out.append("%0\r\n"); return;
+    case kEmptySet: out.append("~0\r\n"); return;
+    case kNilEach: return repeat(count - 2, "_\r\n");
+    case kZeroEach: return repeat(count - 2, ":0\r\n");
+    case kZeroPerGet: return repeat((count - 2) / 3, ":0\r\n");
+    case kNilOrEmpty: out.append(count > 2 ? "*0\r\n" : "_\r\n"); return;
+    case kFirstBit: out.append(command.part(2) == "1" ? ":-1\r\n" : ":0\r\n"); return;
+    case kNoPosition: {
+      bool counts = false;
+      for (size_t i = 3; i < count; ++i) counts |= equal_ignoring_case(command.part(i), "COUNT");
+      out.append(counts ? "*0\r\n" : "_\r\n");
+      return;
+    }
+  }
+}
+
 }  // namespace
 
-acceptor::ReplyFrom ReplicatedCommand::reply_from(RedisCommand id) {
-  switch (id) {
-    case RedisCommand::kIncr:
-    case RedisCommand::kIncrby:
-    case RedisCommand::kDecr:
-    case RedisCommand::kDecrby: return acceptor::ReplyFrom::kValue;
-    case RedisCommand::kHincrby: return acceptor::ReplyFrom::kField;
-    case RedisCommand::kBitfield:
-    case RedisCommand::kHmget:
-    case RedisCommand::kMget:
-    case RedisCommand::kZmscore:
-    case RedisCommand::kGeopos:
-    case RedisCommand::kGeohash:
-    case RedisCommand::kXreadgroup:
-    case RedisCommand::kXclaim:
-    case RedisCommand::kXautoclaim:
-    case RedisCommand::kXpending:
-    case RedisCommand::kXread: return acceptor::ReplyFrom::kCommandResp2;
-    default: return acceptor::ReplyFrom::kCommand;
-  }
+acceptor::ReplyFrom reply_from(RedisCommand id) {
+  if (has_trait(id, CommandTrait::kReplyIsValue)) return acceptor::ReplyFrom::kValue;
+  if (has_trait(id, CommandTrait::kReplyIsField)) return acceptor::ReplyFrom::kField;
+  if (has_trait(id, CommandTrait::kNilInArray)) return acceptor::ReplyFrom::kCommandResp2;
+  return acceptor::ReplyFrom::kCommand;
 }
 
 // --- taking ---
@@ -247,38 +296,11 @@ std::optional<std::string> ReplicatedCommand::add_command(const wire::CommandSpe
   if (parts_.size() + args.size() + 3 > acceptor::kMaxArguments) return std::string(kTooMany);
   if (auto error = error_of_pop(spec.id, args)) return error;
   if (auto error = error_of_streams(spec.id, args)) return error;
-  switch (spec.id) {
-    case RedisCommand::kSet:
-      for (const char* newer : {"IFEQ", "IFNE", "IFDEQ", "IFDNE"}) {
-        if (!has_option(args, 3, newer)) continue;
-        return refusal_text(spec, ReplicationClass::kUnsupported, pool) + " with " + newer;
-      }
-      if (!is_blind_set(args)) replication = ReplicationClass::kDelta;
-      break;
-    case RedisCommand::kDel:
-    case RedisCommand::kUnlink: replication = ReplicationClass::kDelta; break;
-    case RedisCommand::kExists:
-    case RedisCommand::kTouch: replication = ReplicationClass::kRead; break;
-    case RedisCommand::kMget: return refusal_text(spec, ReplicationClass::kUnsupported, pool);
-    case RedisCommand::kXinfoStream:
-    case RedisCommand::kXinfoGroups:
-    case RedisCommand::kXinfoConsumers:
-      if (in_transaction) {  // Lua would drop what has no value
-        return refusal_text(spec, ReplicationClass::kUnsupported, pool) + " in a transaction";
-      }
-      break;
-    case RedisCommand::kBitfield:
-      if (has_wide_field(args)) {
-        return refusal_text(spec, ReplicationClass::kUnsupported, pool) +
-               " for fields of more than 53 bits";
-      }
-      break;
-    default: break;
-  }
+  if (auto refusal = classify_call(spec, args, pool, in_transaction, replication)) return refusal;
   std::vector<std::string_view> run(args.begin(), args.end());
   uint32_t key = keys.front();
   if (!reader.empty()) run.front() = reader;
-  if (is_scan(spec.id)) make_whole(run);
+  if (has_trait(spec.id, CommandTrait::kScansKey)) make_whole(run);
   if (in_transaction) {
     char how = acceptor::letter_of(reply_from(spec.id));
     if (waits(spec.id, args)) {
@@ -460,18 +482,9 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
 // --- reads ---
 
 acceptor::ReadForm ReplicatedCommand::read_form() const {
-  switch (id_) {
-    case RedisCommand::kExists:
-    case RedisCommand::kTouch:
-    case RedisCommand::kType:
-    case RedisCommand::kWatch:
-    case RedisCommand::kTtl:
-    case RedisCommand::kPttl:
-    case RedisCommand::kExpiretime:
-    case RedisCommand::kPexpiretime: return acceptor::ReadForm::kMeta;
-    case RedisCommand::kGet: return acceptor::ReadForm::kString;
-    default: return acceptor::ReadForm::kCommand;
-  }
+  if (id_ == RedisCommand::kGet) return acceptor::ReadForm::kString;
+  return has_trait(id_, CommandTrait::kMetaOnly) ? acceptor::ReadForm::kMeta
+                                                 : acceptor::ReadForm::kCommand;
 }
 
 void ReplicatedCommand::finish_read(const acceptor::Meta& meta, std::string_view reply,
@@ -494,73 +507,12 @@ void ReplicatedCommand::finish_read(const acceptor::Meta& meta, std::string_view
     default: break;
   }
   const bool is_told = read_form() == acceptor::ReadForm::kCommand && !reply.empty();
-  if (!meta.present() && !is_told) return append_absent(out);
+  if (!meta.present() && !is_told) return append_absent(*this, out);
   if (id_ == RedisCommand::kGet && meta.type != acceptor::Type::kString) {
     out.append("-WRONGTYPE Operation against a key holding the wrong kind of value\r\n");
     return;
   }
   out.append(reply);
-}
-
-/// What a server says of a key that is not there.
-void ReplicatedCommand::append_absent(std::string& out) const {
-  const auto repeat = [&](size_t count, std::string_view element) {
-    wire::append_array(out, count);
-    for (; count > 0; --count) out.append(element);
-  };
-  const size_t count = parts_.size();
-  switch (id_) {
-    case RedisCommand::kGetrange:
-    case RedisCommand::kSubstr: out.append("$0\r\n\r\n"); return;
-    case RedisCommand::kStrlen:
-    case RedisCommand::kGetbit:
-    case RedisCommand::kBitcount:
-    case RedisCommand::kHlen:
-    case RedisCommand::kHexists:
-    case RedisCommand::kHstrlen:
-    case RedisCommand::kLlen:
-    case RedisCommand::kScard:
-    case RedisCommand::kSismember:
-    case RedisCommand::kZcard:
-    case RedisCommand::kZcount:
-    case RedisCommand::kZlexcount:
-    case RedisCommand::kXlen: out.append(":0\r\n"); return;
-    case RedisCommand::kBitpos: out.append(part(2) == "1" ? ":-1\r\n" : ":0\r\n"); return;
-    case RedisCommand::kBitfieldRo: return repeat((count - 2) / 3, ":0\r\n");
-    case RedisCommand::kHgetall: out.append("%0\r\n"); return;
-    case RedisCommand::kSmembers: out.append("~0\r\n"); return;
-    case RedisCommand::kHmget:
-    case RedisCommand::kZmscore:
-    case RedisCommand::kGeopos:
-    case RedisCommand::kGeohash: return repeat(count - 2, "_\r\n");
-    case RedisCommand::kSmismember: return repeat(count - 2, ":0\r\n");
-    case RedisCommand::kHrandfield:
-    case RedisCommand::kSrandmember:
-    case RedisCommand::kZrandmember: out.append(count > 2 ? "*0\r\n" : "_\r\n"); return;
-    case RedisCommand::kLpos: {
-      bool counts = false;
-      for (size_t i = 3; i < count; ++i) counts |= equal_ignoring_case(part(i), "COUNT");
-      out.append(counts ? "*0\r\n" : "_\r\n");
-      return;
-    }
-    case RedisCommand::kHkeys:
-    case RedisCommand::kHvals:
-    case RedisCommand::kLrange:
-    case RedisCommand::kZrange:
-    case RedisCommand::kZrangebyscore:
-    case RedisCommand::kZrangebylex:
-    case RedisCommand::kZrevrange:
-    case RedisCommand::kZrevrangebyscore:
-    case RedisCommand::kZrevrangebylex:
-    case RedisCommand::kXrange:
-    case RedisCommand::kXrevrange:
-    case RedisCommand::kGeosearch:
-    case RedisCommand::kGeoradius:
-    case RedisCommand::kGeoradiusRo:
-    case RedisCommand::kGeoradiusbymember:
-    case RedisCommand::kGeoradiusbymemberRo: out.append("*0\r\n"); return;
-    default: out.append("_\r\n"); return;  // GET, HGET, LINDEX, ZSCORE, ZRANK, GEODIST, XREAD
-  }
 }
 
 ReplicatedCommand::Queued ReplicatedCommand::next_queued(size_t& at) const {

@@ -19,30 +19,21 @@
 
 #include "backends/redis/acceptor.h"
 #include "backends/redis/watched.h"
-#include "backends/wire/redis_commands.h"
+#include "backends/wire/command_rules.h"
 #include "backends/wire/resp_downgrade.h"
 #include "consensus/cluster/consistency.h"
 
 namespace quorate::redis {
 
-enum class ReplicationClass : uint8_t {
-  kRead,         ///< R: any majority that agrees
-  kBlind,        ///< B: a whole state that depends on nothing
-  kDelta,        ///< D: the same on every replica, if all begin with the same state
-  kRewrite,      ///< X: made deterministic from the base state first
-  kState,        ///< S: one replica runs it, the others get its state
-  kTransaction,  ///< T: several keys; refused until there are transactions over keys
-  kUnsupported,  ///< U: refused, with an error that names the mode
-  kSplit,     ///< several keys, each on its own: the relay splits it; with one key it is a command
-  kKeyspace,  ///< SCAN, KEYS, DBSIZE, RANDOMKEY: of all backends, without our own keys
-  kLocal,     ///< the connection's or the proxy's own affair, or a channel's: not replicated
-};
-char letter_of(ReplicationClass replication);
+using wire::ReplicationClass;
 
-/// Of a built-in command or subcommand; kUnsupported for one that was learnt.
-ReplicationClass class_of(const wire::CommandSpec& spec);
-/// Whether somebody has said so: what is not named is refused, too.
-bool is_classified(const wire::CommandSpec& spec);
+/// Returns the class that the sheet gives the command, or kUnsupported for a learnt command.
+inline ReplicationClass class_of(const wire::CommandSpec& spec) {
+  return wire::rule_of(spec.id).replication;
+}
+
+/// Returns the way in which the command's reply leaves the acceptor's Lua script.
+acceptor::ReplyFrom reply_from(wire::RedisCommand id);
 
 /// "ERR 'rename' is not supported in pool 'x', whose consistency is \"quorum\": …", without '-'.
 std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replication,
@@ -144,12 +135,31 @@ class ReplicatedCommand {
   /// Bytes it holds, for bounds of queues.
   size_t size() const { return bytes_.size(); }
 
-  // ---- Reads.
+  // ---- Arguments.
 
-  acceptor::ReadForm read_form() const;
   /// The command as bulks: what acceptor::Read{kCommand} takes.
   std::string_view arguments() const { return bytes_; }
   uint32_t argument_count() const { return static_cast<uint32_t>(parts_.size()); }
+  /// Returns the number of KEYS that follow the body of a script.
+  uint32_t shown_keys() const { return shown_keys_; }
+  /// Returns one argument. A transaction has a head before each command (acceptor::Delta).
+  std::string_view part(size_t index) const {
+    return std::string_view(bytes_).substr(parts_[index].begin, parts_[index].size);
+  }
+
+  /// One command of a transaction.
+  struct Queued {
+    wire::RedisCommand id = wire::RedisCommand::kUnknown;
+    acceptor::ReplyFrom reply_from = acceptor::ReplyFrom::kCommand;
+    bool names_its_key = false;
+    std::vector<std::string_view> arguments;
+  };
+  /// The one whose head is the part `at`, which then is that of the next.
+  Queued next_queued(size_t& at) const;
+
+  // ---- Reads.
+
+  acceptor::ReadForm read_form() const;
   /// The client's reply, RESP3, appended: from what a majority agrees on. `meta`: of the agreed
   /// version (type kNone: deleted or never there); `reply`: Answer::reply of the read, or nothing
   /// if the key is not there and no replica was asked the command.
@@ -179,24 +189,10 @@ class ReplicatedCommand {
     uint32_t begin;  // of the bytes of an argument, in bytes_
     uint32_t size;
   };
-  std::string_view part(size_t index) const {
-    return std::string_view(bytes_).substr(parts_[index].begin, parts_[index].size);
-  }
 
-  /// One command of a transaction.
-  struct Queued {
-    wire::RedisCommand id = wire::RedisCommand::kUnknown;
-    acceptor::ReplyFrom reply_from = acceptor::ReplyFrom::kCommand;
-    bool names_its_key = false;
-    std::vector<std::string_view> arguments;
-  };
-  /// The one whose head is the part `at`, which then is that of the next.
-  Queued next_queued(size_t& at) const;
   bool is_allowed_command() const;
   bool is_allowed_transaction() const;
   void unwrap(std::string_view replies, std::string& out) const;
-  /// How the reply of such a write travels out of Lua.
-  static acceptor::ReplyFrom reply_from(wire::RedisCommand id);
   void add_part(std::string_view bytes);
   std::optional<std::string> add_command(const wire::CommandSpec& spec,
                                          std::span<const std::string_view> args,
@@ -211,7 +207,6 @@ class ReplicatedCommand {
   void plan_expire(const BaseState& base, int64_t now_ms, Plan& out) const;
   void plan_getset(const BaseState& base, std::string_view read_reply, Plan& out) const;
   bool reads_value(const BaseState& base, std::string_view read_reply, Plan& out) const;
-  void append_absent(std::string& out) const;
 
   Kind kind_ = Kind::kCommand;
   ReplicationClass class_ = ReplicationClass::kUnsupported;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/wire/command_rules.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -73,22 +74,11 @@ bool waits(RedisCommand command, std::span<const std::string_view> args) {
 }
 
 bool is_waiting_pop(RedisCommand command) {
-  switch (command) {
-    case RedisCommand::kBlpop:
-    case RedisCommand::kBrpop:
-    case RedisCommand::kBzpopmin:
-    case RedisCommand::kBzpopmax:
-    case RedisCommand::kBlmove:
-    case RedisCommand::kBrpoplpush:
-    case RedisCommand::kBlmpop:
-    case RedisCommand::kBzmpop: return true;
-    default: return false;
-  }
+  return has_trait(command, wire::CommandTrait::kBlockingPop);
 }
 
 bool names_its_key(RedisCommand command) {
-  return command == RedisCommand::kBlpop || command == RedisCommand::kBrpop ||
-         command == RedisCommand::kBzpopmin || command == RedisCommand::kBzpopmax;
+  return has_trait(command, wire::CommandTrait::kAddsKey);
 }
 
 std::optional<std::string> error_of_pop(RedisCommand command,

@@ -29,6 +29,7 @@ class FlagSet {
 
   /// Adds the flag that a server spells `word`; false if there is none (a newer server's).
   constexpr bool add_word(std::string_view word) {
+    static_assert(FlagWords<Flag>::words.size() <= 32);
     const auto& words = FlagWords<Flag>::words;
     for (size_t i = 0; i < words.size(); ++i) {
       if (words[i] != word) continue;
@@ -52,7 +53,6 @@ class FlagSet {
   friend constexpr bool operator==(FlagSet, FlagSet) = default;
 
  private:
-  static_assert(FlagWords<Flag>::words.size() <= 32);
   static constexpr uint32_t bit(Flag flag) { return 1u << static_cast<uint32_t>(flag); }
 
   uint32_t bits_ = 0;

@@ -11,16 +11,9 @@
 #include <span>
 #include <string_view>
 
-#include "backends/wire/redis_commands.h"
+#include "backends/wire/command_rules.h"
 
 namespace quorate::wire {
-
-/// A set of reply types, one bit each.
-using ReplyTypes = uint8_t;
-inline constexpr ReplyTypes kStatusReply = 1;
-inline constexpr ReplyTypes kIntegerReply = 2;
-inline constexpr ReplyTypes kStringReply = 4;     ///< also a double, and the nil of RESP2
-inline constexpr ReplyTypes kAggregateReply = 8;  ///< an array, a set or a map
 
 /// The type of a reply, by its first byte. 0 for the types that any command may get: an error, an
 /// attribute, the nil of RESP3.

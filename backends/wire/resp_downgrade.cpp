@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/wire/command_rules.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/limits.h"
@@ -111,36 +112,17 @@ class Downgrade {
 }  // namespace
 
 ReplyShape reply_shape_of(RedisCommand command, std::span<const std::string_view> args) {
-  ReplyShape shape;
-  switch (command) {
-    case RedisCommand::kLpop:
-    case RedisCommand::kRpop: shape.nil_is_array = args.size() > 2; break;
-    case RedisCommand::kXread: shape.nil_is_array = shape.map_is_pairs = true; break;
-    case RedisCommand::kXreadgroup:
-      shape.nil_is_array = shape.map_is_pairs = shape.inner_nil_is_array = true;
-      break;
-    case RedisCommand::kXrange:
-    case RedisCommand::kXrevrange:
-    case RedisCommand::kExec:
-    case RedisCommand::kBlpop:
-    case RedisCommand::kBrpop:
-    case RedisCommand::kBzpopmin:
-    case RedisCommand::kBzpopmax:
-    case RedisCommand::kLmpop:
-    case RedisCommand::kZmpop: shape.nil_is_array = true; break;
-    case RedisCommand::kXpending: shape.last_nil_is_array = args.size() == 3; break;
-    case RedisCommand::kGeopos: shape.inner_nil_is_array = true; break;
-    case RedisCommand::kZrange:
-    case RedisCommand::kZrangebyscore:
-    case RedisCommand::kZrevrange:
-    case RedisCommand::kZrevrangebyscore:
-    case RedisCommand::kZrandmember: shape.pairs_are_flat = has_word(args, 2, "WITHSCORES"); break;
-    case RedisCommand::kHrandfield: shape.pairs_are_flat = has_word(args, 2, "WITHVALUES"); break;
-    case RedisCommand::kZpopmin:
-    case RedisCommand::kZpopmax: shape.pairs_are_flat = true; break;
-    default: break;
-  }
-  return shape;
+  using enum CommandTrait;
+  const FlagSet<CommandTrait> traits = rule_of(command).traits;
+  if (traits == FlagSet<CommandTrait>{}) return {};
+  return {
+      .nil_is_array = traits.has(kNilArray) || (traits.has(kNilArrayIfCount) && args.size() > 2),
+      .inner_nil_is_array = traits.has(kInnerNilArray),
+      .last_nil_is_array = traits.has(kLastNilArray) && args.size() == 3,
+      .pairs_are_flat = traits.has(kFlatPairs) ||
+                        (traits.has(kFlatIfScores) && has_word(args, 2, "WITHSCORES")) ||
+                        (traits.has(kFlatIfValues) && has_word(args, 2, "WITHVALUES")),
+      .map_is_pairs = traits.has(kMapAsPairs)};
 }
 
 void append_as_resp2(std::string_view resp3, ReplyShape shape, std::string& out) {

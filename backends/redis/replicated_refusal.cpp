@@ -1,0 +1,38 @@
+// The errors with which a replicated pool refuses a command.
+#include "backends/redis/replicated_command.h"
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+
+std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replication,
+                         std::string_view pool) {
+  std::string text = replication == ReplicationClass::kTransaction ? "CROSSSLOT '" : "ERR '";
+  text.append(spec.name).append("' is not supported in ");
+  text.append(cluster::describe_pool(pool, cluster::Consistency::kQuorum));
+  if (replication == ReplicationClass::kTransaction) {
+    text.append(": what it does to several keys could not be one change");
+  }
+  return text;
+}
+
+std::optional<std::string> refusal_of_newer(std::string_view name, std::string_view pool) {
+  static constexpr std::string_view kNewer[] = {
+      "arcount",    "ardel",        "ardelrange",  "arget",  "argetrange",  "argrep",   "arinfo",
+      "arinsert",   "arlastitems",  "arlen",       "armget", "armset",      "arnext",   "arop",
+      "arring",     "arscan",       "arseek",      "arset",  "delex",       "digest",   "hexpire",
+      "hexpireat",  "hexpiretime",  "hgetdel",     "hgetex", "hotkeys",     "hpersist", "hpexpire",
+      "hpexpireat", "hpexpiretime", "hpttl",       "hsetex", "httl",        "increx",   "msetex",
+      "trimslots",  "vadd",         "vcard",       "vdim",   "vemb",        "vgetattr", "vinfo",
+      "vismember",  "vlinks",       "vrandmember", "vrange", "vrem",        "vsetattr", "vsim",
+      "waitaof",    "xackdel",      "xcfgset",     "xdelex", "xidmprecord", "xnack"};
+  for (const std::string_view newer : kNewer) {
+    if (!base::equal_ignoring_case(name, newer)) continue;
+    wire::CommandSpec spec{};
+    spec.name = newer;
+    return refusal_text(spec, ReplicationClass::kUnsupported, pool) +
+           ": it is newer than Redis 7.0";
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::redis

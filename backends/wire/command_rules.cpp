@@ -1,0 +1,203 @@
+// Compiles the sheet (command_rules.inc) into kCommandRules, and checks every line.
+#include "backends/wire/command_rules.h"
+
+namespace quorate::wire {
+namespace {
+namespace sheet {
+
+// ---- The words of the sheet.
+
+using enum AbsentReply;
+using enum CommandEffect;
+using enum CommandTrait;
+using enum ReplicationClass;
+using enum ReplyJoin;
+
+constexpr Route kToKey{RouteClass::kByKey};
+constexpr Route kToChannel{RouteClass::kByChannel};
+constexpr Route kToAny{RouteClass::kAnyBackend};
+constexpr Route kByCursor{RouteClass::kByCursor};
+constexpr Route kToProxy{RouteClass::kLocal};
+constexpr Route kBound{RouteClass::kConnectionBound};
+constexpr Route kDenied{RouteClass::kAdminDenied};
+constexpr Route to_all(ReplyJoin join) { return {RouteClass::kAllBackends, join}; }
+constexpr Route split(ReplyJoin join) {
+  if (join == kByPosition) return {RouteClass::kSplitGet, join};
+  return {join == kAllOk ? RouteClass::kSplitSet : RouteClass::kSplitCount, join};
+}
+
+constexpr ReplyRule kAnyType{kAnyReply};
+constexpr ReplyRule kStatus{kStatusReply};
+constexpr ReplyRule kInteger{kIntegerReply};
+constexpr ReplyRule kString{kStringReply};
+constexpr ReplyRule kArray{kAggregateReply};
+constexpr ReplyRule kNumber{kIntegerReply | kStringReply};
+constexpr ReplyRule kText{kStatusReply | kStringReply};
+constexpr ReplyRule kOneOrMany{kStringReply, kStringReply | kAggregateReply};
+constexpr ReplyRule kOkOrOld{kStatusReply, kStatusReply | kStringReply};
+
+struct Replicated {
+  ReplicationClass as;
+  AbsentReply absent = kNotNeeded;
+};
+constexpr Replicated read_or(AbsentReply absent) { return {kRead, absent}; }
+
+constexpr FormRule kNeverKnown{FormRule::Kind::kNeverKnown};
+constexpr FormRule kNoOptions{FormRule::Kind::kNoOptions};
+constexpr FormRule kOnlyData{FormRule::Kind::kOnlyData};
+constexpr FormRule options(uint8_t first, const char* words) {
+  return {FormRule::Kind::kOptions, first, words};
+}
+constexpr FormRule numkeys(uint8_t position, const char* words) {
+  return {FormRule::Kind::kKeysThenOptions, position, words};
+}
+
+// ---- The server's facts that a line must agree with.
+
+struct Facts {
+  int32_t arity;
+  bool is_write;
+  bool is_readonly;
+  bool has_keys;
+  bool is_container;
+};
+
+constexpr bool key_specs(int /*first*/, int count) { return count != 0; }
+constexpr bool subcommands(int /*first*/, int count) { return count != 0; }
+
+// A server lists "write" or "readonly" first, and no other flag begins with these letters.
+constexpr Facts kFacts[] = {
+#define COMMAND(id, container, name, arity, flags, categories, keys, children) \
+  {arity, (flags)[0] == 'w', (flags)[0] == 'r', keys, children},
+#include "backends/wire/redis_command_table.inc"
+};
+
+// ---- The checks.
+
+/// Is not constexpr, so a call stops the build. The compiler shows the call and the sheet's line.
+void wrong_line(const char* /*reason*/) {}
+
+constexpr ReplyTypes types_joined_by(ReplyJoin join) {
+  switch (join) {
+    case kAllOk: return kStatusReply;
+    case kSum:
+    case kMinimum: return kIntegerReply;
+    case kByPosition:
+    case kEachMinimum:
+    case kConcatenate: return kAggregateReply;
+    case kNone:
+    case kSame:
+    case kFirstNonNil:
+    case kFirstSuccess: break;
+  }
+  return kAnyReply;
+}
+
+constexpr void check_route(const CommandRule& rule, const Facts& facts) {
+  const Route route = rule.route;
+  const bool by_keys = route == kToKey || route == split(route.join);
+  if (by_keys && !facts.has_keys && !facts.is_container)
+    wrong_line("the route needs a key, but the command has none");
+  if (facts.has_keys && !by_keys && route != kToChannel && route != kBound && route != kDenied)
+    wrong_line("the command has keys, but the route ignores them");
+  if (facts.is_write && route == kToAny) wrong_line("a write cannot go to just any backend");
+  if (route.to == RouteClass::kSplitCount && route.join != kSum)
+    wrong_line("split() takes kByPosition, kAllOk or kSum");
+  if (route.to == RouteClass::kAllBackends && (route.join == kNone || route.join == kByPosition))
+    wrong_line("to_all() cannot take kNone or kByPosition");
+  if ((rule.reply.plain & types_joined_by(route.join)) == 0)
+    wrong_line("the join does not fit the type of the reply");
+}
+
+constexpr void check_effect(const CommandRule& rule, const Facts& facts) {
+  if (facts.is_write && rule.effect == kNoWrite)
+    wrong_line("the server flags the command as a write: use kMayWrite");
+  if (facts.is_readonly && rule.effect == kMayWrite)
+    wrong_line("the server flags the command as readonly: use kNoWrite");
+}
+
+constexpr void check_replication(RedisCommand id, const CommandRule& rule, const Facts& facts) {
+  const ReplicationClass as = rule.replication;
+  const bool runs_as_ro = id == RedisCommand::kGeoradius || id == RedisCommand::kGeoradiusbymember;
+  if (facts.is_write && (as == kRead || as == kLocal || as == kKeyspace) && !runs_as_ro)
+    wrong_line("a write must be replicated or refused");
+  if (as <= kState && !facts.has_keys) wrong_line("only a command with a key can be replicated");
+  if (as == kRead && (rule.absent == kNotNeeded) != rule.traits.has(kMetaOnly))
+    wrong_line("a read needs either read_or(reply for a missing key) or kMetaOnly");
+  if (as == kSplit && rule.route != split(rule.route.join))
+    wrong_line("kSplit needs the route split()");
+  if (rule.route == kToProxy && as != kLocal) wrong_line("kToProxy needs kLocal");
+  if (rule.route == kDenied && as != kUnsupported) wrong_line("kDenied needs kUnsupported");
+}
+
+constexpr void check_forms(const CommandRule& rule, const Facts& facts) {
+  const FormRule& forms = rule.forms;
+  if (facts.arity > 0 && (forms.options != nullptr || forms.kind == FormRule::Kind::kOnlyData))
+    wrong_line("the number of arguments is fixed: use kNoOptions");
+  if (rule.reply.with_options != rule.reply.plain && forms.options == nullptr)
+    wrong_line("the reply depends on options, but the line lists none");
+  for (const char* at = forms.options; at != nullptr && *at != '\0'; ++at) {
+    if (*at != ':') continue;
+    const bool is_count = (at[1] >= '1' && at[1] <= '9') || at[1] == '*' || at[1] == '~' ||
+                          (at[1] == 'k' && forms.kind == FormRule::Kind::kKeysThenOptions);
+    if (!is_count || (at[2] != ' ' && at[2] != '\0'))
+      wrong_line("an option's colon needs one digit, * or ~; numkeys() also allows k");
+  }
+}
+
+constexpr void check_traits(const CommandRule& rule) {
+  const auto has = [&rule](CommandTrait trait) { return rule.traits.has(trait); };
+  if (has(kDeniedToAll) && rule.route != kDenied) wrong_line("kDeniedToAll needs kDenied");
+  if (has(kProxyInMulti) && (rule.route != kToProxy || has(kBackendInMulti)))
+    wrong_line("kProxyInMulti needs kToProxy, and excludes kBackendInMulti");
+  if (has(kRunsScript) && rule.forms.kind != FormRule::Kind::kNeverKnown)
+    wrong_line("kRunsScript needs kNeverKnown");
+  if (has(kBySha) && !has(kRunsScript)) wrong_line("kBySha needs kRunsScript");
+  if (has(kBlockingPop) && rule.route != kBound) wrong_line("kBlockingPop needs kBound");
+  if ((has(kFromAnyKey) || has(kAddsKey)) && !has(kBlockingPop))
+    wrong_line("kFromAnyKey and kAddsKey need kBlockingPop");
+  if (has(kMetaOnly) + has(kReplyIsValue) + has(kReplyIsField) + has(kNilInArray) > 1)
+    wrong_line("kMetaOnly, kReplyIsValue, kReplyIsField and kNilInArray exclude each other");
+}
+
+constexpr CommandRule checked_rule(RedisCommand id, Route route, CommandEffect effect,
+                                   ReplyRule reply, Replicated replicated, FormRule forms,
+                                   FlagSet<CommandTrait> traits) {
+  const CommandRule rule{route, effect, reply, replicated.as, replicated.absent, traits, forms};
+  const Facts& facts = kFacts[static_cast<size_t>(id)];
+  check_route(rule, facts);
+  check_effect(rule, facts);
+  check_replication(id, rule, facts);
+  check_forms(rule, facts);
+  check_traits(rule);
+  return rule;
+}
+
+// ---- The lines. Each line specializes kLineOf, so a second line for a command is a redefinition.
+
+template <RedisCommand Command>
+constexpr CommandRule missing_line() {
+  static_assert(Command == RedisCommand::kUnknown, "add this command to command_rules.inc");
+  return {};
+}
+
+template <RedisCommand Command>
+constexpr CommandRule kLineOf = missing_line<Command>();
+
+#define RULE(id, route, effect, reply, replicated, forms, ...) \
+  template <>                                                  \
+  constexpr CommandRule kLineOf<RedisCommand::id> =            \
+      checked_rule(RedisCommand::id, route, effect, reply, {replicated}, forms, {__VA_ARGS__});
+#include "backends/wire/command_rules.inc"
+#undef RULE
+
+}  // namespace sheet
+}  // namespace
+
+constexpr std::array<CommandRule, kRedisCommandCount + 1> kCommandRules = {
+#define COMMAND(id, ...) sheet::kLineOf<RedisCommand::id>,
+#include "backends/wire/redis_command_table.inc"
+    CommandRule{},  // kUnknown
+};
+
+}  // namespace quorate::wire
