@@ -198,15 +198,6 @@ class ReplicatedCommand {
                                          std::span<const std::string_view> args,
                                          std::string_view pool, ReplicationClass& replication,
                                          bool in_transaction);
-  void plan_set(const BaseState& base, std::string_view read_reply, int64_t now_ms,
-                Plan& out) const;
-  void plan_getex(const BaseState& base, std::string_view read_reply, int64_t now_ms,
-                  Plan& out) const;
-  void plan_transaction(Plan& out) const;
-  void plan_pop(const BaseState& base, Plan& out) const;
-  void plan_expire(const BaseState& base, int64_t now_ms, Plan& out) const;
-  void plan_getset(const BaseState& base, std::string_view read_reply, Plan& out) const;
-  bool reads_value(const BaseState& base, std::string_view read_reply, Plan& out) const;
 
   Kind kind_ = Kind::kCommand;
   ReplicationClass class_ = ReplicationClass::kUnsupported;

@@ -94,6 +94,301 @@ bool has_changed(const BaseState& base, const Watched& watched) {
   return deleted > watched.version && !base.stayed_absent;
 }
 
+/// Plans one write on one base state. Each plan_ method fills in the plan.
+class WritePlanner {
+ public:
+  WritePlanner(const ReplicatedCommand& command, const BaseState& base, std::string_view read_reply,
+               int64_t now_ms, Plan& out)
+      : command_(command), base_(base), read_reply_(read_reply), now_ms_(now_ms), out_(out) {}
+
+  void plan();
+
+ private:
+  using Kind = ReplicatedCommand::Kind;
+
+  // The server computes the result of these writes.
+  void plan_on_server();
+  void plan_transaction();
+  void plan_pop();
+
+  // The proxy computes the result of these writes.
+  void plan_set();
+  void plan_setex();
+  void plan_getset();
+  void plan_getex();
+  void plan_expire();
+
+  /// Returns true if `read_reply_` holds the key's string. Otherwise plans a read or WRONGTYPE.
+  bool has_old_value();
+  std::string_view part(size_t index) const { return command_.part(index); }
+
+  const ReplicatedCommand& command_;
+  const BaseState& base_;
+  const std::string_view read_reply_;
+  const int64_t now_ms_;
+  Plan& out_;
+};
+
+void WritePlanner::plan() {
+  if (command_.kind() != Kind::kCommand) return plan_on_server();
+  switch (command_.id()) {
+    case RedisCommand::kSet: return plan_set();
+    case RedisCommand::kSetex:
+    case RedisCommand::kPsetex: return plan_setex();
+    case RedisCommand::kSetnx:
+      if (base_.present()) return answer(out_, ":0\r\n");
+      write_string(out_, part(2), 0);
+      out_.reply = ":1\r\n";
+      return;
+    case RedisCommand::kGetset: return plan_getset();
+    case RedisCommand::kGetdel:
+      if (!base_.present()) return answer(out_, "_\r\n");
+      if (!has_old_value()) return;
+      write_deleted(out_);
+      out_.reply = read_reply_;
+      return;
+    case RedisCommand::kGetex: return plan_getex();
+    case RedisCommand::kDel:
+    case RedisCommand::kUnlink:
+      if (!base_.present()) return answer(out_, ":0\r\n");
+      write_deleted(out_);
+      out_.reply = ":1\r\n";
+      return;
+    case RedisCommand::kExpire:
+    case RedisCommand::kPexpire:
+    case RedisCommand::kExpireat:
+    case RedisCommand::kPexpireat: return plan_expire();
+    case RedisCommand::kPersist:
+      if (!base_.present() || base_.expires_at_ms == 0) return answer(out_, ":0\r\n");
+      write_expiry(out_, 0);
+      out_.reply = ":1\r\n";
+      return;
+    default: return plan_on_server();
+  }
+}
+
+void WritePlanner::plan_on_server() {
+  const std::optional<Watched> watched = command_.watched();
+  if (watched && has_changed(base_, *watched)) return answer(out_, "_\r\n");
+  out_.kind =
+      command_.replication() == ReplicationClass::kState ? Plan::Kind::kState : Plan::Kind::kDelta;
+  out_.arguments = command_.arguments();
+  out_.argument_count = command_.argument_count();
+  switch (command_.kind()) {
+    case Kind::kTransaction: plan_transaction(); break;
+    case Kind::kScript:
+      out_.body = command_.id() == RedisCommand::kEvalRo ? acceptor::Body::kReader
+                                                         : acceptor::Body::kScript;
+      out_.shown_keys = command_.shown_keys();
+      break;
+    case Kind::kCommand:
+      out_.reply_from = reply_from(command_.id());
+      if (is_waiting_pop(command_.id())) plan_pop();
+      break;
+  }
+}
+
+void WritePlanner::plan_transaction() {
+  out_.body = acceptor::Body::kTransaction;
+  size_t messages = 0;
+  bool has_grown = false;
+  for (size_t at = 0; at < command_.argument_count();) {
+    const ReplicatedCommand::Queued queued = command_.next_queued(at);
+    if (queued.id == RedisCommand::kPublish || queued.id == RedisCommand::kSpublish) {
+      ++messages;
+      for (const std::string_view word : queued.arguments) wire::append_bulk(out_.messages, word);
+    } else if (queued.id != RedisCommand::kUnknown) {
+      // A command that can make a key is one that a full server refuses. A later one may delete it.
+      const auto flags = wire::redis_command_table()[static_cast<size_t>(queued.id)].flags;
+      out_.may_make_key |= has_grown && flags.has(wire::CommandFlag::kWrite);
+      has_grown |= flags.has(wire::CommandFlag::kDenyoom);
+    }
+  }
+  if (!command_.touches_no_key()) return;
+  out_.kind = Plan::Kind::kReply;
+  wire::append_array(out_.reply, messages);
+  for (; messages > 0; --messages) wire::append_integer(out_.reply, 0);
+}
+
+void WritePlanner::plan_pop() {
+  if (!base_.present()) return answer(out_, "_\r\n");
+  std::vector<std::string_view> args;
+  for (size_t i = 0; i < command_.argument_count(); ++i) args.push_back(part(i));
+  const auto pop = without_waiting(command_.id(), args);
+  out_.arguments.clear();
+  for (const std::string_view arg : pop) wire::append_bulk(out_.arguments, arg);
+  out_.argument_count = static_cast<uint32_t>(pop.size());
+}
+
+bool WritePlanner::has_old_value() {
+  if (base_.type != acceptor::Type::kString) {
+    answer(out_, kWrongType);
+    return false;
+  }
+  if (!read_reply_.empty()) return true;
+  out_.kind = Plan::Kind::kRead;
+  wire::append_bulk(out_.arguments, "GET");
+  wire::append_bulk(out_.arguments, command_.key());
+  out_.argument_count = 2;
+  return false;
+}
+
+void WritePlanner::plan_set() {
+  SetOptions options;
+  for (size_t i = 3; i < command_.argument_count(); ++i) {
+    const std::string_view word = part(i);
+    const auto unit = time_option(word);
+    if (unit && !options.unit && !options.keep_ttl && i + 1 < command_.argument_count()) {
+      options.unit = unit;
+      options.time = part(++i);
+    } else if (equal_ignoring_case(word, "NX") && !options.only_old) {
+      options.only_new = true;
+    } else if (equal_ignoring_case(word, "XX") && !options.only_new) {
+      options.only_old = true;
+    } else if (equal_ignoring_case(word, "GET")) {
+      options.get = true;
+    } else if (equal_ignoring_case(word, "KEEPTTL") && !options.unit) {
+      options.keep_ttl = true;
+    } else {
+      return answer(out_, kSyntax);
+    }
+  }
+  int64_t expires = options.keep_ttl && base_.present() ? base_.expires_at_ms : 0;
+  if (options.unit) {
+    const auto amount = base::parse_integer<int64_t>(options.time);
+    if (!amount) return answer(out_, kNotInteger);
+    const auto at = instant_of(*amount, *options.unit, now_ms_);
+    if (*amount <= 0 || !at || *at <= 0) {
+      out_.kind = Plan::Kind::kReply;
+      return append_invalid_expire(out_.reply, part(0));
+    }
+    expires = *at;
+  }
+  std::string_view old = "_\r\n";
+  if (options.get && base_.present()) {
+    if (!has_old_value()) return;
+    old = read_reply_;
+  }
+  const bool refused =
+      (options.only_new && base_.present()) || (options.only_old && !base_.present());
+  if (refused) return answer(out_, options.get ? old : "_\r\n");
+  if (expires != 0 && expires <= now_ms_) {
+    write_deleted(out_);
+  } else {
+    write_string(out_, part(2), expires);
+  }
+  out_.reply = options.get ? old : "+OK\r\n";
+}
+
+void WritePlanner::plan_setex() {
+  const auto amount = base::parse_integer<int64_t>(part(2));
+  if (!amount) return answer(out_, kNotInteger);
+  const auto unit = command_.id() == RedisCommand::kSetex ? Time::kSeconds : Time::kMilliseconds;
+  const auto at = instant_of(*amount, unit, now_ms_);
+  if (*amount <= 0 || !at) {
+    out_.kind = Plan::Kind::kReply;
+    return append_invalid_expire(out_.reply, part(0));
+  }
+  write_string(out_, part(3), *at);
+  out_.reply = "+OK\r\n";
+}
+
+void WritePlanner::plan_getset() {
+  std::string_view old = "_\r\n";
+  if (base_.present()) {
+    if (!has_old_value()) return;
+    old = read_reply_;
+  }
+  write_string(out_, part(2), 0);
+  out_.reply = old;
+}
+
+void WritePlanner::plan_getex() {
+  // In this order a server looks: at the words, at the key, at the time.
+  std::optional<Time> unit;
+  std::string_view time;
+  bool persist = false;
+  for (size_t i = 2; i < command_.argument_count(); ++i) {
+    const auto word = time_option(part(i));
+    if (word && !persist && unit.value_or(*word) == *word && i + 1 < command_.argument_count()) {
+      unit = word;
+      time = part(++i);
+    } else if (equal_ignoring_case(part(i), "PERSIST") && !unit) {
+      persist = true;
+    } else {
+      return answer(out_, kSyntax);
+    }
+  }
+  if (!base_.present()) return answer(out_, "_\r\n");
+  if (base_.type != acceptor::Type::kString) return answer(out_, kWrongType);
+  std::optional<int64_t> expires;
+  if (persist) expires = 0;
+  if (unit) {
+    const auto amount = base::parse_integer<int64_t>(time);
+    if (!amount) return answer(out_, kNotInteger);
+    expires = instant_of(*amount, *unit, now_ms_);
+    if (*amount <= 0 || !expires) {
+      out_.kind = Plan::Kind::kReply;
+      return append_invalid_expire(out_.reply, part(0));
+    }
+  }
+  if (!has_old_value()) return;
+  if (!expires || *expires == base_.expires_at_ms) return answer(out_, read_reply_);
+  if (*expires != 0 && *expires <= now_ms_) {
+    write_deleted(out_);
+  } else {
+    write_expiry(out_, *expires);
+  }
+  out_.reply = read_reply_;
+}
+
+void WritePlanner::plan_expire() {
+  bool nx = false;
+  bool xx = false;
+  bool gt = false;
+  bool lt = false;
+  for (size_t i = 3; i < command_.argument_count(); ++i) {
+    bool* option = equal_ignoring_case(part(i), "NX")   ? &nx
+                   : equal_ignoring_case(part(i), "XX") ? &xx
+                   : equal_ignoring_case(part(i), "GT") ? &gt
+                   : equal_ignoring_case(part(i), "LT") ? &lt
+                                                        : nullptr;
+    if (option == nullptr) {
+      out_.kind = Plan::Kind::kReply;
+      return wire::append_error(out_.reply, "ERR Unsupported option " + std::string(part(i)));
+    }
+    *option = true;
+  }
+  if (nx && (xx || gt || lt)) {
+    return answer(out_, "-ERR NX and XX, GT or LT options at the same time are not compatible\r\n");
+  }
+  if (gt && lt) {
+    return answer(out_, "-ERR GT and LT options at the same time are not compatible\r\n");
+  }
+  const auto amount = base::parse_integer<int64_t>(part(2));
+  if (!amount) return answer(out_, kNotInteger);
+  const Time unit = command_.id() == RedisCommand::kExpire     ? Time::kSeconds
+                    : command_.id() == RedisCommand::kPexpire  ? Time::kMilliseconds
+                    : command_.id() == RedisCommand::kExpireat ? Time::kAtSeconds
+                                                               : Time::kAtMilliseconds;
+  const auto at = instant_of(*amount, unit, now_ms_);
+  if (!at) {
+    out_.kind = Plan::Kind::kReply;
+    return append_invalid_expire(out_.reply, part(0));
+  }
+  const int64_t current = base_.expires_at_ms;  // 0: for ever
+  const bool refused = !base_.present() || (nx && current != 0) || (xx && current == 0) ||
+                       (gt && (current == 0 || *at <= current)) ||
+                       (lt && current != 0 && *at >= current);
+  if (refused) return answer(out_, ":0\r\n");
+  if (*at <= now_ms_) {
+    write_deleted(out_);
+  } else {
+    write_expiry(out_, *at);
+  }
+  out_.reply = ":1\r\n";
+}
+
 }  // namespace
 
 bool ReplicatedCommand::needs_base() const { return class_ != ReplicationClass::kBlind; }
@@ -111,262 +406,7 @@ void ReplicatedCommand::plan(const BaseState& base, std::string_view read_reply,
   out.messages.clear();
   out.may_make_key = false;
   out.expires_at_ms = base.present() ? base.expires_at_ms : 0;
-  if (kind_ == Kind::kCommand) {
-    switch (id_) {
-      case RedisCommand::kSet: return plan_set(base, read_reply, now_ms, out);
-      case RedisCommand::kSetex:
-      case RedisCommand::kPsetex: {
-        const auto amount = base::parse_integer<int64_t>(part(2));
-        if (!amount) return answer(out, kNotInteger);
-        const auto unit = id_ == RedisCommand::kSetex ? Time::kSeconds : Time::kMilliseconds;
-        const auto at = instant_of(*amount, unit, now_ms);
-        if (*amount <= 0 || !at) {
-          out.kind = Plan::Kind::kReply;
-          return append_invalid_expire(out.reply, part(0));
-        }
-        write_string(out, part(3), *at);
-        out.reply = "+OK\r\n";
-        return;
-      }
-      case RedisCommand::kSetnx:
-        if (base.present()) return answer(out, ":0\r\n");
-        write_string(out, part(2), 0);
-        out.reply = ":1\r\n";
-        return;
-      case RedisCommand::kGetset: return plan_getset(base, read_reply, out);
-      case RedisCommand::kGetdel:
-        if (!base.present()) return answer(out, "_\r\n");
-        if (!reads_value(base, read_reply, out)) return;
-        write_deleted(out);
-        out.reply = read_reply;
-        return;
-      case RedisCommand::kGetex: return plan_getex(base, read_reply, now_ms, out);
-      case RedisCommand::kDel:
-      case RedisCommand::kUnlink:
-        if (!base.present()) return answer(out, ":0\r\n");
-        write_deleted(out);
-        out.reply = ":1\r\n";
-        return;
-      case RedisCommand::kExpire:
-      case RedisCommand::kPexpire:
-      case RedisCommand::kExpireat:
-      case RedisCommand::kPexpireat: return plan_expire(base, now_ms, out);
-      case RedisCommand::kPersist:
-        if (!base.present() || base.expires_at_ms == 0) return answer(out, ":0\r\n");
-        write_expiry(out, 0);
-        out.reply = ":1\r\n";
-        return;
-      default: break;
-    }
-  }
-  if (watched_ && has_changed(base, *watched_)) return answer(out, "_\r\n");
-  out.kind = class_ == ReplicationClass::kState ? Plan::Kind::kState : Plan::Kind::kDelta;
-  out.arguments = bytes_;
-  out.argument_count = static_cast<uint32_t>(parts_.size());
-  switch (kind_) {
-    case Kind::kTransaction: plan_transaction(out); break;
-    case Kind::kScript:
-      out.body = id_ == RedisCommand::kEvalRo ? acceptor::Body::kReader : acceptor::Body::kScript;
-      out.shown_keys = shown_keys_;
-      break;
-    case Kind::kCommand:
-      out.reply_from = reply_from(id_);
-      if (is_waiting_pop(id_)) plan_pop(base, out);
-      break;
-  }
-}
-
-void ReplicatedCommand::plan_transaction(Plan& out) const {
-  out.body = acceptor::Body::kTransaction;
-  size_t messages = 0;
-  bool has_grown = false;
-  for (size_t at = 0; at < parts_.size();) {
-    const Queued queued = next_queued(at);
-    if (queued.id == RedisCommand::kPublish || queued.id == RedisCommand::kSpublish) {
-      ++messages;
-      for (const std::string_view word : queued.arguments) wire::append_bulk(out.messages, word);
-    } else if (queued.id != RedisCommand::kUnknown) {
-      // A command that can make a key is one that a full server refuses. A later one may delete it.
-      const auto flags = wire::redis_command_table()[static_cast<size_t>(queued.id)].flags;
-      out.may_make_key |= has_grown && flags.has(wire::CommandFlag::kWrite);
-      has_grown |= flags.has(wire::CommandFlag::kDenyoom);
-    }
-  }
-  if (!touches_no_key()) return;
-  out.kind = Plan::Kind::kReply;
-  wire::append_array(out.reply, messages);
-  for (; messages > 0; --messages) wire::append_integer(out.reply, 0);
-}
-
-void ReplicatedCommand::plan_pop(const BaseState& base, Plan& out) const {
-  if (!base.present()) return answer(out, "_\r\n");
-  std::vector<std::string_view> args;
-  for (size_t i = 0; i < parts_.size(); ++i) args.push_back(part(i));
-  const auto pop = without_waiting(id_, args);
-  out.arguments.clear();
-  for (const std::string_view arg : pop) wire::append_bulk(out.arguments, arg);
-  out.argument_count = static_cast<uint32_t>(pop.size());
-}
-
-/// Whether `read_reply` is the string there; if not, `out` says what comes first instead.
-bool ReplicatedCommand::reads_value(const BaseState& base, std::string_view read_reply,
-                                    Plan& out) const {
-  if (base.type != acceptor::Type::kString) {
-    answer(out, kWrongType);
-    return false;
-  }
-  if (!read_reply.empty()) return true;
-  out.kind = Plan::Kind::kRead;
-  wire::append_bulk(out.arguments, "GET");
-  wire::append_bulk(out.arguments, key());
-  out.argument_count = 2;
-  return false;
-}
-
-void ReplicatedCommand::plan_set(const BaseState& base, std::string_view read_reply, int64_t now_ms,
-                                 Plan& out) const {
-  SetOptions options;
-  for (size_t i = 3; i < parts_.size(); ++i) {
-    const std::string_view word = part(i);
-    const auto unit = time_option(word);
-    if (unit && !options.unit && !options.keep_ttl && i + 1 < parts_.size()) {
-      options.unit = unit;
-      options.time = part(++i);
-    } else if (equal_ignoring_case(word, "NX") && !options.only_old) {
-      options.only_new = true;
-    } else if (equal_ignoring_case(word, "XX") && !options.only_new) {
-      options.only_old = true;
-    } else if (equal_ignoring_case(word, "GET")) {
-      options.get = true;
-    } else if (equal_ignoring_case(word, "KEEPTTL") && !options.unit) {
-      options.keep_ttl = true;
-    } else {
-      return answer(out, kSyntax);
-    }
-  }
-  int64_t expires = options.keep_ttl && base.present() ? base.expires_at_ms : 0;
-  if (options.unit) {
-    const auto amount = base::parse_integer<int64_t>(options.time);
-    if (!amount) return answer(out, kNotInteger);
-    const auto at = instant_of(*amount, *options.unit, now_ms);
-    if (*amount <= 0 || !at || *at <= 0) {
-      out.kind = Plan::Kind::kReply;
-      return append_invalid_expire(out.reply, part(0));
-    }
-    expires = *at;
-  }
-  std::string_view old = "_\r\n";
-  if (options.get && base.present()) {
-    if (!reads_value(base, read_reply, out)) return;
-    old = read_reply;
-  }
-  const bool refused =
-      (options.only_new && base.present()) || (options.only_old && !base.present());
-  if (refused) return answer(out, options.get ? old : "_\r\n");
-  if (expires != 0 && expires <= now_ms) {
-    write_deleted(out);
-  } else {
-    write_string(out, part(2), expires);
-  }
-  out.reply = options.get ? old : "+OK\r\n";
-}
-
-void ReplicatedCommand::plan_getset(const BaseState& base, std::string_view read_reply,
-                                    Plan& out) const {
-  std::string_view old = "_\r\n";
-  if (base.present()) {
-    if (!reads_value(base, read_reply, out)) return;
-    old = read_reply;
-  }
-  write_string(out, part(2), 0);
-  out.reply = old;
-}
-
-void ReplicatedCommand::plan_getex(const BaseState& base, std::string_view read_reply,
-                                   int64_t now_ms, Plan& out) const {
-  // In this order a server looks: at the words, at the key, at the time.
-  std::optional<Time> unit;
-  std::string_view time;
-  bool persist = false;
-  for (size_t i = 2; i < parts_.size(); ++i) {
-    const auto word = time_option(part(i));
-    if (word && !persist && unit.value_or(*word) == *word && i + 1 < parts_.size()) {
-      unit = word;
-      time = part(++i);
-    } else if (equal_ignoring_case(part(i), "PERSIST") && !unit) {
-      persist = true;
-    } else {
-      return answer(out, kSyntax);
-    }
-  }
-  if (!base.present()) return answer(out, "_\r\n");
-  if (base.type != acceptor::Type::kString) return answer(out, kWrongType);
-  std::optional<int64_t> expires;
-  if (persist) expires = 0;
-  if (unit) {
-    const auto amount = base::parse_integer<int64_t>(time);
-    if (!amount) return answer(out, kNotInteger);
-    expires = instant_of(*amount, *unit, now_ms);
-    if (*amount <= 0 || !expires) {
-      out.kind = Plan::Kind::kReply;
-      return append_invalid_expire(out.reply, part(0));
-    }
-  }
-  if (!reads_value(base, read_reply, out)) return;
-  if (!expires || *expires == base.expires_at_ms) return answer(out, read_reply);
-  if (*expires != 0 && *expires <= now_ms) {
-    write_deleted(out);
-  } else {
-    write_expiry(out, *expires);
-  }
-  out.reply = read_reply;
-}
-
-void ReplicatedCommand::plan_expire(const BaseState& base, int64_t now_ms, Plan& out) const {
-  bool nx = false;
-  bool xx = false;
-  bool gt = false;
-  bool lt = false;
-  for (size_t i = 3; i < parts_.size(); ++i) {
-    bool* option = equal_ignoring_case(part(i), "NX")   ? &nx
-                   : equal_ignoring_case(part(i), "XX") ? &xx
-                   : equal_ignoring_case(part(i), "GT") ? &gt
-                   : equal_ignoring_case(part(i), "LT") ? &lt
-                                                        : nullptr;
-    if (option == nullptr) {
-      out.kind = Plan::Kind::kReply;
-      return wire::append_error(out.reply, "ERR Unsupported option " + std::string(part(i)));
-    }
-    *option = true;
-  }
-  if (nx && (xx || gt || lt)) {
-    return answer(out, "-ERR NX and XX, GT or LT options at the same time are not compatible\r\n");
-  }
-  if (gt && lt) {
-    return answer(out, "-ERR GT and LT options at the same time are not compatible\r\n");
-  }
-  const auto amount = base::parse_integer<int64_t>(part(2));
-  if (!amount) return answer(out, kNotInteger);
-  const Time unit = id_ == RedisCommand::kExpire     ? Time::kSeconds
-                    : id_ == RedisCommand::kPexpire  ? Time::kMilliseconds
-                    : id_ == RedisCommand::kExpireat ? Time::kAtSeconds
-                                                     : Time::kAtMilliseconds;
-  const auto at = instant_of(*amount, unit, now_ms);
-  if (!at) {
-    out.kind = Plan::Kind::kReply;
-    return append_invalid_expire(out.reply, part(0));
-  }
-  const int64_t current = base.expires_at_ms;  // 0: for ever
-  const bool refused = !base.present() || (nx && current != 0) || (xx && current == 0) ||
-                       (gt && (current == 0 || *at <= current)) ||
-                       (lt && current != 0 && *at >= current);
-  if (refused) return answer(out, ":0\r\n");
-  if (*at <= now_ms) {
-    write_deleted(out);
-  } else {
-    write_expiry(out, *at);
-  }
-  out.reply = ":1\r\n";
+  WritePlanner(*this, base, read_reply, now_ms, out).plan();
 }
 
 // --- the reply of a write ---
