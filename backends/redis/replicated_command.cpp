@@ -8,6 +8,7 @@
 #include "backends/redis/waiting_command.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/fields.h"
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 
@@ -95,24 +96,6 @@ std::string error_of_keys(const wire::CommandSpec& spec, std::span<const std::st
   const size_t count = waits ? 2 : 1;
   const bool is_bad = (pops || waits) && base::parse_integer<int64_t>(args[count]).value_or(0) <= 0;
   return is_bad ? "ERR numkeys should be greater than 0" : "ERR syntax error";
-}
-
-template <class Number>
-void put(std::string& out, Number number) {
-  for (size_t i = 0; i < sizeof number; ++i) {
-    out.push_back(static_cast<char>(static_cast<uint64_t>(number) >> (8 * i)));
-  }
-}
-template <class Number>
-bool take(std::string_view& bytes, Number& number) {
-  if (bytes.size() < sizeof number) return false;
-  uint64_t value = 0;
-  for (size_t i = 0; i < sizeof number; ++i) {
-    value |= uint64_t{static_cast<unsigned char>(bytes[i])} << (8 * i);
-  }
-  number = static_cast<Number>(value);
-  bytes.remove_prefix(sizeof number);
-  return true;
 }
 
 /// One bulk of canonical RESP at the front of `rest`: where its bytes are. false: it is none.
@@ -415,20 +398,28 @@ std::string_view ReplicatedCommand::key() const {
 
 // --- as bytes ---
 
-void ReplicatedCommand::encode(std::string& out) const {
-  put(out, static_cast<uint8_t>(kind_));
-  put(out, static_cast<uint8_t>(class_));
-  put(out, static_cast<uint16_t>(id_));
-  put(out, key_part_);
-  put(out, shown_keys_);
-  put(out, static_cast<uint32_t>(script_key_.size()));
-  out.append(script_key_);
-  put(out, static_cast<uint8_t>(!watched_ ? 0 : watched_->was_absent ? 2 : 1));
-  if (watched_) {
-    put(out, watched_->version.term.number);
-    put(out, watched_->version.term.session);
-    put(out, watched_->version.counter);
+/// The fields that precede the arguments.
+struct ReplicatedCommand::Format {
+  static void fields(auto& io, base::Is<ReplicatedCommand> auto& command) {
+    io.choice(command.kind_, Kind::kScript);
+    io.choice(command.class_, ReplicationClass::kState);
+    io(command.id_, command.key_part_, command.shown_keys_, command.script_key_, command.watched_);
+    io.require(command.id_ < RedisCommand::kUnknown);
   }
+
+  static void fields(auto& io, base::Is<std::optional<Watched>> auto& watched) {
+    enum : uint8_t { kNotWatched, kWasPresent, kWasAbsent };
+    uint8_t state = !watched ? kNotWatched : watched->was_absent ? kWasAbsent : kWasPresent;
+    io(state);
+    if (state == kNotWatched) return;
+    base::Version version = watched.value_or(Watched{}).version;
+    io.unbounded(version.term.number, version.term.session, version.counter);
+    io.assign(watched, Watched{version, state == kWasAbsent});
+  }
+};
+
+void ReplicatedCommand::encode(std::string& out) const {
+  base::FieldWriter<Format>{out}(*this);
   out.append(bytes_);
 }
 
@@ -438,34 +429,10 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
     clear();
     return false;
   };
-  uint8_t kind = 0;
-  uint8_t replication = 0;
-  uint16_t id = 0;
-  uint32_t key_size = 0;
-  uint8_t watched = 0;
-  if (!take(bytes, kind) || !take(bytes, replication) || !take(bytes, id) ||
-      !take(bytes, key_part_) || !take(bytes, shown_keys_) || !take(bytes, key_size) ||
-      bytes.size() < key_size) {
-    return fail();
-  }
-  script_key_ = bytes.substr(0, key_size);
-  bytes.remove_prefix(key_size);
-  if (!take(bytes, watched)) return fail();
-  if (watched != 0) {
-    base::Version version;
-    if (!take(bytes, version.term.number) || !take(bytes, version.term.session) ||
-        !take(bytes, version.counter)) {
-      return fail();
-    }
-    watched_ = Watched{version, watched == 2};
-  }
-  if (kind > static_cast<uint8_t>(Kind::kScript) || id >= wire::kRedisCommandCount ||
-      replication > static_cast<uint8_t>(ReplicationClass::kState)) {
-    return fail();
-  }
-  kind_ = static_cast<Kind>(kind);
-  class_ = static_cast<ReplicationClass>(replication);
-  id_ = static_cast<RedisCommand>(id);
+  base::FieldReader<Format> reader(bytes);
+  reader(*this);
+  if (reader.bad()) return fail();
+  bytes = reader.rest();
   for (std::string_view bulk; !bytes.empty();) {
     if (!take_bulk(bytes, bulk) || parts_.size() >= acceptor::kMaxArguments) return fail();
     add_part(bulk);
@@ -474,7 +441,7 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
     return (id_ == RedisCommand::kExec && class_ == ReplicationClass::kState) || fail();
   if (key_part_ >= parts_.size() || shown_keys_ >= parts_.size()) return fail();
   if (kind_ != Kind::kCommand) return true;
-  const auto& spec = wire::redis_command_table()[id];
+  const auto& spec = wire::redis_command_table()[static_cast<size_t>(id_)];
   const bool fits = parts_.size() > key_part_ && spec.accepts_count(parts_.size());
   return fits || fail();
 }

@@ -185,6 +185,7 @@ class ReplicatedCommand {
   std::vector<wire::ReplyShape> queued_shapes() const;
 
  private:
+  struct Format;
   struct Part {
     uint32_t begin;  // of the bytes of an argument, in bytes_
     uint32_t size;
