@@ -1,4 +1,4 @@
-// The clock: the only place where the proxy reads one. Everything that decides gets it as an
+// The clocks. The proxy reads the time only here; all code that decides gets the time as an
 // argument.
 #pragma once
 

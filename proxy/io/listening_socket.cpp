@@ -54,7 +54,7 @@ void set_port(addrinfo& address, uint16_t port) {
   }
 }
 
-/// True if somebody answers on the socket at `address`.
+/// Returns true if a process accepts connections on the socket at `address`.
 bool is_alive(const sockaddr_un& address) {
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return false;
@@ -74,7 +74,7 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpe
     address.sun_family = AF_UNIX;
     if (spec.path.size() >= sizeof address.sun_path) return Failure{why(spec, ENAMETOOLONG)};
     std::memcpy(address.sun_path, spec.path.data(), spec.path.size());
-    // A socket that a killed process left behind is removed; one that answers is in use.
+    // A socket file that a killed process has left behind is removed. A live socket is in use.
     struct stat status {};
     if (::lstat(spec.path.c_str(), &status) == 0) {
       if (!S_ISSOCK(status.st_mode) || is_alive(address)) return Failure{why(spec, EADDRINUSE)};
@@ -102,8 +102,8 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpe
   if (status != 0) return Failure{"cannot listen on " + spec.text + ": " + ::gai_strerror(status)};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owned(found, &::freeaddrinfo);
 
-  // Sockets that share a port share it with any other process that asks to: a second proxy would
-  // take half of this one's clients unnoticed. So ask first for the port alone.
+  // SO_REUSEPORT would let a second proxy take half of the clients unnoticed. So the port is first
+  // bound without that option, which fails if the port is in use.
   const int alone = open_socket(*found, false);
   if (alone < 0) return Failure{why(spec, errno)};
   socket.port_ = port_of(alone);

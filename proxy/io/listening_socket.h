@@ -1,5 +1,4 @@
-// Listening sockets, made before any thread runs, so that an address in use is an error at start
-// and not a log line later.
+// Listening sockets. They are bound before any thread runs, so an address in use stops the start.
 #pragma once
 
 #include <cstdint>
@@ -11,18 +10,18 @@
 namespace quorate::io {
 
 struct ListenSpec {
-  std::string host;  ///< a numeric address or a name; empty: `path`
+  std::string host;  ///< a numeric address or a name; empty for a unix socket
   uint16_t port = 0;
-  std::string path;  ///< of a unix socket
+  std::string path;  ///< the path of a unix socket
   uint32_t mode = 0660;
-  std::string text;  ///< as the operator wrote it
+  std::string text;  ///< the address as the operator wrote it
 };
 
-/// One bound address, as many descriptors as there are workers: for TCP each a socket of its own
-/// (SO_REUSEPORT), so that the kernel spreads connections; for a unix socket the same one.
+/// One bound address, with a descriptor for each worker. For TCP, each worker has its own socket
+/// (SO_REUSEPORT), and the kernel spreads the connections. Workers share a unix socket.
 class ListeningSocket {
  public:
-  /// Errors: a sentence for the operator. Port 0 takes any free one: see port().
+  /// Returns an error text for the operator on failure. Port 0 binds any free port; see port().
   static base::Result<ListeningSocket, std::string> bind(const ListenSpec& spec, uint32_t workers);
 
   ListeningSocket(ListeningSocket&& other) noexcept;
@@ -31,7 +30,7 @@ class ListeningSocket {
 
   bool is_tcp() const { return path_.empty(); }
   uint16_t port() const { return port_; }
-  /// The descriptor of one worker, which then belongs to that worker.
+  /// Returns the descriptor for one worker. The worker then owns the descriptor.
   int take(uint32_t worker);
 
  private:
@@ -39,7 +38,7 @@ class ListeningSocket {
 
   std::vector<int> descriptors_;
   uint16_t port_ = 0;
-  std::string path_;  // removed at the end
+  std::string path_;  // the socket file, which the destructor removes
 };
 
 }  // namespace quorate::io

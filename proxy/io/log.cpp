@@ -38,7 +38,7 @@ void append_value(std::string& line, std::string_view value) {
   }
 }
 
-/// As quorate.toml writes it.
+/// Returns the name that quorate.toml uses.
 std::string_view name_of(spdlog::level::level_enum level) {
   switch (level) {
     case spdlog::level::trace: return "trace";

@@ -1,6 +1,6 @@
-// The log: one event a line, logfmt or JSON, on standard error or in a file that is opened again on
-// SIGHUP. spdlog carries it; this only gives an event its fields. Any thread; never on the data
-// path.
+// The log: one event per line, as logfmt or JSON, on standard error or in a file that is reopened
+// on SIGHUP. This file formats the fields, and spdlog writes the lines. Any thread may log, but
+// never on the data path.
 //
 //   log_info("backend down", {{"pool", "cache"}, {"backend", "10.0.0.1:6379"}});
 //   time=2026-11-21T05:12:09.120Z level=info event="backend down" pool=cache backend=10.0.0.1:6379
@@ -25,7 +25,7 @@ struct LogField {
   LogField(std::string_view field, uint64_t number) : name(field), value(std::to_string(number)) {}
 };
 
-/// False: the file could not be opened; the log stays what it was.
+/// Returns false if the file cannot be opened. The previous log then stays in use.
 bool open_log(const config::LogSettings& settings);
 
 void log_debug(std::string_view event, std::initializer_list<LogField> fields = {});

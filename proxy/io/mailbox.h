@@ -1,5 +1,4 @@
-// Mailbox: messages from one thread to a loop on another. Off the data path: a plan, a question, a
-// stop.
+// Mailbox: passes messages from any thread to one event loop, such as a new plan or a stop request.
 #pragma once
 
 #include <uv.h>
@@ -13,8 +12,8 @@
 
 namespace quorate::io {
 
-/// Runs what is posted on the loop's thread, in order. Posting is allowed from any thread between
-/// open() and close().
+/// Runs the posted functions on the loop's thread, in order. Any thread may post between open() and
+/// close().
 class Mailbox {
  public:
   void open(uv_loop_t* loop) {
@@ -23,7 +22,7 @@ class Mailbox {
              static_cast<Mailbox*>(handle->data)->deliver();
            }) == 0);
   }
-  /// On the loop's thread. What is posted later is dropped.
+  /// Closes the mailbox; later messages are dropped. REQUIRES: the loop's thread.
   void close() {
     {
       const std::lock_guard lock(mutex_);

@@ -1,5 +1,5 @@
-// Refusals: counts what the admin port or the peer port has refused, by reason, and logs it. The
-// log takes a few lines a second for each reason, so that guessing cannot fill the disk.
+// Refusals: counts and logs the refusals of the admin port or the peer port, by reason. The log
+// takes a few lines a second for each reason, so that guessing cannot fill the disk.
 #pragma once
 
 #include <uv.h>

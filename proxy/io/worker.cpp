@@ -15,7 +15,7 @@ using relay::Session;
 
 namespace {
 
-constexpr unsigned kMostBuffers = 64;  // of one write
+constexpr unsigned kMostBuffers = 64;  // the most buffers in one write
 
 uv_buf_t buffer_of(const char* bytes, size_t size) {
   return uv_buf_init(const_cast<char*>(bytes), static_cast<unsigned>(size));
@@ -103,7 +103,7 @@ Worker::Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcal
 
 Worker::~Worker() {
   join();
-  if (!stopping_) {  // it was never started
+  if (!stopping_) {  // the worker was never started
     close_everything();
     run();
   }
@@ -177,7 +177,7 @@ void Worker::close_everything() {
   uv_close(reinterpret_cast<uv_handle_t*>(&prepare_), nullptr);
   mailbox_.close();
   dialer_.close();
-  // What is left are streams; each frees itself when it is closed.
+  // Only streams are left, and a stream frees itself when it is closed.
   uv_walk(
       &loop_,
       [](uv_handle_t* handle, void*) {
@@ -327,7 +327,7 @@ void Worker::ClientSide::on_read(Stream& stream, const char* bytes, size_t count
   auto& session = *static_cast<Session*>(stream.owner);
   worker_.relay_.on_client_bytes(session, session.carry.put_before(bytes), bytes + count,
                                  worker_.now());
-  // At once: libuv would go on reading before the flush comes to it.
+  // Reading stops at once, because libuv would read again before the flush.
   if (!session.wants_reading) [[unlikely]]
     stream.want_reading(false);
   stream.read_in_bulk(session.large != nullptr);
@@ -360,7 +360,7 @@ void Worker::open_link(link::Link& link) {
 }
 
 void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream) {
-  // By now the link may have been given up, and even opened anew.
+  // The link may have been closed during the attempt, or even opened again.
   link::Link* link = core_.backends.find_opening(backend, opening);
   if (link == nullptr) {
     if (stream != nullptr) stream->close();
@@ -386,7 +386,7 @@ void Worker::lose_link(link::Link& link, LinkLoss loss) {
 
 void Worker::BackendSide::on_read(Stream& stream, const char* bytes, size_t count) {
   auto& link = *static_cast<link::Link*>(stream.owner);
-  // It was given up, and is closed at the end of the turn; the link may have been lent anew.
+  // This socket is closed at the end of the turn, and the link may already have a new owner.
   if (link.wants_close) [[unlikely]]
     return stream.want_reading(false);
   worker_.relay_.on_link_bytes(link, link.carry.put_before(bytes), bytes + count, worker_.now());
@@ -427,7 +427,7 @@ void Worker::flush() {
   } while (!core_.turn.attention_links.empty() || !core_.turn.attention_sessions.empty() ||
            !core_.turn.links_to_open.empty() || redis_.replication().has_output());
   if (!core_.turn.events.empty()) [[unlikely]]
-    tell_events();
+    upcalls_.on_link_events(number_, std::exchange(core_.turn.events, {}));
   for (auto& gathering : core_.turn.gatherings) {
     upcalls_.on_gathering(number_, std::move(gathering));
   }
@@ -438,7 +438,7 @@ void Worker::flush() {
     upcalls_.on_notices(std::exchange(core_.turn.notices, {}));
   if (!core_.turn.wishes.empty()) [[unlikely]]
     upcalls_.on_wishes(std::exchange(core_.turn.wishes, {}));
-  publish_facts();
+  publisher_.publish();
   arm_timer();
   now_is_known_ = false;
   if (handing_over_ && !redis_.replication().owns_slots()) [[unlikely]] {
@@ -462,7 +462,7 @@ void Worker::flush_links() {
 
 void Worker::flush_sessions() {
   auto& attended = core_.turn.attention_sessions;
-  for (uint32_t left = attended.size(); left > 0; --left) {  // those added meanwhile: next time
+  for (uint32_t left = attended.size(); left > 0; --left) {  // new entries wait for the next pass
     Session* session = core_.clients.find(attended.front());
     attended.pop_front();
     if (session == nullptr) continue;
@@ -488,8 +488,8 @@ void Worker::flush_link(link::Link& link) {
     if (written < 0) return lose_link(link, LinkLoss::kClosed);
     if (written > 0) relay_.on_link_sent(link, static_cast<size_t>(written), now());
     if (static_cast<size_t>(written) == gather.size()) continue;
-    // The socket is full. What libuv holds counts as sent: it may be by the time anybody asks. So
-    // it is copied, and is no more than what shows that there is room again.
+    // The socket is full. Bytes given to libuv may leave at any time, so they count as sent. libuv
+    // gets a copy of only one piece, and the end of that write signals that there is room again.
     Gather rest;
     rest.add_first(link);
     if (stream.start_write(rest.buffers(), rest.count(), true) != 0) {
@@ -523,8 +523,8 @@ void Worker::flush_session(Session& session) {
   stream.want_reading(session.wants_reading && !session.input_ended);
 }
 
-// A large piece goes out from where it was read, behind what its target has unsent; what the socket
-// does not take is copied and leaves with the rest.
+// Writes a large piece straight from the read buffer, behind the unsent bytes of its target. The
+// bytes that the socket does not take are copied to the target's queue.
 void Worker::write_borrowed(BorrowedBytes borrowed) {
   link::Channel& channel = borrowed.session != nullptr
                                ? static_cast<link::Channel&>(*borrowed.session)
@@ -538,7 +538,7 @@ void Worker::write_borrowed(BorrowedBytes borrowed) {
   gather.add(borrowed.bytes, borrowed.size);
   const ssize_t result = stream->try_write(gather.buffers(), gather.count());
   if (result < 0)
-    return core_.clients.keep_rest(borrowed, 0);  // the next write fails again, and ends it
+    return core_.clients.keep_rest(borrowed, 0);  // the flush fails too, and closes the socket
   const size_t written = static_cast<size_t>(result);
   core_.clients.keep_rest(borrowed, written > queued ? written - queued : 0);
   if (borrowed.session != nullptr && written > 0) {
@@ -548,7 +548,7 @@ void Worker::write_borrowed(BorrowedBytes borrowed) {
 
 void Worker::arm_timer() {
   const base::Instant due = core_.turn.next_deadline();
-  if (due >= timer_due_) return;  // it fires in time, and is set anew then
+  if (due >= timer_due_) return;  // the timer fires earlier, and is set again then
   timer_due_ = due;
   const auto wait = std::chrono::ceil<std::chrono::milliseconds>(due - monotonic_now());
   uv_update_time(&loop_);
@@ -562,39 +562,6 @@ void Worker::arm_timer() {
         if (!reports.empty()) worker.upcalls_.on_limit_reports(std::move(reports));
       },
       static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)), 0);
-}
-
-void Worker::publish_blocked() {
-  told_blocked_changes_ = core_.clients.blocked_changes();
-  const size_t pools = core_.pools.plan().pools.size();
-  if (told_blocked_.size() < pools) told_blocked_.resize(pools);
-  for (cluster::PoolId id = 0; id < pools; ++id) {
-    if (core_.pools.plan().pools[id] == nullptr) continue;
-    const uint64_t blocked = core_.pools[id].counters.blocked;
-    if (blocked == told_blocked_[id]) continue;
-    facts_.pool_blocked[id].fetch_add(static_cast<uint32_t>(blocked - told_blocked_[id]),
-                                      std::memory_order_relaxed);
-    told_blocked_[id] = blocked;
-  }
-}
-
-void Worker::publish_facts() {
-  if (core_.clients.blocked_changes() != told_blocked_changes_) [[unlikely]]
-    publish_blocked();
-  const auto [commands, bytes_in, bytes_out] = core_.pools.totals();
-  if (commands == told_commands_ && bytes_out == told_bytes_out_) return;
-  facts_.commands_processed.fetch_add(commands - told_commands_, std::memory_order_relaxed);
-  facts_.bytes_in.fetch_add(bytes_in - told_bytes_in_, std::memory_order_relaxed);
-  facts_.bytes_out.fetch_add(bytes_out - told_bytes_out_, std::memory_order_relaxed);
-  told_commands_ = commands;
-  told_bytes_in_ = bytes_in;
-  told_bytes_out_ = bytes_out;
-}
-
-void Worker::tell_events() {
-  std::vector<relay::LinkEvent> events;
-  events.swap(core_.turn.events);
-  upcalls_.on_link_events(number_, std::move(events));
 }
 
 }  // namespace quorate::io

@@ -1,11 +1,11 @@
-// Worker: one thread, one libuv loop, one relay. It carries bytes between sockets and the relay and
-// does nothing else: every decision is the relay's.
+// Worker: one thread with one libuv loop, one relay and its dialects. The worker moves bytes
+// between sockets and the relay; the relay makes all decisions.
 //
-// One turn of the loop: sockets that have bytes are read, each into the worker's one buffer, and
-// the relay is told; the relay is told the time, if it wanted to be; and at its end (flush)
-// whatever the relay left is carried out, each socket written once.
+// In one turn of the loop, each readable socket is read into the worker's one buffer and passed to
+// the relay. At the end of the turn, flush() does the work that the relay has left in its Turn, and
+// writes each socket once.
 //
-// Other threads reach it by post() only.
+// Calls from other threads go through the worker's mailbox.
 #pragma once
 
 #include <uv.h>
@@ -18,6 +18,7 @@
 #include "backends/io/dialer.h"
 #include "backends/io/stream.h"
 #include "proxy/control/report.h"
+#include "proxy/io/facts_publisher.h"
 #include "proxy/io/listening_socket.h"
 #include "proxy/io/mailbox.h"
 #include "proxy/memcached/binary_dialect.h"
@@ -31,17 +32,17 @@ namespace quorate::io {
 
 class Worker {
  public:
-  /// What a worker tells the control thread, on the worker's thread.
+  /// The worker's messages to the control thread. The functions run on the worker's thread.
   struct Upcalls {
     std::function<void(uint32_t worker, std::vector<relay::LinkEvent>)> on_link_events;
     std::function<void(std::vector<relay::LimitReport>)> on_limit_reports;
     std::function<void(uint32_t worker)> on_drained;
     std::function<void(uint32_t worker)> on_handed_over;
-    /// Asks all workers, this one too, and has the answers sent to gathered().
+    /// Sends the question to all workers, including this worker. The answers go to gathered().
     std::function<void(uint32_t worker, relay::Gathering)> on_gathering;
-    /// Has each delivered, to another worker or to another process.
+    /// Delivers messages to other workers and proxies.
     std::function<void(std::vector<relay::Forward>)> on_forwards;
-    /// The same, to other workers of this process.
+    /// Delivers messages to other workers of this process.
     std::function<void(std::vector<relay::Notice>)> on_notices;
     std::function<void(std::vector<relay::PoolWish>)> on_wishes;
   };
@@ -49,14 +50,14 @@ class Worker {
   Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcalls upcalls);
   ~Worker();
 
-  /// Accepts clients of `pool` on a bound descriptor, which it then owns. Before start().
-  /// Returns 0 or a libuv error.
+  /// Returns 0 or a libuv error. Accepts clients of `pool` on a bound descriptor, which the worker
+  /// then owns. The call must come before start().
   int listen(int descriptor, bool tcp, cluster::PoolId pool, int backlog, std::string address);
   void start(std::shared_ptr<const relay::ServingPlan> plan);
 
-  // From other threads.
+  // --- calls from other threads ---
   void adopt(std::shared_ptr<const relay::ServingPlan> plan);
-  /// Gives its slots of replicated pools to other proxies; then on_handed_over.
+  /// Gives the worker's slots of replicated pools to other proxies, and then calls on_handed_over.
   void hand_over();
   void drain();
   void stop();
@@ -65,9 +66,9 @@ class Worker {
   void report(std::function<void(control::WorkerReport)> answer);
   void take_forwards(std::vector<relay::Forward> forwards);
   void take_notices(std::vector<relay::Notice> notices);
-  /// What was forwarded to that process and not answered is lost.
+  /// Ends the unanswered commands that were forwarded to this proxy: the connection is lost.
   void lose_peer(cluster::SessionId session);
-  /// Nothing can be forwarded to that process now.
+  /// Stops forwarding to this proxy, because it is not connected.
   void avoid_peer(cluster::SessionId session);
   void take_backend_news(cluster::BackendId backend, relay::BackendNews news);
   void join();
@@ -107,7 +108,7 @@ class Worker {
     Worker& worker_;
   };
 
-  /// The time of this turn: read once, when the first thing happens.
+  /// Returns the time of this turn. The clock is read once per turn, at the first event.
   base::Instant now() {
     if (!now_is_known_) read_clocks();
     return now_;
@@ -122,9 +123,6 @@ class Worker {
   void flush_session(relay::Session& session);
   void write_borrowed(relay::BorrowedBytes borrowed);
   void arm_timer();
-  void publish_facts();
-  void publish_blocked();
-  void tell_events();
 
   void accept(ListenHandle& listener);
   void refuse(Stream& stream, cluster::PoolId pool);
@@ -151,9 +149,9 @@ class Worker {
   relay::RedisDialect redis_{core_};
   relay::MemcachedTextDialect memcached_text_{core_};
   relay::MemcachedBinaryDialect memcached_binary_{core_};
+  FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   std::vector<ListenHandle*> listeners_;
-  std::vector<std::unique_ptr<const std::string>>
-      addresses_;  // of listeners; sessions refer to them
+  std::vector<std::unique_ptr<const std::string>> addresses_;  // sessions point to these
   std::vector<link::Link*> flushing_links_;
   std::thread thread_;
 
@@ -164,11 +162,6 @@ class Worker {
   bool draining_ = false;
   bool told_drained_ = false;
   bool stopping_ = false;
-  uint64_t told_commands_ = 0;
-  uint64_t told_bytes_in_ = 0;
-  uint64_t told_bytes_out_ = 0;
-  uint64_t told_blocked_changes_ = 0;
-  std::vector<uint64_t> told_blocked_;  // by PoolId
 };
 
 }  // namespace quorate::io

@@ -183,7 +183,7 @@ void Clients::cut_off(Session& session) {
   if (session.held_bytes() + session.joined_bytes >
       pools_[session.pool].plan->limits.max_client_output) {
     report_limit(session, link::ClientLimit::kMaxClientOutput,
-                 "it was closed: too many bytes of commands and replies were held for it");
+                 "the client was closed: its buffered commands and replies were too large");
   }
   kill(session);
 }

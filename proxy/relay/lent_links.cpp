@@ -125,8 +125,8 @@ bool LentLinks::reclaim(Session& holder, Link& lent, bool is_needed) {
       holder,
       lent.kind() == link::LinkKind::kSide ? link::ClientLimit::kSideConnections
                                            : link::ClientLimit::kPinnedConnections,
-      is_unread ? "it did not read its reply, and lost its backend connection"
-                : "it did not send the rest of a value, and lost its backend connection");
+      is_unread ? "the client did not read its reply, and lost its backend connection"
+                : "the client did not send the rest of a value, and lost its backend connection");
   losses_.drop(lent, LinkLoss::kUnwanted);
   return true;
 }

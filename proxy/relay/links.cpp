@@ -229,19 +229,7 @@ Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& l
         chosen->owner = session.id;
         session.set_side(chosen);
       } else if (large) {
-        const bool just_failed = backend.has_free(link::LinkKind::kSide, session.flavor);
-        if (just_failed || backend.side_waiters().size() >= limits::kSideWaiters) {
-          return Pick::kUnavailable;
-        }
-        if (session.side_deadline == turn_.now()) {
-          clients_.report_limit(session, link::ClientLimit::kSideConnections,
-                                "a command was refused: none was free in time");
-          return Pick::kUnavailable;
-        }
-        session.side_deadline = turn_.now() + backend.limits().side_wait();
-        clients_.check_stalls_soon();
-        backend.side_waiters().push_back(session.id);
-        return wait(Wait::kSideLink);
+        return queue_for_side(session, backend) ? wait(Wait::kSideLink) : Pick::kUnavailable;
       }
     } else if (large) {
       return wait(Wait::kAnswered);
@@ -258,6 +246,22 @@ Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& l
     return Pick::kWait;
   link = chosen;
   return Pick::kLink;
+}
+
+bool Links::queue_for_side(Session& session, Backend& backend) {
+  const bool just_failed = backend.has_free(link::LinkKind::kSide, session.flavor);
+  if (just_failed || backend.side_waiters().size() >= limits::kSideWaiters) {
+    return false;
+  }
+  if (session.side_deadline == turn_.now()) {
+    clients_.report_limit(session, link::ClientLimit::kSideConnections,
+                          "a command was refused: no side connection became free in time");
+    return false;
+  }
+  session.side_deadline = turn_.now() + backend.limits().side_wait();
+  clients_.check_stalls_soon();
+  backend.side_waiters().push_back(session.id);
+  return true;
 }
 
 }  // namespace quorate::relay

@@ -69,6 +69,8 @@ class Links {
 
  private:
   Pick pick_with_care(Session& session, link::Backend& backend, Use use, link::Link*& link);
+  /// Returns false if the command must be refused. Otherwise queues the session for a side link.
+  bool queue_for_side(Session& session, link::Backend& backend);
 
   base::ChunkPool& chunks_;
   Dialects& dialects_;

@@ -100,7 +100,7 @@ void Timeouts::expire_deferred(Backend& backend) {
     if (Session* session = clients_.find_live(pending.owner)) {
       --session->deferred;
       clients_.report_limit(*session, link::ClientLimit::kSideConnections,
-                            "a read failed: none was free in time");
+                            "a read failed: no side connection became free in time");
     }
     losses_.end_request(backend, pending, RequestEnd::kTimedOut);
   }
