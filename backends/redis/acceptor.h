@@ -1,19 +1,21 @@
-// Acceptor: an unmodified Redis server as the keeper of versioned registers: what may be asked of
-// it, and what it may answer.
+// Acceptor: the requests and answers with which an unmodified Redis server stores versioned
+// registers.
 //
-// Every question is one script of ours, or a pipeline of plain reads, so a server needs nothing
-// installed. No unconditional mutation is among them: each carries an incarnation, a term and a
-// version, and the server's fence refuses it if any of them is not its own.
+// Every request is one of our Lua scripts or a pipeline of plain reads, so the server needs no
+// module. Every write is conditional: it carries an incarnation, a term and a version, and the
+// server refuses the write if any of the three does not fit its fence.
 //
-// Stored: per pool one fence (a hash: incarnation "i"; for each slot N, in "N", the installed term
-// and the highest counter accepted under it, "T:S|C"; in "gN" the floor below which blank means
-// deleted, "T:S:C"; in "cN" the copy that is under way, likewise); per key its data, in its own
-// type and without a native TTL, and beside it a meta (a string, see Meta). A large collection
-// comes in parts, which a key of its slot collects.
+// The server stores one fence per pool. The fence is a hash with these fields (N is a slot):
+//   i    the incarnation
+//   N    "T:S|C": the installed term, and the highest counter accepted under that term
+//   gN   "T:S:C": the floor below which a blank key (a key without a meta) counts as deleted
+//   cN   "T:S:C": the copy in progress
+// Each key has its data, in the native type but without a native TTL, and a Meta. A large
+// collection arrives in parts, which the slot's staging key collects.
 //
-// Pure. Encoding appends to a warm string; decoding allocates nothing and validates every byte.
-// Called by proxy/replicate (requests, answers) and by the relay (bytes). The simulator has a model
-// with the same requests and answers; a differential test holds the two together.
+// The code does no I/O. Encoding appends to a reused string; decoding allocates nothing and
+// validates every byte. The callers are proxy/replicate (requests, answers) and the relay (bytes).
+// A differential test compares the scripts with the simulator's model.
 #pragma once
 
 #include <array>
@@ -32,13 +34,13 @@ namespace quorate::redis::acceptor {
 using base::Term;
 using base::Version;
 
-/// Keys that begin so are ours: clients may not name them, and SCAN does not show them.
+/// The prefix of the proxy's own keys. Clients may not use such keys, and SCAN hides them.
 inline constexpr std::string_view kReservedPrefix = "~q:";
-inline constexpr std::string_view kFencePrefix = "~q:f:";    ///< then the pool's serial
-inline constexpr std::string_view kMetaPrefix = "~q:m:";     ///< then the key
-inline constexpr std::string_view kStagingPrefix = "~q:s:";  ///< then the slot
+inline constexpr std::string_view kFencePrefix = "~q:f:";    ///< followed by the pool's serial
+inline constexpr std::string_view kMetaPrefix = "~q:m:";     ///< followed by the key
+inline constexpr std::string_view kStagingPrefix = "~q:s:";  ///< followed by the slot
 
-/// What a key holds, as a letter in its meta.
+/// The type of a key, as the letter in its meta.
 enum class Type : char {
   kNone = '-',  ///< deleted
   kString = 's',
@@ -49,9 +51,9 @@ enum class Type : char {
   kStream = 'x',
 };
 
-/// "aT:S:C|t|exp|reply": 'a' is the format, t a Type, exp milliseconds since the epoch or 0, reply
-/// what the write that made this version answered (see Recorded replies, below); the rest of the
-/// text, may hold any byte.
+/// A key's metadata, stored as the string "aT:S:C|t|exp|reply". 'a' names the format, t is a Type,
+/// and exp is the expiry in milliseconds since the epoch, or 0. The rest of the string may hold any
+/// byte, and is the recorded reply of the write that made this version.
 struct Meta {
   Version version;
   Type type = Type::kNone;
@@ -60,133 +62,133 @@ struct Meta {
   bool present() const { return type != Type::kNone; }
 };
 
-// ---- Recorded replies. A write that is asked twice is answered kDuplicate, and its reply comes
-// from the meta, if it was a number, nil, or a string of at most kMaxRecordedReply bytes: ":7",
-// "+OK", "$text" or "_". expand_reply() makes RESP of it. A script may record more
-// before that: script_effects.h.
+// ---- Recorded replies. A repeated write gets kDuplicate, and its reply comes from the meta. The
+// meta records a number, nil, or a string of at most kMaxRecordedReply bytes: ":7", "+OK", "$text"
+// or "_". A script may record its effects before the reply (script_effects.h).
 
 inline constexpr size_t kMaxRecordedReply = 128;
-/// Appends the RESP3 reply that `recorded` stands for. REQUIRES: it is not empty.
+/// Appends the RESP3 reply that `recorded` stands for. REQUIRES: `recorded` is not empty.
 void expand_reply(std::string_view recorded, std::string& out);
 
 // ---- Requests.
 
-/// Whom a request is for: where it is refused unless all of it is so.
+/// The address of a request. A server with another pool or incarnation refuses the request.
 struct Target {
   cluster::PoolSerial pool{};
   uint16_t slot = 0;
   cluster::Nonce incarnation;
-  std::string_view key;  ///< of the client; empty for requests about a slot or the server
+  std::string_view key;  ///< the client's key; empty for requests about a slot or the server
 };
 
-/// Makes the server an acceptor: its database becomes empty, unless what it has is to count (after
-/// its slots have lost their majority), and its fence holds `next`. Refused by one
-/// that is another cluster's, has another marker than `expected`, or holds keys and no fence.
-/// (target.incarnation is not looked at.)
+/// Makes the server an acceptor: empties its database (unless `keeps`) and stores `next` in its
+/// fence. The server refuses if it belongs to another cluster, has another incarnation than
+/// `expected`, or holds keys but no fence. Target::incarnation is ignored.
 struct Admit {
   cluster::Nonce cluster;
-  cluster::Nonce expected;  ///< what its fence holds now; none: there is no fence
+  cluster::Nonce expected;  ///< the incarnation now in the fence; none if there is no fence
   cluster::Nonce next;
-  bool keeps = false;  ///< what the database has
+  bool keeps = false;  ///< keeps the data, to recover slots that have lost their quorum
 };
 /// Raises the slot's fence to `term`.
 struct Install {
   Term term;
-  /// The configuration in which this backend joined the slot: a floor from before is forgotten.
+  /// The configuration in which this backend joined the slot. An older floor is dropped.
   uint32_t joined = 0;
 };
-/// How the state of a key is told.
+/// The encoding of a key's state.
 enum class Form : uint8_t {
   kDeleted,
   kString,  ///< the value
-  kDump,    ///< what DUMP gives; never compared, as it is not canonical
-  kParts,   ///< too large for that: by Part, Stage and Adopt
+  kDump,    ///< the output of DUMP; never compared, because it is not canonical
+  kParts,   ///< too large for DUMP; copied by Part, Stage and Adopt
 };
-/// Writes a whole state. Strings may travel together (Puts).
+/// Writes a whole state. Several strings may be batched (Puts).
 struct Full {
   Version version;
   Form form = Form::kDeleted;
-  Type type = Type::kNone;  ///< kDump: what is in it
+  Type type = Type::kNone;  ///< kDump: the type of the dumped value
   int64_t expires_at_ms = 0;
-  std::string_view recorded;  ///< reply, as Meta has it; may be empty
+  std::string_view recorded;  ///< the recorded reply (Meta::reply); may be empty
   std::string_view payload;
 };
-/// What runs in a delta.
+/// The kind of code that a delta runs.
 enum class Body : uint8_t {
   kNothing,      ///< only the expiry changes
   kCommand,      ///< one command
-  kTransaction,  ///< several, as MULTI would run them; the reply is an array of theirs
+  kTransaction,  ///< several commands, as in MULTI; the reply is an array of their replies
   kScript,       ///< a client's EVAL
-  kReader,       ///< a client's EVAL_RO: it may not write
+  kReader,       ///< a client's EVAL_RO, which may not write
 };
-/// Where the reply of a delta comes from.
+/// The source of a delta's reply.
 enum class ReplyFrom : uint8_t {
-  kCommand,       ///< as typed by RESP3; must have no nil inside an array
-  kCommandResp2,  ///< typed by RESP2: a nil may be inside an array
+  kCommand,       ///< the command's RESP3 reply, which must have no nil inside an array
+  kCommandResp2,  ///< the command's RESP2 reply, which may have a nil inside an array
   kValue,         ///< GET of the key afterwards: Lua would round 64-bit numbers
-  kField,         ///< HGET of the command's first argument behind the key, for the same reason
+  kField,         ///< HGET of the field after the key, for the same reason
 };
-/// Writes what a command makes of the state `base`.
+/// Runs a command on the state `base`, and stores the result as `version`.
 struct Delta {
   Version version;
   Version base;  ///< zero: blank
-  /// Of the result, if the key is there then; kTransaction and kScript begin with it.
+  /// The expiry of the result, if the key exists then. Transactions and scripts may change it.
   int64_t expires_at_ms = 0;
   Body body = Body::kCommand;
   ReplyFrom reply = ReplyFrom::kCommand;
-  /// kCommand: the command with its name, one bulk each ("$3\r\nGET\r\n…"). kTransaction: for each
-  /// command a bulk letter_of(ReplyFrom) + how many arguments, as in "N3", then these; K for N if
-  /// the client is told the key besides; P for a PUBLISH, which is not run. kScript: the body,
-  /// KEYS, then ARGV.
+  /// A sequence of RESP bulk strings:
+  ///   kCommand      the command's name and arguments
+  ///   kTransaction  per command a head, such as "N3", and the arguments. The head is
+  ///                 letter_of(ReplyFrom) and the argument count. K replaces N if the client's
+  ///                 reply also names the key. P marks a PUBLISH, which the server does not run.
+  ///   kScript       the body, KEYS, then ARGV
   std::string_view arguments;
   uint32_t argument_count = 0;  ///< bulks in `arguments`; at most kMaxArguments
   uint32_t shown_keys = 0;      ///< kScript: how many KEYS there are
-  /// kError if what is there takes more bytes of the server's memory, about. 0: it may.
+  /// The delta fails with kError if the key takes more memory, in bytes (estimated). 0: no limit.
   uint64_t largest_base = 0;
-  /// The cluster's time, since the epoch. Transactions and scripts see it, not the server's.
+  /// The cluster's time since the epoch. Transactions and scripts see it instead of the server's.
   int64_t now_us = 0;
 };
-/// How scripts are told.
+/// Returns the letter that stands for `reply` in the arguments of a script.
 char letter_of(ReplyFrom reply);
 enum class ReadForm : uint8_t {
   kMeta,     ///< only the meta
-  kString,   ///< the value as a string; nil if it is none
+  kString,   ///< the value, or nil if the key holds no string
   kCommand,  ///< a command that only reads
 };
-/// Reads meta, fence, and the value or what a command says, all of one moment (or kTorn). Plain
-/// commands, no script.
+/// Reads the meta, the fence, and the value or a command's reply, with plain commands and no
+/// script. The answer is kTorn if the parts are not from the same moment.
 struct Read {
   ReadForm form = ReadForm::kMeta;
-  /// The fence must be of this configuration (readers), and if `term` is not zero, exactly of that
-  /// term (the owner's first touch).
+  /// The fence must be of this configuration. If `term` is not zero, the fence must have exactly
+  /// that term: the owner demands this on its first read of a key.
   uint32_t configuration = 0;
   Term term;
   std::string_view arguments;  ///< kCommand: bulks, as in Delta
   uint32_t argument_count = 0;
 };
-/// The state of the key, if it is of exactly this version.
+/// Reads the state of the key, if the key has exactly this version.
 struct DumpAt {
   Version version;
-  /// A collection that takes more bytes of the server's memory, about, is kParts. 0: none is.
+  /// A collection that takes more memory, in bytes (estimated), gives kParts. 0: no limit.
   uint64_t largest = 0;
 };
-/// Elements of a collection of exactly this version.
+/// Reads elements of a collection, if the key has exactly this version.
 struct Part {
   Version version;
   std::string_view cursor = "0";
   uint32_t count = 0;  ///< a hint
 };
-/// Collects parts of one collection, on the side. A slot has one copy under way: one of a higher
-/// number ends the one before. Without elements it only does that.
+/// Adds a part of a collection to the staging key. A slot has one copy in progress: a higher `copy`
+/// cancels the previous copy. A request without elements only cancels.
 struct Stage {
   Term term;
   uint64_t copy = 0;
   Type type = Type::kNone;
-  uint64_t offset = 0;         ///< kList: how many elements are there already
-  std::string_view elements;   ///< bulks, as Part tells them
+  uint64_t offset = 0;         ///< kList: the number of elements already staged
+  std::string_view elements;   ///< bulks, as Part returns them
   uint32_t element_count = 0;  ///< bulks in `elements`
 };
-/// Writes a whole state: what was staged, if that is all of it.
+/// Makes the staged collection the key's state, if all its elements are staged.
 struct Adopt {
   Version version;
   Type type = Type::kNone;
@@ -195,7 +197,7 @@ struct Adopt {
   uint64_t copy = 0;
   uint64_t elements = 0;
 };
-/// Up to `counter` of this term, blank means deleted. For complete members only.
+/// Declares that blank means deleted, up to `counter` of this term. Only complete members get it.
 struct RaiseFloor {
   Term term;
   uint64_t counter = 0;
@@ -204,11 +206,11 @@ struct RaiseFloor {
 struct Forget {
   Term term;
 };
-/// Of a member that was removed: drops the key, and the slot's floor. Without a key, only that.
+/// Drops the key, if the target names one, and the slot's floor from a removed member.
 struct Purge {
   Term term;
 };
-/// The next keys with metas, of all slots of the pool.
+/// Lists the next keys with their metas, from all slots of the pool.
 struct Scan {
   std::string_view cursor = "0";
   uint32_t count = 100;  ///< a hint
@@ -221,75 +223,77 @@ struct Request {
       what;
 };
 
-/// Lua unpacks no more.
+/// The most arguments that Lua can unpack.
 inline constexpr uint32_t kMaxArguments = 7900;
 
 // ---- Answers.
 
 enum class AnswerKind : uint8_t {
-  kOk,                  ///< done, or read
-  kDuplicate,           ///< it had this version already: `meta`; or Install: this very term
-  kNoFence,             ///< another incarnation, or none: this server holds nothing that counts
+  kOk,                  ///< the request succeeded
+  kDuplicate,           ///< the key already has this version (`meta`); Install: this term
+  kNoFence,             ///< the incarnation differs or is missing, so the data does not count
   kStale,               ///< another term is installed: `floor`; nothing changed
   kOtherConfiguration,  ///< Read: `floor` is of another configuration than expected
-  kOld,                 ///< it has a newer version, or a later copy is under way: `version`
-  /// Blank, and this counter is not above all that was accepted or forgotten in the slot:
-  /// `high_water`.
+  kOld,                 ///< a newer version exists, or a later copy is in progress: `version`
+  /// The key is blank, and the counter is not above `high_water`, the highest counter that the slot
+  /// has accepted or forgotten.
   kOldSequence,
-  /// Delta: its version is not the base; DumpAt, Part: not the one wanted: `version`. Stage: not so
-  /// many elements are there.
+  /// Delta, DumpAt, Part: the key has `version` instead of the required version. Stage: the number
+  /// of staged elements does not match `offset`.
   kNeedState,
-  /// Data and meta disagree: evicted in part, or somebody else wrote. Of a Read also: something was
-  /// written while it was read. Says nothing of the register but `version`. Of Adopt: not all of it
-  /// was staged.
+  /// Data and meta disagree, after a partial eviction or a foreign write. Only `version` is valid.
+  /// A Read is also torn by a concurrent write, and an Adopt by missing elements.
   kTorn,
-  kError,    ///< the command's own error, the same everywhere: `reply`; nothing changed
-  kNack,     ///< the server cannot, now: `nack`, `reply`; nothing changed
-  kForeign,  ///< Admit: another cluster's, or another marker, or not empty: `reply` says which
-  kBroken,   ///< not an answer to this question: treat the connection as broken
+  kError,    ///< the command failed, as it would on every replica: `reply`; nothing changed
+  kNack,     ///< the server cannot serve the request now: `nack`, `reply`; nothing changed
+  kForeign,  ///< Admit: another cluster, another incarnation, or not empty: `reply`
+  kBroken,   ///< the reply does not fit the request: treat the connection as broken
 };
 
 enum class Nack : uint8_t {
   kNone,
   kOutOfMemory,
-  kMisconf,   ///< it cannot persist
-  kReadOnly,  ///< it is a replica
+  kMisconf,   ///< the server cannot persist
+  kReadOnly,  ///< the server is a replica
   kNoReplicas,
   kLoading,
-  kBusy,      ///< a script of somebody is running
-  kNoScript,  ///< it has lost the scripts: verify who it is before they are loaded again
+  kBusy,      ///< a long script is running
+  kNoScript,  ///< the scripts are gone: verify the server's identity before loading them again
   kNoPermission,
 };
 
-/// An answer. Views are of the bytes that were decoded, or of the model; valid during the call.
+/// The views in an answer point into the decoded bytes (or the model), and are valid during the
+/// call.
 struct Answer {
   AnswerKind kind = AnswerKind::kBroken;
   Nack nack = Nack::kNone;
-  /// kOk of Read and DumpAt: there is no meta; it reads as deleted at `gc_floor`.
+  /// kOk of Read and DumpAt: the key has no meta, and counts as deleted at `gc_floor`.
   bool blank = false;
-  Form form = Form::kDeleted;  ///< kOk of DumpAt: of `state`
+  Form form = Form::kDeleted;  ///< kOk of DumpAt: the encoding of `state`
   Term floor;                  ///< kStale, kOtherConfiguration; kOk of Read: the installed term
-  Version version;             ///< kOld, kNeedState, kTorn: of the register; zero: blank
-  uint64_t elements = 0;       ///< DumpAt, kParts: of the collection. Part: bulks in `reply`
-  uint64_t memory = 0;         ///< DumpAt, kParts: that it takes, about, in bytes
-  Meta meta;         ///< kDuplicate; kOk of Delta (the new one); of Read, DumpAt unless blank
+  Version version;             ///< kOld, kNeedState, kTorn: the key's version; zero if blank
+  uint64_t elements = 0;       ///< DumpAt, kParts: the collection's size. Part: bulks in `reply`
+  uint64_t memory = 0;         ///< DumpAt, kParts: the estimated memory, in bytes
+  Meta meta;         ///< kDuplicate; kOk of Delta (the new meta), and of Read, DumpAt unless blank
   Version gc_floor;  ///< kOk, kDuplicate of Install; kOk of Read
-  uint64_t high_water = 0;  ///< kOk, kDuplicate of Install: of the term before; kOldSequence
-  /// RESP3. kOk of Delta: the command's reply, if it is not in meta.reply (finish_write() knows);
-  /// of Read: the value's (kString: a bulk or nil) or the command's, which may be its error; of
-  /// Scan: see ScannedKeys; of Part: bulks, a member or field before its score or value. kError,
-  /// kNack, kForeign: a line without its '-' and CR LF. kBroken: the same, if it was an error.
+  uint64_t high_water = 0;  ///< kOldSequence; kOk, kDuplicate of Install: for the previous term
+  /// The payload, in RESP3:
+  ///   kOk of Delta   the command's reply, unless meta.reply has it (see finish_write())
+  ///   kOk of Read    the value (kString: a bulk or nil), or the command's reply or error
+  ///   kOk of Scan    the input of ScannedKeys
+  ///   kOk of Part    bulks: each member or field, followed by its score or value
+  ///   kError, kNack, kForeign, kBroken   the error line, if any, without '-' and CR LF
   std::string_view reply;
-  std::string_view state;   ///< kOk of DumpAt, by `form`
-  std::string_view cursor;  ///< kOk of Scan and Part; "0": it was the last part
+  std::string_view state;   ///< kOk of DumpAt: the state, encoded as `form`
+  std::string_view cursor;  ///< kOk of Scan and Part; "0" after the last part
 };
 
-/// What a Scan has found, read one by one.
+/// Iterates over the keys that a Scan has found.
 class ScannedKeys {
  public:
-  /// REQUIRES: `answer` is kOk, of a Scan, and its bytes are still there.
+  /// REQUIRES: `answer` is the kOk of a Scan, and its bytes are still valid.
   explicit ScannedKeys(const Answer& answer) : rest_(answer.reply) {}
-  /// The next key and its meta; false at the end.
+  /// Returns false at the end. Otherwise reads the next key and its meta.
   bool next(std::string_view& key, Meta& meta);
 
  private:
@@ -298,7 +302,7 @@ class ScannedKeys {
 
 // ---- Bytes.
 
-/// What must be remembered of a request until it is answered.
+/// The facts about a request that are needed to decode its answer.
 struct Expected {
   enum class Question : uint8_t {
     kAdmit,
@@ -319,9 +323,9 @@ struct Expected {
     kScan,
   };
   Question question{};
-  uint8_t replies = 1;  ///< how many RESP replies the answer consists of, one behind the other
+  uint8_t replies = 1;         ///< the number of RESP replies that make up the answer
   uint32_t configuration = 0;  ///< Read
-  Term term;                   ///< Read: zero: any of the configuration
+  Term term;                   ///< Read; zero accepts any term of the configuration
   cluster::Nonce incarnation;  ///< Read
 };
 
@@ -329,31 +333,31 @@ Expected expected_of(const Request& request);
 
 /// Appends the request's commands.
 void encode(const Request& request, std::string& out);
-/// It changes nothing, so that it may overtake what does.
+/// Returns true if the request changes nothing. Such a request may overtake writes.
 bool only_reads(const Request& request);
 
-/// `replies`: exactly as many RESP3 replies as expected. Never fails: what cannot be an answer is
-/// kBroken.
+/// Returns the answer, which is kBroken if the bytes do not fit the request. `replies` holds
+/// exactly the expected number of RESP3 replies.
 Answer decode(const Expected& expected, std::string_view replies);
 
-// ---- Strings that travel together: one question, for a third of what they cost a server one by
-// one. Each is answered as if it had come alone, in their order.
+// ---- Batches of strings. A batch costs the server a third of what the single requests cost. Each
+// request is answered in order, as if it had come alone.
 
-/// Full requests of strings for one server, collected.
+/// A batch of Full requests that write strings to one server.
 class Puts {
  public:
   static constexpr size_t kMost = 64;                ///< requests
-  static constexpr size_t kMostBytes = 64UL * 1024;  ///< of them, about
+  static constexpr size_t kMostBytes = 64UL * 1024;  ///< per batch, roughly
   struct Place {
     uint16_t slot = 0;
     uint64_t counter = 0;
   };
 
-  /// Whether `request` is one that may travel so.
+  /// Returns true if `request` can be batched.
   static bool takes(const Request& request);
-  /// Empty, or of the same server and term with lower counters, and there is room.
+  /// Returns true if the batch is empty, or has room, the same server and term, and lower counters.
   bool has_room_for(const Request& request) const;
-  /// REQUIRES: takes() and has_room_for() it.
+  /// REQUIRES: takes(request) and has_room_for(request).
   void add(const Request& request);
   size_t size() const { return size_; }
   void clear() {
@@ -361,7 +365,7 @@ class Puts {
     bytes_.clear();
   }
 
-  /// REQUIRES: it is not empty.
+  /// REQUIRES: the batch is not empty.
   void encode(std::string& out) const;
 
  private:
@@ -370,28 +374,28 @@ class Puts {
   Term term_;
   std::array<Place, kMost> places_{};
   size_t size_ = 0;
-  std::string bytes_;  ///< keys, values and metas, as the command ends
+  std::string bytes_;  ///< keys, values and metas: the tail of the command
 };
 
-/// The answers to Puts, one by one. What cannot be an answer to so many is kBroken, for each.
+/// Iterates over the answers to Puts. Every answer is kBroken if the reply does not fit `count`.
 class PutAnswers {
  public:
   PutAnswers(std::string_view reply, size_t count);
   Answer next();
 
  private:
-  std::string_view rest_;  ///< of the answers that are told one by one
-  Answer all_;             ///< unless there are any
+  std::string_view rest_;  ///< the unread answers, if the reply has one per request
+  Answer all_;             ///< otherwise the answer to all requests
 };
 
-/// The text of a meta, as it is stored; appended.
+/// Appends a meta in its stored form.
 void append_meta(const Meta& meta, std::string& out);
 std::optional<Meta> parse_meta(std::string_view text);
 
-/// 32 hexadecimal digits, as the fence holds an incarnation and a cluster; none: empty.
+/// Returns the 32 hexadecimal digits that the fence stores, or "" for no nonce.
 std::string to_text(const cluster::Nonce& nonce);
 std::optional<cluster::Nonce> parse_nonce(std::string_view text);
-/// The pool's fence: a hash, whose field "i" is the incarnation.
+/// Returns the key of the pool's fence, a hash whose field "i" is the incarnation.
 std::string fence_key(cluster::PoolSerial pool);
 
 // ---- Scripts.
@@ -413,15 +417,16 @@ enum class Script : uint8_t {
   kScan,
 };
 inline constexpr size_t kScripts = 14;
-/// The scripts' format, metas and fence included; a fence of another one is refused.
+/// The format version of the scripts, the metas and the fence. A fence of another format is
+/// refused.
 inline constexpr std::string_view kFormat = "2";
 
 std::string_view text_of(Script script);
-/// 40 hexadecimal digits.
+/// Returns 40 hexadecimal digits.
 std::string_view sha1_of(Script script);
-/// SCRIPT LOAD of all of them: as many replies as there are scripts, each the sha1 as a bulk.
+/// Appends SCRIPT LOAD for every script. Each reply is the script's SHA1, as a bulk.
 void append_script_loads(std::string& out);
-/// Whether the reply to SCRIPT LOAD says that the server holds it.
+/// Returns true if the reply to SCRIPT LOAD confirms `script`.
 bool is_loaded(Script script, std::string_view reply);
 
 }  // namespace quorate::redis::acceptor

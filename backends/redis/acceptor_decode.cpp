@@ -1,5 +1,5 @@
-// Replies as answers. Nothing in the bytes is trusted but who sent them: what is not an answer to
-// the question is kBroken, which the coordinator treats as a lost connection.
+// Decodes replies into answers, and validates every byte. A reply that does not fit the request
+// gives kBroken, which the coordinator treats as a lost connection.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -51,7 +51,7 @@ Answer nacked(Nack nack, std::string_view error) {
   return answer;
 }
 
-/// An error of the server itself. One that is not known might mean anything.
+/// Decodes an error of the server itself. An unknown error could mean anything, so it is kBroken.
 Answer refused(std::string_view error) {
   const Nack nack = nack_of(error);
   if (nack != Nack::kNone) return nacked(nack, error);
@@ -60,7 +60,7 @@ Answer refused(std::string_view error) {
   return answer;
 }
 
-/// A command's error: the same on every server, unless it says that this one cannot.
+/// Decodes a command's error. Every replica gives the same error, unless the error is a Nack.
 Answer failed(std::string_view error) {
   const Nack nack = nack_of(error);
   if (nack != Nack::kNone) return nacked(nack, error);
@@ -70,7 +70,7 @@ Answer failed(std::string_view error) {
   return answer;
 }
 
-// ---- What scripts answer: an array that begins with a word.
+// ---- Replies of scripts: an array that begins with a status word.
 
 class ScriptReply {
  public:
@@ -208,7 +208,7 @@ class ScriptReply {
   bool broken_ = false;
 };
 
-// ---- What plain reads answer.
+// ---- Replies of plain reads.
 
 class ReadReply {
  public:
@@ -238,7 +238,7 @@ class ReadReply {
     const std::string_view from = cursor_.rest();
     const RespElement value = next();
     answer.reply = from.substr(0, from.size() - cursor_.rest().size());
-    // Of another type than a string, the value is nil.
+    // The value is nil if the key holds no string.
     const bool expects = answer.meta.type == Type::kString;
     const bool allows = expects && !value.is_nil();
     if (allows != !value.is_nil() || expects != allows) torn_ = true;
@@ -259,7 +259,7 @@ class ReadReply {
       if (nack != Nack::kNone) return end(nacked(nack, line(answer.reply)));
     }
     const RespElement again = next();
-    // A register that was written has another version, and a blank one raises the high water.
+    // A concurrent write changes the version. On a blank key, it raises the high water.
     torn_ = again.type != meta.type || again.text != meta.text ||
             (exists.text == "1") != answer.meta.present();
     compares_high_water_ = answer.blank;
@@ -304,7 +304,7 @@ class ReadReply {
     answer.kind = kind;
     return answer;
   }
-  /// The first outcome stands.
+  /// Keeps only the first outcome.
   void end(const Answer& answer) {
     if (!outcome_) outcome_ = answer;
   }
@@ -349,7 +349,7 @@ PutAnswers::PutAnswers(std::string_view reply, size_t count) {
   } else if (head.is_bulk()) {
     if (head.text == "OK" && cursor.at_end()) all_.kind = AnswerKind::kOk;
   } else if (head.is_array() && cursor.rest().starts_with('$')) {
-    all_ = ScriptReply(reply).read(Question::kPut);  // of the server: NOFENCE
+    all_ = ScriptReply(reply).read(Question::kPut);  // one answer for all, such as NOFENCE
   } else if (head.is_array() && std::cmp_equal(head.count, count)) {
     rest_ = cursor.rest();
   }

@@ -1,4 +1,4 @@
-// Requests as commands: EVALSHA of our scripts, or a pipeline of plain reads.
+// Encodes requests as commands: EVALSHA of our scripts, or a pipeline of plain reads.
 #include <array>
 #include <charconv>
 #include <span>
@@ -10,7 +10,7 @@
 namespace quorate::redis::acceptor {
 namespace {
 
-/// Text of a number, for as long as the expression lasts.
+/// The decimal text of a number, for use as a temporary.
 class Digits {
  public:
   explicit Digits(int64_t number) : end_(std::to_chars(text_, text_ + sizeof text_, number).ptr) {}
@@ -53,7 +53,7 @@ class VersionText {
   char* end_;
 };
 
-/// "g12": a field of the fence.
+/// The name of the fence's field for a slot's floor, such as "g12".
 class FloorField {
  public:
   explicit FloorField(uint16_t slot) {
@@ -114,7 +114,7 @@ class Encoder {
     add_rest_of_meta(it);
     add(it.payload);
   }
-  /// Several strings, of which put() is to follow, one for each place.
+  /// Begins a batch of strings. The arguments of one put() must follow for each place.
   void begin_puts(const Term& term, std::span<const Puts::Place> places) {
     begin(Script::kPut, 1, 4 + 7 * places.size());
     add(FenceKey(target_.pool));
@@ -169,8 +169,8 @@ class Encoder {
         add(target_.key);
         break;
       case ReadForm::kCommand:
-        // Not within MULTI: a server without memory would refuse even what only reads. Read twice,
-        // what says that nothing was written meanwhile.
+        // MULTI cannot be used: a server that is out of memory would refuse even the reads.
+        // Instead, the meta and the fence are read twice, to detect a concurrent write.
         wire::append_array(out_, 3);
         add("HGET");
         add(FenceKey(target_.pool));
@@ -184,7 +184,7 @@ class Encoder {
         add_get_meta();
         break;
     }
-    // Behind what it vouches for: the fence only rises.
+    // The fence only rises, so a fence that is read last is valid for the earlier reads.
     wire::append_array(out_, 5);
     add("HMGET");
     add(FenceKey(target_.pool));
@@ -259,14 +259,14 @@ class Encoder {
     add(Digits(version.counter));
   }
   void begin_bulk(size_t size) { wire::append_header(out_, '$', static_cast<int64_t>(size)); }
-  /// "type|expiry|reply", as append_meta() has it behind the version.
+  /// Adds "type|expiry|reply", the part of a meta after the version.
   template <class State>
   void add_rest_of_meta(const State& it) {
     const Digits expiry(it.expires_at_ms);
     begin_bulk(rest_of_meta_size(it, expiry));
     end_rest_of_meta(it, expiry);
   }
-  /// The same: it ends a bulk.
+  /// Appends "type|expiry|reply" and ends the open bulk.
   template <class State>
   void end_rest_of_meta(const State& it, std::string_view expiry) {
     out_.push_back(static_cast<char>(it.type));
@@ -276,7 +276,7 @@ class Encoder {
   static size_t rest_of_meta_size(const State& it, std::string_view expiry) {
     return 3 + expiry.size() + it.recorded.size();
   }
-  /// "T:S|C", as the fence has it.
+  /// Adds "T:S|C", the form that the fence stores.
   void add_high_water(const Version& version) {
     char text[64];
     char* end = base::write_text(text, version.term);

@@ -1,4 +1,4 @@
-// The scripts, as the build has put them together from backends/redis/scripts/*.lua.
+// The acceptor's scripts, which the build assembles from backends/redis/scripts/*.lua.
 #include <array>
 
 #include "backends/redis/acceptor.h"

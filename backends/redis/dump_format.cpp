@@ -14,12 +14,12 @@ constexpr uint16_t kFormat72 = 11;
 constexpr uint16_t kFormat74 = 12;
 constexpr uint16_t kFormat86 = 13;
 constexpr uint16_t kFormat88 = 14;
-/// Valkey counts from here, and gives other meanings to the types that came after Redis 7.2.
+/// Valkey's first format. Valkey gives other meanings to the types that came after Redis 7.2.
 constexpr uint16_t kFormatValkey = 80;
 
 // RDB types.
 constexpr uint8_t kRdbSet = 2;
-constexpr uint8_t kRdbStream70 = 19;  // the last one that Redis 7.0 knows
+constexpr uint8_t kRdbStream70 = 19;  // the newest type that Redis 7.0 knows
 constexpr uint8_t kRdbListpackSet = 20;
 constexpr uint8_t kRdbStream72 = 21;  // adds when each consumer was last active
 constexpr uint8_t kRdbExpiringHash = 24;
@@ -65,12 +65,12 @@ void append_rdb_number(uint64_t number, std::string& out) {
   for (int shift = 24; shift >= 0; shift -= 8) out.push_back(static_cast<char>(number >> shift));
 }
 
-// Each rewrite appends the type byte and the value to `out`. It returns "", or why it cannot.
+// Each rewrite returns "" or the reason for failure, and appends the type byte and value to `out`.
 
 std::string_view rewrite_listpack_set(RdbReader in, std::string& out) {
   const std::string listpack = in.blob();
   RdbReader entries(listpack);
-  entries.take(4 + 2);  // its bytes, and a count that is capped
+  entries.take(4 + 2);  // the size in bytes, and a capped count
   std::string members;
   uint64_t count = 0;
   for (; entries.ok() && entries.rest() != "\xff"; ++count) {
@@ -105,14 +105,14 @@ class StreamRewrite {
   }
 
  private:
-  /// Reads a count and so many items. Returns the count.
+  /// Returns the count, after reading the count and that many items.
   template <class Read>
   uint64_t for_each(Read read) {
     const uint64_t count = in_.number();
     for (uint64_t i = 0; i < count && in_.ok(); ++i) read();
     return count;
   }
-  /// Reads a field that `type` has introduced; it is left out for an older type.
+  /// Reads a field that `type` introduced. The field is left out for an older type.
   template <class Read>
   void since(uint8_t type, Read read) {
     if (to_ < type) out_.append(uncopied_.substr(0, uncopied_.size() - in_.rest().size()));

@@ -9,7 +9,7 @@ namespace {
 
 std::string_view first_line(std::string_view reply) { return reply.substr(0, reply.find("\r\n")); }
 
-/// The value of "version" in HELLO's map, whichever RESP it is written in.
+/// Returns the field "version" of HELLO's reply, in RESP2 or RESP3.
 std::string_view version_in(std::string_view reply) {
   constexpr std::string_view kKey = "$7\r\nversion\r\n$";
   const size_t at = reply.find(kKey);
@@ -22,7 +22,7 @@ std::string_view version_in(std::string_view reply) {
   return length && *length <= rest.size() ? rest.substr(0, *length) : std::string_view{};
 }
 
-/// The value of "id" in HELLO's map: what CLIENT UNBLOCK calls this connection. 0: it is not there.
+/// Returns the field "id" of HELLO's reply, or 0 if it is missing. CLIENT UNBLOCK needs this id.
 uint64_t client_id_in(std::string_view reply) {
   constexpr std::string_view kKey = "$2\r\nid\r\n:";
   const size_t at = reply.find(kKey);
@@ -68,8 +68,8 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
     return verdict;
   }
   const std::string_view error = first_line(reply).substr(1);
-  // A server older than 6 does not know HELLO, one that loads its data does not answer all; both
-  // live.
+  // A server older than Redis 6 does not know HELLO, and a loading server refuses some commands.
+  // Both servers are alive.
   const bool knows_no_hello =
       flavor == link::Flavor::kResp2 && error.starts_with("ERR unknown command");
   if (knows_no_hello || error.starts_with("LOADING")) return verdict;

@@ -1,8 +1,8 @@
-// The first words on a connection to a Redis server: AUTH, the database, and a question that must
-// be answered before any command is spent on the connection. HELLO serves as that question: it
-// tells the server's version, and a server too old to know it has answered all the same.
+// The handshake with a Redis server: AUTH, SELECT and HELLO. No client command is sent before the
+// reply to HELLO arrives. That reply has the server's version. An old server replies with an error,
+// which also shows that it is alive.
 //
-// Pure: bytes to send, and what an answer means.
+// The code does no I/O: it builds the request and judges the replies.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ namespace quorate::redis {
 link::Greeting greeting(link::Flavor flavor, const link::Credentials& credentials);
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply);
 
-/// PING as probes say it: in a spelling of its own, so that who monitors a server can tell.
+/// The PING of health checks. Its unusual spelling identifies it in the output of MONITOR.
 inline constexpr std::string_view kProbe = "*1\r\n$4\r\nPing\r\n";
 
 /// Appends SELECT.

@@ -11,7 +11,7 @@ namespace quorate::redis {
 
 namespace {
 
-/// The value behind "\nNAME:", up to the end of its line.
+/// Returns the rest of the line that begins with `name` and a colon.
 std::string_view field(std::string_view info, std::string_view name) {
   for (size_t at = info.find(name); at != std::string_view::npos; at = info.find(name, at + 1)) {
     const bool begins_line = at > 0 && (info[at - 1] == '\n' || info[at - 1] == ':');
@@ -27,7 +27,7 @@ uint64_t number_in(std::string_view text) {
   return base::parse_integer<uint64_t>(text).value_or(0);
 }
 
-/// Of "keys=12,expires=0,avg_ttl=0".
+/// Returns 12 for "keys=12,expires=0,avg_ttl=0".
 uint64_t keys_in(std::string_view keyspace) {
   constexpr std::string_view kKeys = "keys=";
   if (!keyspace.starts_with(kKeys)) return 0;
@@ -35,7 +35,7 @@ uint64_t keys_in(std::string_view keyspace) {
   return number_in(keyspace.substr(0, keyspace.find(',')));
 }
 
-/// 700 of "7.0.15".
+/// Returns 700 for "7.0.15".
 uint32_t release_in(std::string_view version) {
   const size_t dot = std::min(version.find('.'), version.size());
   const std::string_view minor = version.substr(std::min(dot + 1, version.size()));
@@ -88,7 +88,7 @@ std::string objection_to(const Identity& identity) {
 
 link::Greeting replica_greeting(const link::Credentials& credentials) {
   link::Greeting result = greeting(link::Flavor::kResp3, credentials);
-  // Without Errorstats, which clients can make longer than a reply to a greeting may be.
+  // Errorstats is left out: clients can make it longer than the limit for a handshake reply.
   wire::append_command(result.bytes, {"INFO", "server", "memory", "persistence", "stats",
                                       "replication", "keyspace"});
   acceptor::append_script_loads(result.bytes);

@@ -9,9 +9,10 @@ namespace quorate::redis {
 
 namespace {
 
-// Before the client's script, on its first line. The last two of ARGV are the latch and its value
-// ('' for none). The reply is the arguments of SET behind the key, then the script's own reply.
-// No text follows the script, so it cannot end a block early and leave its user's guard behind.
+// This code precedes the client's script, on its first line. The last two ARGV are the latch and
+// its value ('' for none). The reply holds the arguments of SET after the key, then the script's
+// own reply. No code follows the script, so the script cannot close a block early and escape its
+// user's guard.
 constexpr std::string_view kBeforeLatched =
     "do local held, stored, outer = table.remove(ARGV), {}, redis.call "
     "local latch = table.remove(ARGV) "

@@ -6,8 +6,8 @@
 //
 //   GET latch ─► the script, on the lock alone ─► SET latch, if the script has asked for that
 //
-// They are not one change: if the proxy ends before the third, a repeated unlock runs again.
-// Pure. The relay submits command() until on_reply() returns the reply for the client.
+// The operations are not atomic: if the proxy dies before the third, a repeated unlock runs again.
+// The class does no I/O. The relay submits command() until on_reply() returns the client's reply.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +29,8 @@ class LatchedScript {
                                     std::span<const std::string_view> args, std::string_view pool);
 
   const ReplicatedCommand& command() const { return step_ == Step::kRun ? script_ : on_latch_; }
-  /// Takes the reply to command(). Returns the client's reply, or nothing if there is a next
-  /// command. Both are RESP3.
+  /// Returns the client's reply, or nullopt if another command follows. `reply` is the reply to
+  /// command(). Both replies are RESP3.
   std::optional<std::string> on_reply(std::string_view reply);
 
  private:
@@ -40,7 +40,7 @@ class LatchedScript {
   std::string latch_;
   ReplicatedCommand on_latch_;
   ReplicatedCommand script_;
-  std::string reply_;  // of the script
+  std::string reply_;  // the script's reply
 };
 
 }  // namespace quorate::redis

@@ -3,11 +3,11 @@
 namespace quorate::redis {
 namespace {
 
-// First bytes of strings that are not plain.
-constexpr unsigned kRdbInt8 = 0xc0;  // then those of 16 and of 32 bits
+// The first bytes of specially encoded strings.
+constexpr unsigned kRdbInt8 = 0xc0;  // the next two values stand for 16 and 32 bits
 constexpr unsigned kRdbCompressed = 0xc3;
 
-/// The decimal text of a two's complement number of `bits` bits.
+/// Returns the decimal text of a two's complement number of `bits` bits.
 std::string signed_text(uint64_t value, unsigned bits) {
   return std::to_string(static_cast<int64_t>(value << (64 - bits)) >> (64 - bits));
 }
@@ -101,7 +101,7 @@ std::string RdbReader::listpack_value() {
 std::string RdbReader::listpack_entry() {
   const size_t before = rest_.size();
   std::string value = listpack_value();
-  // The entry's size follows, seven bits in a byte, the highest first and perhaps a zero before.
+  // The entry's size follows: seven bits per byte, high bits first, perhaps with a leading zero.
   const size_t size = before - rest_.size();
   uint64_t stated = 0;
   while (ok_ && stated < size) stated = stated << 7 | (byte() & 0x7f);

@@ -1,7 +1,7 @@
-// RdbReader: reads the numbers, strings and listpack entries of which a DUMP consists.
+// RdbReader: reads the numbers, strings and listpack entries of a DUMP.
 //
-// Pure. After bytes that are malformed or end too early, ok() is false and every read returns zero
-// or nothing. Called by dump_format.cpp.
+// After malformed or truncated input, ok() is false and every read returns zero or an empty string.
+// The caller is dump_format.cpp.
 #pragma once
 
 #include <cstdint>
@@ -23,12 +23,12 @@ class RdbReader {
   std::string_view take(uint64_t count);
   /// REQUIRES: `size` is at most 8 bytes.
   uint64_t little_endian(unsigned size);
-  /// A length or a counter.
+  /// Reads a length or a counter.
   uint64_t number();
   void skip_string();
-  /// A string that is not stored as an integer; expanded if it is compressed.
+  /// Reads a string that is not stored as an integer, and decompresses it if necessary.
   std::string blob();
-  /// One entry of a listpack; an integer as its decimal text.
+  /// Reads one entry of a listpack. An integer becomes its decimal text.
   std::string listpack_entry();
 
  private:

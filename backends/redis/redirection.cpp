@@ -11,7 +11,7 @@ namespace {
 
 using Kind = Redirection::Kind;
 
-/// "3999 10.0.0.1:6381", "3999 ::1:6381", "3999 :6381"; a host that is not known is "?".
+/// Parses "3999 10.0.0.1:6381", "3999 ::1:6381" or "3999 :6381". An unknown host is "?".
 Redirection elsewhere(Kind kind, std::string_view target) {
   const size_t blank = target.find(' ');
   const size_t colon = target.rfind(':');
@@ -55,7 +55,7 @@ bool is_servers_word(std::string_view reply, std::optional<uint16_t> slot) {
     const std::string_view target = error.substr(code.size());
     return slot && base::parse_integer<uint16_t>(target.substr(0, target.find(' '))) == slot;
   }
-  // A replica says it of a write inside the script, too: none before it can have been executed.
+  // A replica also gives this error for a write inside a script. No earlier write can have run.
   if (error.starts_with(kReadonly)) {
     const std::string_view rest = error.substr(kReadonly.size());
     return rest.empty() || rest.starts_with(" script: ");

@@ -1,5 +1,5 @@
-// Checks a command that an untrusted proxy has forwarded. The sender states the command's name,
-// class and key beside its words. The words are taken once more, as a client's are, and must agree.
+// Checks a command that an untrusted proxy has forwarded. The sender states the command's id, class
+// and key. The arguments are classified again, like a client's, and must give the same values.
 #include "backends/redis/replicated_command.h"
 #include "backends/redis/script_effects.h"
 
@@ -12,7 +12,7 @@ bool ReplicatedCommand::is_allowed_to_clients() const {
   switch (kind_) {
     case Kind::kCommand: return is_allowed_command();
     case Kind::kTransaction: return is_allowed_transaction();
-    case Kind::kScript:  // its calls are checked where it runs
+    case Kind::kScript:  // run.lua checks the script's calls
       return class_ == ReplicationClass::kState && shown_keys_ <= acceptor::kMaxArguments &&
              (id_ == wire::RedisCommand::kEval || id_ == wire::RedisCommand::kEvalRo);
   }
@@ -40,7 +40,7 @@ bool ReplicatedCommand::is_allowed_transaction() const {
     const std::string_view head = part(at);
     const Queued queued = next_queued(at);
     if (queued.id == wire::RedisCommand::kUnknown) return false;
-    // The server cuts the words by this head, so it must mean there what it means here.
+    // run.lua splits the arguments by this head, so the head must be canonical.
     const char how = queued.names_its_key ? head.front() : acceptor::letter_of(queued.reply_from);
     const bool publishes =
         queued.id == wire::RedisCommand::kPublish || queued.id == wire::RedisCommand::kSpublish;

@@ -1,4 +1,4 @@
-// Commands taken, kept and handed on; and what reads say. Writes: replicated_plan.cpp.
+// Builds and encodes commands, and makes the replies of reads. replicated_plan.cpp handles writes.
 #include "backends/redis/replicated_command.h"
 
 #include <algorithm>
@@ -20,9 +20,10 @@ using wire::RedisCommand;
 
 namespace {
 
-/// Of a queued command's head, beside those of acceptor::ReplyFrom: BLPOP, as LPOP.
+/// The head letter of a queued BLPOP that runs as LPOP. acceptor::letter_of() has the other
+/// letters.
 constexpr char kNamesItsKey = 'K';
-/// Before the version in what WATCH tells of an absent key.
+/// The prefix of the version in WATCH's internal reply, if the key is absent.
 constexpr std::string_view kAbsent = "absent ";
 constexpr std::string_view kTooMany =
     "ERR too many arguments for a pool that keeps replicas: at most 7900";
@@ -45,7 +46,7 @@ bool has_option(std::span<const std::string_view> args, size_t from, std::string
                      [&](std::string_view arg) { return equal_ignoring_case(arg, option); });
 }
 
-/// SET k v and its like whose result no old value has a part in.
+/// Returns true if the result of this SET does not depend on the old value.
 bool is_blind_set(std::span<const std::string_view> args) {
   for (const std::string_view option : {"NX", "XX", "GET", "KEEPTTL"}) {
     if (has_option(args, 3, option)) return false;
@@ -53,7 +54,7 @@ bool is_blind_set(std::span<const std::string_view> args) {
   return true;
 }
 
-/// Lua's numbers are exact up to 2^53.
+/// Returns true if BITFIELD names a field of more than 53 bits, which Lua would round.
 bool has_wide_field(std::span<const std::string_view> args) {
   return std::ranges::any_of(args, [](std::string_view arg) {
     if (arg.size() != 3 || (arg[0] != 'i' && arg[0] != 'I' && arg[0] != 'u' && arg[0] != 'U')) {
@@ -63,8 +64,8 @@ bool has_wide_field(std::span<const std::string_view> args) {
   });
 }
 
-/// A cursor of HSCAN names a place in one server's memory, which another does not have. So a
-/// replica is asked for everything at once: its cursor is 0 then, as the one it is given.
+/// Rewrites HSCAN, SSCAN or ZSCAN to return all elements at once, from cursor 0 to cursor 0. Any
+/// other cursor would be valid on only one replica.
 void make_whole(std::vector<std::string_view>& scan) {
   constexpr std::string_view kWhole = "1000000000";
   if (base::parse_integer<uint64_t>(scan[2])) scan[2] = "0";
@@ -76,10 +77,10 @@ void make_whole(std::vector<std::string_view>& scan) {
       ++i;
     }
   }
-  scan.insert(scan.begin() + 3, {"COUNT", kWhole});  // one that comes later counts instead
+  scan.insert(scan.begin() + 3, {"COUNT", kWhole});  // a later COUNT overrides this default
 }
 
-/// GEORADIUS that stores nothing, by the name of the command that cannot; else nothing.
+/// Returns the name of the read-only variant of GEORADIUS or GEORADIUSBYMEMBER, else "".
 std::string_view reading_name(RedisCommand id) {
   switch (id) {
     case RedisCommand::kGeoradius: return "GEORADIUS_RO";
@@ -88,7 +89,7 @@ std::string_view reading_name(RedisCommand id) {
   }
 }
 
-/// Arguments that name no key: what a server says.
+/// Returns the error that a server gives for arguments in which no key can be found.
 std::string error_of_keys(const wire::CommandSpec& spec, std::span<const std::string_view> args) {
   if (auto error = error_of_streams(spec.id, args)) return *std::move(error);
   const bool pops = spec.id == RedisCommand::kLmpop || spec.id == RedisCommand::kZmpop;
@@ -98,7 +99,7 @@ std::string error_of_keys(const wire::CommandSpec& spec, std::span<const std::st
   return is_bad ? "ERR numkeys should be greater than 0" : "ERR syntax error";
 }
 
-/// One bulk of canonical RESP at the front of `rest`: where its bytes are. false: it is none.
+/// Returns false unless `rest` begins with a bulk string. Moves that string to `bulk`.
 bool take_bulk(std::string_view& rest, std::string_view& bulk) {
   if (rest.empty() || rest[0] != '$') return false;
   const size_t line = rest.find("\r\n");
@@ -112,7 +113,8 @@ bool take_bulk(std::string_view& rest, std::string_view& bulk) {
   return true;
 }
 
-/// "#!lua flags=no-writes,…", a script's first line: taken off, but for its end. Or what is wrong.
+/// Returns the error if the script's first line ("#!lua flags=no-writes,…") is invalid. Otherwise
+/// removes that line, except for its line end.
 std::optional<std::string> take_shebang(std::string_view& body, bool& read_only) {
   if (!body.starts_with("#!")) return std::nullopt;
   const size_t end = body.find('\n');
@@ -184,7 +186,7 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
     case RedisCommand::kXinfoStream:
     case RedisCommand::kXinfoGroups:
     case RedisCommand::kXinfoConsumers:
-      if (in_transaction) {  // Lua would drop what has no value
+      if (in_transaction) {  // Lua would drop the fields that are nil
         return refusal_text(spec, ReplicationClass::kUnsupported, pool) + " in a transaction";
       }
       break;
@@ -238,7 +240,7 @@ acceptor::ReplyFrom reply_from(RedisCommand id) {
   return acceptor::ReplyFrom::kCommand;
 }
 
-// --- taking ---
+// ---- Building.
 
 void ReplicatedCommand::clear() {
   kind_ = Kind::kCommand;
@@ -257,7 +259,7 @@ void ReplicatedCommand::add_part(std::string_view bytes) {
   bytes_.append(bytes).append("\r\n");
 }
 
-/// Appends it, if it is one that can be; `key_part_` is then its key.
+/// Returns the error if the command is refused. Otherwise appends it and sets `key_part_`.
 std::optional<std::string> ReplicatedCommand::add_command(const wire::CommandSpec& spec,
                                                           std::span<const std::string_view> args,
                                                           std::string_view pool,
@@ -275,7 +277,7 @@ std::optional<std::string> ReplicatedCommand::add_command(const wire::CommandSpe
   if (!reader.empty() && keys.size() > 1) {  // STORE
     return refusal_text(spec, ReplicationClass::kTransaction, pool);
   }
-  // What it takes besides its arguments: a head, and what makes a scan whole.
+  // Three more parts may be added: a head, and the COUNT option of a scan.
   if (parts_.size() + args.size() + 3 > acceptor::kMaxArguments) return std::string(kTooMany);
   if (auto error = error_of_pop(spec.id, args)) return error;
   if (auto error = error_of_streams(spec.id, args)) return error;
@@ -396,7 +398,7 @@ std::string_view ReplicatedCommand::key() const {
                                                     : part(key_part_);
 }
 
-// --- as bytes ---
+// ---- Encoding.
 
 /// The fields that precede the arguments.
 struct ReplicatedCommand::Format {
@@ -446,7 +448,7 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
   return fits || fail();
 }
 
-// --- reads ---
+// ---- Reads.
 
 acceptor::ReadForm ReplicatedCommand::read_form() const {
   if (id_ == RedisCommand::kGet) return acceptor::ReadForm::kString;

@@ -1,13 +1,12 @@
-// ReplicatedCommand: a client's command on one key of a replicated pool, ready to be queued,
-// forwarded to the slot's owner, and turned into what the acceptors are asked.
+// ReplicatedCommand: a client's command on one key of a replicated pool. It can be queued,
+// forwarded to the slot's owner, and turned into requests to the acceptors.
 //
-//   class_of(spec)            how such a command is replicated at all; every command has a class
-//   command.assign(...)       classified, copied, canonical; or why a replicated pool refuses it
-//   read: read_form(), finish_read()
-//   write: needs_base(), plan(): what to propose on a base state, or what to answer without
+//   assign()                     classifies and copies the command, or refuses it
+//   read_form(), finish_read()   give the request and the reply of a read
+//   plan(), finish_write()       give the proposal and the reply of a write
 //
-// Pure. Time is the cluster's clock, told by the caller: relative expiry becomes absolute here,
-// once. A command is self-contained bytes, so that the same is planned wherever it is forwarded to.
+// The class does no I/O. The caller passes the cluster's time, and plan() makes a relative expiry
+// absolute, once. A command is self-contained, so every proxy derives the same plan from it.
 #pragma once
 
 #include <cstdint>
@@ -35,12 +34,12 @@ inline ReplicationClass class_of(const wire::CommandSpec& spec) {
 /// Returns the way in which the command's reply leaves the acceptor's Lua script.
 acceptor::ReplyFrom reply_from(wire::RedisCommand id);
 
-/// "ERR 'rename' is not supported in pool 'x', whose consistency is \"quorum\": …", without '-'.
+/// Returns the error, without '-': "ERR 'sort' is not supported in pool 'x', whose consistency …".
 std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replication,
                          std::string_view pool);
 
-/// Returns the same error for a command that Redis has added since 7.0, and nothing for any other
-/// name. No server is asked, because the servers of a pool may be of different releases.
+/// Returns refusal_text() for a command that Redis has added since 7.0, and nullopt for any other
+/// name. No server is asked, because the servers of a pool may run different releases.
 std::optional<std::string> refusal_of_newer(std::string_view name, std::string_view pool);
 
 /// The newest state of a key that its owner knows.
@@ -49,21 +48,21 @@ struct BaseState {
   acceptor::Type type = acceptor::Type::kNone;
   int64_t expires_at_ms = 0;
   base::Version gc_floor{};    ///< if `version` is zero: a tombstone up to here may be forgotten
-  bool stayed_absent = false;  ///< the owner knows that nobody has made the key since WATCH
+  bool stayed_absent = false;  ///< the owner knows that the key was not created since WATCH
 
   bool present() const { return type != acceptor::Type::kNone; }
 };
 
-/// What becomes of a write on a base state. Re-used: plan() overwrites it, strings stay warm.
+/// The next step of a write on a base state. plan() overwrites a Plan and reuses its strings.
 struct Plan {
   enum class Kind : uint8_t {
-    kReply,  ///< nothing to write: `reply`
-    kRead,   ///< run `arguments` (which only read) on the base version, then plan again with it
-    kFull,   ///< propose a whole state; when it is chosen the client is told `reply`
-    kDelta,  ///< propose a delta to all; `shape` says how the backends' reply becomes the client's
-    kState,  ///< as kDelta, to one backend; its state (DumpAt) to the others
+    kReply,  ///< write nothing, and send `reply`
+    kRead,   ///< run the read `arguments` on the base version, then plan again with its reply
+    kFull,   ///< propose a whole state, and send `reply` once it is chosen
+    kDelta,  ///< propose a delta to all replicas; `shape` selects the client's reply
+    kState,  ///< run the delta on one replica, then copy its state (DumpAt) to the others
   };
-  /// How the reply of the delta becomes the client's.
+  /// The source of the client's reply to a delta.
   enum class Shape : uint8_t {
     kAsIs,
     kFixed,  ///< `reply`, if the delta succeeds
@@ -81,9 +80,9 @@ struct Plan {
   // kFull
   acceptor::Form form = acceptor::Form::kDeleted;
   std::string payload;
-  /// RESP3. kReply, kFull, Shape::kFixed
+  /// The client's reply in RESP3, for kReply, kFull and Shape::kFixed.
   std::string reply;
-  /// To be published once the plan has succeeded (script_effects.h).
+  /// The messages to publish once the plan has succeeded (script_effects.h).
   std::string messages;
   /// The key may exist in the middle of the change, even if it does not at the end.
   bool may_make_key = false;
@@ -93,21 +92,20 @@ class ReplicatedCommand {
  public:
   enum class Kind : uint8_t { kCommand, kTransaction, kScript };
 
-  /// One command on one key. nullopt: it is taken. Otherwise the error for the client, without '-';
-  /// then this is not a command. REQUIRES: look_up_command(args) found `spec` and accepts the
-  /// count.
+  /// Returns the client's error, without '-', if the command is refused; the object is then empty.
+  /// Otherwise stores the command. REQUIRES: look_up_command(args) found `spec` without an error.
   std::optional<std::string> assign(const wire::CommandSpec& spec,
                                     std::span<const std::string_view> args, std::string_view pool);
-  /// MULTI … EXEC on one key: begin, add each, and say what WATCH saw of the key, if it was
-  /// watched: what finish_read() of WATCH has told, see watched_version().
+  /// Starts MULTI … EXEC on one key. The caller then calls add_to_transaction() for each command,
+  /// and set_watched() if the key was watched.
   void begin_transaction();
   void set_watched(std::string_view name, const Watched& seen);
-  /// nullopt: not a reply of WATCH, but an error.
+  /// Returns the state in a reply that finish_read() made for WATCH, or nullopt for an error.
   static std::optional<Watched> watched_version(std::string_view reply);
   std::optional<std::string> add_to_transaction(const wire::CommandSpec& spec,
                                                 std::span<const std::string_view> args,
                                                 std::string_view pool);
-  /// EVAL on one key (key_of_script()); for EVALSHA the caller knows the body.
+  /// Works like assign(), for EVAL on one key (key_of_script()). The caller resolves EVALSHA.
   std::optional<std::string> assign_script(std::string_view body,
                                            std::span<const std::string_view> keys,
                                            std::span<const std::string_view> args, bool read_only,
@@ -115,11 +113,12 @@ class ReplicatedCommand {
   /// REQUIRES: a script with ARGV.
   void replace_last_argument(std::string_view argument);
 
-  /// As bytes for a forward, and back. false: they are not a command's.
+  /// Appends the command in the form in which it is forwarded to another proxy.
   void encode(std::string& out) const;
+  /// Returns false if `bytes` are not an encoded command.
   bool decode(std::string_view bytes);
-  /// Returns false if no client could have made this command. decode() checks only the form; this
-  /// is for senders that are not trusted. REQUIRES: decode() has returned true.
+  /// Returns false if no client could have made this command. Commands from untrusted senders need
+  /// this check, because decode() checks only the form. REQUIRES: decode() has returned true.
   bool is_allowed_to_clients() const;
 
   void clear();
@@ -132,12 +131,12 @@ class ReplicatedCommand {
   wire::RedisCommand id() const { return id_; }
   std::string_view key() const;
   std::optional<Watched> watched() const { return watched_; }
-  /// Bytes it holds, for bounds of queues.
+  /// Returns the size of the arguments in bytes, for the limits of queues.
   size_t size() const { return bytes_.size(); }
 
   // ---- Arguments.
 
-  /// The command as bulks: what acceptor::Read{kCommand} takes.
+  /// Returns the arguments as bulk strings, the form that acceptor::Read takes.
   std::string_view arguments() const { return bytes_; }
   uint32_t argument_count() const { return static_cast<uint32_t>(parts_.size()); }
   /// Returns the number of KEYS that follow the body of a script.
@@ -154,40 +153,42 @@ class ReplicatedCommand {
     bool names_its_key = false;
     std::vector<std::string_view> arguments;
   };
-  /// The one whose head is the part `at`, which then is that of the next.
+  /// Returns the command whose head is part(at), and moves `at` to the next head.
   Queued next_queued(size_t& at) const;
 
   // ---- Reads.
 
   acceptor::ReadForm read_form() const;
-  /// The client's reply, RESP3, appended: from what a majority agrees on. `meta`: of the agreed
-  /// version (type kNone: deleted or never there); `reply`: Answer::reply of the read, or nothing
-  /// if the key is not there and no replica was asked the command.
+  /// Appends the client's reply, in RESP3. `meta` belongs to the version that a majority agrees on;
+  /// its type is kNone if the key is absent. `reply` is the read's Answer::reply, and is empty if
+  /// the key is absent and no replica ran the command.
   void finish_read(const acceptor::Meta& meta, std::string_view reply, int64_t now_ms,
                    std::string& out) const;
 
   // ---- Writes, by the slot's owner.
 
-  /// Whether the plan depends on the state: false for blind writes.
+  /// Returns true if the plan depends on the base state, and false for a blind write.
   bool needs_base() const;
-  /// `read_reply`: of a Plan::kRead that this gave before; else empty. An expired base is to be
-  /// deleted first, by its own version. REQUIRES: !is_read().
+  /// Plans the write. `read_reply` is the reply to the previous plan if that was a kRead, else
+  /// empty. The caller must first delete an expired base, with a separate version.
+  /// REQUIRES: !is_read().
   void plan(const BaseState& base, std::string_view read_reply, int64_t now_ms, Plan& out) const;
 
-  /// The client's reply, RESP3, appended, from an acceptor that said kOk or kDuplicate to what the
-  /// plan (kFull, kDelta, kState) proposed. Returns false if the answer holds no reply: the member
-  /// did not run the command now, and the reply was too long to be recorded. A malformed answer
-  /// gives a malformed reply, so the caller checks its framing.
+  /// Returns false if the answer holds no reply: the replica did not run the command now, and the
+  /// reply was too long to be recorded. Otherwise appends the client's reply, in RESP3. `answer` is
+  /// a kOk or kDuplicate for the proposal of `plan`. A malformed answer gives a malformed reply, so
+  /// the caller checks the framing.
   bool finish_write(const Plan& plan, const acceptor::Answer& answer, std::string& out) const;
 
-  /// How the reply differs in RESP2; of a transaction, how each of its replies does.
+  /// Returns the rules for converting the reply to RESP2.
   wire::ReplyShape reply_shape() const;
+  /// Returns the reply shape of each command of a transaction.
   std::vector<wire::ReplyShape> queued_shapes() const;
 
  private:
   struct Format;
   struct Part {
-    uint32_t begin;  // of the bytes of an argument, in bytes_
+    uint32_t begin;  // the argument's offset in bytes_
     uint32_t size;
   };
 
@@ -204,11 +205,11 @@ class ReplicatedCommand {
   ReplicationClass class_ = ReplicationClass::kUnsupported;
   wire::RedisCommand id_ = wire::RedisCommand::kUnknown;
   uint32_t key_part_ = 0;
-  uint32_t shown_keys_ = 0;  // kScript: how many KEYS follow the body
-  std::string script_key_;   // the key of kScript, and if touches_no_key()
+  uint32_t shown_keys_ = 0;  // kScript: the number of KEYS after the body
+  std::string script_key_;   // the key of a script, or of a transaction that touches_no_key()
   std::optional<Watched> watched_;
-  std::string bytes_;        // bulks: the arguments, one behind the other
-  std::vector<Part> parts_;  // of bytes_
+  std::string bytes_;        // the arguments, as bulk strings
+  std::vector<Part> parts_;  // one per argument
 };
 
 }  // namespace quorate::redis

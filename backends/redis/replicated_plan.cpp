@@ -1,6 +1,6 @@
-// What writes make of a state: a whole new one, a command that every replica runs, or one that a
-// single replica runs for all. Conditions and times are decided here, so that replicas decide
-// nothing.
+// Plans writes and makes their replies. A write becomes a whole new state, a command that every
+// replica runs, or a command that one replica runs for all. Conditions and expiry times are
+// evaluated here, so that the replicas decide nothing.
 #include <algorithm>
 #include <limits>
 
@@ -52,7 +52,7 @@ void write_expiry(Plan& out, int64_t expires_at_ms) {
 
 enum class Time : uint8_t { kSeconds, kMilliseconds, kAtSeconds, kAtMilliseconds };
 
-/// An instant, as it is stored; nothing: out of range.
+/// Returns the expiry in milliseconds since the epoch, or nullopt if it is out of range.
 std::optional<int64_t> instant_of(int64_t amount, Time unit, int64_t now_ms) {
   constexpr int64_t kMost = std::numeric_limits<int64_t>::max();
   const bool seconds = unit == Time::kSeconds || unit == Time::kAtSeconds;
@@ -198,7 +198,8 @@ void WritePlanner::plan_transaction() {
       ++messages;
       for (const std::string_view word : queued.arguments) wire::append_bulk(out_.messages, word);
     } else if (queued.id != RedisCommand::kUnknown) {
-      // A command that can make a key is one that a full server refuses. A later one may delete it.
+      // The flag denyoom marks the commands that can create a key. A later write may delete the
+      // key.
       const auto flags = wire::redis_command_table()[static_cast<size_t>(queued.id)].flags;
       out_.may_make_key |= has_grown && flags.has(wire::CommandFlag::kWrite);
       has_grown |= flags.has(wire::CommandFlag::kDenyoom);
@@ -304,7 +305,7 @@ void WritePlanner::plan_getset() {
 }
 
 void WritePlanner::plan_getex() {
-  // In this order a server looks: at the words, at the key, at the time.
+  // The checks have the same order as in a server: the options, the key, the time.
   std::optional<Time> unit;
   std::string_view time;
   bool persist = false;
@@ -376,7 +377,7 @@ void WritePlanner::plan_expire() {
     out_.kind = Plan::Kind::kReply;
     return append_invalid_expire(out_.reply, part(0));
   }
-  const int64_t current = base_.expires_at_ms;  // 0: for ever
+  const int64_t current = base_.expires_at_ms;  // 0: no expiry
   const bool refused = !base_.present() || (nx && current != 0) || (xx && current == 0) ||
                        (gt && (current == 0 || *at <= current)) ||
                        (lt && current != 0 && *at >= current);
@@ -409,12 +410,11 @@ void ReplicatedCommand::plan(const BaseState& base, std::string_view read_reply,
   WritePlanner(*this, base, read_reply, now_ms, out).plan();
 }
 
-// --- the reply of a write ---
+// ---- The reply of a write.
 
 namespace {
 
-/// What a command told in RESP2, as it would have told it in RESP3. A boolean is Lua's false: a
-/// nil.
+/// Converts a command's reply from RESP2 types to RESP3 types. Lua's false stands for nil.
 void append_retyped(RedisCommand command, std::string_view reply, std::string& out) {
   const bool is_map = command == RedisCommand::kXread || command == RedisCommand::kXreadgroup;
   const bool is_scores = command == RedisCommand::kZmscore || command == RedisCommand::kGeopos;
@@ -459,7 +459,7 @@ bool ReplicatedCommand::finish_write(const Plan& plan, const acceptor::Answer& a
     append_with_key(key(), element, out);
     return true;
   }
-  // A member that was only sent the state says OK without a reply.
+  // A replica that only received the state answers OK without a reply.
   if (answered.kind != acceptor::AnswerKind::kOk || answered.reply.empty()) return false;
   if (plan.body == acceptor::Body::kTransaction) {
     unwrap(answered.reply, out);
@@ -473,7 +473,8 @@ bool ReplicatedCommand::finish_write(const Plan& plan, const acceptor::Answer& a
   return true;
 }
 
-/// Of a transaction: an array of arrays, each with a reply or, as Lua has no nil, without.
+/// Appends the reply of a transaction. run.lua wraps each reply in an array, which is empty for
+/// nil, because a Lua table cannot hold nil.
 void ReplicatedCommand::unwrap(std::string_view replies, std::string& out) const {
   wire::RespCursor cursor(replies);
   wire::RespElement element;

@@ -1,11 +1,11 @@
-// What a client's script does in a replicated pool besides changing its one key: it may publish.
+// The side effects of a client's script in a replicated pool: the messages that it publishes.
 //
-// The server that runs the script publishes nothing (scripts/run.lua). It puts the messages before
-// the recorded reply in the key's meta, so that the owner gets them also if it has to ask twice:
+// The server that runs the script publishes nothing (scripts/run.lua). It stores the messages in
+// the key's meta, before the recorded reply, so that the owner also gets them after a retry:
 //
 //   "!" made:('0'|'1') size ":" messages reply      messages: three bulks each, `size` bytes in all
 //
-// Pure. The bytes come from a server and are validated.
+// The bytes come from a server and are validated.
 #pragma once
 
 #include <optional>
@@ -28,7 +28,7 @@ struct ScriptEffects {
   std::string_view messages;  ///< see take_message()
   std::string_view reply;     ///< the recorded reply; empty if there is none
 };
-/// Splits acceptor::Meta::reply. Returns neither effects nor a reply if it is malformed.
+/// Splits acceptor::Meta::reply. Malformed input gives neither effects nor a reply.
 ScriptEffects effects_of(std::string_view recorded);
 
 struct ChannelMessage {
@@ -36,7 +36,7 @@ struct ChannelMessage {
   std::string_view channel;
   std::string_view payload;
 };
-/// Takes three bulks from the front. Returns nothing at the end, or if they are no message.
+/// Returns the next message (three bulks) and removes it, or nullopt at the end or on bad input.
 std::optional<ChannelMessage> take_message(std::string_view& messages);
 
 }  // namespace quorate::redis

@@ -14,7 +14,7 @@
 namespace quorate::redis {
 
 /// Returns the guard for `user`; empty if the user may do everything that a script can do.
-/// `is_confined`: the script can reach only the keys that it is given, as in a quorum pool.
+/// `is_confined` means that the script can reach only its declared keys, as in a quorum pool.
 std::string script_guard(const wire::AclUser& user, bool is_confined);
 
 /// Returns `script` with `guard` in front of its code. A "#!" line stays the first line.

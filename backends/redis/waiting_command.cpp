@@ -21,15 +21,16 @@ bool counts_keys(RedisCommand command) {
   return command == RedisCommand::kBlmpop || command == RedisCommand::kBzmpop;
 }
 
-/// BLMPOP timeout numkeys key … WHERE: where WHERE is.
+/// Returns the position of WHERE in "BLMPOP timeout numkeys key … WHERE".
 size_t behind_keys(std::span<const std::string_view> args) {
   return 3 + base::parse_integer<size_t>(args[2]).value_or(0);
 }
 
-/// XREAD [COUNT n] [BLOCK ms] STREAMS key … id …: what stands before STREAMS, without BLOCK.
+/// Parses "XREAD [COUNT n] [BLOCK ms] STREAMS key … id …". `head` holds the arguments before
+/// STREAMS, without the option BLOCK.
 struct StreamRead {
   std::vector<std::string_view> head;
-  size_t keys = 0;  ///< where they begin; 0: it is no valid one
+  size_t keys = 0;  ///< the position of the first key; 0 if the command is invalid
   bool waits = false;
 
   explicit StreamRead(std::span<const std::string_view> args) {
@@ -157,7 +158,7 @@ bool reads_from_now(std::span<const std::string_view> args) { return args.back()
 std::optional<std::string_view> last_id_in(std::string_view reply) {
   if (reply.starts_with("-ERR no such key") || reply == "_\r\n" || reply == "$-1\r\n") return "0-0";
   if (reply.starts_with('-')) return std::nullopt;
-  // Before anything that clients have chosen.
+  // This field precedes all client data, so the first match is the right one.
   constexpr std::string_view kName = "last-generated-id\r\n$";
   const size_t name = reply.find(kName);
   if (name == std::string_view::npos) return std::nullopt;

@@ -1,6 +1,6 @@
-// Commands that wait, in a pool that keeps replicas, where no server is waited on: BLPOP and its
-// kin, XREAD and XREADGROUP with BLOCK. The same command without waiting, and its words told apart
-// as a server would before it waits. Pure.
+// Blocking commands in a replicated pool: BLPOP and its relatives, and XREAD and XREADGROUP with
+// BLOCK. Such a pool never blocks on a server. These functions check the arguments as a server
+// would, and build the non-blocking form of a command.
 #pragma once
 
 #include <optional>
@@ -14,35 +14,36 @@
 namespace quorate::redis {
 
 bool is_waiting_pop(wire::RedisCommand command);
-/// Whether it is one, or reads streams and says BLOCK.
+/// Returns true for a blocking pop, and for a stream read with BLOCK.
 bool waits(wire::RedisCommand command, std::span<const std::string_view> args);
-/// Whether its reply begins with the name of the key, unlike that of the pop that does not wait.
+/// Returns true if the reply begins with the key, unlike the reply of the non-blocking pop.
 bool names_its_key(wire::RedisCommand command);
 
-/// What is wrong with it, although there may be nothing to pop. REQUIRES: its keys are known.
+/// Returns the error in the options of a blocking pop, which a server reports even if there is
+/// nothing to pop. REQUIRES: the keys are valid.
 std::optional<std::string> error_of_pop(wire::RedisCommand command,
                                         std::span<const std::string_view> args);
 
-/// What a server says of XREAD and XREADGROUP that name more streams than IDs, or fewer, or none;
-/// nullopt: it is another command, or names as many.
+/// Returns a server's error for an XREAD or XREADGROUP without streams, or without exactly one ID
+/// per stream. Returns nullopt in all other cases.
 std::optional<std::string> error_of_streams(wire::RedisCommand command,
                                             std::span<const std::string_view> args);
 
-/// The one that does not wait. REQUIRES: waits(); error_of_pop() found nothing; of a pop: one key,
-/// or of BLMOVE two.
+/// Returns the non-blocking form. REQUIRES: waits(); error_of_pop() found no error; a pop names one
+/// key (BLMOVE two).
 std::vector<std::string_view> without_waiting(wire::RedisCommand command,
                                               std::span<const std::string_view> args);
-/// The same command with `key` for its keys, of which it may have several; of streams, the one that
-/// does not wait. REQUIRES: waits(); `key` is one of its keys.
+/// Returns the command with `key` as its only key. A stream read also loses its BLOCK.
+/// REQUIRES: waits(); `key` is one of the command's keys.
 std::vector<std::string_view> for_key(wire::RedisCommand command,
                                       std::span<const std::string_view> args, std::string_view key);
 
-/// Whether this XREAD of one stream wants what comes after now: "$", its last word.
+/// Returns true if this XREAD of one stream has the ID "$", which asks only for future entries.
 bool reads_from_now(std::span<const std::string_view> args);
-/// The last ID of a stream, from what XINFO STREAM told (RESP2 or RESP3); "0-0" if there is none.
-/// Nothing: it told another error.
+/// Returns the last ID in a reply of XINFO STREAM (RESP2 or RESP3), "0-0" if the stream does not
+/// exist, or nullopt for any other error.
 std::optional<std::string_view> last_id_in(std::string_view reply);
-/// What such a pop told, as the one that waits tells it; RESP3.
+/// Appends the reply of a non-blocking pop in the form of the blocking pop, in RESP3.
 void append_with_key(std::string_view key, std::string_view reply, std::string& out);
 
 }  // namespace quorate::redis

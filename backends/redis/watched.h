@@ -1,4 +1,4 @@
-// Watched: what WATCH saw of a key in a replicated pool.
+// Watched: the state of a key in a replicated pool at the time of WATCH.
 #pragma once
 
 #include "consensus/base/version.h"
@@ -6,8 +6,8 @@
 namespace quorate::redis {
 
 struct Watched {
-  /// The version of the key. For an absent key, the last version that the slot's owner had given
-  /// out: every later change of the key has a higher one.
+  /// The key's version. For an absent key, this is the last version that the slot's owner had
+  /// issued, so every later change of the key has a higher version.
   base::Version version;
   bool was_absent = false;
 };

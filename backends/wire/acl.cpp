@@ -25,7 +25,7 @@ class RuleReader {
  public:
   explicit RuleReader(AclUser& user) : user_(user) {}
 
-  /// What is wrong with it, or nothing.
+  /// Returns the error in the rule, or "" after applying the rule.
   std::string read(std::string_view rule);
 
  private:
@@ -169,14 +169,14 @@ std::string RuleReader::read_commands(std::string_view rule) {
   return {};
 }
 
-/// SET answers the old value only if asked to.
+/// Returns true for a SET without the option GET, which does not reveal the old value.
 bool only_writes(const CommandSpec& spec, std::span<const std::string_view> args) {
   return spec.id == RedisCommand::kSet &&
          std::none_of(args.begin() + std::min<ptrdiff_t>(std::ssize(args), 3), args.end(),
                       [](auto arg) { return is_option(arg, "GET"); });
 }
 
-/// BITFIELD of nothing but GET type offset.
+/// Returns true for a BITFIELD that has only GET operations.
 bool only_reads(const CommandSpec& spec, std::span<const std::string_view> args) {
   if (spec.id != RedisCommand::kBitfield) return false;
   for (size_t i = 2; i < args.size(); i += 3) {
@@ -185,7 +185,7 @@ bool only_reads(const CommandSpec& spec, std::span<const std::string_view> args)
   return true;
 }
 
-/// The next word of a line; empty: there is none.
+/// Returns the next word and removes it from `line`, or "" at the end.
 std::string_view next_word(std::string_view& line) {
   const size_t begin = std::min(line.find_first_not_of(" \t\r"), line.size());
   const size_t end = std::min(line.find_first_of(" \t\r", begin), line.size());
@@ -214,7 +214,7 @@ std::string sha256_hex(std::string_view text) {
 bool AclUser::accepts(std::string_view password) const {
   if (!enabled) return false;
   if (needs_no_password) return true;
-  // Hashes are compared, whole: how long it takes tells nothing of the password.
+  // Whole hashes are compared, so the timing reveals nothing about the password.
   const std::string hash = sha256_hex(password);
   bool accepted = false;
   for (const std::string& one : passwords) {
@@ -247,7 +247,7 @@ bool AclUser::reads_all_keys() const {
                              [](const KeyPattern& one) { return one.pattern == "*" && one.read; });
 }
 
-// What a server would refuse for its syntax before it comes to a pattern is its to refuse.
+// A syntax error before the first pattern is left for the server to report.
 std::string_view AclUser::refused_pattern(const CommandSpec& spec,
                                           std::span<const std::string_view> args) const {
   const bool may_store = spec.id == RedisCommand::kSort;
@@ -364,7 +364,7 @@ base::Result<std::shared_ptr<const AclUsers>, std::string> parse_acl_users(std::
     RuleReader rules(user);
     for (std::string_view rule = next_word(line); !rule.empty(); rule = next_word(line)) {
       const std::string problem = rules.read(rule);
-      // A password is not to be shown, whatever is wrong with it.
+      // An error must never show a password.
       const bool is_secret = rule.front() == '>' || rule.front() == '#';
       if (!problem.empty()) {
         return wrong((is_secret ? "a password" : "\"" + std::string(rule) + "\"") + " " + problem);

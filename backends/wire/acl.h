@@ -1,11 +1,11 @@
-// Users and what each may do, in the words of Redis' ACL files:
+// Users and their permissions, in the syntax of Redis ACL files:
 //
 //   user default on nopass ~* &* +@all -@dangerous
 //   user app on #<sha256 of the password> ~app:* %R~shared:* +@read +@write -flushall +config|get
 //
-// Rules are read from left to right, as Redis 7.0 does. Selectors, "(…)", are not known here. Pure:
-// text in, bit sets and patterns out. Read when a configuration is loaded; asked for each command
-// of a user that is not the unlimited default.
+// Rules apply from left to right, as in Redis 7.0. Selectors, "(…)", are not supported. The rules
+// are parsed into bit sets and patterns when a configuration is loaded. They are checked for every
+// command, except for the unrestricted default user.
 #pragma once
 
 #include <bitset>
@@ -22,7 +22,7 @@
 
 namespace quorate::wire {
 
-/// 64 lower-case hexadecimal digits.
+/// Returns 64 lower-case hexadecimal digits.
 std::string sha256_hex(std::string_view text);
 
 struct AclUser {
@@ -39,10 +39,9 @@ struct AclUser {
   std::string name;
   bool enabled = false;
   bool needs_no_password = false;
-  std::vector<std::string> passwords;  ///< sha256_hex() of each
+  std::vector<std::string> passwords;  ///< the sha256_hex() of each password
   std::bitset<kRedisCommandCount> commands;
-  /// For commands that the table does not know: the default, then the rules that change it, in
-  /// order.
+  /// The default permission for learnt commands. `category_rules` override it, in order.
   bool other_commands = false;
   std::vector<CategoryRule> category_rules;
   std::vector<KeyPattern> keys;
@@ -53,31 +52,31 @@ struct AclUser {
   bool allows(const CommandSpec& spec) const;
   bool allows_all_keys() const;
   bool reads_all_keys() const;
-  /// SORT looks at keys of any name that a pattern makes of the elements. The option by which
-  /// `args` would, though the user may not read every key: "BY" or "GET"; empty: there is none.
+  /// Returns "BY" or "GET" if SORT uses that option with a pattern, and the user may not read all
+  /// keys. Otherwise returns "". Such a pattern can reach a key of any name.
   std::string_view refused_pattern(const CommandSpec& spec,
                                    std::span<const std::string_view> args) const;
-  /// Whether the key may be read and written.
+  /// Returns true if the user may both read and write the key.
   bool allows_all_of(std::string_view key) const;
   /// REQUIRES: `args` are a call of `spec`.
   bool allows_keys(const CommandSpec& spec, std::span<const std::string_view> args) const;
   /// `is_pattern`: the channel is a pattern of PSUBSCRIBE.
   bool allows_channel(std::string_view channel, bool is_pattern) const;
-  /// The channels that PUBLISH, SUBSCRIBE and the like name; of any other command: true.
+  /// Returns true if the user may use every channel that the call names, or if it names none.
   bool allows_channels(const CommandSpec& spec, std::span<const std::string_view> args) const;
-  /// "user app on #… ~app:* resetchannels -@all +get"
+  /// Returns the user's line for ACL LIST: "user app on #… ~app:* resetchannels -@all +get".
   std::string line() const;
 };
 
-/// All users of a pool. Never edited once it is shared.
+/// All users of a pool. The object is immutable once it is shared.
 struct AclUsers {
-  std::string text;  ///< that they were read from
+  std::string text;  ///< the source text
   std::vector<AclUser> users;
 
   const AclUser* find(std::string_view name) const;
 };
 
-/// Reads the lines of an ACL file. The error says what is wrong, with the line's number.
+/// Returns the users of an ACL file, or an error with its line number.
 base::Result<std::shared_ptr<const AclUsers>, std::string> parse_acl_users(std::string_view text);
 
 }  // namespace quorate::wire

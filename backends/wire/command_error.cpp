@@ -10,7 +10,7 @@ namespace {
 
 constexpr size_t kLongestEcho = 128;
 
-/// What C's "%.*s" prints of it, kept on one line.
+/// Appends `text` as C's "%.*s" would print it, with spaces in place of line ends.
 void append_echo(std::string& out, std::string_view text, size_t longest) {
   text = text.substr(0, std::min(longest, text.find('\0')));
   for (const char c : text) out += c == '\r' || c == '\n' ? ' ' : c;
@@ -47,7 +47,7 @@ void append_unknown_subcommand(std::string& out, std::span<const std::string_vie
 }
 
 void append_wrong_arity(std::string& out, const CommandSpec& spec) {
-  // An EXEC that is refused says that the transaction is gone.
+  // A refused EXEC also reports that the transaction is discarded.
   out += spec.id == RedisCommand::kExec ? "-EXECABORT Transaction discarded because of: " : "-ERR ";
   out += "wrong number of arguments for '";
   out += spec.name;

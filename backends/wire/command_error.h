@@ -1,5 +1,5 @@
-// The error replies of Redis 7.0 to commands that it refuses before it looks at their arguments,
-// byte for byte, so that a client cannot tell who refused. Each appends one whole RESP error line.
+// The errors of Redis 7.0 for an unknown command or a wrong number of arguments. They match the
+// server's errors byte for byte. Each function appends one whole RESP error line.
 #pragma once
 
 #include <span>
@@ -11,8 +11,8 @@
 namespace quorate::wire {
 
 /// -ERR unknown command 'foo', with args beginning with: 'a' 'b' \r\n
-/// Name and arguments end at a zero byte, the name after 128 bytes, the arguments together after
-/// about as many; line ends become spaces. REQUIRES: args is not empty.
+/// The name and each argument are cut at a zero byte. The name is limited to 128 bytes, and all
+/// arguments together to about 128 bytes. Line ends become spaces. REQUIRES: args is not empty.
 void append_unknown_command(std::string& out, std::span<const std::string_view> args);
 
 /// -ERR unknown subcommand 'foo'. Try CLIENT HELP.\r\n    REQUIRES: at least two args.
@@ -21,7 +21,7 @@ void append_unknown_subcommand(std::string& out, std::span<const std::string_vie
 /// -ERR wrong number of arguments for 'config|get' command\r\n
 void append_wrong_arity(std::string& out, const CommandSpec& spec);
 
-/// The one of these that `lookup` of `args` calls for. REQUIRES: lookup.error is not kNone.
+/// Appends the error for `lookup.error`. REQUIRES: lookup.error is not kNone.
 void append_command_error(std::string& out, const CommandLookup& lookup,
                           std::span<const std::string_view> args);
 

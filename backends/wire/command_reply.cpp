@@ -26,7 +26,7 @@ enum Element : size_t {
 };
 constexpr size_t kFewestElements = 6;
 
-/// More arguments than any command has: positions beyond it are no positions.
+/// The largest valid key position. No command has more arguments.
 constexpr int64_t kMaxPosition = 1 << 20;
 
 const RespTree* element(const RespTree& tree, size_t index, RespTree::Kind kind) {
@@ -35,7 +35,7 @@ const RespTree* element(const RespTree& tree, size_t index, RespTree::Kind kind)
   return found.kind == kind ? &found : nullptr;
 }
 
-/// The value after `name` in a flattened map.
+/// Returns the value after `name` in a flattened map, or nullptr.
 const RespTree* value_of(const RespTree& map, std::string_view name, RespTree::Kind kind) {
   for (size_t i = 0; i + 1 < map.elements.size(); i += 2) {
     const RespTree& key = map.elements[i];
@@ -56,7 +56,7 @@ template <class Flag>
 FlagSet<Flag> flags_of(const RespTree& words) {
   FlagSet<Flag> flags;
   for (const RespTree& word : words.elements) {
-    // Words of newer servers mean nothing here, and nothing here depends on their absence.
+    // Unknown flags of newer servers are ignored. No decision depends on their absence.
     if (word.kind == RespTree::Kind::kText) {
       flags.add_word(word.text.starts_with('@') ? word.text.substr(1) : word.text);
     }
@@ -64,7 +64,7 @@ FlagSet<Flag> flags_of(const RespTree& words) {
   return flags;
 }
 
-// Whatever is not understood stays kUnknown, which makes the command ask its server.
+// An unrecognized specification stays kUnknown, so the proxy asks the server for the keys.
 
 BeginSearch begin_search_of(const RespTree& answer) {
   const RespTree* type = value_of(answer, "type", RespTree::Kind::kText);
@@ -114,7 +114,7 @@ KeySpec key_spec_of(const RespTree& answer) {
 
 bool is_position(int64_t number) { return number > 0 && number <= kMaxPosition; }
 
-/// What Redis 6 and older say of keys; nothing if the command has none.
+/// Returns the key range that Redis 6 and older report, or nullopt if the command has no keys.
 std::optional<KeySpec> legacy_key_spec_of(const RespTree& answer) {
   const RespTree* first = element(answer, kFirstKey, RespTree::Kind::kInteger);
   const RespTree* last = element(answer, kLastKey, RespTree::Kind::kInteger);
@@ -139,7 +139,7 @@ bool is_usable(const KeySpec& spec, bool has_movable_keys) {
   if (spec.begin.kind == BeginSearch::Kind::kUnknown) return false;
   if (spec.find.kind == FindKeys::Kind::kUnknown) return false;
   if (spec.flags.has(KeyFlag::kIncomplete)) return false;
-  // A module with a procedure of its own to find keys: the server made these up from old numbers.
+  // If a module finds its keys by its own code, the server only guesses this specification.
   return !(has_movable_keys && spec.flags.has(KeyFlag::kVariableFlags));
 }
 
@@ -148,7 +148,7 @@ bool is_usable(const KeySpec& spec, bool has_movable_keys) {
 class DynamicCommandSpecBuilder {
  public:
   explicit DynamicCommandSpecBuilder(std::string_view reply)
-      : built_(new DynamicCommandSpec()) {  // the constructor is private to its friends
+      : built_(new DynamicCommandSpec()) {  // make_unique cannot call the private constructor
     built_->reply_ = reply;
   }
 

@@ -1,12 +1,11 @@
-// Commands learnt from a server: what COMMAND INFO <name> answers, as a CommandSpec, so that the
-// commands of modules and of newer servers are routed like built-in ones.
+// Parses the reply to COMMAND INFO <name> into a CommandSpec, so that the commands of modules and
+// of newer servers are routed like built-in commands.
 //
-// Reads RESP2 answers of Redis 7 and later (key specifications, subcommands) and of Redis 2.8 to 6
-// (first key, last key, step). A command whose keys neither tells, or tells without vouching for
-// it, asks the server for each call: CommandSpec::asks_server. Off the per-command path: called
-// once for each name that the table does not know.
+// The parser reads RESP2 replies of Redis 7 and later (key specifications, subcommands) and of
+// Redis 2.8 to 6 (first key, last key, step). If the reply does not describe the keys reliably,
+// CommandSpec::asks_server is set. The parser runs once for each unknown name, not for each call.
 //
-// The bytes are the server's, so nothing in them is trusted: depth, size and numbers are bounded.
+// The reply is not trusted: its depth, size and numbers are bounded.
 #pragma once
 
 #include <cstddef>
@@ -21,36 +20,36 @@
 
 namespace quorate::wire {
 
-/// Longest answer that is read; the longest of Redis 7.0 (CLUSTER) has 7 KiB.
+/// The longest accepted reply, in bytes. The longest reply of Redis 7.0 (CLUSTER) has 7 KiB.
 inline constexpr size_t kMaxCommandReply = size_t{1} << 20;
 
 enum class CommandReplyError : uint8_t {
   kIncomplete,      ///< a valid beginning: more bytes are needed
   kMalformed,       ///< not RESP2, beyond a limit, or not an answer to COMMAND INFO <one name>
-  kUnknownCommand,  ///< the server does not know it either
-  kRefused,         ///< the server answered an error
+  kUnknownCommand,  ///< the server does not know the command either
+  kRefused,         ///< the server replied with an error
 };
 
-/// A command and its subcommands, with all they point to.
+/// Owns a learnt command, its subcommands, and the memory that they point to.
 class DynamicCommandSpec {
  public:
   DynamicCommandSpec(const DynamicCommandSpec&) = delete;
   DynamicCommandSpec& operator=(const DynamicCommandSpec&) = delete;
 
-  /// Valid as long as this object. Its id is RedisCommand::kUnknown.
+  /// Returns a spec that lives as long as this object. Its id is RedisCommand::kUnknown.
   const CommandSpec& spec() const { return spec_; }
 
  private:
   friend class DynamicCommandSpecBuilder;
   DynamicCommandSpec() = default;
 
-  std::string reply_;  ///< names and keywords are views of it
+  std::string reply_;  ///< names and keywords point into this string
   std::vector<std::vector<KeySpec>> key_specs_;
   std::vector<CommandSpec> subcommands_;
   CommandSpec spec_;
 };
 
-/// Reads the whole answer to COMMAND INFO <one name>.
+/// Parses the whole reply to COMMAND INFO <one name>.
 base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError> parse_command_info(
     std::string_view reply);
 

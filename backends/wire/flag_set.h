@@ -1,5 +1,5 @@
-// FlagSet: a set of enumerators in one word, and the words a server spells them with. Serves the
-// command table at compile time and the answers of COMMAND INFO at run time with the same names.
+// FlagSet: a set of at most 32 enumerators in one integer. It can be built from the server's names
+// for the flags: at compile time for the command table, and at run time for COMMAND INFO.
 #pragma once
 
 #include <array>
@@ -12,7 +12,7 @@
 
 namespace quorate::wire {
 
-/// Specialized for each enumeration: `static constexpr std::array words`, in enumerators' order.
+/// The server's names for an enumeration: `static constexpr std::array words`, in enumerator order.
 template <class Flag>
 struct FlagWords;
 
@@ -27,7 +27,7 @@ class FlagSet {
   constexpr bool has(Flag flag) const { return (bits_ & bit(flag)) != 0; }
   constexpr void add(Flag flag) { bits_ |= bit(flag); }
 
-  /// Adds the flag that a server spells `word`; false if there is none (a newer server's).
+  /// Returns false if no flag is called `word`, as with a newer server. Otherwise adds the flag.
   constexpr bool add_word(std::string_view word) {
     static_assert(FlagWords<Flag>::words.size() <= 32);
     const auto& words = FlagWords<Flag>::words;
@@ -39,7 +39,7 @@ class FlagSet {
     return false;
   }
 
-  /// The set that a server spells "write denyoom fast". REQUIRES: every word is known.
+  /// Returns the set for a text such as "write denyoom fast". REQUIRES: every word is known.
   static constexpr FlagSet of_words(std::string_view text) {
     FlagSet flags;
     while (!text.empty()) {

@@ -8,7 +8,7 @@
 namespace quorate::wire {
 namespace {
 
-/// The value behind `name` in a flat list of names and values.
+/// Returns the value after `name` in a flat list of names and values, or nullptr.
 const RespTree* value_of(const RespTree& list, std::string_view name) {
   for (size_t i = 0; i + 1 < list.elements.size(); i += 2) {
     if (list.elements[i].text == name) return &list.elements[i + 1];

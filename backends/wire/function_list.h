@@ -1,12 +1,12 @@
-// What FUNCTION LIST answers, in RESP2, as far as the proxy asks: whether a function has a flag.
+// Finds the flags of a function in the RESP2 reply to FUNCTION LIST.
 #pragma once
 
 #include <string_view>
 
 namespace quorate::wire {
 
-/// False also if there is no such function, or the reply is no list of libraries. Names of
-/// functions are told apart as a server does, without regard to case.
+/// Returns false if the function lacks the flag or does not exist, or if the reply is not a list of
+/// libraries. Function names are compared without case, as in a server.
 bool has_function_flag(std::string_view reply, std::string_view function, std::string_view flag);
 
 }  // namespace quorate::wire

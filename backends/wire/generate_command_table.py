@@ -1,16 +1,16 @@
 #!/usr/bin/python3
-"""Writes redis_command_table.inc from what a redis-server says about its own commands.
+"""Writes redis_command_table.inc from a redis-server's reply to COMMAND.
 
     generate_command_table.py > redis_command_table.inc     the table of the installed redis-server
     generate_command_table.py --check redis_command_table.inc    exit 1 and a diff if they differ
 
-It starts a redis-server of its own on a free loopback port, asks it COMMAND, and ends it; the kernel
-ends it too when this script is killed. Order: the top-level commands by name, then the subcommands
-by name, so that the subcommands of a container follow each other. That order is the dense index of
-every command, and the enumerators of RedisCommand.
+The script starts its own redis-server on a free loopback port, and stops it afterwards. The kernel
+stops the server if the script is killed. The table lists the top-level commands by name, then the
+subcommands by name, so that the subcommands of a container are adjacent. That order numbers the
+enumerators of RedisCommand. Every command also needs a line in command_rules.inc.
 
-The two multipliers make the hash of redis_commands.cpp (name_hash, which this repeats) free of
-collisions; the compiler proves it again.
+The two multipliers make the hash of redis_commands.cpp free of collisions. The compiler checks
+this again.
 """
 import argparse
 import ctypes
@@ -30,7 +30,7 @@ FOLD = 0x2020202020202020
 SHORTEST_NAME, LONGEST_NAME = 2, 24
 TOP_LEVEL_BITS = 12
 SUBCOMMAND_BITS = 10
-MACROS = ("NAME_HASH", "COMMAND", "KEY_SPEC")  # whoever includes the table defines what it wants
+MACROS = ("NAME_HASH", "COMMAND", "KEY_SPEC")  # an including file defines the macros it needs
 
 
 def die_with_parent():
@@ -67,7 +67,7 @@ class Server:
 
 
 def ask(client, *command):
-    """The answer as it came: redis-py's own reading of COMMAND leaves most of it out."""
+    """Returns the raw reply, because redis-py's parser for COMMAND drops most fields."""
     connection = client.connection_pool.get_connection(command[0])
     try:
         connection.send_command(*command)
@@ -118,7 +118,7 @@ def key_spec_line(answer):
 
 
 def name_hash(name, salt, multiplier, bits):
-    """The same arithmetic as name_hash() in redis_commands.cpp."""
+    """Repeats hash_short_name() and hash_long_name() of redis_commands.cpp."""
     size, data = len(name), name.encode()
     first = data[:8] if size >= 8 else data[:4] + data[-4:] if size >= 4 else data[:2] + data[-2:]
     mixed = int.from_bytes(first, "little") | FOLD
@@ -129,7 +129,7 @@ def name_hash(name, salt, multiplier, bits):
 
 
 def find_multiplier(salted_names, bits):
-    """The first number of a fixed sequence (splitmix64) that sends every name to a place of its own."""
+    """Returns the first number of a fixed sequence (splitmix64) that causes no collision."""
     state = 0
     while True:
         state = (state + 0x9E3779B97F4A7C15) & WORD
@@ -154,7 +154,7 @@ def table(client):
     assert SHORTEST_NAME <= min(sizes) and max(sizes) <= LONGEST_NAME
 
     top_level = find_multiplier([(name, 0) for name in containers], TOP_LEVEL_BITS)
-    # The salt of a subcommand is its container's index, out of the way of the size.
+    # The salt of a subcommand is its container's index, shifted above the size.
     second_level = find_multiplier(
         [(text(sub[0]).split("|")[1], container << 32) for sub, container in subcommands],
         SUBCOMMAND_BITS)

@@ -7,7 +7,7 @@ namespace quorate::wire {
 
 namespace {
 
-/// The class that begins behind the [ at `at`: whether `c` is in it. `at` moves behind it.
+/// Returns true if `c` is in the class whose [ is at `at`. Moves `at` past the class.
 bool in_class(std::string_view pattern, size_t& at, char c) {
   const auto byte = [](char one) { return static_cast<unsigned char>(one); };
   ++at;
@@ -29,7 +29,7 @@ bool in_class(std::string_view pattern, size_t& at, char c) {
   return found != negated;
 }
 
-/// Whether the element of the pattern at `at`, which is no *, is `c`. `at` moves behind it.
+/// Returns true if the element at `at` (not a *) matches `c`. Moves `at` past the element.
 bool matches_one(std::string_view pattern, size_t& at, char c) {
   switch (pattern[at]) {
     case '?': ++at; return true;
@@ -42,7 +42,7 @@ bool matches_one(std::string_view pattern, size_t& at, char c) {
   return pattern[at++] == c;
 }
 
-/// Returns the element of the pattern at `at`, which is no *, for Lua. `at` moves behind it.
+/// Returns the element at `at` (not a *) as a Lua pattern. Moves `at` past the element.
 std::string lua_element(std::string_view pattern, size_t& at) {
   constexpr std::string_view kMagic = "^$()%.[]*+-?";
   const size_t begin = at;
@@ -61,10 +61,10 @@ std::string lua_element(std::string_view pattern, size_t& at) {
                                                           : "[" + inside + "]";
 }
 
-/// Takes its steps from `steps`. Returns false if they run out.
+/// Returns false if the text does not match, or if `steps` run out. Subtracts the steps used.
 bool matches_within(std::string_view pattern, std::string_view text, int64_t& steps) {
   size_t at = 0;
-  size_t behind_star = std::string_view::npos;  // of the last * seen, and where its match ends
+  size_t behind_star = std::string_view::npos;  // the position after the last *
   size_t star_text = 0;
   size_t i = 0;
   while (i < text.size()) {

@@ -1,5 +1,5 @@
-// Glob: Redis' patterns (PSUBSCRIBE, PUBSUB CHANNELS, KEYS): * ? [a-z] [^abc] and \ before a
-// character that is meant as it is. Bytes, case and all. An unclosed [ ends with the pattern.
+// Redis glob patterns (PSUBSCRIBE, PUBSUB CHANNELS, KEYS): *, ?, [a-z], [^abc], and \ to escape a
+// character. Matching compares bytes and is case-sensitive. An unclosed [ ends with the pattern.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,8 @@
-// Key specifications: how a Redis command says which of its arguments are keys, in the two steps
-// that Redis 7 describes them with: where to begin, and how many follow from there.
+// Key specifications describe which arguments of a Redis command are keys. As in Redis 7, a
+// specification has two steps: find the first position, then find the keys from there.
 //
-// Only data. KeyWalk (key_walk.h) applies it to arguments; the command table and the answers of
-// COMMAND INFO are where it comes from. Positions count from 0, the command's name.
+// Specifications come from the command table and from COMMAND INFO. KeyWalk (key_walk.h) applies
+// them to arguments. Position 0 is the command's name.
 #pragma once
 
 #include <array>
@@ -13,11 +13,11 @@
 
 namespace quorate::wire {
 
-/// What a command does with the keys of one specification.
+/// The effect of a command on the keys of one specification.
 enum class KeyFlag : uint8_t {
   kRo,             ///< reads value or metadata
   kRw,             ///< reads and changes the value
-  kOw,             ///< overwrites without regard to what was there
+  kOw,             ///< overwrites without reading the old value
   kRm,             ///< deletes
   kAccess,         ///< returns or copies data of the value
   kUpdate,         ///< changes data of the value
@@ -35,10 +35,10 @@ struct FlagWords<KeyFlag> {
                                        "delete", "not_key", "incomplete", "variable_flags"});
 };
 
-/// Where the search for keys begins.
+/// Step one: the position at which the search for keys begins.
 struct BeginSearch {
   enum class Kind : uint8_t {
-    kUnknown,  ///< cannot be told without knowing the command
+    kUnknown,  ///< needs code for this particular command
     kIndex,    ///< at `position`
     kKeyword,  ///< after `keyword`, searched from `position` on; from the end backwards if negative
   };
@@ -48,20 +48,20 @@ struct BeginSearch {
   std::string_view keyword;
 };
 
-/// How the keys follow from there.
+/// Step two: the positions of the keys, relative to that beginning.
 struct FindKeys {
   enum class Kind : uint8_t {
     kUnknown,
     kRange,    ///< up to `last`, every `step`-th argument
-    kCounted,  ///< as many as the argument `count_offset` behind the beginning says
+    kCounted,  ///< the argument at `count_offset` holds the number of keys
   };
 
   Kind kind = Kind::kUnknown;
   int32_t step = 1;
-  int32_t last = 0;          ///< range: relative to the beginning; negative: to the end (-1: last)
-  int32_t limit = 0;         ///< range with last == -1: only the first 1/limit of the rest, if > 1
-  int32_t count_offset = 0;  ///< counted: of the number, relative to the beginning
-  int32_t first_offset = 0;  ///< counted: of the first key, relative to the beginning
+  int32_t last = 0;          ///< kRange: the last key's offset; if negative, from the end
+  int32_t limit = 0;         ///< kRange, last == -1: if > 1, keys are the first 1/limit of the rest
+  int32_t count_offset = 0;  ///< kCounted: the offset of the key count
+  int32_t first_offset = 0;  ///< kCounted: the offset of the first key
 };
 
 struct KeySpec {
@@ -69,7 +69,7 @@ struct KeySpec {
   BeginSearch begin;
   FindKeys find;
 
-  /// The position of its key if it is exactly one, always there; else 0.
+  /// Returns the key's position if there is always exactly one key at a fixed position, else 0.
   constexpr uint16_t fixed_position() const {
     const bool is_fixed = begin.kind == BeginSearch::Kind::kIndex &&
                           find.kind == FindKeys::Kind::kRange && find.last == 0 &&

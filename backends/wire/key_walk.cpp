@@ -8,8 +8,8 @@
 namespace quorate::wire {
 namespace {
 
-/// Where the keys begin; nothing if the keyword does not occur. Like the server, never looks at the
-/// last argument, behind which no key could stand.
+/// Returns the position at which the keys begin, or nullopt if the keyword is missing. Like the
+/// server, skips the last argument, because no key can follow it.
 std::optional<int64_t> begin_of_keys(const BeginSearch& begin,
                                      std::span<const std::string_view> args) {
   if (begin.kind == BeginSearch::Kind::kIndex) return begin.position;
@@ -33,7 +33,7 @@ bool must_have_keys(const CommandSpec& spec) {
                               [](const KeySpec& key) { return key.flags.has(KeyFlag::kNotKey); });
 }
 
-/// The number as the server reads it: no sign, no leading zero, nothing around it.
+/// Parses a key count as the server does: only digits, and no leading zero.
 std::optional<int64_t> parse_numkeys(std::string_view text) {
   if (text.empty() || text[0] == '-' || (text[0] == '0' && text.size() > 1)) return std::nullopt;
   return base::parse_integer<int64_t>(text);
@@ -49,7 +49,7 @@ bool is_option(std::string_view arg, std::string_view option) {
 
 StreamOptions find_stream_options(std::span<const std::string_view> args) {
   StreamOptions found;
-  bool all_known = true;  // a newer server may know more of them
+  bool all_known = true;  // a newer server may have more options
   for (size_t i = 1; i < args.size(); ++i) {
     const std::string_view arg = args[i];
     if (is_option(arg, "STREAMS")) {
@@ -159,8 +159,8 @@ void KeyWalk::resolve_sort(const CommandSpec& spec, Args args) {
   if (store_key != 0) add_key(store_key, spec.first_key_spec[2].flags);
 }
 
-// The command obeys the last STORE or STOREDIST. Both kinds are reported when both are there, as
-// COMMAND GETKEYS does: the one too many can only refuse what makes no sense.
+// The command obeys the last STORE or STOREDIST. If both options are present, both keys are
+// reported, as by COMMAND GETKEYS. The extra key can only cause the refusal of a senseless call.
 void KeyWalk::resolve_georadius(const CommandSpec& spec, size_t first_option, Args args) {
   if (args.size() < 2) return;
   add_key(1, spec.first_key_spec[0].flags);
@@ -177,8 +177,8 @@ void KeyWalk::resolve_georadius(const CommandSpec& spec, size_t first_option, Ar
   if (store_distance_key != 0) add_key(store_distance_key, spec.first_key_spec[2].flags);
 }
 
-// The first half of what follows STREAMS. A group or a consumer may be called STREAMS; only where
-// the options are invalid anyway does the plain search for the word decide.
+// The keys are the first half of the arguments after STREAMS. A group or a consumer may also be
+// called STREAMS, so the plain search for that word is used only if the options are invalid.
 void KeyWalk::resolve_xread(const CommandSpec& spec, Args args) {
   const size_t streams = find_stream_options(args).streams;
   if (streams == 0) return resolve_specs(spec, args);

@@ -1,14 +1,14 @@
-// KeyWalk: which arguments of a command are keys, found without allocation.
+// KeyWalk: finds the keys among the arguments of a command, without allocation.
 //
-// Follows what the command itself would touch. Most commands are told by their key specifications;
-// SORT, GEORADIUS, XREAD and MIGRATE are parsed by hand, because their options may look like keys
-// and their keys like options. Where Redis' own COMMAND GETKEYS differs, the tests say so and why.
+// The result is the keys that the command would touch. Key specifications describe most commands.
+// SORT, GEORADIUS, XREAD and MIGRATE are parsed by hand, because their options and keys can look
+// alike. The tests list and explain the differences from COMMAND GETKEYS.
 //
-// Not found: keys that only the server can name, such as those SORT makes from BY and GET patterns,
-// or those a script uses without declaring them.
+// KeyWalk cannot find the keys that SORT builds from BY and GET patterns, nor the keys that a
+// script uses without declaring them.
 //
-// Invariant: every position is within the arguments, and with an error there is none. A built-in
-// command with kNoKeys or kInvalidNumkeys is one that every server refuses, so any may be given it.
+// Invariant: every position is within the arguments, and an error leaves no positions. Every server
+// refuses a built-in command with kNoKeys or kInvalidNumkeys, so any backend may get it.
 #pragma once
 
 #include <array>
@@ -25,21 +25,21 @@ namespace quorate::wire {
 enum class KeyError : uint8_t {
   kNone,
   kNoKeys,          ///< the command has keys, but these arguments name none
-  kInvalidNumkeys,  ///< the number of keys is no number, negative, zero or beyond the arguments
-  kAskServer,       ///< only the server can tell: COMMAND GETKEYS
+  kInvalidNumkeys,  ///< the key count is not a number, not positive, or too large
+  kAskServer,       ///< only the server can find the keys: COMMAND GETKEYS
 };
 
 struct KeyPosition {
-  uint32_t index;  ///< into the arguments
+  uint32_t index;  ///< the position among the arguments
   FlagSet<KeyFlag> flags;
 };
 
 class KeyWalk {
  public:
-  /// Most key specifications that a command may have; one with more asks the server.
+  /// The most key specifications per command. A command with more gives kAskServer.
   static constexpr size_t kMaxSpecs = 4;
 
-  /// REQUIRES: `args` begin with the name of `spec`. Their number need not fit its arity.
+  /// REQUIRES: `args` begin with the name of `spec`. The argument count need not fit the arity.
   KeyWalk(const CommandSpec& spec, std::span<const std::string_view> args) {
     if (spec.single_key != 0 && spec.single_key < args.size()) [[likely]] {
       add_range(spec.single_key, spec.single_key, 1, spec.first_key_spec->flags);
@@ -50,9 +50,9 @@ class KeyWalk {
 
   KeyError error() const { return error_; }
   bool empty() const { return range_count_ == 0; }
-  /// How many keys; a key named twice counts twice.
+  /// Returns the number of keys. A key that is named twice counts twice.
   size_t size() const;
-  /// Position of the first. REQUIRES: not empty().
+  /// Returns the position of the first key. REQUIRES: not empty().
   uint32_t front() const { return ranges_[0].first; }
 
   class Iterator;
@@ -87,7 +87,7 @@ class KeyWalk {
   }
   void fail(KeyError error) { error_ = error; }
 
-  std::array<Range, kMaxSpecs> ranges_;  // the first range_count_ mean something
+  std::array<Range, kMaxSpecs> ranges_;  // the first range_count_ elements are valid
   uint32_t range_count_ = 0;
   KeyError error_ = KeyError::kNone;
 };
@@ -127,12 +127,12 @@ inline KeyWalk::Iterator KeyWalk::begin() const {
   return {ranges_.data(), ranges_.data() + range_count_};
 }
 
-/// Whether `arg` is this option, as a server compares: case ignored, and only up to a zero byte.
+/// Returns true if `arg` is `option`. Like a server, ignores case and stops at a zero byte.
 bool is_option(std::string_view arg, std::string_view option);
-/// Where XREAD and XREADGROUP have these words. A group, too, may be called so.
+/// The positions of STREAMS and BLOCK in XREAD or XREADGROUP. A group of such a name is skipped.
 struct StreamOptions {
   size_t streams = 0;  ///< 0: not all options are known
-  size_t block = 0;    ///< 0: it does not wait
+  size_t block = 0;    ///< 0: the command does not block
 };
 StreamOptions find_stream_options(std::span<const std::string_view> args);
 

@@ -21,7 +21,7 @@ std::vector<std::string_view> listed_words(std::string_view list) {
 
 struct KnownOption {
   std::string_view word;
-  char operands;  // a digit, 'k', '*', or '~': one operand, with "~" or "=" before it or not
+  char operands;  // a digit, 'k', '*' or '~'; see the column "forms" of command_rules.inc
 
   bool matches(std::string_view arg) const {
     if (word[0] != '#') return base::equal_ignoring_case(word, arg);

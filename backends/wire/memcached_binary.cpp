@@ -16,7 +16,7 @@ constexpr size_t kOpcodeAt = 1;
 constexpr size_t kKeySizeAt = 2;
 constexpr size_t kExtrasSizeAt = 4;
 constexpr size_t kDatatypeAt = 5;
-constexpr size_t kStatusAt = 6;  // of a request: the virtual bucket
+constexpr size_t kStatusAt = 6;  // a request has the virtual bucket here
 constexpr size_t kBodySizeAt = 8;
 constexpr size_t kOpaqueAt = 12;
 constexpr size_t kCasAt = 16;
@@ -70,7 +70,7 @@ Opcode loud_form(Opcode opcode) {
   }
 }
 
-/// What a command's frame must look like.
+/// The required layout of a command's frame.
 enum class Shape : uint8_t {
   kUnknown,
   kBare,            ///< a header alone
@@ -114,7 +114,7 @@ bool has_shape(Opcode loud, Shape shape, size_t extras, size_t key, int64_t valu
   switch (shape) {
     case Shape::kBare: return extras == 0 && key == 0 && value == 0;
     case Shape::kKey: return extras == 0 && key > 0 && value == 0;
-    // The server takes bytes behind these keys (kKeyAndExtras too) for the next command.
+    // In the next two cases, the server would read bytes after the key as a new command.
     case Shape::kOptionalKey: return extras == 0 && value == 0;
     case Shape::kKeyAndExtras: return extras == (arithmetic ? 20 : 4) && key > 0 && value == 0;
     case Shape::kStorage: return extras == 8 && key > 0;
@@ -135,12 +135,12 @@ MemcachedStatus close_with(BinaryRequest& request, Status status) {
   return answer_with(request, status);
 }
 
-/// These two list one STAT and no end of the list: whoever waits for it waits for ever.
+/// Returns true for the topics whose reply lacks the final packet, so a reader would wait forever.
 bool is_endless_topic(std::string_view topic) {
   return topic.starts_with("sizes_enable") || topic.starts_with("sizes_disable");
 }
 
-/// The header is read and its lengths are in order. What is left is what the command says.
+/// Frames the rest of a request. REQUIRES: the header is read, and its lengths are valid.
 MemcachedStatus frame_body(const char* begin, const char* end, const MemcachedLimits& limits,
                            size_t extras_size, BinaryRequest& request) {
   const size_t available = static_cast<size_t>(end - begin);
@@ -190,7 +190,7 @@ MemcachedStatus frame_binary_request(const char* begin, const char* end,
   if (begin == end) return MemcachedStatus::kIncomplete;
   if (static_cast<unsigned char>(*begin) != kBinaryRequestMagic) {
     request.size = 1;
-    return close_with(request, Status::kOk);  // as the server: without a word
+    return close_with(request, Status::kOk);  // the server also sends no reply
   }
   if (static_cast<size_t>(end - begin) < kBinaryHeaderBytes) return MemcachedStatus::kIncomplete;
 
@@ -212,7 +212,7 @@ MemcachedStatus frame_binary_request(const char* begin, const char* end,
   request.value_size =
       static_cast<int64_t>(body_size) - static_cast<int64_t>(key_size + extras_size);
   const Shape shape = shape_of(request.loud);
-  // The server counts in 32 bits with a sign: a longer body is not dropped by it, but run.
+  // The server's length is a signed 32-bit number. The server would run a longer body as commands.
   if (body_size > INT32_MAX) return close_with(request, Status::kTooLarge);
   if (shape == Shape::kUnknown) {
     request.swallow = body_size;
@@ -262,7 +262,7 @@ void append_binary_stat(uint32_t opaque, std::string_view name, std::string_view
 
 namespace {
 
-/// As append_binary_reply(), with a text of three parts.
+/// Works like append_binary_reply(), with a text of three parts.
 void append_backend_error(BinaryOpcode opcode, uint32_t opaque, BinaryStatusCode status,
                           std::string_view before, std::string_view address,
                           std::string_view behind, std::string& out) {
@@ -343,7 +343,7 @@ BinaryReplyScanner::Progress BinaryReplyScanner::feed(const char* begin, const c
     p += kBinaryHeaderBytes;
     progress.consumed = static_cast<size_t>(p - begin);
     body_left_ = header.body_size;
-    // A statistic has a name; the packet without one ends the list.
+    // A packet without a key ends the list of statistics.
     more_packets_ =
         header.opcode == Opcode::kStat && header.status == Status::kOk && header.key_size > 0;
     if (body_left_ == 0 && !more_packets_) break;

@@ -1,13 +1,12 @@
-// memcached's binary protocol, both sides: bytes -> requests and replies, framed in place.
+// Frames the requests and replies of memcached's binary protocol, in place.
 //
-// Checks a request's lengths as memcached 1.6.18 does and answers itself what the server would
-// refuse, with its status and text. Where the server loses count (an unknown command with a body,
-// bytes behind the key of GAT, TOUCH and STAT), the exact body is dropped, or the connection
-// closed. A quiet request travels in its loud form, so that every request on a backend connection
-// draws one reply; the reply is given the client's opcode again, or hidden as the server would
-// have.
+// The codec checks a request's lengths as memcached 1.6.18 does, and refuses a bad request with the
+// server's status and text. Some requests would put the server out of step: an unknown command with
+// a body, or bytes after the key of GAT, TOUCH or STAT. The codec drops exactly their body, or
+// closes the connection. A quiet request is sent in its loud form, so that every request on a
+// backend connection gets one reply. That reply gets the client's opcode back, or is hidden.
 //
-// Knows no socket. Called by proxy/session, backends/link, proxy/relay and the fuzzers.
+// The codec does no I/O. Its callers are proxy/memcached, backends/link and the fuzzers.
 #pragma once
 
 #include <cstddef>
@@ -78,58 +77,58 @@ enum class BinaryStatusCode : uint16_t {
   kTemporary = 0x86,
 };
 
-/// The text that the server sends with an error.
+/// Returns the text that the server sends with an error.
 std::string_view binary_status_text(BinaryStatusCode status);
 
-/// What frame_binary_request() found. Views into the caller's bytes.
+/// The result of frame_binary_request(). Its views point into the caller's bytes.
 struct BinaryRequest {
   BinaryOpcode opcode{};  ///< as sent
-  BinaryOpcode loud{};    ///< what a backend gets; equal to `opcode` unless `quiet`
+  BinaryOpcode loud{};    ///< the opcode for the backend; equals `opcode` unless `quiet`
   bool quiet = false;
   bool as_is = false;   ///< the frame's bytes may go to a backend as they are
-  uint32_t opaque = 0;  ///< as in the frame, byte for byte: never turned around
+  uint32_t opaque = 0;  ///< the frame's four bytes, never byte-swapped
   uint64_t cas = 0;
   std::string_view extras;
-  std::string_view key;     ///< of STAT: its topic; of SASL: the mechanism
-  size_t size = 0;          ///< kComplete: of the frame; kLarge, kAnswered: of what is parsed
-  size_t value_offset = 0;  ///< where the value begins, behind header, extras and key
+  std::string_view key;     ///< STAT: the topic; SASL: the mechanism
+  size_t size = 0;          ///< bytes of the frame (kComplete), or bytes parsed (kLarge, kAnswered)
+  size_t value_offset = 0;  ///< the size of header, extras and key
   int64_t value_size = 0;
 
   // kAnswered
-  BinaryStatusCode answer{};  ///< kOk: none, the connection just closes
-  int64_t swallow = 0;        ///< bytes behind `size` to be dropped
-  bool closes = false;        ///< framing is lost: close behind the answer
+  BinaryStatusCode answer{};  ///< kOk: close without a reply
+  int64_t swallow = 0;        ///< bytes to drop after `size`
+  bool closes = false;        ///< framing is lost: close after the answer
 };
 
 /// Frames one request at the start of [begin, end).
 ///
-/// kLarge: the frame does not fit kReadBytes. `size` bytes are parsed (header, extras and key),
-/// `value_size` bytes follow and stream; nothing stands behind them.
+/// kLarge means that the frame does not fit into kReadBytes. The first `size` bytes (header, extras
+/// and key) are parsed. The remaining `value_size` bytes must be streamed.
 MemcachedStatus frame_binary_request(const char* begin, const char* end,
                                      const MemcachedLimits& limits, BinaryRequest& request);
 
-/// Appends header, extras and key as a backend gets them: the loud opcode, the fields without a
-/// meaning cleared. The value, if any, is the caller's to append.
+/// Appends header, extras and key for a backend, with the loud opcode and with unused fields
+/// cleared. The caller appends the value.
 void append_loud(const BinaryRequest& request, std::string& out);
 
 /// Appends a reply that carries no cas: an error with its text, or success (NOOP, VERSION, …).
 void append_binary_reply(BinaryOpcode opcode, uint32_t opaque, BinaryStatusCode status,
                          std::string_view text, std::string& out);
 
-/// Appends one packet of STAT's reply; the one that ends it has neither name nor value.
+/// Appends one packet of STAT's reply. The last packet has neither name nor value.
 void append_binary_stat(uint32_t opaque, std::string_view name, std::string_view value,
                         std::string& out);
 
-// A backend's failure. The codes are the specification's "temporary failure", worth a retry, for
-// what certainly was not executed, and "internal error" for the rest. libmemcached raises an error
-// for a write and connects anew (a get is a miss to it, whatever the code). Codes that it knows
-// would lie to it (too large, not stored), or make it abort in an incr (out of memory,
+// Replies for a failed backend. The status is "temporary failure" if the request was certainly not
+// executed and can be retried, else "internal error". With these codes libmemcached fails a write
+// and reconnects; it treats a failed get as a miss with any code. The codes that libmemcached knows
+// would be untrue (too large, not stored) or make it abort in an incr (out of memory,
 // authentication).
 void append_binary_unavailable(BinaryOpcode opcode, uint32_t opaque, std::string_view address,
                                std::string& out);
 void append_binary_indeterminate(BinaryOpcode opcode, uint32_t opaque, std::string_view address,
                                  std::string& out);
-/// Other backends have executed the command, this one certainly has not.
+/// Appends the error for a command that other backends executed, but this backend did not.
 void append_binary_in_part(BinaryOpcode opcode, uint32_t opaque, std::string_view address,
                            std::string& out);
 
@@ -141,11 +140,11 @@ struct BinaryReplyHeader {
   uint8_t extras_size = 0;
   uint16_t key_size = 0;
   uint32_t body_size = 0;  ///< extras, key and value
-  uint32_t opaque = 0;     ///< byte for byte
+  uint32_t opaque = 0;     ///< never byte-swapped
   uint64_t cas = 0;
 };
 
-/// REQUIRES: kBinaryHeaderBytes at `bytes`, taken by a BinaryReplyScanner.
+/// REQUIRES: `bytes` points to a whole header that a BinaryReplyScanner has accepted.
 BinaryReplyHeader read_binary_reply_header(const char* bytes);
 
 /// Gives the reply that begins at `header` the opcode its client sent.
@@ -156,8 +155,7 @@ inline void set_reply_opcode(char* header, BinaryOpcode opcode) {
 /// Writes `opaque`, byte for byte, into the request or reply that begins at `header`.
 void set_opaque(char* header, uint32_t opaque);
 
-/// True if the client is not to see this reply, because its opcode was a quiet one: the misses of
-/// the GET family, the successes of the others.
+/// Returns true if a quiet opcode hides this reply: a miss in the GET family, else a success.
 bool hides_reply(BinaryOpcode opcode, BinaryStatusCode status);
 
 class BinaryReplyScanner {
@@ -165,15 +163,15 @@ class BinaryReplyScanner {
   struct Progress {
     size_t consumed = 0;  ///< whole headers and (parts of) bodies; an unfinished header stays
     bool done = false;    ///< the reply ends at `consumed`
-    bool broken = false;  ///< this is not memcached's protocol: the connection is lost
+    bool broken = false;  ///< the bytes violate the protocol: close the connection
   };
 
-  /// Goes on in the current reply (STAT's has many packets); after `done`, reset() before the next.
+  /// Continues the current reply, which has many packets for STAT. Call reset() after `done`.
   Progress feed(const char* begin, const char* end);
 
   void reset() { *this = BinaryReplyScanner{}; }
 
-  /// Bytes that the current body still needs. 0 between packets.
+  /// Returns the number of bytes that the current body still needs; 0 between packets.
   int64_t body_left() const { return body_left_; }
 
  private:

@@ -1,5 +1,5 @@
-// What the classic and the meta half of the text codec share: how a request is refused, and how its
-// data block is framed. Internal to memcached_text.cpp and memcached_meta.cpp.
+// Helpers for refusing a request and for framing its data block. Only the two halves of the text
+// codec use them: memcached_text.cpp and memcached_meta.cpp.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace quorate::wire {
 
 inline constexpr std::string_view kBadFormat = "CLIENT_ERROR bad command line format";
 
-/// The answer, unless `noreply` hides it.
+/// Returns `answer`, or "" if `noreply` hides it.
 inline std::string_view loud(const TextRequest& request, std::string_view answer) {
   return request.noreply ? std::string_view{} : answer;
 }
@@ -24,7 +24,7 @@ inline MemcachedStatus answer_with(TextRequest& request, std::string_view answer
   return MemcachedStatus::kAnswered;
 }
 
-/// The data block is to be dropped. REQUIRES: value_size is known.
+/// Refuses the request and drops its data block. REQUIRES: value_size is known.
 inline MemcachedStatus swallow_with(TextRequest& request, std::string_view answer) {
   request.swallows = true;
   return answer_with(request, answer);
@@ -35,8 +35,8 @@ inline MemcachedStatus close_with(TextRequest& request, std::string_view answer)
   return answer_with(request, answer);
 }
 
-/// Reads the length of a data block. False: none that the server and everybody else agree on (it
-/// takes 4294967299 for 3).
+/// Returns false if the length of the data block is invalid or ambiguous: the server reads
+/// 4294967299 as 3. Otherwise sets value_size.
 inline bool read_value_size(std::string_view word, TextRequest& request, bool& plain) {
   int64_t size = 0;
   if (!read_signed(word, size, plain) || size < 0 || size > INT32_MAX - 2) return false;
@@ -44,19 +44,18 @@ inline bool read_value_size(std::string_view word, TextRequest& request, bool& p
   return true;
 }
 
-/// Frames the data block behind a line that is in order. REQUIRES: line_size and value_size are
-/// set.
+/// Frames the data block after a valid line. REQUIRES: line_size and value_size are set.
 MemcachedStatus frame_value(const char* begin, const char* end, const MemcachedLimits& limits,
                             TextRequest& request);
 
 // --- meta (memcached_meta.cpp) ---
 
-/// mg, md, ma.
+/// Frames mg, md and ma.
 MemcachedStatus frame_meta(TextRequest& request);
 MemcachedStatus frame_meta_set(const char* begin, const char* end, const MemcachedLimits& limits,
                                const LineReader& line, TextRequest& request);
 MemcachedStatus frame_meta_debug(TextRequest& request);
-/// The line without its end.
+/// Appends the command line for a backend, without CR LF.
 void append_canonical_meta(std::string_view name, const TextRequest& request, std::string& out);
 
 }  // namespace quorate::wire

@@ -19,7 +19,7 @@ struct Digits {
   uint64_t magnitude = 0;
 };
 
-/// "[blanks][sign]digits", then the end or a blank and anything.
+/// Reads "[blanks][sign]digits". The word must end there, or continue with a blank.
 Digits read_any_digits(std::string_view word) {
   Digits digits;
   size_t at = 0;
@@ -74,7 +74,7 @@ Word LineReader::next_unusual(std::string_view& word) {
       if (stop + 1 == end_) return Word::kIncomplete;
       if (stop[1] == '\n') break;
     }
-    plain_ = false;  // the server takes a control character for a part of the word
+    plain_ = false;  // the server treats a control character as part of the word
     stop = find_blank(begin_, stop + 1, end_);
   }
   if (start == stop) return end_line(stop);

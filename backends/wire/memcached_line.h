@@ -1,9 +1,9 @@
-// A memcached command line, word by word, and its numbers, read as memcached 1.6.18 reads them.
+// Reads the words and numbers of a memcached command line, as memcached 1.6.18 does.
 //
-// The server cuts a line at the first NUL, ends it at LF (a CR in front goes too), and takes
-// anything but a space for a part of a word. Its numbers are strtol's: blanks in front, a sign,
-// anything behind a blank. All of this is understood, and noted as not plain, so that it is never
-// passed on as it came. Internal to the memcached codecs of this folder.
+// The server cuts a line at the first NUL, and ends it at LF or CR LF. Only a space separates
+// words. Numbers are read by strtol, which allows leading blanks, a sign, and any text after a
+// blank. The reader accepts all these forms but marks them as not plain, so that they are never
+// forwarded unchanged. Only the memcached codecs use this file.
 #pragma once
 
 #include <bit>
@@ -15,8 +15,8 @@
 
 namespace quorate::wire {
 
-/// The first byte of [p, end) that is a space or a control character (<= 0x20); `end` if none is.
-/// `begin` <= p is where readable bytes begin: the last eight are then read at once, too.
+/// Returns the first space or control character (<= 0x20) in [p, end), or `end`. The bytes from
+/// `begin` (<= p) on must be readable, so that the last eight bytes can be loaded at once.
 inline const char* find_blank(const char* begin, const char* p, const char* end) {
   constexpr uint64_t kOnes = 0x0101010101010101u;
   constexpr uint64_t kHighs = 0x8080808080808080u;
@@ -24,7 +24,7 @@ inline const char* find_blank(const char* begin, const char* p, const char* end)
   while (end - p >= 8) {
     std::memcpy(&word, p, sizeof(word));
     if constexpr (std::endian::native == std::endian::big) word = __builtin_bswap64(word);
-    // Exact for the lowest byte that is found, which is the one that counts.
+    // The test is exact for the lowest matching byte, and only that byte is used.
     const uint64_t found = (word - kOnes * 0x21) & ~word & kHighs;
     if (found != 0) return p + (std::countr_zero(found) >> 3);
     p += 8;
@@ -32,7 +32,7 @@ inline const char* find_blank(const char* begin, const char* p, const char* end)
   if (end - begin >= 8 && p < end) [[likely]] {
     std::memcpy(&word, end - 8, sizeof(word));
     if constexpr (std::endian::native == std::endian::big) word = __builtin_bswap64(word);
-    word >>= 8 * (8 - (end - p));  // the zeros that come in stand for the end
+    word >>= 8 * (8 - (end - p));  // the zeros that are shifted in mark the end
     const uint64_t found = (word - kOnes * 0x21) & ~word & kHighs;
     return p + (std::countr_zero(found) >> 3);
   }
@@ -40,7 +40,8 @@ inline const char* find_blank(const char* begin, const char* p, const char* end)
   return p;
 }
 
-/// Are the bytes at `p` this literal? REQUIRES: as many are there. A few loads and no call.
+/// Returns true if the bytes at `p` equal the literal, without a call to memcmp.
+/// REQUIRES: that many bytes are readable.
 template <size_t kSize>
 inline bool are(const char* p, const char (&literal)[kSize]) {
   return std::memcmp(p, literal, kSize - 1) == 0;
@@ -49,7 +50,7 @@ inline bool are(const char* p, const char (&literal)[kSize]) {
 enum class Word : uint8_t {
   kWord,
   kLineEnd,
-  kIncomplete,  ///< the line goes on behind the bytes that are here
+  kIncomplete,  ///< the line continues beyond the available bytes
 };
 
 class LineReader {
@@ -59,7 +60,7 @@ class LineReader {
 
   [[gnu::always_inline]] Word next(std::string_view& word) {
     const char* start = at_;
-    if (start != begin_) {  // then it stands at what ended the word before
+    if (start != begin_) {  // `start` is at the byte that ended the previous word
       if (*start != ' ') {
         if (!ends_line(start)) return next_unusual(word);
         word_begin_ = start;
@@ -78,18 +79,18 @@ class LineReader {
     return Word::kWord;
   }
 
-  /// Behind the line end. REQUIRES: next() said kLineEnd.
+  /// Returns the position after the line end. REQUIRES: next() returned kLineEnd.
   const char* line_end() const { return at_; }
-  /// Where the word begins that next() looked at last: after kIncomplete, what must be kept.
+  /// Returns the start of the last word read. After kIncomplete, keep the bytes from here on.
   const char* word_begin() const { return word_begin_; }
   bool plain() const { return plain_; }
-  /// There was an empty word: more than one space in front of a word.
+  /// Returns true if more than one space preceded a word.
   bool has_gap() const { return gaps_; }
   bool has_nul() const { return nul_; }
 
  private:
   bool ends_line(const char* at) const { return at + 1 < end_ && at[0] == '\r' && at[1] == '\n'; }
-  /// Everything but a plain word: the line's end, too.
+  /// Handles every case except a plain word, including the line end.
   Word next_unusual(std::string_view& word);
   Word end_line(const char* stop);
 
@@ -102,7 +103,7 @@ class LineReader {
   bool nul_ = false;
 };
 
-/// Reads digits, at least one and at most eighteen, from p on and moves it behind them.
+/// Returns false if `p` is not at a digit. Reads up to eighteen digits and advances `p`.
 inline bool read_digits(const char*& p, const char* end, uint64_t& value) {
   const char* stop = end - p > 18 ? p + 18 : end;
   const char* at = p;
@@ -121,22 +122,22 @@ inline bool read_digits(const char*& p, const char* end, uint64_t& value) {
 bool read_unusual_signed(std::string_view word, int64_t& value, bool& plain);
 bool read_unusual_unsigned(std::string_view word, uint64_t& value, bool& plain);
 
-/// Up to eighteen digits and nothing else, by far the most common.
+/// Returns true for the common case: the word consists of at most eighteen digits.
 inline bool read_plain(std::string_view word, uint64_t& value) {
   const char* p = word.data();
   const char* end = p + word.size();
   return read_digits(p, end, value) && p == end && (word[0] != '0' || word.size() == 1);
 }
 
-/// Reads a number as strtol does, with at least one digit. False: not a number, or out of 64 bits.
-/// Clears `plain` unless the word is the shortest way to write it.
+/// Returns false if the word is not a 64-bit number. Reads like strtol, but requires a digit.
+/// Clears `plain` unless the word is the number's shortest form.
 inline bool read_signed(std::string_view word, int64_t& value, bool& plain) {
   uint64_t number = 0;
   if (!read_plain(word, number)) return read_unusual_signed(word, value, plain);
   value = static_cast<int64_t>(number);
   return true;
 }
-/// The same as strtoull, with memcached's rule that a negative number is none.
+/// Works like read_signed(), for strtoull. Like memcached, it rejects negative numbers.
 inline bool read_unsigned(std::string_view word, uint64_t& value, bool& plain) {
   return read_plain(word, value) || read_unusual_unsigned(word, value, plain);
 }

@@ -9,7 +9,7 @@ namespace quorate::wire {
 
 namespace {
 
-/// As much as a user and a password may take.
+/// The most bytes of a user name and a password together.
 constexpr size_t kLongestLogin = 2048;
 constexpr size_t kWordsOfSet = 5;
 
@@ -61,7 +61,7 @@ std::optional<PlainLogin> read_sasl_plain(std::string_view data) {
   if (second == std::string_view::npos) return std::nullopt;
   const PlainLogin login{.user = data.substr(first + 1, second - first - 1),
                          .password = data.substr(second + 1)};
-  // Nobody acts as somebody else.
+  // A user may not act as another user.
   if (first != 0 && data.substr(0, first) != login.user) return std::nullopt;
   return login;
 }

@@ -1,9 +1,9 @@
-// How a memcached client says who it is.
+// Parses the login of a memcached client.
 //
 //   text     set <any key> <flags> <time> <bytes>\r\n<user> <password>\r\n   (memcached -Y)
 //   binary   SASL_AUTH, mechanism PLAIN: [who to act as] NUL user NUL password
 //
-// Pure; called by the dialects, for clients that are not known yet.
+// The dialects call these functions for clients that have not logged in yet.
 #pragma once
 
 #include <cstddef>
@@ -13,14 +13,14 @@
 namespace quorate::wire {
 
 struct TextLogin {
-  size_t size = 0;          ///< bytes that are done with; 0: more are needed
-  std::string_view answer;  ///< the error for them; empty: `user` and `password` are to be checked
-  bool closes = false;      ///< no line comes to its end: close
+  size_t size = 0;          ///< bytes consumed; 0 if more bytes are needed
+  std::string_view answer;  ///< the error reply; if empty, check `user` and `password`
+  bool closes = false;      ///< the line is too long: close the connection
   std::string_view user;
   std::string_view password;
 };
 
-/// All that the text protocol understands until then. Views of the bytes.
+/// Parses the only request that is accepted before a login. The result points into the bytes.
 TextLogin read_text_login(const char* begin, const char* end);
 
 struct PlainLogin {

@@ -33,7 +33,7 @@ std::string_view flag_among(std::string_view flags, char letter) {
   return {};
 }
 
-/// The hits must be some of `keys`, in their order.
+/// Returns true if the keys of the hits are a subsequence of `keys`.
 bool hits_match(std::string_view keys, std::string_view reply) {
   while (reply.starts_with("VALUE ")) {
     std::string_view line = line_at_front(reply);
@@ -56,7 +56,7 @@ std::string from_base64(std::string_view text) {
   return decoded;
 }
 
-/// A key that was sent as it is comes back in base64 if the item was stored so.
+/// A plain key comes back in base64 if the item was stored with a base64 key.
 bool is_same_key(std::string_view shown, std::string_view key) {
   return shown == key || from_base64(shown) == key;
 }

@@ -1,8 +1,8 @@
-// Compares a memcached reply with the request that it is taken to answer: its kind, and its key or
-// opaque where it has one. Called by proxy/relay for every reply.
+// Checks that a memcached reply fits its request: the kind, and the key or opaque if the reply has
+// one. The relay runs this check on every reply.
 //
 // `request` is one request as quorate sent it, or at least its command line or header and key.
-// `reply` is a reply that a scanner has accepted, or the first piece of a large one.
+// `reply` is a reply that a scanner has accepted, or the first piece of a large reply.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@ namespace quorate::wire {
 /// An error matches every request.
 bool text_reply_matches(std::string_view request, std::string_view reply);
 
-/// The same, but faster for get and set. REQUIRES: `reply` holds at most one value.
+/// A faster text_reply_matches() for get and set. REQUIRES: `reply` holds at most one value.
 [[gnu::always_inline]] inline bool plain_text_reply_matches(std::string_view request,
                                                             std::string_view reply) {
   // memcmp of a constant size is a load and a comparison; starts_with() may stay a call.
@@ -37,12 +37,12 @@ bool text_reply_matches(std::string_view request, std::string_view reply);
 /// Returns false if the opcode, the opaque or the key of `reply` differs from that of `request`.
 bool binary_reply_matches(std::string_view request, std::string_view reply);
 
-/// Removes the flag that begins with `letter` from the first line of a meta reply, by moving the
-/// bytes before it. Returns how many bytes later the reply begins now; 0 if it has no such flag.
+/// Returns the reply's new start offset, or 0 if no flag begins with `letter`. Removes that flag
+/// from the first line of a meta reply by moving the preceding bytes forward.
 size_t remove_meta_flag(char* reply, size_t size, char letter);
 
-/// Returns false for a topic of `stats` that memcached 1.6 does not have, and for those whose reply
-/// shows keys as they are, line ends included. `topic` is all that follows the word "stats".
+/// Returns false if memcached 1.6 does not have this `stats` topic, or if the reply would show raw
+/// keys, which may contain line ends. `topic` is the text after the word "stats".
 bool is_plain_stats_topic(std::string_view topic);
 
 }  // namespace quorate::wire

@@ -1,4 +1,4 @@
-// The meta half of the text codec: flags, base64 keys, and which of it goes on to a backend.
+// The meta half of the text codec: flags, base64 keys, and the canonical form for a backend.
 #include <array>
 #include <span>
 
@@ -11,12 +11,12 @@ namespace {
 
 constexpr std::string_view kInvalidFlag = "CLIENT_ERROR invalid flag";
 constexpr std::string_view kBadToken = "CLIENT_ERROR bad token in command line format";
-// memcached sends the key in base64 only if "ms" made the item; else as it is, line feed and all,
-// and whoever reads the connection would take the rest for the next reply.
+// memcached returns a key in base64 only if "ms" created the item. Otherwise it returns the raw
+// key, and the bytes after a line feed would look like the next reply.
 constexpr std::string_view kUnprintableKey =
     "CLIENT_ERROR a key that holds a line feed cannot be returned";
 
-/// Words of a meta line, the verb included, before the server counts too many.
+/// The most words that the server accepts in a meta line, the verb included.
 constexpr size_t kMostWords = limits::kMemcachedMetaFlags - 1;
 
 // --- base64 ---
@@ -37,7 +37,7 @@ constexpr std::array<uint8_t, 256> make_digit_values() {
 
 constexpr std::array<uint8_t, 256> kDigitValues = make_digit_values();
 
-/// Is `text` what append_base64() would write for `bytes`?
+/// Returns true if `text` equals the output of append_base64() for `bytes`.
 bool is_canonical_base64(std::string_view text, std::string_view bytes) {
   if (text.size() != (bytes.size() + 2) / 3 * 4) return false;
   const size_t padding = text.size() / 4 * 3 - bytes.size();
@@ -46,7 +46,7 @@ bool is_canonical_base64(std::string_view text, std::string_view bytes) {
     if (pads != (text[i] == '=')) return false;
     if (!pads && kDigitValues[static_cast<unsigned char>(text[i])] == kNoDigit) return false;
   }
-  // The bits of the last digit that belong to no byte.
+  // The unused bits of the last digit must be zero.
   if (padding == 0) return true;
   const uint8_t last = kDigitValues[static_cast<unsigned char>(text[text.size() - padding - 1])];
   return (last & (padding == 1 ? 3 : 15)) == 0;
@@ -56,9 +56,9 @@ bool is_canonical_base64(std::string_view text, std::string_view bytes) {
 
 enum class FlagKind : uint8_t {
   kInvalid,
-  kForeign,  ///< a letter that 1.6.18 does not know and a later server may: its own to refuse
+  kForeign,  ///< unknown to 1.6.18, but forwarded, because a newer server may know the letter
   kBare,     ///< only the letter counts
-  kText,     ///< the letter and whatever follows
+  kText,     ///< the letter, followed by any text
   kSigned,
   kUnsigned32,
   kUnsigned64,
@@ -109,7 +109,7 @@ constexpr std::array<FlagKind, 256> kFlagKinds = make_flag_kinds();
 inline FlagKind flag_kind(char letter) { return kFlagKinds[static_cast<unsigned char>(letter)]; }
 
 struct Flags {
-  std::string_view error;  // the server's text; empty: in order
+  std::string_view error;  // the server's error text; empty if the flags are valid
   std::array<uint64_t, 2> seen{};
   bool foreign = false;
   char mode = 0;
@@ -128,7 +128,7 @@ std::string_view decode_key(TextRequest& request) {
   return size == 0 ? "CLIENT_ERROR error decoding key" : std::string_view{};
 }
 
-/// Reads what follows the letter. Gives the error the server has for it.
+/// Returns the server's error, or "". Reads the token after the flag's letter.
 std::string_view read_flag(std::string_view flag, FlagKind kind, TextRequest& request) {
   const std::string_view token = flag.substr(1);
   switch (kind) {
@@ -159,8 +159,8 @@ std::string_view read_flag(std::string_view flag, FlagKind kind, TextRequest& re
   }
 }
 
-/// Goes through the flags as the server does: a repeated or unknown one ends it, of the other
-/// errors the last one is told.
+/// Reads the flags as the server does. A repeated or unknown flag stops the reading. Among other
+/// errors, the last error wins.
 Flags read_flags(size_t first, TextRequest& request) {
   Flags flags;
   for (const std::string_view flag : std::span(request.words).subspan(first)) {
@@ -181,7 +181,7 @@ Flags read_flags(size_t first, TextRequest& request) {
     }
     flags.foreign |= kind == FlagKind::kForeign;
     const std::string_view error = read_flag(flag, kind, request);
-    // An F that is no number is an error without a text of its own.
+    // A non-numeric F is an error, but has no error text of its own.
     if (!error.empty() && (letter != 'F' || flags.error.empty())) flags.error = error;
     if (kind == FlagKind::kMode && error.empty()) flags.mode = flag[1];
   }
@@ -191,7 +191,7 @@ Flags read_flags(size_t first, TextRequest& request) {
   return flags;
 }
 
-/// What is wrong with flags that are in order one by one; the server looks at it last.
+/// Returns the error for a bad combination of valid flags, or "". The server checks this last.
 std::string_view check_together(const TextRequest& request, const Flags& flags) {
   const auto is_none_of = [&flags](std::string_view modes) {
     return flags.mode != 0 && modes.find(flags.mode) == std::string_view::npos;
@@ -208,14 +208,14 @@ std::string_view check_together(const TextRequest& request, const Flags& flags) 
   return {};
 }
 
-/// Reads and checks all flags. Gives the server's error; empty: none.
+/// Returns the server's error, or "". Reads and checks all flags.
 std::string_view check_flags(size_t first, Flags& flags, TextRequest& request) {
   flags = read_flags(first, request);
   std::string_view error = flags.error;
   const bool one_text =
       request.verb == TextVerb::kMetaDelete || request.verb == TextVerb::kMetaArithmetic;
   const std::string_view rest = error.empty() ? check_together(request, flags) : std::string_view{};
-  // A flag that is foreign to 1.6.18 is an error to it, and comes before these.
+  // memcached 1.6.18 would report a foreign flag before the other errors.
   if (flags.foreign && !(error.empty() && rest.empty())) error = kInvalidFlag;
   if (!error.empty() && one_text) return "CLIENT_ERROR invalid or duplicate flag";
   return error.empty() ? rest : error;
@@ -223,7 +223,7 @@ std::string_view check_flags(size_t first, Flags& flags, TextRequest& request) {
 
 bool has_line_feed(std::string_view key) { return key.find('\n') != std::string_view::npos; }
 
-/// A data block behind a refused line that the server itself would not drop.
+/// Refuses an ms line whose data block the server would not drop.
 MemcachedStatus refuse_meta_set(const LineReader& line, std::string_view answer,
                                 TextRequest& request) {
   bool plain = true;
@@ -310,7 +310,7 @@ MemcachedStatus frame_meta_set(const char* begin, const char* end, const Memcach
   Flags flags;
   const std::string_view error = check_flags(2, flags, request);
   if (!error.empty()) {
-    // A key that holds a space moves the words by one: the length stands where a flag should.
+    // A space in the key shifts the words, so that the length appears among the flags.
     for (size_t i = 2; i < words.size(); ++i) {
       const unsigned digit = static_cast<unsigned>(words[i][0] - '0');
       if (digit <= 9) return close_with(request, error);

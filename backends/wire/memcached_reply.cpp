@@ -10,16 +10,16 @@ namespace quorate::wire {
 
 namespace {
 
-/// Moves `p` behind the word at `p` and the one space that follows. False: nothing follows.
+/// Returns false if nothing follows the word at `p`. Moves `p` past the word and one space.
 bool skip_word(const char*& p, const char* end) {
   while (p < end && *p != ' ')
-    p = find_blank(p, p + 1, end);  // (control characters are the word's)
+    p = find_blank(p, p + 1, end);  // control characters belong to the word
   if (p == end) return false;
   ++p;
   return true;
 }
 
-/// A length at `p`, then the line's end or a space. Negative: none.
+/// Returns the length at `p`, or -1 if it is invalid. A space or the line end must follow.
 int64_t read_length(const char* p, const char* end) {
   const char* digits = p;
   uint64_t value = 0;
@@ -28,7 +28,7 @@ int64_t read_length(const char* p, const char* end) {
   return *digits == '0' && p - digits > 1 ? -1 : static_cast<int64_t>(value);
 }
 
-/// The length in "VALUE <key> <flags> <bytes>[ <cas>]". Negative: it is no such line.
+/// Returns the length in "VALUE <key> <flags> <bytes>[ <cas>]", or -1 for a malformed line.
 int64_t read_value_line(std::string_view line, std::string_view& key) {
   const char* p = line.data() + 6;  // "VALUE "
   const char* end = line.data() + line.size();
@@ -41,7 +41,7 @@ int64_t read_value_line(std::string_view line, std::string_view& key) {
 
 constexpr char kDumpLine[] = "key=";
 
-/// Two letters and no more, the way meta replies begin.
+/// Classifies a meta reply by its two-letter code.
 TextReplyKind classify_meta(char first, char second) {
   switch (first << 8 | second) {
     case 'V' << 8 | 'A': return TextReplyKind::kMetaValue;
@@ -58,7 +58,7 @@ TextReplyKind classify_meta(char first, char second) {
   }
 }
 
-/// All that a server says begins with a word in capitals or a number.
+/// Every reply begins with a capital letter or a digit.
 bool begins_as_reply(std::string_view line) {
   return (line[0] >= 'A' && line[0] <= 'Z') || (line[0] >= '0' && line[0] <= '9');
 }
@@ -68,8 +68,8 @@ bool begins(std::string_view line, const char (&beginning)[kSize]) {
   return line.size() >= kSize - 1 && are(line.data(), beginning);
 }
 
-/// "VALUE <key> <flags> <bytes>[ <cas>]", all of it here and nothing odd: read without looking for
-/// the line's end first. False: look closer.
+/// Returns false unless the input is a complete and plain "VALUE <key> <flags> <bytes>[ <cas>]".
+/// This fast path does not search for the line end first.
 [[gnu::always_inline]] inline bool read_plain_value_line(const char*& p, const char* end,
                                                          int64_t& data_size) {
   if (end - p < 8 || !are(p, "VALUE ")) return false;
@@ -144,7 +144,7 @@ TextReplyScanner::Step TextReplyScanner::read_line(std::string_view line) {
   if (first_) kind_ = kind;
   if (kind == TextReplyKind::kEnd || kind == TextReplyKind::kError) return Step::kDone;
   if (kind_ == TextReplyKind::kKeyDump && kind == TextReplyKind::kMetaMiss) return Step::kDone;
-  if (kind != kind_) return Step::kBroken;  // in a list only more of the same may follow
+  if (kind != kind_) return Step::kBroken;  // all lines of a list have one kind
   line.remove_suffix(1);
   std::string_view key;
   switch (kind) {
@@ -198,7 +198,7 @@ TextReplyScanner::Progress TextReplyScanner::feed(const char* begin, const char*
       return progress;
     }
     const char* newline = static_cast<const char*>(found);
-    const bool is_short = newline < p + 2;  // (no reply has an empty line)
+    const bool is_short = newline < p + 2;  // no reply has an empty line
     if (is_short || (newline[-1] != '\r' && !begins({p, newline}, kDumpLine))) {
       progress.broken = true;
       return progress;

@@ -1,13 +1,11 @@
-// memcached's text and meta protocols, the server's side: where does a reply end, and what does it
-// say?
+// Frames and classifies the replies of memcached's text and meta protocols.
 //
-// Replies pass through as they are, so framing is most of it: a reply is one line, a line and its
-// data (VA), or a list of lines up to END (VALUE with data; STAT, ITEM, PREFIX, key=…). Which of
-// them shows in the first line, so nobody needs to remember the request. The scanner goes on where
-// it stopped, however bytes are cut, and allocates nothing.
+// Replies are forwarded unchanged. A reply is one line, a line with data (VA), or a list of lines
+// up to END (VALUE with data; STAT, ITEM, PREFIX, key=…). The first line shows the kind, so the
+// scanner does not need the request. The scanner accepts input in any pieces, allocates nothing,
+// and checks lengths and CR LF strictly.
 //
-// Strict where bytes would be lost otherwise (lengths, CR LF). Called by backends/link for every
-// reply, by proxy/relay to join the replies of a split retrieval, and by the fuzzers.
+// The callers are backends/link for every reply, the relay for split retrievals, and the fuzzers.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +24,7 @@ enum class TextReplyKind : uint8_t {
   kDump,       ///< key=… of lru_crawler metadump, lines that end with LF alone; END
   kKeyDump,    ///< mg … of lru_crawler mgdump, which later servers know; EN
   kMetaValue,  ///< VA
-  kMetaDone,   ///< HD (and OK, as older servers say)
+  kMetaDone,   ///< HD, or OK from older servers
   kMetaMiss,   ///< EN
   kMetaNotStored,
   kMetaExists,
@@ -37,8 +35,8 @@ enum class TextReplyKind : uint8_t {
   kOther,  ///< STORED, NOT_FOUND, TOUCHED, a number, VERSION …
 };
 
-/// Returns the size of the reply at `begin` if it is here whole and is STORED, END or a single hit:
-/// by far the most common. Returns 0 for any other, which a TextReplyScanner looks at.
+/// Returns the size of a complete STORED, END or single hit at `begin`, the most common replies.
+/// Returns 0 for any other input, which needs a TextReplyScanner.
 size_t whole_plain_text_reply(const char* begin, const char* end);
 
 class TextReplyScanner {
@@ -46,26 +44,26 @@ class TextReplyScanner {
   struct Progress {
     size_t consumed = 0;  ///< whole lines and (parts of) data; an unfinished line stays
     bool done = false;    ///< the reply ends at `consumed`
-    bool broken = false;  ///< this is not memcached's protocol: the connection is lost
+    bool broken = false;  ///< the bytes violate the protocol: close the connection
   };
 
-  /// Goes on in the current reply; after `done`, reset() before the next.
+  /// Continues the current reply. Call reset() after `done`.
   Progress feed(const char* begin, const char* end);
 
   void reset() { *this = TextReplyScanner{}; }
 
-  /// Bytes that the current data block still needs, CR LF included. 0 between lines.
+  /// Returns the bytes that the current data block still needs, with CR LF; 0 between lines.
   int64_t data_left() const { return data_left_; }
-  /// Of the reply's first line. REQUIRES: feed() consumed something since reset().
+  /// Returns the kind of the first line. REQUIRES: feed() has consumed bytes since reset().
   TextReplyKind kind() const { return kind_; }
 
  private:
   enum class Step : uint8_t { kGoOn, kDone, kBroken };
   /// `line` ends with its CR.
   Step read_line(std::string_view line);
-  /// Negative: the length was none.
+  /// A negative `size` stands for an invalid length.
   Step expect_data(int64_t size);
-  /// Takes data from [p, end). False: its end is not where the length says.
+  /// Returns false if the data block does not end at its stated length. Advances `p`.
   bool read_data(const char*& p, const char* end);
 
   TextReplyKind kind_ = TextReplyKind::kOther;
@@ -73,16 +71,16 @@ class TextReplyScanner {
   int64_t data_left_ = 0;
 };
 
-/// What a reply's first line says. `line` may go on behind its line end.
+/// Returns the kind of a reply, by its first line. `line` may continue after the line end.
 TextReplyKind classify_text_reply(std::string_view line);
 
-/// True if the client is not to see this reply, because it asked for quiet: `noreply` hides
-/// everything, `q` what was hoped for (EN of mg, HD of the others and VA of ma).
+/// Returns true if the client has asked not to get this reply. `noreply` hides every reply. The
+/// flag `q` hides EN of mg, HD of the other meta commands, and VA of ma.
 ///
-/// memcached shows the HD or VA of a quiet `ma` that created its number; the reply does not tell,
-/// so here it stays hidden.
+/// memcached does send the HD or VA of a quiet `ma` that created its item. The reply does not show
+/// this case, so the proxy hides it.
 bool hides_reply(const TextRequest& request, TextReplyKind kind);
-/// The same for a request that asked for quiet and not for `noreply`.
+/// Returns hides_reply() for a request with `q` and without `noreply`.
 bool hides_quiet_reply(TextVerb verb, TextReplyKind kind);
 
 /// One hit in a retrieval's reply.
@@ -94,10 +92,10 @@ struct ValueBlock {
 /// Walks the hits of a complete kValues or kEnd reply, in their order.
 class ValueCursor {
  public:
-  /// REQUIRES: `reply` is what a TextReplyScanner took for one whole reply.
+  /// REQUIRES: a TextReplyScanner has accepted `reply` as one whole reply.
   explicit ValueCursor(std::string_view reply) : rest_(reply) {}
 
-  /// False: no further hit. What is left is then the reply's end ("END", or an error).
+  /// Returns false after the last hit. rest() is then the end of the reply: "END" or an error.
   bool next(ValueBlock& block);
   std::string_view rest() const { return rest_; }
 
@@ -105,22 +103,23 @@ class ValueCursor {
   std::string_view rest_;
 };
 
-/// A piece of the list that several servers make together, one after the other.
+/// A piece of a key list, which is concatenated from the lists of several servers.
 struct DumpPiece {
-  std::string_view shown;    ///< what of it belongs to the list
-  std::string_view refusal;  ///< what the server says in place of its part, or of the rest of it
+  std::string_view shown;    ///< the bytes that belong to the list
+  std::string_view refusal;  ///< the server's error in place of its list, or of the rest
   bool ends = false;         ///< the list ends here
 };
 
-/// REQUIRES: `piece` are whole lines of what a TextReplyScanner took for one reply, and the last of
-/// them ends that if `is_last`. `is_last_server`: no other server comes behind this one.
+/// Splits a piece of one server's list. `is_last` marks the last piece of the reply, and
+/// `is_last_server` the last server. REQUIRES: `piece` consists of whole lines that a
+/// TextReplyScanner has accepted.
 DumpPiece cut_dump(std::string_view piece, bool is_last, bool is_last_server);
 
-/// The backend could not be asked: the command was certainly not executed. With CR LF.
+/// Appends the error line for a command that was not sent, and so certainly not executed.
 void append_text_unavailable(std::string_view address, std::string& out);
-/// The backend was asked and did not answer: a write may have been executed. With CR LF.
+/// Appends the error line for a command that was sent but got no reply: the outcome is unknown.
 void append_text_indeterminate(std::string_view address, std::string& out);
-/// Other backends have executed the command, this one certainly has not. With CR LF.
+/// Appends the error line for a command that other backends executed, but this backend did not.
 void append_text_in_part(std::string_view address, std::string& out);
 
 }  // namespace quorate::wire

@@ -1,4 +1,4 @@
-// What framing says about the bytes of a memcached client, text and binary alike.
+// The result and the limits of framing a memcached request, text or binary.
 #pragma once
 
 #include <cstdint>
@@ -10,12 +10,12 @@ namespace quorate::wire {
 enum class MemcachedStatus : uint8_t {
   kComplete,    ///< one request, data block included: `size` bytes
   kIncomplete,  ///< more bytes are needed; nothing is consumed
-  kLarge,  ///< the frame does not fit kReadBytes: `size` bytes of it are parsed, the rest streams
-  kAnswered,  ///< never reaches a backend: `answer` is the reply; see `swallows` and `closes`
+  kLarge,       ///< the frame exceeds kReadBytes: `size` bytes are parsed, the rest streams
+  kAnswered,    ///< never reaches a backend: `answer` is the reply; see `swallows` and `closes`
 };
 
 struct MemcachedLimits {
-  /// Bytes of one value. A larger one is refused as the server itself refuses it, its data dropped.
+  /// The largest value, in bytes. A larger value is dropped, and refused with the server's error.
   int64_t value = 1024 * static_cast<int64_t>(limits::kMiB);
 };
 

@@ -12,7 +12,7 @@ namespace quorate::wire {
 namespace {
 
 constexpr std::string_view kBadExptime = "CLIENT_ERROR invalid exptime argument";
-// memcached closes without a word; a client is told why.
+// memcached closes without a reply. The proxy sends the reason first.
 constexpr std::string_view kLineTooLong = "CLIENT_ERROR line too long";
 
 struct Name {
@@ -49,7 +49,7 @@ constexpr std::array kNames = {
     Name{TextVerb::kMetaArithmetic, "ma"},
     Name{TextVerb::kMetaNoop, "mn"},
     Name{TextVerb::kMetaDebug, "me"},
-    Name{TextVerb::kGet, "bget"},  // the server still knows it, as another word for "get"
+    Name{TextVerb::kGet, "bget"},  // an old alias of "get"
 };
 
 constexpr std::array<std::string_view, 5> kAdminNames = {"slabs", "lru", "cache_memlimit",
@@ -131,14 +131,14 @@ MemcachedStatus line_too_long(TextRequest& request) {
 
 // --- retrievals ---
 
-/// What the server says to a retrieval without a key: "gat 0" is an empty question.
+/// Returns the server's reply to a retrieval without a key. "gat 0" is valid and finds nothing.
 std::string_view answer_without_keys(TextVerb verb) {
   return verb == TextVerb::kGat || verb == TextVerb::kGats ? "END" : "ERROR";
 }
 
 bool takes_exptime(TextVerb verb) { return verb == TextVerb::kGat || verb == TextVerb::kGats; }
 
-/// The unfinished word at `from` can only be a key that is too long (a CR may still be the line's).
+/// Returns true if the unfinished word at `from` is too long for a key, even if it ends with CR.
 bool is_hopeless(const char* from, const char* end) {
   return static_cast<size_t>(end - from) > limits::kMemcachedKeyBytes + 1;
 }
@@ -147,7 +147,7 @@ MemcachedStatus frame_unfinished_retrieval(const char* begin, const char* end,
                                            const LineReader& line, TextRequest& request) {
   if (static_cast<size_t>(end - begin) < limits::kReadBytes) return MemcachedStatus::kIncomplete;
   const char* rest = line.word_begin();
-  if (is_hopeless(rest, end) && *rest != '\0') {  // (a NUL ends the line: its newline is to come)
+  if (is_hopeless(rest, end) && *rest != '\0') {  // after a NUL, wait for the newline
     if (request.answer.empty()) request.answer = kBadFormat;
     rest = end;
   }
@@ -156,7 +156,7 @@ MemcachedStatus frame_unfinished_retrieval(const char* begin, const char* end,
   return MemcachedStatus::kLarge;
 }
 
-/// Takes the first word behind "gat", and the one behind that.
+/// Parses the first word after "gat" as the expiry, and reads the next word.
 Word read_retrieval_exptime(std::string_view& word, LineReader& line, bool& plain,
                             TextRequest& request) {
   int64_t exptime = 0;
@@ -194,7 +194,7 @@ MemcachedStatus frame_retrieval(const char* begin, const char* end, LineReader& 
   if (request.keys.empty() && request.answer.empty()) request.answer = "ERROR";
   if (!request.answer.empty()) [[unlikely]]
     return MemcachedStatus::kAnswered;
-  // (a server that reads less of a longer "gat" at once hangs up on it)
+  // A server closes the connection if a longer "gat" line arrives in pieces.
   const bool short_enough =
       !takes_exptime(request.verb) || request.size <= limits::kMemcachedLineBytes;
   request.as_is = plain && line.plain() && short_enough;
@@ -203,17 +203,17 @@ MemcachedStatus frame_retrieval(const char* begin, const char* end, LineReader& 
 
 // --- storage ---
 
-/// Something that strtol would take for a number.
+/// Returns true if strtol would accept the word.
 bool looks_numeric(std::string_view word) {
   int64_t value = 0;
   bool plain = true;
   return read_signed(word, value, plain);
 }
 
-/// A storage line with too few or too many words. Its data block, if there is one, must not run as
-/// commands: the server says ERROR and lets it.
+/// Refuses a storage line with too few or too many words. The server would reply ERROR and run the
+/// data block as commands, which must not happen here.
 MemcachedStatus refuse_word_count(const LineReader& line, size_t needed, TextRequest& request) {
-  // An empty key, or one that holds spaces or NUL, moves the words: which one is the length?
+  // An empty key, or a key with a space or NUL, shifts the words. The length is then unknown.
   const bool shifted = line.has_gap() || line.has_nul() || request.words.size() > needed;
   if (shifted) return close_with(request, "ERROR");
   if (request.words.size() < 4) return answer_with(request, "ERROR");  // no length: no data
@@ -240,9 +240,8 @@ MemcachedStatus frame_storage(const char* begin, const char* end, const Memcache
   valid &= read_signed(words[2], exptime, plain);
   const bool has_size = read_value_size(words[3], request, plain);
   if (request.verb == TextVerb::kCas) valid &= read_unsigned(words[4], request.number, plain);
-  // A key that holds a space moves the words by one: the server would take the length for its
-  // ignored last word, and another word for the length. An empty key moves them the other way, and
-  // then something is wrong with them.
+  // A space in the key shifts the words: the server would ignore the real length, and use another
+  // word as the length. An empty key shifts the words the other way, which makes them invalid.
   const bool shifted = (has_option && !request.noreply && looks_numeric(words.back())) ||
                        (!valid && (line.has_gap() || line.has_nul()));
   if (!has_size || shifted) [[unlikely]]
@@ -281,7 +280,7 @@ MemcachedStatus frame_delete(TextRequest& request) {
   return MemcachedStatus::kComplete;
 }
 
-/// incr, decr, touch: a key and a number.
+/// Frames incr, decr and touch, which take a key and a number.
 MemcachedStatus frame_key_and_number(TextRequest& request) {
   const std::vector<std::string_view>& words = request.words;
   if (words.size() != 2 && words.size() != 3) return answer_with(request, "ERROR");
@@ -340,14 +339,13 @@ MemcachedStatus frame_verbosity(TextRequest& request) {
 MemcachedStatus frame_stats(TextRequest& request) {
   if (request.words.empty()) return MemcachedStatus::kComplete;
   const std::string_view topic = request.words[0];
-  // These two list one STAT without an END: whoever waits for it on a shared connection waits for
-  // ever.
+  // The reply to these two topics has no END, and would stall a shared connection forever.
   if (topic == "sizes_enable" || topic == "sizes_disable") return answer_with(request, "ERROR");
   if (topic == "cachedump") request.verb = TextVerb::kRawDump;
   return MemcachedStatus::kComplete;
 }
 
-/// The server knows no `noreply` here: whatever has another number of words is an error to it.
+/// The server does not accept `noreply` here: any extra word is an error.
 MemcachedStatus frame_crawler(TextRequest& request) {
   const std::vector<std::string_view>& words = request.words;
   const std::string_view what = words.empty() ? std::string_view() : words[0];
@@ -364,7 +362,7 @@ MemcachedStatus frame_crawler(TextRequest& request) {
 MemcachedStatus frame_admin(std::string_view verb, TextRequest& request) {
   const bool listens =
       verb != "slabs" || (!request.words.empty() && request.words[0] == "automove");
-  // The last one counts, and what is passed on must not end with another.
+  // Every trailing "noreply" is removed, so that the forwarded line gets a reply.
   while (listens && !request.words.empty() && request.words.back() == "noreply") {
     request.noreply = true;
     request.words.pop_back();
@@ -401,13 +399,13 @@ MemcachedStatus frame_line(const char* begin, const char* end, const MemcachedLi
     case TextVerb::kAdmin: return frame_admin(verb, request);
     case TextVerb::kUnknown: {
       const std::string_view last = request.words.empty() ? verb : request.words.back();
-      // The server hangs up on a browser, unless the first letter already told it what to expect.
+      // The server closes on an HTTP request, unless the first letter selects a group of commands.
       const bool known_letter = std::string_view("acdgist").find(verb[0]) != verb.npos ||
                                 (verb[0] == 'm' && verb.size() == 2);
       if (last.starts_with("HTTP/") && !known_letter) return close_with(request, {});
       return answer_with(request, "ERROR");
     }
-    default:  // version, quit, shutdown, mn: whatever follows
+    default:  // version, quit, shutdown, mn: further words are ignored
       request.as_is &= request.words.empty();
       return MemcachedStatus::kComplete;
   }
@@ -427,7 +425,7 @@ MemcachedStatus frame_value(const char* begin, const char* end, const MemcachedL
   const char* tail = begin + request.line_size + value_size;
   const int64_t at_tail = end - tail;  // negative: the value itself is not here yet
   if ((at_tail > 0 && tail[0] != '\r') || (at_tail > 1 && tail[1] != '\n')) [[unlikely]] {
-    // The server would look for a command behind these two bytes.
+    // The server would read the input after these two bytes as a command.
     return close_with(request, loud(request, "CLIENT_ERROR bad data chunk"));
   }
   if (at_tail < 2) return MemcachedStatus::kIncomplete;
@@ -437,14 +435,14 @@ MemcachedStatus frame_value(const char* begin, const char* end, const MemcachedL
 
 namespace {
 
-/// "get <key>" in its plain form, what most traffic is. False: look closer.
+/// Returns false unless the input is a plain "get <key>", the most common request.
 inline bool frame_plain_get(const char* begin, const char* end, TextRequest& request) {
   if (end - begin < 8 || !are(begin, "get ")) return false;
   const char* key = begin + 4;
   const char* stop = find_blank(begin, key, end);
   const size_t size = static_cast<size_t>(stop - key);
   if (end - stop < 2 || stop[0] != '\r' || stop[1] != '\n') return false;
-  if (size - 1 >= limits::kMemcachedKeyBytes) return false;  // (none at all, too)
+  if (size - 1 >= limits::kMemcachedKeyBytes) return false;  // also rejects an empty key
   request.verb = TextVerb::kGet;
   request.as_is = true;
   request.keys.emplace_back(key, size);
@@ -452,7 +450,7 @@ inline bool frame_plain_get(const char* begin, const char* end, TextRequest& req
   return true;
 }
 
-/// "set <key> <flags> <exptime> <bytes>" in its plain form. False: look closer.
+/// Returns false unless the line is a plain "set <key> <flags> <exptime> <bytes>".
 inline bool frame_plain_set_line(const char* begin, const char* end, TextRequest& request) {
   if (end - begin < 8 || !are(begin, "set ")) return false;
   const char* key = begin + 4;
@@ -487,7 +485,7 @@ MemcachedStatus frame_text_request(const char* begin, const char* end,
   LineReader line(begin, end);
   std::string_view verb;
   Word kind = line.next(verb);
-  bool is_cut = false;  // words beyond the last that counts are not passed on
+  bool is_cut = false;  // words beyond the server's limit are not forwarded
   if (kind == Word::kWord) [[likely]] {
     request.verb = verb_named(verb);
     if (is_retrieval(request.verb)) {
@@ -528,7 +526,7 @@ std::string_view admin_refusal(const TextRequest& request) {
   return "ERROR";
 }
 
-// --- what a backend gets ---
+// --- requests for a backend ---
 
 void append_retrieval(const TextRequest& request, std::string& out) {
   out += name_of(request.verb);
@@ -578,7 +576,7 @@ void append_classic(const TextRequest& request, std::string& out) {
     case TextVerb::kCrawler: append_words(out, request.words); break;
     case TextVerb::kDump: append_words(out += name_of(TextVerb::kCrawler), request.words); break;
     case TextVerb::kRawDump: append_words(out += name_of(TextVerb::kStats), request.words); break;
-    default: break;  // version, quit, shutdown: nothing else counts
+    default: break;  // version, quit, shutdown: only the verb is sent
   }
 }
 
@@ -600,7 +598,7 @@ void append_canonical(const TextRequest& request, std::string& out) {
   out += "\r\n";
 }
 
-// --- what is too large to be held ---
+// --- requests that are too large to be buffered ---
 
 TextDataScanner::Progress TextDataScanner::feed(const char* begin, const char* end) {
   Progress progress;
@@ -658,7 +656,7 @@ TextKeyScanner::Progress TextKeyScanner::feed(const char* begin, const char* end
         break;
       case Word::kLineEnd: return skip_to_line_end(begin, line.line_end() - 1, end);
       case Word::kIncomplete: {
-        const bool ends = p < end && *p == '\0';  // the line is over, its newline is to come
+        const bool ends = p < end && *p == '\0';  // a NUL ends the words; the newline follows later
         if (!ends && !is_hopeless(p, end)) {
           return Progress{.consumed = static_cast<size_t>(p - begin), .done = false, .answer = {}};
         }

@@ -1,14 +1,14 @@
-// memcached's text and meta protocols, the client's side: bytes -> requests, framed in place.
+// Frames the requests of memcached's text and meta protocols, in place.
 //
-// Reads a line as memcached 1.6.18 does, quirks and texts included, and itself answers whatever the
-// server would refuse: only well-formed requests reach a backend, each one draws exactly one reply,
-// and `noreply` and `q` stay here. Where memcached would go on to execute the data block of a
-// refused storage command, the block is dropped instead (or the connection closed, when nobody can
-// tell where the block ends).
+// The codec reads a line as memcached 1.6.18 does, quirks included, and refuses a bad request with
+// the server's error text. So only well-formed requests reach a backend. `noreply` and `q` are not
+// forwarded, so each request gets exactly one reply. memcached would execute the data block of some
+// refused storage commands. The codec drops the block instead, or closes the connection if the
+// block's end is unknown.
 //
-// Invariants: a request's views point into the caller's bytes or into the request; nothing is
-// allocated once the request is warm; the outcome does not depend on how the bytes were cut.
-// Knows no socket and no reply. Called by proxy/session and the fuzzers.
+// Invariants: a request's views point into the caller's bytes or into the request; a reused request
+// allocates nothing; the result does not depend on how the input is split. The codec does no I/O.
+// Its callers are proxy/memcached and the fuzzers.
 #pragma once
 
 #include <array>
@@ -45,7 +45,7 @@ enum class TextVerb : uint8_t {
   kShutdown,
   kCrawler,  ///< lru_crawler enable disable sleep tocrawl crawl: answered with one line
   kDump,     ///< lru_crawler metadump mgdump: answered with a list of all items
-  kRawDump,  ///< stats cachedump: a list of keys as they are
+  kRawDump,  ///< stats cachedump: a list of unescaped keys
   kWatch,
   kAdmin,  ///< slabs lru cache_memlimit extstore refresh_certs: answered with one line
   kMetaGet,
@@ -65,33 +65,33 @@ constexpr bool is_meta(TextVerb verb) {
   return verb >= TextVerb::kMetaGet && verb <= TextVerb::kMetaDebug;
 }
 
-/// What frame_text_request() found. Owned by the caller and used again for every request.
+/// The result of frame_text_request(). The caller reuses the object for every request.
 struct TextRequest {
   TextVerb verb = TextVerb::kUnknown;
-  bool as_is =
-      false;  ///< the frame's bytes may go to a backend as they are; else append_canonical()
+  bool as_is = false;    ///< the frame may be forwarded unchanged; else use append_canonical()
   bool noreply = false;  ///< the client wants no reply whatever happens
-  bool quiet = false;    ///< meta `q`: no reply when it is the expected one
+  bool quiet = false;    ///< meta `q`: hide the expected reply
   bool key_is_base64 = false;
   bool has_foreign_flag = false;  ///< meta only: a flag that memcached 1.6.18 does not know
   bool has_exptime = false;       ///< flush_all only: `exptime` was given
 
   // kAnswered
   bool swallows = false;  ///< value_size + 2 bytes follow, to be dropped through a TextDataScanner
-  bool echoes = false;  ///< each newline among the dropped bytes is answered "ERROR", as the server
-                        ///< does, which takes them for commands
-  bool closes = false;  ///< framing is lost: close behind the answer
+  /// Each dropped newline gets the reply "ERROR", because the server would read these lines as
+  /// commands.
+  bool echoes = false;
+  bool closes = false;      ///< framing is lost: close after the answer
   std::string_view answer;  ///< without CR LF; empty: none
 
-  /// What places the request: every key of a retrieval, the one key of the others, base64 decoded.
+  /// The keys that route the request, decoded from base64. Only a retrieval has more than one key.
   std::vector<std::string_view> keys;
-  /// Every word behind the verb (at most 22, as the server counts); not filled by retrievals.
+  /// The words after the verb: at most 22, as in the server. Retrievals do not fill this field.
   std::vector<std::string_view> words;
   std::string_view opaque;  ///< meta `O`, without the letter
 
-  size_t size = 0;         ///< kComplete: of the frame; kLarge, kAnswered: of what is parsed
-  size_t line_size = 0;    ///< of the command line with its line end; the data block follows
-  int64_t value_size = 0;  ///< of the data block, without its CR LF; storage commands only
+  size_t size = 0;         ///< bytes of the frame (kComplete), or bytes parsed (kLarge, kAnswered)
+  size_t line_size = 0;    ///< bytes of the command line, with its line end
+  int64_t value_size = 0;  ///< bytes of a storage command's data block, without CR LF
 
   uint32_t flags = 0;
   int32_t exptime = 0;
@@ -104,51 +104,49 @@ struct TextRequest {
 
 /// Frames one request at the start of [begin, end).
 ///
-/// kLarge of a storage command: `size` is the line, the data block is the business of a
-/// TextDataScanner. kLarge of a retrieval: `keys` are the complete ones so far and `size` the bytes
-/// up to the next; the rest is the business of a TextKeyScanner (also when `answer` is set
-/// already).
+/// After kLarge for a storage command, `size` covers the line, and a TextDataScanner must read the
+/// data block. After kLarge for a retrieval, `keys` and `size` cover the complete keys so far, and
+/// a TextKeyScanner must read the rest, even if `answer` is already set.
 MemcachedStatus frame_text_request(const char* begin, const char* end,
                                    const MemcachedLimits& limits, TextRequest& request);
 
 /// Appends the command line that a backend gets: one space between words, plain numbers, CR LF,
-/// neither `noreply` nor `q`. The data block, if any, is the caller's to append, with its CR LF.
+/// neither `noreply` nor `q`. The caller appends the data block and its CR LF.
 void append_canonical(const TextRequest& request, std::string& out);
 
-/// Appends a retrieval's line up to its keys ("gat 30"), for whoever splits it over backends. A
-/// "gat" line must stay within kMemcachedLineBytes: the server closes on a longer one.
+/// Appends the words before the keys of a retrieval ("gat 30"), to build one part of a split
+/// request. A "gat" line must fit into kMemcachedLineBytes, or the server closes the connection.
 void append_retrieval(const TextRequest& request, std::string& out);
 
-/// The answer (without CR LF) to a kShutdown, kWatch, kRawDump or kAdmin command that is not passed
-/// on: what the server says where these are disabled.
+/// Returns the reply (without CR LF) to a refused kShutdown, kWatch, kRawDump or kAdmin command. A
+/// server gives the same reply if the command is disabled.
 std::string_view admin_refusal(const TextRequest& request);
 
-/// Follows a data block, however it is cut. Where its bytes go is the caller's business, who
-/// appends the CR LF of its own once `done`: a backend never sees the end of a block that is
-/// broken.
+/// Scans a data block that arrives in pieces. The caller forwards or drops the data, and appends
+/// its own CR LF after `done`, so that a backend never receives the end of a broken block.
 class TextDataScanner {
  public:
   explicit TextDataScanner(int64_t value_size) : left_(value_size + 2) {}
 
   struct Progress {
     size_t consumed = 0;  ///< bytes of the block
-    size_t value = 0;     ///< those of them (in front) that are data and not the CR LF
+    size_t value = 0;     ///< the leading bytes of `consumed` that are data, not CR LF
     bool done = false;
-    bool broken = false;  ///< no CR LF where the length says: framing is lost
+    bool broken = false;  ///< no CR LF at the stated length: framing is lost
   };
   Progress feed(const char* begin, const char* end);
 
-  /// Bytes still to come, CR LF included.
+  /// Returns the number of missing bytes, CR LF included.
   int64_t left() const { return left_; }
 
  private:
   int64_t left_;
 };
 
-/// Goes on in the line of a retrieval that is too long to be held.
+/// Scans the rest of a retrieval line that is too long to be buffered.
 class TextKeyScanner {
  public:
-  /// Begins behind the `size` bytes of a retrieval that was framed kLarge.
+  /// Starts after the first `size` bytes of a retrieval that was framed as kLarge.
   explicit TextKeyScanner(const TextRequest& request);
 
   struct Progress {
@@ -156,7 +154,7 @@ class TextKeyScanner {
     bool done = false;        ///< the line ends at `consumed`
     std::string_view answer;  ///< with `done`, if not empty: the reply to the whole line
   };
-  /// Appends the keys that became complete; views into [begin, end).
+  /// Appends each completed key to `keys`, as a view into [begin, end).
   Progress feed(const char* begin, const char* end, std::vector<std::string_view>& keys);
 
  private:
@@ -169,8 +167,8 @@ class TextKeyScanner {
 };
 
 void append_base64(std::string_view bytes, std::string& out);
-/// Decodes base64 as the server does: characters that are not base64 are skipped, what follows the
-/// padding is ignored. 0: not base64. REQUIRES: room for text.size() bytes.
+/// Returns the decoded size, or 0 if `text` is not base64. Like the server, skips foreign
+/// characters and ignores text after the padding. REQUIRES: `out` has room for text.size() bytes.
 size_t decode_base64(std::string_view text, char* out);
 
 }  // namespace quorate::wire

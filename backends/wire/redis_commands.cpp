@@ -73,18 +73,18 @@ constexpr uint64_t kFold = 0x2020202020202020u;
 
 constexpr uint64_t byte_at(const char* text, size_t i) { return static_cast<uint8_t>(text[i]); }
 
-// Compilers make one load of each, and they work at compile time.
+// Each function compiles to one load, and also works at compile time.
 constexpr uint64_t load2(const char* text) { return byte_at(text, 0) | byte_at(text, 1) << 8; }
 constexpr uint64_t load4(const char* text) { return load2(text) | load2(text + 2) << 16; }
 constexpr uint64_t load8(const char* text) { return load4(text) | load4(text + 4) << 32; }
 
-/// Two to seven bytes: the first and the last ones, which overlap rather than run past the end.
+/// Loads two to seven bytes as two overlapping halves, without reading past the end.
 constexpr uint64_t load_short(const char* text, size_t size) {
   if (size >= 4) return load4(text) | load4(text + size - 4) << 32;
   return load2(text) | load2(text + size - 2) << 16;
 }
 
-/// All bytes of a name of a size that occurs. The later words are 0 where there is nothing more.
+/// All bytes of a name of up to kLongestName bytes. Unused words are 0.
 struct NameWords {
   uint64_t first = 0;
   uint64_t last = 0;
@@ -98,7 +98,7 @@ constexpr NameWords load_name(std::string_view name) {
   return {load8(text), load8(text + size - 8), size > 16 ? load8(text + 8) : 0};
 }
 
-// Bit 5 folds the case of letters and blurs a few other bytes, which a hash may.
+// Setting bit 5 folds the case of letters. It also merges other bytes, which is harmless in a hash.
 constexpr uint64_t hash_short_name(uint64_t first, size_t size, uint64_t salt, uint64_t multiplier,
                                    int bits) {
   return (((first | kFold) + size + salt) * multiplier) >> (64 - bits);
@@ -109,8 +109,8 @@ constexpr uint64_t hash_long_name(const NameWords& words, size_t size, uint64_t 
   return ((mixed + size + salt) * multiplier) >> (64 - bits);
 }
 
-/// One name to compare with: letters in lower case, and a mask that folds exactly the letters, so
-/// that no other byte can pass for one.
+/// A name in lower case, and a mask that folds only its letters, so that no other byte can match a
+/// letter.
 struct alignas(64) NameEntry {
   NameWords lower;
   NameWords case_mask;
@@ -127,7 +127,7 @@ constexpr NameWords case_mask_of(std::string_view lower) {
   return load_name({mask.data(), lower.size()});
 }
 
-/// Names without collisions: `places` maps a hash to an entry, entry 0 is nobody.
+/// A hash table without collisions. `places` maps a hash to an entry, and entry 0 matches no name.
 template <size_t kCount, int kBits>
 struct NameTable {
   std::array<NameEntry, kCount + 1> entries{};
@@ -152,7 +152,7 @@ constexpr NameTable<kCount, kBits> make_name_table(size_t first_command, uint64_
         table.places[name.size() < 8
                          ? hash_short_name(words.first, name.size(), salt, multiplier, kBits)
                          : hash_long_name(words, name.size(), salt, multiplier, kBits)];
-    ASSERT(place == 0);  // not a constant expression, so the build fails, if two names collide
+    ASSERT(place == 0);  // the build fails here if two names collide
     place = static_cast<uint8_t>(i + 1);
   }
   return table;
@@ -180,7 +180,7 @@ constexpr bool differ(uint64_t word, uint64_t lower, uint64_t case_mask) {
   return (word | case_mask) != lower;
 }
 
-/// The command at the name's place in the table, if it has this name. Its container may be another.
+/// Returns the command called `name`, or nullptr. The caller must check the command's container.
 template <size_t kCount, int kBits>
 inline const CommandSpec* find_name(const NameTable<kCount, kBits>& table, uint64_t multiplier,
                                     uint64_t salt, std::string_view name) {
@@ -232,7 +232,7 @@ CommandLookup judge_count(const CommandSpec& spec, size_t count) {
   return {&spec, spec.accepts_count(count) ? CommandError::kNone : CommandError::kWrongArity};
 }
 
-// Apart, so that a command without subcommands passes without a register saved.
+// This function is not inlined, so that the path without subcommands needs to save no registers.
 [[gnu::noinline]] CommandLookup look_up_subcommand(const CommandSpec& container,
                                                    std::span<const std::string_view> args) {
   const CommandSpec* subcommand = find_subcommand(container, args[1]);

@@ -1,13 +1,12 @@
-// The Redis command table: every command and subcommand of Redis 7.0.15 as static data, and the
-// lookup of a name in it. Generated (redis_command_table.inc), never edited by hand.
+// The Redis command table: every command and subcommand of Redis 7.0.15, and the lookup by name.
+// The data (redis_command_table.inc) is generated, and never edited by hand.
 //
-// It says what a server would say about a command, and nothing about where a proxy sends it
-// (route_class.h), which arguments are keys (key_walk.h) or what a refused one is answered
-// (command_error.h). Commands it does not know, of modules and of newer servers, are learnt from a
-// server's COMMAND INFO (command_reply.h) into the same CommandSpec.
+// The table holds only the server's facts. The proxy's policy is in command_rules.inc, which also
+// explains how to add a command. The commands of modules and of newer servers are learnt from
+// COMMAND INFO (command_reply.h), and also become a CommandSpec.
 //
-// Invariants: the index of a command (RedisCommand) is dense and the same in the enumeration, the
-// table and every other table indexed by it; subcommands of a container follow each other.
+// Invariants: RedisCommand is a dense index into this table and every other table of commands. The
+// subcommands of a container are adjacent.
 #pragma once
 
 #include <array>
@@ -30,7 +29,7 @@ enum class RedisCommand : uint16_t {
 
 inline constexpr size_t kRedisCommandCount = static_cast<size_t>(RedisCommand::kUnknown);
 
-/// As COMMAND spells them. `dangerous` is an AclCategory.
+/// The flags that COMMAND reports. `dangerous` is an AclCategory.
 enum class CommandFlag : uint8_t {
   kWrite,
   kReadonly,
@@ -110,21 +109,20 @@ struct FlagWords<AclCategory> {
        "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"});
 };
 
-/// One command or subcommand. A view: what it points to is static, or owned by the
-/// DynamicCommandSpec it is a part of.
+/// One command or subcommand. Its pointers refer to static data, or into its DynamicCommandSpec.
 struct CommandSpec {
   std::string_view name;  ///< lower case if built in: "get", "config|get"
   const KeySpec* first_key_spec = nullptr;
   const CommandSpec* first_subcommand = nullptr;
   FlagSet<CommandFlag> flags;
   FlagSet<AclCategory> categories;
-  int32_t arity = 0;  ///< arguments with the name: exactly so many, or if negative, at least
+  int32_t arity = 0;  ///< the argument count, name included; -N means at least N
   RedisCommand id = RedisCommand::kUnknown;
-  RedisCommand container = RedisCommand::kUnknown;  ///< of a built-in subcommand
+  RedisCommand container = RedisCommand::kUnknown;  ///< the parent of a built-in subcommand
   uint16_t key_spec_count = 0;
   uint16_t subcommand_count = 0;
   uint16_t single_key = 0;   ///< position of the only key, if it is always there; else 0
-  bool asks_server = false;  ///< its keys are known to the server alone: COMMAND GETKEYS
+  bool asks_server = false;  ///< only the server can find the keys: COMMAND GETKEYS
 
   constexpr std::span<const KeySpec> key_specs() const { return {first_key_spec, key_spec_count}; }
   constexpr std::span<const CommandSpec> subcommands() const {
@@ -136,14 +134,14 @@ struct CommandSpec {
   }
 };
 
-/// Every built-in command; index it by RedisCommand.
+/// Returns all built-in commands, indexed by RedisCommand.
 std::span<const CommandSpec, kRedisCommandCount> redis_command_table();
 
-/// The command called `name` in any case, without its subcommands; nullptr if not built in.
+/// Returns the built-in top-level command called `name` (case is ignored), or nullptr.
 const CommandSpec* find_command(std::string_view name);
 
-/// The subcommand of `container` called `name` in any case ("get" of CONFIG); nullptr if none.
-/// Serves learnt containers too, by a scan.
+/// Returns the subcommand of `container` called `name` (case is ignored), or nullptr. A learnt
+/// container is searched linearly.
 const CommandSpec* find_subcommand(const CommandSpec& container, std::string_view name);
 
 enum class CommandError : uint8_t { kNone, kUnknownCommand, kUnknownSubcommand, kWrongArity };
@@ -153,8 +151,8 @@ struct CommandLookup {
   CommandError error = CommandError::kNone;
 };
 
-/// The command that `args` call, checked as a server checks it before it looks at anything else: a
-/// container alone is itself (and then of the wrong arity). REQUIRES: args is not empty.
+/// Returns the command that `args` call, after checking its name and arity as a server does. A
+/// container without a subcommand is checked against its own arity. REQUIRES: args is not empty.
 CommandLookup look_up_command(std::span<const std::string_view> args);
 
 }  // namespace quorate::wire

@@ -1,5 +1,5 @@
-// RespCursor: walks over whole RESP3 replies, element by element, without a tree and without
-// allocation. For replies whose shape is known; bytes are validated as they are met.
+// RespCursor: reads complete RESP3 replies element by element, without allocation. It suits replies
+// of a known shape, and validates the bytes as it reads them.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,8 @@ namespace quorate::wire {
 
 struct RespElement {
   char type = 0;      ///< as on the wire: '+' '-' ':' '$' '*' '%' '~' '_' '#' ',' '(' '=' '!' '>'
-  int64_t count = 0;  ///< aggregates: elements (of a map: pairs); -1 and '_' become '_'
-  std::string_view text;  ///< of a line without its type; of a bulk its bytes
+  int64_t count = 0;  ///< the elements of an aggregate, or the pairs of a map; -1 gives type '_'
+  std::string_view text;  ///< a line without its type byte, or the bytes of a bulk
 
   bool is_nil() const { return type == '_'; }
   bool is_bulk() const { return type == '$'; }
@@ -25,9 +25,10 @@ class RespCursor {
   bool at_end() const { return rest_.empty(); }
   std::string_view rest() const { return rest_; }
 
-  /// The next element; of an aggregate, only its header. false: none, or malformed.
+  /// Returns false at the end or on malformed input. Reads one element, or an aggregate's header.
   bool read(RespElement& element);
-  /// Skips one whole reply, and gives its bytes; empty: none, or malformed.
+  /// Returns the bytes of the next whole reply and skips it, or "" at the end or on malformed
+  /// input.
   std::string_view skip();
 
  private:

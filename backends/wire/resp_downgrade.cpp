@@ -19,13 +19,13 @@ bool has_word(std::span<const std::string_view> args, size_t from, std::string_v
   return false;
 }
 
-/// One reply after the other, each into its place.
+/// Converts one reply, element by element.
 class Downgrade {
  public:
   Downgrade(std::string_view bytes, ReplyShape shape, std::string& out)
       : cursor_(bytes), shape_(shape), out_(out) {}
 
-  /// false: no reply, or nested too deep.
+  /// Returns false if the input is not exactly one reply, or is nested too deeply.
   bool whole() { return element(0) && cursor_.at_end(); }
 
  private:

@@ -7,10 +7,10 @@ namespace quorate::wire {
 
 namespace {
 
-// More elements than any server sends; keeps the sum of nested counts far from overflow.
+// No server sends this many elements. The limit keeps the sum of nested counts from overflowing.
 constexpr int64_t kMostElements = int64_t{1} << 40;
 
-/// Reads "<digits>" or "-1" in [p, end) where end is at the CR. False: not a length.
+/// Returns false unless [p, end) holds digits or "-1". `end` points to the CR.
 inline bool read_length(const char* p, const char* end, int64_t& value) {
   if (end - p == 2 && p[0] == '-' && p[1] == '1') {
     value = -1;
@@ -77,7 +77,7 @@ ReplyScanner::Progress ReplyScanner::feed(const char* begin, const char* end) {
     progress.consumed = static_cast<size_t>(p - begin);
 
     const char* line_end;
-    // A line is short but for errors and statuses: look at the first bytes by hand.
+    // Only errors and statuses have long lines, so the first bytes are searched without a call.
     const size_t available = static_cast<size_t>(end - p);
     if (available == 0) return progress;
     {

@@ -1,12 +1,11 @@
-// RESP2 and RESP3, the server's side: where does a reply end?
+// Finds the end of a RESP2 or RESP3 reply.
 //
-// Replies pass through quorate as they are, so framing is all it needs: a reply is an outstanding
-// number of elements, and each element a line or a line and a bulk. No tree, no recursion, no
-// allocation, however deep the nesting; the scanner goes on where it stopped, however bytes are
-// cut.
+// Replies are forwarded unchanged, so framing is enough. The scanner counts the outstanding
+// elements, each of which is a line, or a line and a bulk. It needs no recursion and no allocation
+// at any depth, and accepts input in any pieces.
 //
-// Strict where bytes would be lost otherwise (lengths, CR LF); does not check what a line says.
-// Called by backends/link for every reply, and by the fuzzers against hiredis' reader.
+// The scanner checks lengths and CR LF strictly, but not the content of a line. backends/link calls
+// it for every reply, and the fuzzers compare it with the reader of hiredis.
 #pragma once
 
 #include <cstddef>
@@ -17,8 +16,8 @@
 
 namespace quorate::wire {
 
-/// The size of the reply at `begin` if it is one line (of a status, a number, nil) or one bulk, and
-/// here whole: by far the most common. 0: it is another one, which a ReplyScanner looks at.
+/// Returns the size of a complete status, number, nil or bulk at `begin`, the most common replies.
+/// Returns 0 for any other input, which needs a ReplyScanner.
 /// REQUIRES: begin < end.
 [[gnu::always_inline]] inline size_t whole_plain_reply(const char* begin, const char* end) {
   constexpr ptrdiff_t kLongestLine = 24;
@@ -48,10 +47,10 @@ class ReplyScanner {
   struct Progress {
     size_t consumed = 0;  ///< whole lines and (parts of) bulks; an unfinished short line stays
     bool done = false;    ///< the reply ends at `consumed`
-    bool broken = false;  ///< this is not RESP: the connection is lost
+    bool broken = false;  ///< the bytes are not RESP: close the connection
   };
 
-  /// Goes on in the current reply; after `done`, reset() before the next.
+  /// Continues the current reply. Call reset() after `done`.
   Progress feed(const char* begin, const char* end);
 
   void reset() {
@@ -59,8 +58,8 @@ class ReplyScanner {
     bulk_left_ = 0;
   }
 
-  /// Bytes that the current bulk still needs, CR LF included. 0 between elements; more than any
-  /// bulk has while an error or a status is too long to be seen whole.
+  /// Returns the bytes that the current bulk still needs, with CR LF; 0 between elements. Inside a
+  /// very long error or status line, the result is larger than any bulk.
   int64_t bulk_left() const { return bulk_left_; }
 
  private:

@@ -10,7 +10,7 @@ namespace quorate::wire {
 
 namespace {
 
-// redis-server skips these two bytes without looking: it has no text for it.
+// redis-server does not check these two bytes, so this error text is the proxy's own.
 constexpr std::string_view kNoLineEnd = "expected CR LF behind a bulk";
 
 std::string_view error_of_bulk(int64_t length, const RequestLimits& limits) {
@@ -22,14 +22,14 @@ std::string_view error_of_bulk(int64_t length, const RequestLimits& limits) {
 enum class Line : uint8_t { kOk, kIncomplete, kInvalid };
 
 constexpr size_t kLongestNumber = 20;  // "-9223372036854775808"
-constexpr size_t kShortestBulk = 6;    // "$0\r\n\r\n": what every missing argument takes at least
+constexpr size_t kShortestBulk = 6;    // the size of an empty bulk
 
-/// Reads "<decimal>\r\n" at `cursor` and moves it behind. Canonical numbers only.
+/// Reads a canonical decimal number and CR LF, and advances `cursor`.
 Line read_number(const char*& cursor, const char* end, int64_t& value) {
   const char* p = cursor;
   const void* found = std::memchr(p, '\r', static_cast<size_t>(end - p));
   if (found == nullptr) {
-    // What can no longer become a number need not wait for its end.
+    // A line that is too long for a number is rejected before its end arrives.
     return static_cast<size_t>(end - p) > kLongestNumber ? Line::kInvalid : Line::kIncomplete;
   }
   const char* line_end = static_cast<const char*>(found);
@@ -56,12 +56,12 @@ int hex_value(char c) {
   return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
-// The server skips all of these between arguments, and wants one behind a closing quote …
+// The server skips any white space between arguments, and requires it after a closing quote.
 using base::is_space;
-// … but only some of them end an argument.
+// Only these white-space characters end an unquoted argument.
 bool ends_argument(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
 
-/// "expected '$', got 'X'", without a line end in it.
+/// The template of an error text. The unexpected byte replaces the dot, but never as a line end.
 constexpr std::string_view kUnexpected = "expected '$', got '.'";
 
 std::string_view tell_unexpected(char got, std::array<char, kUnexpectedBytes>& text) {
@@ -71,7 +71,8 @@ std::string_view tell_unexpected(char got, std::array<char, kUnexpectedBytes>& t
   return {text.data(), text.size()};
 }
 
-/// Appends one double-quoted argument; `p` stands behind the opening quote. False: unbalanced.
+/// Returns false if the closing quote is missing. Appends the argument that starts at `p`, just
+/// after its opening double quote.
 bool read_double_quoted(const char*& p, const char* end, std::string& out) {
   while (p < end) {
     if (*p == '"') {
@@ -109,7 +110,7 @@ bool read_single_quoted(const char*& p, const char* end, std::string& out) {
   return false;
 }
 
-/// Splits a line as redis-server does (quotes, \xHH). False: unbalanced quotes.
+/// Returns false if the quotes are unbalanced. Splits a line as redis-server does (quotes, \xHH).
 bool split_inline(const char* p, const char* end, Request& request) {
   std::string& bytes = request.unquoted;
   bytes.clear();
@@ -141,7 +142,7 @@ RequestStatus frame_inline(const char* begin, const char* end, Request& request)
   const void* found = std::memchr(begin, '\n', available);
   const size_t seen =
       found == nullptr ? available : static_cast<size_t>(static_cast<const char*>(found) - begin);
-  // The server looks for the line's end as in a C string: behind a NUL it never finds it.
+  // The server searches the line as a C string, so it never finds a line end after a NUL.
   if (found == nullptr || std::memchr(begin, '\0', seen) != nullptr) {
     if (available >= limits::kInlineBytes) return fail(request, "too big inline request");
     return RequestStatus::kIncomplete;
@@ -156,7 +157,7 @@ RequestStatus frame_inline(const char* begin, const char* end, Request& request)
   return request.arguments.empty() ? RequestStatus::kNothing : RequestStatus::kComplete;
 }
 
-/// Of an array's `count` arguments, `left` are missing behind `p`: too large to wait for?
+/// Returns kLarge or kIncomplete for an array that still lacks `left` of its `count` arguments.
 RequestStatus wait_for_rest(const char* begin, const char* p, const char* end, int64_t count,
                             int64_t left, Request& request) {
   request.size = static_cast<size_t>(p - begin);

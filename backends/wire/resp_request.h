@@ -1,12 +1,10 @@
-// RESP, the client's side: bytes -> commands, framed in place.
+// Frames the RESP commands of clients in place: the arguments are views into the input.
 //
-// A command is framed where it lies; its arguments are views into the same bytes. Framing is
-// strict: lengths in canonical decimal, CR LF after every line and every bulk (redis-server skips
-// the two bytes behind a bulk without looking; whoever relays them must look). So a framed array
-// passes to a backend byte for byte. Inline commands are the exception: they are split and
-// re-encoded.
+// Framing is strict: lengths are canonical decimals, and CR LF follows every line and every bulk.
+// (redis-server skips the two bytes after a bulk unchecked, but a proxy must check them.) So a
+// framed array can be forwarded byte for byte. Only inline commands are split and encoded again.
 //
-// Does not know any command; knows no socket. Called by proxy/session and the fuzzers.
+// The code knows no command and does no I/O. Its callers are proxy/redis and the fuzzers.
 #pragma once
 
 #include <array>
@@ -22,7 +20,7 @@ namespace quorate::wire {
 
 enum class RequestStatus : uint8_t {
   kComplete,    ///< one command: `arguments`, `size`
-  kNothing,     ///< `size` bytes that say nothing (an empty line, an array of no elements)
+  kNothing,     ///< `size` bytes without a command: an empty line or an empty array
   kIncomplete,  ///< more bytes are needed; nothing is consumed
   kLarge,       ///< an array too large to wait for: `arguments` so far, see below
   kError,       ///< framing is lost: `error`; the connection must be closed
@@ -34,10 +32,10 @@ struct RequestLimits {
   bool authenticated = true;  ///< only chooses the error text
 };
 
-/// Of "expected '$', got 'X'", the one error text that is not constant.
+/// The size of "expected '$', got 'X'", the only error text that is not constant.
 inline constexpr size_t kUnexpectedBytes = 21;
 
-/// The arguments of one command: views, in memory that is kept for the next one.
+/// The arguments of one command, as views. The list keeps its memory for the next command.
 class ArgumentList {
  public:
   size_t size() const { return size_; }
@@ -64,14 +62,14 @@ class ArgumentList {
   uint32_t capacity_ = 0;
 };
 
-/// What frame_request() found. Owned by the caller and used again for every command, so that the
-/// views and the inline buffer cost no allocation once warm.
+/// The result of frame_request(). The caller reuses the object, so that its buffers are not
+/// allocated again for each command.
 struct Request {
   ArgumentList arguments;
   size_t size = 0;         ///< bytes of the whole frame
   bool is_inline = false;  ///< not an array: must be re-encoded (arguments point into `unquoted`)
   int64_t declared_count = 0;  ///< kLarge: arguments of the whole command
-  std::string_view error;      ///< kError: the text behind "-ERR Protocol error: "
+  std::string_view error;      ///< kError: the text after "-ERR Protocol error: "
   std::string unquoted;        ///< inline: the arguments' bytes without quotes
   std::array<char, kUnexpectedBytes> unexpected;  ///< room for an error text
 
@@ -80,17 +78,17 @@ struct Request {
 
 /// Frames one command at the start of [begin, end).
 ///
-/// kLarge is given as soon as it is certain that the frame ends more than kReadBytes behind
-/// `begin`. `arguments` are then the complete ones so far (perhaps none) and `size` the bytes up to
-/// and with them; the rest is the business of a RequestScanner.
+/// The result is kLarge as soon as the frame is known to exceed kReadBytes. `arguments` and `size`
+/// then cover the complete arguments so far (perhaps none), and a RequestScanner must read the
+/// rest.
 inline RequestStatus frame_request(const char* begin, const char* end, const RequestLimits& limits,
                                    Request& request);
 
-/// Follows the bytes of one array that is too large to be held, however they are cut.
-/// Where the bytes go (a backend, a buffer, nowhere) is the caller's business.
+/// Scans one array that is too large to be buffered, in any pieces. The caller forwards, stores or
+/// drops the bytes.
 class RequestScanner {
  public:
-  /// Begins behind the count line, with `limits.count` arguments to come.
+  /// Starts after the count line, and expects `limits.count` arguments.
   explicit RequestScanner(const RequestLimits& limits) : limits_(limits), left_(limits.count) {}
 
   struct Progress {
@@ -107,15 +105,17 @@ class RequestScanner {
   int64_t bulk_left_ = -1;  // bytes of the current argument with its CR LF; -1: between arguments
 };
 
-/// frame_request() for whatever may come.
+/// The slow path of frame_request(), which handles any input.
 RequestStatus frame_request_with_care(const char* begin, const char* end,
                                       const RequestLimits& limits, Request& request);
 
 namespace frame_detail {
 
-/// "<1 to 4 digits>\r\n" behind the mark at `p`, moved behind it. -1: it is another line.
-/// REQUIRES: kShortLine readable bytes at `p`.
 inline constexpr ptrdiff_t kShortLine = 7;
+
+/// Returns the number of 1 to 4 digits in the line at `p`, and moves `p` past the line's CR LF.
+/// Returns -1 for any other line. `p` points to the type byte.
+/// REQUIRES: kShortLine readable bytes at `p`.
 inline int64_t read_short_line(const char*& p) {
   int64_t number = static_cast<unsigned char>(p[1]) - '0';
   if (static_cast<uint64_t>(number) > 9) return -1;
@@ -134,8 +134,8 @@ inline int64_t read_short_line(const char*& p) {
   return number;
 }
 
-/// Frames a command that is here whole and has short lines only, by far the most common.
-/// False: it is another one.
+/// Returns false unless the command is complete and has only short length lines. This is the fast
+/// path of frame_request().
 inline bool frame_plainly(const char* begin, const char* end, const RequestLimits& limits,
                           Request& request) {
   const char* p = begin;

@@ -93,7 +93,7 @@ bool Reader::read_array(RespTree& tree, std::string_view count_text, int depth) 
   if (!count || *count < -1 || depth == kMaxDepth) return fail(RespTreeError::kMalformed);
   if (*count == -1) return true;
   tree.kind = RespTree::Kind::kArray;
-  // Elements arrive before they are allocated: the declared count is only a wish.
+  // The declared count is not trusted, so each element is allocated only when it is read.
   for (int64_t i = 0; i < *count; ++i) {
     if (!read(tree.elements.emplace_back(), depth + 1)) return false;
   }

@@ -1,6 +1,5 @@
-// RespTree: a whole RESP2 reply as a tree, for the control path only. Allocates, recurses to a
-// bounded depth, and keeps views of the bytes it was given. The data path frames, it builds no
-// trees.
+// RespTree: a whole RESP2 reply as a tree, with views into the input. The parser allocates, and
+// recurses to a bounded depth, so only the control path uses it.
 #pragma once
 
 #include <cstdint>
@@ -16,13 +15,13 @@ struct RespTree {
 
   Kind kind = Kind::kNil;
   int64_t integer = 0;
-  std::string_view text;  ///< of a simple string, bulk string or error
+  std::string_view text;  ///< the content of a simple string, bulk string or error
   std::vector<RespTree> elements;
 };
 
 enum class RespTreeError : uint8_t { kIncomplete, kMalformed };
 
-/// Exactly one reply. Bounds: 10 levels; no array is allocated before its bytes are there.
+/// Parses exactly one reply of at most 10 levels. Allocates only for elements that are present.
 base::Result<RespTree, RespTreeError> parse_resp_tree(std::string_view bytes);
 
 }  // namespace quorate::wire

@@ -1,5 +1,4 @@
-// RESP, written: the little that quorate says itself. Appends to a string; the caller keeps one
-// warm.
+// Writes RESP. Every function appends to a string, which the caller reuses.
 #pragma once
 
 #include <cstdint>
@@ -29,15 +28,15 @@ inline void append_simple(std::string& out, std::string_view text) {
   out.append(1, '+').append(text).append("\r\n");
 }
 
-/// `text` with its code, "ERR …": bytes that would end the line become blanks, as redis-server
-/// does.
+/// Appends an error. `text` includes the code ("ERR …"). CR and LF become spaces, as in
+/// redis-server.
 inline void append_error(std::string& out, std::string_view text) {
   out.push_back('-');
   for (const char c : text) out.push_back(c == '\r' || c == '\n' ? ' ' : c);
   out.append("\r\n");
 }
 
-/// A map of `count` pairs; RESP2 has none and gets an array twice as long.
+/// Appends the header of a map of `count` pairs. RESP2 gets an array of twice that length.
 inline void append_map(std::string& out, size_t count, bool resp3) {
   if (resp3) {
     append_header(out, '%', static_cast<int64_t>(count));
@@ -47,14 +46,14 @@ inline void append_map(std::string& out, size_t count, bool resp3) {
 }
 inline void append_null(std::string& out, bool resp3) { out.append(resp3 ? "_\r\n" : "$-1\r\n"); }
 
-/// Text for people: RESP3 says so, RESP2 has no word for it.
+/// Appends text for humans: a verbatim string in RESP3, a bulk in RESP2.
 inline void append_verbatim(std::string& out, std::string_view text, bool resp3) {
   if (!resp3) return append_bulk(out, text);
   append_header(out, '=', static_cast<int64_t>(text.size() + 4));
   out.append("txt:").append(text).append("\r\n");
 }
 
-/// A command as a client would send it.
+/// Appends a command as an array of bulks.
 inline void append_command(std::string& out, std::span<const std::string_view> arguments) {
   append_array(out, arguments.size());
   for (const std::string_view argument : arguments) append_bulk(out, argument);

@@ -18,7 +18,7 @@ Route route_of_learnt(const CommandSpec& spec) {
   return {has_keys ? RouteClass::kByKey : RouteClass::kAnyBackend, ReplyJoin::kNone};
 }
 
-/// XREAD and XREADGROUP wait if asked to, which can only be before STREAMS.
+/// XREAD and XREADGROUP block only if the option BLOCK precedes STREAMS.
 Route route_of_stream_read(RedisCommand command, std::span<const std::string_view> args) {
   if (find_stream_options(args).block == 0) return route_of(command);
   return {RouteClass::kConnectionBound, ReplyJoin::kNone};

@@ -1,5 +1,5 @@
--- KEYS: fence. ARGV: format, cluster, the marker that is expected ('' for none), the next one,
--- whether what it has is to stay.
+-- Makes this server an acceptor. KEYS: fence. ARGV: format, cluster, the expected incarnation (''
+-- for none), the next incarnation, a flag to keep the data.
 local fence = redis.call('HMGET', KEYS[1], 'v', 'c', 'i')
 if fence[1] then
   if fence[1] ~= ARGV[1] then return {'FOREIGN', 'its fence has format ' .. fence[1]} end

@@ -1,5 +1,5 @@
--- KEYS: …, staging. ARGV: …, T:S, C, the copy's number, how many elements it has, what follows the
--- version in the meta. What was staged becomes the value, if all of it is there.
+-- Makes the staged collection the key's value, if it is complete. KEYS: …, staging. ARGV: …, T:S,
+-- C, the copy's number, the number of elements, the part of the meta after the version.
 if redis.call('HGET', KEYS[1], 'c' .. slot) ~= term .. ':' .. ARGV[5] then return {'TORN', current} end
 local counts = {l = 'LLEN', e = 'SCARD', z = 'ZCARD', h = 'HLEN'}
 local count = redis.call(counts[string.sub(ARGV[7], 1, 1)], KEYS[4])

@@ -1,6 +1,6 @@
--- Before run: expiries are in the cluster's time, and this server's clock may differ from that. So
--- every point in time is translated on its way to the server, and back. The last of ARGV is the
--- cluster's time in microseconds; it is taken off.
+-- Prelude of run. Expiries are in the cluster's time, and this server's clock may differ. So every
+-- point in time is translated on its way to the server, and back. The last ARGV is the cluster's
+-- time in microseconds, and is removed here.
 local function server_us()
   local clock = redis.call('TIME')
   return clock[1] * 1e6 + clock[2]
@@ -11,7 +11,8 @@ local ahead_ms = math.floor(began_us / 1000) - math.floor(now_us / 1000)
 local far_ms = 2 ^ 52
 local function moved(ms, by) return ms < far_ms and math.max(ms + by, 1) or ms end
 local function digits(number) return string.format('%.0f', number) end
--- Makes words[i] the server's milliseconds. Returns false if it is left for the server to judge.
+-- Returns false if words[i] is left for the server to check. Otherwise converts it to milliseconds
+-- of the server's clock.
 local function translate(words, i, unit_ms)
   local word = words[i]
   if type(word) == 'number' then word = string.format('%.17g', word) end

@@ -1,4 +1,4 @@
--- Before every script about one slot: whose is this server, and what does its fence say of the slot?
+-- Prelude of every script about one slot. Checks the incarnation, and reads the slot's fence.
 -- KEYS: fence, meta, data. ARGV: slot, incarnation, then the script's own.
 local slot = ARGV[1]
 local fence = redis.call('HMGET', KEYS[1], 'i', slot)

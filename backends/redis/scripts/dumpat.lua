@@ -1,5 +1,6 @@
--- ARGV: …, the version wanted, how much memory its value may take (0: any). Its state, to repair who
--- has another one; of a collection that is larger, how many elements it has and what it takes.
+-- Returns the key's state, for the repair of another replica. For a collection above the limit,
+-- returns its number of elements and its memory instead.
+-- ARGV: …, the wanted version, the memory limit (0: none).
 local meta = redis.call('GET', KEYS[2])
 if not meta then return {'NEED', '0:0:0'} end
 local current, kind = string.match(meta, '^a([%d:]+)|(.)')

@@ -1,5 +1,5 @@
-# Puts the acceptor's scripts together and makes of them what acceptor_scripts.cpp includes, in the
-# order of acceptor::Script: the text of each, and its SHA1, by which EVALSHA names it.
+# Assembles the acceptor's scripts into the file that acceptor_scripts.cpp includes: the text and
+# the SHA1 of each script, in the order of acceptor::Script.
 function(embed_acceptor_scripts output)
   set(folder ${CMAKE_SOURCE_DIR}/backends/redis/scripts)
   set(writing common versions writing)
@@ -24,7 +24,7 @@ function(embed_acceptor_scripts output)
     foreach(part ${parts_${script}} ${script})
       set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${folder}/${part}.lua)
       file(READ ${folder}/${part}.lua piece)
-      # What explains a script to its reader need not travel.
+      # Comments that begin in column 1 are removed. Other comments are part of the SHA1.
       string(REGEX REPLACE "(^|\n)--[^\n]*" "\\1" piece "${piece}")
       string(REGEX REPLACE "\n\n+" "\n" piece "${piece}")
       string(REGEX REPLACE "^\n" "" piece "${piece}")

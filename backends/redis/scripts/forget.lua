@@ -1,4 +1,4 @@
--- ARGV: …, T:S. Drops a tombstone that the floor stands for.
+-- Drops a tombstone at or below the slot's floor. ARGV: …, T:S.
 if floor ~= ARGV[3] then return {'STALE', floor} end
 local meta = redis.call('GET', KEYS[2])
 if not meta then return {'OK'} end

@@ -1,2 +1,2 @@
--- Before install, raisefloor and forget: up to where is blank what was deleted and forgotten?
+-- Prelude of install, raisefloor and forget. Reads the floor up to which blank means deleted.
 local forgotten = redis.call('HGET', KEYS[1], 'g' .. slot) or '0:0:0'

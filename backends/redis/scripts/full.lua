@@ -1,5 +1,5 @@
--- ARGV: …, T:S, C, form (D deleted, R dump), what follows the version in the meta (type, expiry and
--- recorded reply), payload.
+-- Writes a whole state. ARGV: …, T:S, C, form (D deleted, R dump), the part of the meta after the
+-- version (type, expiry and recorded reply), payload.
 if ARGV[5] == 'D' then
   redis.call('UNLINK', KEYS[3])  -- first: a delete needs no memory
 else

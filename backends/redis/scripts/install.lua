@@ -3,11 +3,11 @@ local t, s = numbers(floor)
 local next_t, next_s = numbers(ARGV[3])
 if next_t < t or (next_t == t and next_s < s) then return {'STALE', floor} end
 if next_t == t and next_s == s then return {'DUP', high, forgotten} end
--- What the owner before this one was copying. First: it needs no memory, and a slot without an owner
--- could free none.
+-- The previous owner's copy is dropped first. A delete needs no memory, so a full server still
+-- installs the term. A slot without an owner could never free memory.
 if redis.call('HDEL', KEYS[1], 'c' .. slot) == 1 then redis.call('UNLINK', KEYS[2]) end
 redis.call('HSET', KEYS[1], slot, ARGV[3] .. '|0')
--- A floor from before it was a member says nothing of what it has missed since.
+-- A floor from before this server joined the slot does not cover the writes that it has missed.
 if math.floor(t / 65536) < tonumber(ARGV[4]) then
   redis.call('HDEL', KEYS[1], 'g' .. slot)
   forgotten = '0:0:0'

@@ -1,5 +1,5 @@
--- ARGV: …, the version wanted, where to go on, how many elements. A part of a value that is too large
--- for one answer: where the next part begins ('0': there is none), and the elements of this one.
+-- Returns one part of a value that is too large for one reply: the next cursor ('0' at the end) and
+-- the elements. ARGV: …, the wanted version, the cursor, the number of elements.
 local meta = redis.call('GET', KEYS[2])
 if not meta then return {'NEED', '0:0:0'} end
 local current, kind = string.match(meta, '^a([%d:]+)|(.)')

@@ -1,5 +1,5 @@
--- Before delta and run: is the register as the owner believes? ARGV: …, base, expiry, how large its
--- value may be (0: as large as it is).
+-- Prelude of delta and run. Checks that the key has the base version that the owner expects.
+-- ARGV: …, base, expiry, the size limit of the value (0: none).
 if current ~= ARGV[5] then return {'NEED', current} end
 local kind = meta and string.sub(meta, #current + 3, #current + 3) or '-'
 if (kind ~= '-') ~= (redis.call('EXISTS', KEYS[3]) == 1) then return {'TORN', current} end
@@ -11,7 +11,7 @@ if ARGV[7] ~= '0' and kind ~= '-' then
   end
 end
 local letters = {string = 's', list = 'l', set = 'e', zset = 'z', hash = 'h', stream = 'x'}
--- What a write that is asked twice is answered; nothing if the reply is too long to be kept.
+-- Returns the reply in the form that is recorded for a retry, or '' if the reply is too long.
 local function recorded(reply)
   local is = type(reply)
   if reply == nil then return '_' end

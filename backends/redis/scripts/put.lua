@@ -1,4 +1,4 @@
--- Not all of them are newer than all that is there (see putnew): one after the other.
+-- The slow path after putnew: some versions may be old, so each write is checked separately.
 local answers = {}
 for i = 1, count do
   local slot, raised = ARGV[3 + count + i * 2], ARGV[4 + count + i * 2]

@@ -1,9 +1,9 @@
--- Strings, written whole: several at once, each as if it had come alone. KEYS: fence. ARGV:
--- incarnation, T:S, how many, the lowest C; of each its slot; of each slot, "T:S|C"; of each data,
--- value, meta, "aT:S:C|…". C rises from one to the next.
+-- Writes a batch of whole strings, each as if it had come alone. KEYS: fence. ARGV: incarnation,
+-- T:S, the count, the lowest C; per write its slot; per write its slot and "T:S|C"; per write the
+-- data key, the value, the meta key and "aT:S:C|…". C rises from write to write.
 --
--- What it writes is not among KEYS: arguments that go on as they are cost the server half. Under
--- its term a slot has no version above its highest counter, so that most need not be looked at.
+-- The written keys are not in KEYS: passing ARGV on unchanged halves the server's cost. Within a
+-- term, no version is above the slot's highest counter, so most metas need not be read.
 local term, count, first = ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
 local fence = redis.call('HMGET', KEYS[1], 'i', unpack(ARGV, 5, 4 + count))
 if fence[1] ~= ARGV[1] then return {'NOFENCE'} end

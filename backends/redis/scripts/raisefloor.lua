@@ -1,5 +1,5 @@
--- ARGV: …, T:S, C of the floor. What comes late from below it is refused as from below the slot's
--- highest counter.
+-- Raises the slot's floor. A late write below the floor is refused, like a write below the slot's
+-- highest counter. ARGV: …, T:S, C of the floor.
 if floor ~= ARGV[3] then return {'STALE', floor} end
 local t, s, c = numbers(forgotten)
 local next_floor = floor .. ':' .. ARGV[4]

@@ -1,8 +1,9 @@
--- ARGV: …, T:S, C, base, expiry, size, how many KEYS a script is shown, kind (T transaction, S
--- script, R script that may not write); then for T of each command how it replies (as in delta; K
--- as N; P is a PUBLISH, which the owner does) and how many arguments it has, as in "N3", and these;
--- for S and R its body, its KEYS and its ARGV.
--- What runs may ask for and change the expiry, so for that long the key has a native one.
+-- Runs a client's transaction or script. ARGV: …, T:S, C, base, expiry, size, the number of the
+-- script's KEYS, kind (T transaction, S script, R read-only script), and then:
+--   T     per command a head, such as "N3", and the arguments. The head is the reply letter (as in
+--         delta; K acts as N; P is a PUBLISH, which the owner sends) and the argument count.
+--   S, R  the script's body, KEYS and ARGV.
+-- The commands may read and change the expiry, so the key has a native expiry while they run.
 local key = KEYS[3]
 local native
 if ARGV[6] ~= '0' and kind ~= '-' then
@@ -141,7 +142,7 @@ for i = 11 + #names, #ARGV do arguments[#arguments + 1] = ARGV[i] end
 local offered = {}
 for name, value in pairs(redis) do offered[name] = value end
 offered.call, offered.pcall = confined(real.call), confined(real.pcall)
--- The script can call this, too, as `...`. It then gets nothing: a user's guard hides `offered`.
+-- The script can also call hand_over, as `...`, but gets nothing: a user's guard hides `offered`.
 local is_handed_over = false
 local function hand_over()
   if is_handed_over then return end
@@ -153,7 +154,7 @@ local function run()
   if offered.wrap_reply then return offered.wrap_reply(result) end  -- latched_script.cpp
   return result
 end
--- Not pcall, which makes a text of every error: whether it was one decides how it is told.
+-- pcall would turn every error into a string, but the reply depends on the error's original type.
 local fine, reply = xpcall(run, function(why)
   if type(why) == 'table' and why.err then return {err = why.err} end
   return {err = 'ERR ' .. tostring(why)}
@@ -170,7 +171,7 @@ local made_key = has_existed and real.call('EXISTS', key) == 0
 if made_key or #messages > 0 then
   record = (made_key and '!1' or '!0') .. #messages .. ':' .. messages .. record
 end
--- Every read gets the meta, so a long record is only told, and not stored.
+-- Every read fetches the meta, so a long record is only returned, and not stored.
 if #messages > 1024 then return {'OK', commit(end_expiry(), '') .. record, reply} end
 local text = commit(end_expiry(), record)
 return {'OK', text, reply}

@@ -1,4 +1,4 @@
--- ARGV: …, cursor, how many at a time, the prefix of metas. Keys with metas, of all slots.
+-- Lists keys with their metas, from all slots. ARGV: …, cursor, count, the prefix of metas.
 local prefix = ARGV[5]
 local part = redis.call('SCAN', ARGV[3], 'MATCH', prefix .. '*', 'COUNT', ARGV[4])
 local reply = {'OK', part[1]}

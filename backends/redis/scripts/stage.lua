@@ -1,6 +1,6 @@
--- KEYS: fence, staging. ARGV: …, T:S, the copy's number, type, how many elements are there already (of
--- a list), elements… Collects the parts of a value, until adopt. A slot has one copy at a time: one
--- of a higher number ends the one before; without elements it does nothing else.
+-- Collects the parts of a value until adopt runs. A slot has one copy at a time: a higher number
+-- cancels the previous copy. A call without elements only cancels. KEYS: fence, staging. ARGV: …,
+-- T:S, the copy's number, type, the number of list elements already staged, elements…
 if floor ~= ARGV[3] then return {'STALE', floor} end
 local copy = ARGV[3] .. ':' .. ARGV[4]
 local begun = redis.call('HGET', KEYS[1], 'c' .. slot)

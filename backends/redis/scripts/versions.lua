@@ -10,8 +10,8 @@ local function below(t, s, c, text)
   if s ~= s2 then return s < s2 end
   return c < c2
 end
--- Why the version term:text may not be written where `meta` is; or nothing, and what is there.
--- `high`: of the slot. What was deleted and forgotten there is not above it.
+-- Returns the refusal if version term:text may not replace `meta`, else nil and the current
+-- version. `high` is the slot's highest counter. No forgotten tombstone is above it.
 local function refusal(term, text, meta, high)
   local counter = tonumber(text)
   if not meta then

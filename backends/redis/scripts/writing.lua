@@ -1,5 +1,5 @@
--- Before full, delta, run and adopt: may this version be written here? ARGV: …, T:S, C. Whatever
--- may fail comes before the first write, and the meta is written last.
+-- Prelude of full, delta, run and adopt. Checks that this version may be written. Every step that
+-- can fail comes before the first write, and the meta is written last. ARGV: …, T:S, C.
 local term = ARGV[3]
 if floor ~= term then return {'STALE', floor} end  -- equality: a higher term is installed first
 local version = term .. ':' .. ARGV[4]

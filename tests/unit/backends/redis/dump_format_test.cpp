@@ -15,7 +15,7 @@ std::string with_footer(std::string value, uint16_t format) {
 
 /// One member of sixty times 'a', in a compressed listpack.
 const std::string kPackedSet = "\x14\xc3\x0f@E\7E\0\0\0\1\0\xbc\x61\xe0\x32\0\1=\xff"s;
-/// No entries; group "g" with consumer "c", up to when that was seen.
+/// A stream without entries, with group "g" and consumer "c", up to the consumer's seen time.
 const std::string kStreamStart = std::string(9, '\0') + "\1\1g\0\0\0\0\1\1cSEENTIME"s;
 const std::string kStreamOf88 = "\x1b" + kStreamStart + "ACTIVITY\0\0@d@d\0\0\0"s;
 

@@ -1,4 +1,4 @@
-// What INFO of redis-server 7.0 tells, and which servers may hold replicas.
+// Tests the parsing of INFO (Redis 7.0), and the rules for servers that hold replicas.
 
 #include "backends/redis/identity.h"
 
@@ -49,7 +49,7 @@ TEST_CASE("a server that evicts, follows, loads or hides may hold no replicas") 
   CHECK(objection("evicted_keys:0", "evicted_keys:7").find("has evicted 7 keys") !=
         std::string::npos);
   CHECK(objection("role:master", "role:slave").find("is a slave") != std::string::npos);
-  CHECK(objection("replid2:0", "replid2:a").empty());  // it begins empty
+  CHECK(objection("replid2:0", "replid2:a").empty());  // admission empties the server
   CHECK(objection("\nloading:0", "\nloading:1").find("loading") != std::string::npos);
   CHECK(objection("run_id", "other").find("run_id") != std::string::npos);
   CHECK_FALSE(objection_to(read_identity("-NOPERM no\r\n")).empty());
@@ -60,11 +60,11 @@ TEST_CASE("only the process that was admitted is the one") {
   CHECK(mismatch(who, std::string(40, '1')).empty());
   CHECK(mismatch(who, "").find("not admitted") != std::string::npos);
   CHECK(mismatch(who, std::string(40, '3')).find("11111111") != std::string::npos);
-  // It followed another server meanwhile, and is a master again.
+  // The server was a replica in the meantime, and is a primary again.
   const Identity promoted = read_identity(with("replid2:0", "replid2:a"));
   CHECK(mismatch(promoted, who.process).find("another server's replica") != std::string::npos);
   CHECK(mismatch(promoted, promoted.process).empty());
-  // An hour later it does not know any more that it followed.
+  // An hour later, the server has forgotten that it was a replica.
   CHECK(mismatch(who, promoted.process).empty());
 }
 

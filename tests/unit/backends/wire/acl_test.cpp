@@ -108,7 +108,7 @@ TEST_CASE("passwords: plain, hashed, none; a user that is off has none that is r
   CHECK(user("on nopass").accepts("anything"));
   CHECK(!user("off nopass").accepts("anything"));
   CHECK(!user("on nopass resetpass").accepts(""));
-  // Whichever comes last: a password ends nopass, and nopass all passwords.
+  // The last rule wins: a password cancels nopass, and nopass cancels all passwords.
   CHECK_FALSE(user("on nopass >secret").accepts("wrong"));
   CHECK(user("on >secret nopass").accepts("wrong"));
   CHECK_FALSE(user("on >secret >other <secret").accepts("secret"));

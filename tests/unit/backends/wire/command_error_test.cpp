@@ -32,7 +32,7 @@ TEST_CASE("what is echoed is cut, and stays on its line") {
                                                       std::string(128, 'x') + "' \r\n");
   CHECK(error_for({"a\r\nb", "c\nd\0e"sv}) ==
         "-ERR unknown command 'a  b', with args beginning with: 'c d' \r\n");
-  const std::string nearly(120, 'y');  // with quotes and blank 123: five bytes are left
+  const std::string nearly(120, 'y');  // 123 bytes with quotes and space, so five bytes are left
   CHECK(error_for({"foo", nearly, "0123456789", "z"}) ==
         "-ERR unknown command 'foo', with args beginning with: '" + nearly + "' '01234' \r\n");
 }

@@ -1,6 +1,6 @@
-// What servers answer to COMMAND INFO <name>, as they write it: Redis 7.0.15 and one of its
-// modules, Redis 6.2, Redis 5, and answers that no server would give. Built-in commands are
-// compared with the static table, all of them, in tests/integration/redis_commands.
+// Tests replies to COMMAND INFO <name> from Redis 7.0.15, a module, Redis 6.2 and Redis 5, and
+// malformed replies. tests/integration/redis_commands compares all built-in commands with the
+// static table.
 #include "backends/wire/command_reply.h"
 
 #include <doctest/doctest.h>
@@ -17,7 +17,7 @@ using namespace quorate::wire;
 
 namespace {
 
-/// RESP written with a blank for every line end.
+/// Returns RESP from a text that has a space for every line end.
 std::string resp(std::string_view words) {
   std::string bytes;
   for (const char c : words) {
@@ -142,7 +142,7 @@ TEST_CASE("key specifications that promise too little ask the server") {
   CHECK_FALSE(with("*2 +RW +variable_flags", kIndex, kOne));
   CHECK(with("*2 +RW +variable_flags", kIndex, kOne, "*1 +movablekeys"));
   CHECK_FALSE(with("*1 +not_key", kNowhere, kOne));
-  // Numbers that would lead out of the arguments or nowhere.
+  // These numbers point outside the arguments, or to no argument.
   CHECK(with("*0", "$4 type $5 index $4 spec *2 $5 index :0", kOne));
   CHECK(with("*0", "$4 type $5 index $4 spec *2 $5 index :-1", kOne));
   CHECK(with("*0", "$4 type $5 index $4 spec *2 $5 index :99999999999", kOne));
@@ -150,7 +150,7 @@ TEST_CASE("key specifications that promise too little ask the server") {
   CHECK(with("*0", kIndex, "$4 type $5 range $4 spec *6 $7 lastkey :0 $7 keystep :0 $5 limit :0"));
   CHECK(with("*0", kIndex,
              "$4 type $6 keynum $4 spec *6 $9 keynumidx :-1 $8 firstkey :1 $7 keystep :1"));
-  // More specifications than are followed.
+  // This command has more specifications than KeyWalk supports.
   std::string many = "*5";
   for (int i = 0; i < 5; ++i) many += " " + key_spec("*0", kIndex, kOne);
   CHECK(asks_server(redis7_command("m.x", "*0", many)));
@@ -175,7 +175,7 @@ TEST_CASE("counted keys and keywords are learnt") {
         std::vector<uint32_t>{2, 4, 6, 7});
   CHECK(KeyWalk(spec, std::vector<std::string_view>{"m.x", "3", "a", "-", "b"}).error() ==
         KeyError::kInvalidNumkeys);
-  // The last FROM counts, and one at the very end has no key behind it.
+  // The last FROM counts, unless it is the last argument.
   CHECK(key_positions(spec, {"m.x", "1", "a", "FROM", "FROM", "c"}) == std::vector<uint32_t>{2, 5});
 }
 

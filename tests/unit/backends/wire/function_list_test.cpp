@@ -7,7 +7,7 @@
 namespace quorate::wire {
 namespace {
 
-// As Redis 7.0 answers for a library with two functions.
+// The reply of Redis 7.0 for a library with two functions.
 const std::string kList =
     "*1\r\n*6\r\n$12\r\nlibrary_name\r\n$2\r\nf1\r\n$6\r\nengine\r\n$3\r\nLUA\r\n$"
     "9\r\nfunctions\r\n"

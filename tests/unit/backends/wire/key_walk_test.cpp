@@ -1,5 +1,5 @@
-// Which arguments are keys. Thousands of generated lists are compared with a server's own answer in
-// tests/integration/redis_commands; these are the cases worth reading.
+// Readable examples of finding keys. tests/integration/redis_commands compares thousands of
+// generated calls with a real server.
 #include "backends/wire/key_walk.h"
 
 #include <doctest/doctest.h>
@@ -13,7 +13,7 @@ using namespace quorate::wire;
 
 namespace {
 
-/// The keys of a command line as "a b", or why there are none.
+/// Returns the keys of a command line as "a b", or the error.
 std::string keys_of(const std::string& line) {
   std::istringstream words(line);
   std::vector<std::string> storage;

@@ -21,7 +21,7 @@ struct Packet {
   std::string value;
   uint16_t reserved = 0;  // status of a reply
   uint8_t datatype = 0;
-  int64_t body_size = -1;  // -1: what it is
+  int64_t body_size = -1;  // -1: the real size
 
   std::string bytes() const {
     std::string out;

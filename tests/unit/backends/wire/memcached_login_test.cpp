@@ -37,7 +37,7 @@ TEST_CASE("anything else is refused, line by line, as memcached -Y does") {
   CHECK(login("set a 0 0 x\r\n").answer == "CLIENT_ERROR unauthenticated");
   CHECK(login("set a 0 0 2\r\nhi\r\n").answer == "CLIENT_ERROR bad authentication token format");
   CHECK(login("set a 0 0 2\r\nhi__").answer == "CLIENT_ERROR bad command line termination");
-  // No more is waited for than there is room for.
+  // The parser does not wait for more bytes than the buffer can hold.
   CHECK(login("set" + std::string(65'000, ' ') + "a 0 0 2048\r\n").closes);
 }
 

@@ -26,7 +26,7 @@ std::string canonical(const TextRequest& request) {
   return out;
 }
 
-/// Frames `bytes` whole, and checks that no shorter prefix says anything else than "more".
+/// Frames `bytes`, and checks that every shorter prefix is incomplete.
 TextRequest complete(std::string_view bytes) {
   CAPTURE(bytes);
   TextRequest request;
@@ -390,7 +390,7 @@ TEST_CASE("a line ends within 2048 bytes, unless it asks for keys") {
   line += "\r\n";
   const TextRequest request = complete(line);
   CHECK(request.keys.size() > 500);
-  CHECK(!request.as_is);  // a backend would hang up: it must be split
+  CHECK(!request.as_is);  // the line must be split, or a backend would close
 }
 
 TEST_CASE("a value too large for a read streams behind its line") {

@@ -1,5 +1,5 @@
-// The command table and the lookup of names. That the table says what a server says is checked
-// against a server (tests/integration/redis_commands); here are its own promises.
+// Tests the invariants of the command table and the lookup of names.
+// tests/integration/redis_commands compares the table with a real server.
 #include "backends/wire/redis_commands.h"
 
 #include <doctest/doctest.h>
@@ -69,7 +69,7 @@ TEST_CASE("a name with any one byte changed, added or removed is another name") 
 }
 
 TEST_CASE("names of any length are looked up without looking beyond their end") {
-  // The name ends where its memory ends, so that the address sanitizer sees a byte too many.
+  // The name ends at the end of its memory, so that the address sanitizer detects an over-read.
   for (size_t size = 0; size < 64; ++size) {
     const std::vector<char> bytes(size, 'g');
     CHECK(find_command({bytes.data(), bytes.size()}) == nullptr);

@@ -109,7 +109,7 @@ TEST_CASE("an error or a status streams when it is too long to be seen whole") {
       const auto progress = feed(scanner, "\r\n:2\r\n");
       CHECK(progress.done);
       CHECK(progress.consumed == 2);
-      // With its end in sight.
+      // Now the input includes the end of the line.
       scanner.reset();
       const std::string whole = begin + text + "\r\n";
       CHECK(feed(scanner, whole + ":2\r\n").consumed == whole.size());

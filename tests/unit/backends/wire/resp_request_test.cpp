@@ -22,7 +22,7 @@ Arguments arguments_of(const Request& request) {
   return {request.arguments.begin(), request.arguments.end()};
 }
 
-/// Frames `bytes` whole, and checks that no shorter prefix says anything else than "more".
+/// Frames `bytes`, and checks that every shorter prefix is incomplete.
 void check_complete(std::string_view bytes, const Arguments& expected, bool is_inline) {
   CAPTURE(bytes);
   Request request;
@@ -151,7 +151,7 @@ TEST_CASE("protocol errors have the server's texts") {
       {"*1\r\nfoo\r\n", "expected '$', got 'f'"},
       {"*1\r\n\r\n", "expected '$', got ' '"},
       {"*1\r\n\n", "expected '$', got ' '"},
-      {"*1\r\n$4\r\nPINGxx", "expected CR LF behind a bulk"},  // nor does it look here
+      {"*1\r\n$4\r\nPINGxx", "expected CR LF behind a bulk"},  // the server skips the xx
       {"*1\r\n$4\r\nPINGx", "expected CR LF behind a bulk"},
       {"*1\r\n$4\r\nPING\rx", "expected CR LF behind a bulk"},
   };
@@ -185,7 +185,7 @@ TEST_CASE("a command is large as soon as it is certain not to fit") {
 
 namespace {
 
-/// What of a large command's rest `scanner` takes when it comes in pieces of `step` bytes.
+/// The result of scanning the rest of a large command in pieces.
 struct Followed {
   size_t consumed = 0;
   bool done = false;

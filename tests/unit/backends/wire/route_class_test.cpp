@@ -48,7 +48,7 @@ TEST_CASE("no write is sent to just any backend, and no administration either") 
     CHECK_FALSE(spec.flags.has(CommandFlag::kWrite));
     CHECK_FALSE(spec.flags.has(CommandFlag::kBlocking));
     if (!spec.flags.has(CommandFlag::kAdmin)) continue;
-    // Of administration, only questions; LATENCY's own line is for subcommands that only ask.
+    // An administrative command may go to any backend only if it changes nothing.
     static const std::set<std::string_view> questions{
         "config|get",        "module|list",     "pfselftest",   "latency|doctor",
         "latency|histogram", "latency|history", "latency|graph"};
