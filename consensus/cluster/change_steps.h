@@ -1,8 +1,8 @@
-// The two halves of each change: whether it is allowed, and what it does; of some also whether it
-// is wise. Only cluster_change.cpp calls these, and always the first before the others.
+// The steps of each change: checking that the change is allowed, carrying it out, and for some
+// changes, advising against it. Only cluster_change.cpp calls the steps, and always check() first.
 //
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
-// slot_changes.cpp: slots. slot_moves.cpp: their members.
+// slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot members.
 #pragma once
 
 #include <optional>
@@ -45,7 +45,7 @@ Verdict check(const ClusterMap& map, const BeginMove& change);
 Verdict check(const ClusterMap& map, const EndMove& change);
 Verdict check(const ClusterMap& map, const ThawSlots& change);
 
-/// What speaks against a change that is allowed; only asked before it is proposed.
+/// Returns an objection to an allowed change, or nullopt. Called only before proposing the change.
 Verdict advise(const ClusterMap& map, const DefinePool& change);
 Verdict advise(const ClusterMap& map, const AddBackend& change);
 Verdict advise(const ClusterMap& map, const EjectBackend& change);
@@ -78,39 +78,39 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change);
 
 // ---- Slots (slot_changes.cpp).
 
-/// All slots, of the first generation; owned by the first candidates, kept where they belong.
+/// Creates all slots of a new pool, each with its first candidate as owner and its target members.
 void lay_out_slots(const ClusterMap& map, Pool& pool);
-/// A backend that has lost its memory is a member of nothing any more; its places are kept for it,
-/// as it may come back with what it had stored.
+/// Removes a backend that has lost its data from all slots. Its places stay reserved, because the
+/// backend may return with its persisted data.
 void empty_places_of(Pool& pool, BackendSerial backend);
-/// Who has lost its places by empty_places_of() has thrown keys away.
+/// Marks the places reserved for `former` as incomplete, because that backend has evicted keys.
 void note_gaps(Pool& pool, BackendSerial former);
-/// It was emptied, or is not waited for: no place is kept for it.
+/// Cancels the reserved places of a backend that was emptied or given up.
 void forget_former(Pool& pool, BackendSerial backend);
-/// Whether it is a member of a slot, or a place is kept for it.
+/// Returns true if the backend is a member of a slot or has a reserved place.
 bool has_places(const Pool& pool, BackendSerial backend);
-/// Whether a place is kept for it in a slot that has lost its majority.
+/// Returns true if the backend has a reserved place in a slot that has lost its majority.
 bool may_have_the_rest(const Pool& pool, BackendSerial backend);
-/// How many slots have it as a member, old or new.
+/// Returns the number of slots that have the backend as an old or a new member.
 uint32_t slots_with(const Pool& pool, BackendSerial backend);
-/// Whether the two differ in nothing but which slots they are.
+/// Returns true if the runs differ only in their slot range.
 bool is_one_run(const SlotRun& one, const SlotRun& other);
-/// Puts neighbours together that are one run.
+/// Returns `runs` with equal neighbours merged.
 std::vector<SlotRun> joined(const std::vector<SlotRun>& runs);
-void settle_owners(const ClusterMap& map, Pool& pool);
-/// Gives slots whose owner is not there (or that have none) to their first candidate, in all pools.
-void settle_owners(ClusterMap& map);
-/// Gives every slot to its first candidate: there is another coordinator.
+void assign_missing_owners(const ClusterMap& map, Pool& pool);
+/// Assigns each slot without a live owner to its first candidate, in all pools.
+void assign_missing_owners(ClusterMap& map);
+/// Reassigns every slot to its first candidate. Called when a coordinator joins.
 void spread_owners(ClusterMap& map);
 void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by);
-/// Whether raising would run over.
+/// Returns true if raising the configurations would overflow.
 bool configurations_end(const Pool& pool, uint16_t first, uint16_t count, uint32_t by);
 
 // ---- Pools (pool_changes.cpp).
 
-/// What is wrong with what an operator said; nothing if it can be.
+/// Returns an error text if the rules are invalid.
 std::optional<std::string> problem_with(const PoolRules& rules);
-/// Whether the pool's backends can be placed by its rules.
+/// Returns an error text if the pool's rules cannot place its backends.
 std::optional<std::string> placement_problem(const ClusterMap& map, const Pool& pool);
 
 // ---- Text.

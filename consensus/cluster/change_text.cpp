@@ -1,4 +1,4 @@
-// Changes as one line for logs.
+// Describes each change in one line, for logs.
 #include <algorithm>
 
 #include "consensus/cluster/cluster_change.h"
@@ -8,9 +8,9 @@ namespace {
 
 std::string plain(uint64_t value) { return std::to_string(value); }
 
-class Teller {
+class Describer {
  public:
-  explicit Teller(const ClusterMap& map) : map_(map) {}
+  explicit Describer(const ClusterMap& map) : map_(map) {}
 
   std::string operator()(const FoundCluster&) const { return "found the cluster"; }
   std::string operator()(const AddMember& c) const {
@@ -114,7 +114,7 @@ class Teller {
 }  // namespace
 
 std::string describe(const ClusterMap& map, const Change& change) {
-  return std::visit(Teller(map), change);
+  return std::visit(Describer(map), change);
 }
 
 }  // namespace quorate::cluster

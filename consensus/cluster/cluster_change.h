@@ -1,16 +1,15 @@
-// Changes of the ClusterMap: what is proposed, replicated and applied.
+// The changes of the ClusterMap that members propose, replicate and apply.
 //
-//   validate(map, change)    before it is proposed: would it be refused, and why?
-//   apply(map, index, change)  when it is committed: the same question once more, as the map may
-//                            have changed meanwhile; then the change, or its refusal, on every
-//                            member alike
+//   validate(map, change)       before proposing: returns the refusal, if any
+//   apply(map, index, change)   after the commit: validates again, as the map may have changed,
+//                               then applies or refuses the change, with one result on all members
 //
-// Pure: what a change does follows from the map and the change alone. Anything that was drawn,
-// measured or looked at (nonces, who witnessed a failure) is in the change.
+// The functions are pure: the effect of a change depends only on the map and the change. Random and
+// observed values (nonces, the witnesses of a failure) are part of the change.
 //
-// As bytes a change begins with the version of its format and its kind. Bytes that are not
-// understood are never guessed, and never skipped: the one who cannot apply what others applied
-// would hold another map under the same index, so a voter stops and an observer stays where it is.
+// An encoded change begins with its format version and its kind. A change that cannot be decoded is
+// never skipped, because skipping would give a different map at the same index. Instead, a voter
+// stops and an observer keeps its current map.
 #pragma once
 
 #include <string>
@@ -24,22 +23,22 @@
 
 namespace quorate::cluster {
 
-// ---- The cluster and its members. (Who votes is not decided here: Raft's own entries say so.)
+// ---- The cluster and its members. Raft's own configuration entries decide which members vote.
 
-struct FoundCluster {  ///< once
+struct FoundCluster {  ///< sets the cluster's id, once
   Nonce cluster;
 };
-/// A new number, for a member that may join the Raft group.
+/// Allocates an id for a member that may then join the Raft group.
 struct AddMember {
   std::string name;
   std::string address;
 };
-struct DescribeMember {  ///< names a member, or tells its new address
+struct DescribeMember {  ///< sets a member's name and address
   MemberId member{};
   std::string name;
   std::string address;
 };
-struct RemoveMember {  ///< forgets one that neither votes nor learns
+struct RemoveMember {  ///< deletes a member that is neither voter nor learner
   MemberId member{};
 };
 
@@ -54,7 +53,7 @@ struct OpenSession {
   uint32_t ttl_ms = 0;
 };
 enum class SessionEnd : uint8_t { kLeft, kLost, kExpired };
-/// Its slots go to the first candidate among the coordinators that are left.
+/// Ends a session. Each of its slots goes to the first candidate among the remaining coordinators.
 struct EndSession {
   SessionId session{};
   SessionEnd cause{};
@@ -62,8 +61,8 @@ struct EndSession {
 
 // ---- Pools and backends.
 
-/// Creates a pool, or makes an existing one as described: backends that are not named go, new ones
-/// come (up if the pool is new, otherwise joining), the others stay as they are.
+/// Creates or updates a pool. Backends that are not listed are removed, and known backends keep
+/// their state. New backends start as up in a new pool without replicas, and otherwise as joining.
 struct DefinePool {
   PoolRules rules;
   std::vector<BackendRules> backends;
@@ -77,55 +76,55 @@ struct AddBackend {
   BackendRules rules;
 };
 enum class Cause : uint8_t {
-  kEvidence,        ///< a majority of voters has seen it
-  kOperator,        ///< somebody asked for it; the floor holds
-  kOperatorForced,  ///< the floor does not hold either
+  kEvidence,        ///< the health checks of a majority of the voters
+  kOperator,        ///< an operator's command, subject to min_up
+  kOperatorForced,  ///< an operator's command that overrides min_up
 };
 struct EjectBackend {
   BackendSerial backend{};
   Cause cause{};
   bool was_steady = false;          ///< up long enough for earlier ejections to be forgotten
-  std::vector<MemberId> witnesses;  ///< ascending; who has seen it fail
+  std::vector<MemberId> witnesses;  ///< the voters that saw the backend fail, ascending
 };
-/// To up: from ejected, joining or draining.
+/// Sets an ejected, joining or draining backend to up.
 struct ReadyBackend {
   BackendSerial backend{};
   Cause cause{};
-  std::vector<MemberId> witnesses;  ///< ascending; who has seen it answer
+  std::vector<MemberId> witnesses;  ///< the voters that saw the backend reply, ascending
 };
 struct DrainBackend {
   BackendSerial backend{};
-  bool force = false;  ///< below the floor, too
+  bool force = false;  ///< overrides min_up
 };
-/// From draining, joining or ejected to removed; a removed one is forgotten.
+/// Marks a draining, joining or ejected backend as removed. Deletes an already removed backend.
 struct RemoveBackend {
   BackendSerial backend{};
 };
-/// Another process answers at its address (or the first one). In a replicated pool it has to be
-/// admitted again.
+/// Records the server process at a backend's address, at first contact or after a restart. In a
+/// replicated pool, a restarted backend must be admitted again.
 struct NoteIdentity {
   BackendSerial backend{};
-  std::string expected_run_id;  ///< refused if the map has another one by now
+  std::string expected_run_id;  ///< the change is refused if the map has a different run_id
   std::string run_id;
 };
-/// The backend carries the marker of `incarnation`: it counts.
+/// Records that the backend carries the marker of `incarnation`, and so counts as a replica.
 struct AdmitBackend {
   BackendSerial backend{};
   Nonce expected;
   Nonce incarnation;
 };
-/// An admitted backend has thrown keys away, or one that was started again is not waited for: what
-/// it holds does not count before it is admitted again, to begin empty.
+/// Stops counting a backend's data: an admitted backend has evicted keys, or a restarted backend is
+/// given up. The backend must be admitted again, and then starts empty.
 struct DismissBackend {
   BackendSerial backend{};
-  Nonce expected;  ///< refused if it has another incarnation by now; none: it was started again
-  /// Slots that lose their majority by it cannot go on with what it holds either (ThawSlots).
+  Nonce expected;  ///< must equal the current incarnation, which is zero after a restart
+  /// If true, even ThawSlots may not use the backend's data for slots that lose their majority.
   bool for_good = false;
 };
 
 // ---- Slots.
 
-struct SetSlotOwner {  ///< raises no configuration
+struct SetSlotOwner {  ///< leaves the slots' configurations unchanged
   PoolSerial pool{};
   uint16_t first = 0;
   uint16_t count = 0;
@@ -137,21 +136,21 @@ struct RaiseSlotConfiguration {
   uint16_t count = 0;
 };
 
-/// Most slots that one of the following moves.
+/// The maximum number of slots in one BeginMove or EndMove.
 inline constexpr size_t kMaxSlotsInMove = 256;
 
-/// Slots begin to move to new members: the next configuration, kJoint.
+/// Starts moving slots to new members: raises their configuration and enters kJoint.
 struct BeginMove {
   struct Slot {
     uint16_t slot = 0;
-    uint32_t configuration = 0;          ///< refused if it has another one by now
-    std::vector<BackendSerial> members;  ///< ascending; as many as there are replicas
+    uint32_t configuration = 0;          ///< must equal the slot's current configuration
+    std::vector<BackendSerial> members;  ///< one per replica, ascending
   };
   PoolSerial pool{};
   std::vector<Slot> slots;  ///< ascending
 };
-/// Slots have moved: the next configuration, kStable, the new members alone. Or they go back: what
-/// was written meanwhile is with a majority of the old ones too.
+/// Ends a move: raises the configuration and enters kStable with the new members. With `back`, the
+/// slots return to the old members, a majority of which also has every write made during the move.
 struct EndMove {
   struct Slot {
     uint16_t slot = 0;
@@ -162,16 +161,17 @@ struct EndMove {
   bool back = false;
 };
 
-/// Slots whose majority has lost its memory go on with what the others have, and with what those
-/// had stored that came back; or empty, if that is nobody: the next configuration. What did not get
-/// there is lost for good. Refused while one that may have more is neither back nor given up.
+/// Recovers frozen slots, in which a majority of the members has lost its data. The slots get a new
+/// configuration and continue with the data of the remaining and the returned members, or empty if
+/// there are none. Writes that these members lack are lost for good. The change is refused while a
+/// backend that may have more data has neither returned nor been given up.
 struct ThawSlots {
   struct Returned {
     BackendSerial backend{};
-    std::string run_id;  ///< refused if another process answers there by now
+    std::string run_id;  ///< must equal the backend's current run_id
   };
   PoolSerial pool{};
-  /// Ascending; not admitted again yet: then they were emptied.
+  /// Restarted backends, ascending. They must not have been admitted again, which empties them.
   std::vector<Returned> returned;
 };
 
@@ -194,15 +194,16 @@ struct EndLease {
 
 // ---- After the majority was lost.
 
-/// The first change after `member recover --force`: another generation begins, and all numbers and
-/// epochs go above anything that the lost majority may have given away.
+/// The first change after `member recover --force`. Starts a new generation, and raises all numbers
+/// and epochs above any value that the lost majority may have issued.
 struct Recover {
-  uint32_t generation = 0;  ///< must be above the map's
+  uint32_t generation = 0;  ///< must exceed the map's generation
   uint32_t least_session = 0;
   uint64_t raise_epochs_by = 0;
   uint32_t raise_configurations_by = 0;
 };
 
+/// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Change = std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession,
                             EndSession, DefinePool, RemovePool, AddBackend, EjectBackend,
                             ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity, AdmitBackend,
@@ -210,38 +211,38 @@ using Change = std::variant<FoundCluster, AddMember, DescribeMember, RemoveMembe
                             Recover, BeginMove, EndMove, DismissBackend, ThawSlots>;
 
 enum class RefusalKind : uint8_t {
-  kNotFound,  ///< it names something that is not there
-  kConflict,  ///< something is not as it expects, or has the name already
-  kInvalid,   ///< a value that cannot be
-  kFloor,     ///< too few would be left up
-  kZone,      ///< the last backend of a zone would go by itself
-  kLimit,     ///< the map may not hold more of it
+  kNotFound,  ///< the change names something that does not exist
+  kConflict,  ///< the map is not in the expected state, or the name is taken
+  kInvalid,   ///< an invalid value
+  kFloor,     ///< too few backends would remain up
+  kZone,      ///< the last backend of a zone would be ejected automatically
+  kLimit,     ///< a size limit of the map is reached
 };
 const char* to_string(RefusalKind kind);
 
-/// Why a change was not applied; nothing was changed.
+/// The reason for refusing a change. A refused change has no effect.
 struct Refusal {
   RefusalKind kind{};
   std::string text;  ///< a sentence for the operator
 };
 
 struct Applied {
-  uint64_t id = 0;     ///< of the member, session, pool, backend or lease that it made or named
-  uint64_t epoch = 0;  ///< of the pool that it touched; 0: none
+  uint64_t id = 0;     ///< the member, session, pool, backend or lease that was created or named
+  uint64_t epoch = 0;  ///< the epoch of the affected pool, or 0
 };
 
 std::optional<Refusal> validate(const ClusterMap& map, const Change& change);
-/// What validate() says, or else what speaks against proposing it now. Only for who proposes:
-/// members of different versions may disagree about it, and about nothing that is committed.
+/// Returns the refusal of validate(), or else a reason not to propose the change now. Only a
+/// proposer may call this: program versions may differ in their objections, but never in apply().
 std::optional<Refusal> objection_to(const ClusterMap& map, const Change& change);
 
 /// Applies the committed change at `index`, or refuses it; map.index moves either way.
 /// REQUIRES: index > map.index.
 base::Result<Applied, Refusal> apply(ClusterMap& map, Index index, const Change& change);
-/// A committed configuration of the Raft group: the members' roles and addresses follow.
+/// Updates the members' roles and addresses from a committed Raft configuration.
 void apply(ClusterMap& map, Index index, const raft::Configuration& configuration);
 
-/// One line for logs, such as `eject backend 3 (cache/a)`.
+/// Returns one line for logs, such as `eject backend 3 (cache/a)`.
 std::string describe(const ClusterMap& map, const Change& change);
 
 }  // namespace quorate::cluster

@@ -1,7 +1,7 @@
-// Changes and maps as bytes: for the log, for snapshots, and for what observers are sent.
+// Encodes changes and maps for the log, for snapshots and for observers.
 //
-// Bytes from outside are judged here: what decodes is well-formed and within the bounds of
-// cluster_map.h, so apply() may rely on it. Each begins with the version of its format.
+// External bytes are validated here. apply() may rely on a decoded value being well-formed, and on
+// a decoded map being within the limits of cluster_map.h. Each encoding begins with its version.
 #pragma once
 
 #include <string>

@@ -9,13 +9,13 @@
 namespace quorate::cluster {
 namespace {
 
-/// Looks at one thing after the other, and keeps the first that is wrong.
+/// Checks the invariants of a map and keeps the first violation.
 class Inspection {
  public:
   explicit Inspection(const ClusterMap& map) : map_(map) {}
 
   std::optional<std::string> result() {
-    // Far beyond what can be given away; so that adding to them never runs over.
+    // No real counter reaches this bound, and additions below it cannot overflow.
     constexpr uint64_t kMost = uint64_t{1} << 60;
     require(map_.index <= kMost && map_.epoch <= kMost && map_.next_member <= kMost &&
                 map_.next_lease <= kMost,
@@ -92,7 +92,7 @@ class Inspection {
   void inspect_members_of_slots(const Pool& pool) {
     size_t named = 0;
     const auto name = [&](uint16_t set) {
-      // Each once, in the order of first use.
+      // Each set must appear once, in the order of first use.
       require(set <= named && set < pool.member_sets.size(), "members out of order");
       if (set == named) ++named;
     };
@@ -105,9 +105,9 @@ class Inspection {
     }
     require(named == pool.member_sets.size(), "members of no slot");
     for (const SlotMembers& members : pool.member_sets) {
-      // As many as there are replicas, or were when it was moved there.
+      // The count is the pool's replica count at the time of the slot's last move.
       require(members.count > 0 && members.count <= kMaxReplicas, "a slot without places");
-      if (problem_) return;  // there are no more places to look at
+      if (problem_) return;  // an invalid count would overrun `places`
       require(std::ranges::count(pool.member_sets, members) == 1, "the same members twice");
       std::set<BackendSerial> serials;
       for (const SlotMembers::Place& place : members.all()) {

@@ -1,13 +1,13 @@
-// ClusterMap: everything the group decides, as one value. What is in here is the same on every
-// proxy that has applied the same index.
+// ClusterMap: everything that the group decides, as one value. Proxies that have applied the same
+// index hold the same map.
 //
-// A plain value: it is changed by apply() alone (cluster_change.h), from committed entries, and
-// holds no time, no connection and no opinion: "the leader has not heard of a session" is somebody
-// else's business (consensus/group), "the session has ended" is a change.
+// Only apply() (cluster_change.h) changes the map, from committed entries. The map holds no times,
+// connections or suspicions: consensus/group notices that a session is silent, and the map only
+// records that the session has ended.
 //
-// Invariants (check_invariants): numbers are never given twice, so all next_… ones only grow; every
-// reference (pool, session, stand-in, owner) names something that is there; whenever a pool's
-// PoolView changes, the pool gets the next epoch, which no pool has had.
+// Invariants (check_invariants): ids are never reused, so the next_… counters only grow; every
+// reference (pool, session, stand-in, owner) is valid; whenever a pool's PoolView changes, the pool
+// gets a new epoch that no pool has had before.
 #pragma once
 
 #include <array>
@@ -29,73 +29,74 @@ using raft::Index;
 using raft::MemberId;
 using raft::number;
 
-/// A run of one proxy process; never given to another one (it orders versions of keys).
+/// Identifies one run of a proxy process. Never reused, because the id is part of key versions.
 enum class SessionId : uint32_t {};  // 0: none
 enum class LeaseId : uint64_t {};    // 0: none
 
 constexpr uint32_t number(SessionId id) { return static_cast<uint32_t>(id); }
 constexpr uint64_t number(LeaseId id) { return static_cast<uint64_t>(id); }
 
-/// Keys of replicated pools are fenced and owned in so many parts.
+/// The number of slots of a replicated pool. A slot is the unit of fencing and ownership.
 inline constexpr uint16_t kSlots = 4096;
 
-/// Most members of a slot, in one phase.
+/// The maximum size of a slot's member set.
 inline constexpr size_t kMaxReplicas = 7;
 
-// Bounds of what the map may hold; a change beyond one of them is refused.
+// Size limits of the map. A change that would exceed a limit is refused.
 inline constexpr size_t kMaxMembersInMap = 256;
 inline constexpr size_t kMaxSessions = 8192;
 inline constexpr size_t kMaxPools = 256;
-inline constexpr size_t kMaxBackends = 4096;  ///< of all pools, removed ones included
+inline constexpr size_t kMaxBackends = 4096;  ///< in all pools, including removed backends
 inline constexpr size_t kMaxLeases = 256;
 inline constexpr size_t kMaxNameBytes = 255;
-inline constexpr size_t kMaxTextBytes = 4096;  ///< of a lease's description
+inline constexpr size_t kMaxTextBytes = 4096;  ///< a lease's description
 
 enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
 
 struct Member {
   MemberId id{};
   std::string name;                         ///< may be empty, otherwise unique
-  std::string address;                      ///< where other members reach it
-  MemberRole role = MemberRole::kObserver;  ///< as the last committed configuration has it
+  std::string address;                      ///< the member's peer address
+  MemberRole role = MemberRole::kObserver;  ///< from the last committed configuration
 
   bool operator==(const Member&) const = default;
 };
 
 struct Session {
   SessionId id{};
-  Nonce nonce;        ///< the process's: asking twice gives the same session
+  Nonce nonce;        ///< chosen by the process, so that a retry gets the same session
   MemberId member{};  ///< 0: not a member of the Raft group
   std::string name;
   std::string address;
   bool coordinator = false;  ///< may own slots
-  /// Ends when nobody has heard of the process for so long. 0: the group's own time-out, which is
-  /// below a second.
+  /// The session expires after this much silence from its process. 0 selects the group's own
+  /// timeout, which is below a second.
   uint32_t ttl_ms = 0;
 
   bool operator==(const Session&) const = default;
 };
 
 enum class OnEject : uint8_t {
-  kKeep,    ///< its keys get prompt errors
-  kRehash,  ///< its keys move to the next one on the ring
-  kSpare,   ///< a stand-in takes exactly its place; while there is none, as with kKeep
+  kKeep,    ///< commands for the ejected backend's keys fail immediately
+  kRehash,  ///< the keys move to the next backend on the ring
+  kSpare,   ///< a spare takes the backend's exact place; like kKeep while no spare is free
 };
 
-/// When a backend counts as gone, and when as back. Agreed on, so that all voters judge alike.
+/// The health check rules. They are in the map so that all voters use the same rules.
 struct DetectionRules {
-  uint32_t interval_ms = 200;        ///< between two probes of one voter
-  uint32_t deadline_ms = 250;        ///< for the answer to one
-  uint32_t count = 2;                ///< failures in a row; at least two; 0: never eject
-  uint32_t readmit_count = 3;        ///< answers in a row before it is used again
-  uint32_t backoff_ms = 2'000;       ///< least time off after the second ejection in a row; doubles
-  uint32_t backoff_max_ms = 60'000;  ///< up to this
-  uint32_t steady_ms = 60'000;       ///< up for so long, it may fail as if it never had
+  uint32_t interval_ms = 200;  ///< between two probes of one voter
+  uint32_t deadline_ms = 250;  ///< the timeout of one probe
+  uint32_t count = 2;          ///< consecutive failures to eject; at least 2, or 0 for never
+  uint32_t readmit_count = 3;  ///< consecutive replies to return to service
+  /// minimum time out of service after a second ejection; doubles
+  uint32_t backoff_ms = 2'000;
+  uint32_t backoff_max_ms = 60'000;  ///< the limit of that doubling
+  uint32_t steady_ms = 60'000;       ///< uptime after which earlier ejections are forgotten
 
   bool operator==(const DetectionRules&) const = default;
 };
 
-/// What an operator says of a pool.
+/// The settings of a pool that all proxies must share.
 struct PoolRules {
   std::string name;
   Protocol protocol = Protocol::kRedis;
@@ -112,20 +113,20 @@ struct PoolRules {
 
 enum class SlotPhase : uint8_t {
   kStable,
-  kJoint,  ///< it moves: majorities of the old members and of the new ones are needed
+  kJoint,  ///< the slot is moving, and needs majorities of both the old and the new members
 };
 
-/// Who keeps a slot's keys. As many places as the pool has replicas.
+/// The backends that store a slot's keys, with one place for each replica.
 struct SlotMembers {
   struct Place {
-    /// 0: its member has lost its memory; the place stays, and counts, until the slot has moved.
+    /// 0 if the member has lost its data. The empty place counts for majorities until a move.
     BackendSerial backend{};
-    /// The slot's configuration when it became a member: what it held before does not count.
+    /// The slot's configuration when the backend joined. The backend's older data does not count.
     uint32_t joined = 0;
-    /// Who has lost it, if that one may come back with what it had stored (ThawSlots).
+    /// The backend that lost this place and may return with its persisted data (ThawSlots).
     BackendSerial former{};
-    /// As `joined`, of a former member that has thrown keys away: when it comes back, what it lacks
-    /// is not for that reason deleted.
+    /// The value of `joined` for a former member that has evicted keys. If that member returns, its
+    /// missing keys do not count as deleted.
     static constexpr uint32_t kWithGaps = UINT32_MAX;
 
     bool operator==(const Place&) const = default;
@@ -135,24 +136,24 @@ struct SlotMembers {
 
   std::span<const Place> all() const { return {places.data(), count}; }
   bool contains(BackendSerial backend) const;
-  /// Whether those that have not lost their memory are a majority: what was written is with them.
+  /// Returns true if a majority of the members still have their data, and so have every write.
   bool has_majority() const;
   bool operator==(const SlotMembers&) const = default;
 };
 
-/// Slots [first, first + count) of which everything is the same.
+/// The slots [first, first + count), which all have the same state.
 struct SlotRun {
   static constexpr uint16_t kNowhere = UINT16_MAX;
 
   uint16_t first = 0;
   uint16_t count = 0;
   uint32_t configuration = 1;  ///< "cfg": only grows
-  SessionId owner{};           ///< 0: nobody yet
+  SessionId owner{};           ///< 0 if the slots have no owner
   SlotPhase phase = SlotPhase::kStable;
-  uint16_t members = 0;      ///< of Pool::member_sets; kJoint: the old ones
-  uint16_t next = kNowhere;  ///< kJoint: the new ones
-  /// kJoint: what was written while it moved may be with the new members alone (ThawSlots), so it
-  /// cannot stay with the old ones.
+  uint16_t members = 0;      ///< index into Pool::member_sets; the old set in kJoint
+  uint16_t next = kNowhere;  ///< the new set in kJoint
+  /// True if the move cannot be rolled back: after ThawSlots, writes made during the move may exist
+  /// only on the new members.
   bool only_onward = false;
 
   bool operator==(const SlotRun&) const = default;
@@ -161,22 +162,22 @@ struct SlotRun {
 struct Pool {
   PoolSerial serial{};
   PoolRules rules;
-  uint64_t epoch = 0;  ///< of its PoolView; no two views, of no two pools, have the same
-  /// Ascending, without gaps, neighbours differ; kSlots in all. Empty if not replicated.
+  uint64_t epoch = 0;  ///< identifies the current PoolView; unique across all pools
+  /// Ascending runs that cover all slots; neighbours differ. Empty if the pool is not replicated.
   std::vector<SlotRun> slots;
-  /// What runs name, each once, in the order of the first run that does.
+  /// The distinct member sets that the runs refer to, in the order of first use.
   std::vector<SlotMembers> member_sets;
 
   bool operator==(const Pool&) const = default;
 };
 
-/// What an operator says of a backend.
+/// The settings of a backend.
 struct BackendRules {
-  std::string name;  ///< what the ring hashes; unique in its pool
+  std::string name;  ///< hashed by the ring; unique within the pool
   std::string address;
   std::string zone;
   uint32_t weight = 1;
-  bool spare = false;  ///< takes part only in another one's place
+  bool spare = false;  ///< serves only as a stand-in for an ejected backend
 
   bool operator==(const BackendRules&) const = default;
 };
@@ -186,10 +187,10 @@ struct Backend {
   PoolSerial pool{};
   BackendRules rules;
   BackendState state = BackendState::kUp;
-  bool by_operator = false;       ///< an operator ejected it: it does not come back by itself
-  std::string run_id;             ///< of the process that is behind the address; empty: not known
-  Nonce incarnation;              ///< chosen when it was admitted; none: never was
-  BackendSerial stands_in_for{};  ///< whose place this spare has taken; 0: nobody's
+  bool by_operator = false;       ///< ejected by an operator, so not readmitted automatically
+  std::string run_id;             ///< identifies the server process; empty if unknown
+  Nonce incarnation;              ///< chosen at admission; zero if not admitted
+  BackendSerial stands_in_for{};  ///< the backend that this spare replaces, or 0
   uint32_t flaps = 0;             ///< ejections without a steady time between them
 
   bool operator==(const Backend&) const = default;
@@ -197,25 +198,25 @@ struct Backend {
 
 enum class LeaseKind : uint8_t { kDrill, kFault };
 
-/// Something that must not outlive who asked for it.
+/// A drill or a fault that must not outlive its requester.
 struct Lease {
   LeaseId id{};
   Nonce nonce;
   LeaseKind kind{};
-  SessionId holder{};  ///< 0: nobody in particular
+  SessionId holder{};  ///< 0 if the lease is not tied to a session
   uint32_t ttl_ms = 0;
-  std::string what;  ///< for whoever carries it out; opaque here
+  std::string what;  ///< a description for the executing proxy; opaque here
 
   bool operator==(const Lease&) const = default;
 };
 
 struct ClusterMap {
-  Nonce cluster;  ///< its id; none: not founded yet
-  /// 1 when founded, and a greater one each time it was recovered by force: what an index stands
-  /// for is certain only within one generation.
+  Nonce cluster;  ///< the cluster's id; zero until founded
+  /// Starts at 1 and grows with each forced recovery. An index identifies a map only within one
+  /// generation.
   uint32_t generation = 1;
-  Index index = 0;     ///< of the last entry that was applied
-  uint64_t epoch = 0;  ///< the last one that was given to a pool
+  Index index = 0;     ///< the last applied entry
+  uint64_t epoch = 0;  ///< the last epoch assigned to a pool
 
   std::map<MemberId, Member> members;
   std::map<SessionId, Session> sessions;
@@ -230,27 +231,27 @@ struct ClusterMap {
   uint64_t next_lease = 1;
 
   const Pool* find_pool(std::string_view name) const;
-  /// Of those that are not removed.
+  /// Returns the backend of that name, or nullptr. Ignores removed backends.
   const Backend* find_backend(PoolSerial pool, std::string_view name) const;
   const Member* find_member(std::string_view name) const;
   const Session* find_session(const Nonce& nonce) const;
-  /// The spare that has taken this one's place.
+  /// Returns the spare that replaces `backend`, or nullptr.
   const Backend* stand_in_of(BackendSerial backend) const;
 
   bool operator==(const ClusterMap&) const = default;
 };
 
-/// Whether it is a member of any slot, or to be one.
+/// Returns true if the backend is an old or a new member of any slot.
 bool holds_slots(const Pool& pool, BackendSerial backend);
-/// Whether a majority has lost its memory that the slot cannot do without: nothing is read or
-/// written there, and it does not move (ThawSlots).
+/// Returns true if a majority that the slots need has lost its data. Frozen slots cannot be read,
+/// written or moved until ThawSlots.
 bool is_frozen(const Pool& pool, const SlotRun& run);
-/// The run that `slot` is in. REQUIRES: pool.rules.versioned(), slot < kSlots.
+/// Returns the run that contains `slot`. REQUIRES: pool.rules.versioned(), slot < kSlots.
 const SlotRun& run_of(const Pool& pool, uint16_t slot);
 
-/// What must hold between two changes and does not; nothing if all does. For maps from outside.
+/// Returns the first violated invariant, or nullopt. Used to validate decoded maps.
 std::optional<std::string> problem_with(const ClusterMap& map);
-/// ASSERTs that there is none.
+/// ASSERTs that all invariants hold.
 void check_invariants(const ClusterMap& map);
 
 const char* to_string(MemberRole role);

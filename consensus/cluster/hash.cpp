@@ -57,7 +57,7 @@ uint32_t one_at_a_time(std::string_view key) {
   return hash;
 }
 
-/// The polynomial is XMODEM's, but what is shifted out of the low 16 bits is kept.
+/// Uses XMODEM's polynomial, but keeps the bits that are shifted out of the low 16.
 uint32_t crc16_uncut(std::string_view key) {
   uint32_t crc = 0;
   for (const char c : key) crc = (crc << 8) ^ kCrc16Table[((crc >> 8) ^ as_unsigned(c)) & 0xff];
@@ -147,7 +147,7 @@ uint32_t murmur(std::string_view key) {
   return hash ^ (hash >> 15);
 }
 
-/// Bob Jenkins' lookup3, the little-endian one, with 13 as its initial value.
+/// Bob Jenkins' lookup3 in its little-endian form, with the initial value 13.
 uint32_t jenkins(std::string_view key) {
   constexpr uint32_t kInitialValue = 13;
   uint32_t a = 0xdeadbeef + static_cast<uint32_t>(key.size()) + kInitialValue;

@@ -1,8 +1,8 @@
 // Key hashes: XXH3 for quorate's own rings, and twemproxy's twelve, bit for bit, for rings that
 // existed before quorate did.
 //
-// Twemproxy's are not what their names promise, but they decide where data lies. So their mistakes
-// are kept, as of a build for x86, where char is signed; one for ARM differs on bytes >= 0x80.
+// Twemproxy's hashes deviate from the standard algorithms, but they determine where existing data
+// is. So the deviations are kept, as in an x86 build (signed char; ARM differs on bytes >= 0x80):
 //
 //   one_at_a_time, fnv*   add each byte as a signed char
 //   hsieh                 adds the last of three odd bytes as a signed char
@@ -36,16 +36,16 @@ enum class HashKind : uint8_t {
 
 inline constexpr uint8_t kHashKinds = 13;
 
-/// 64 bits of XXH3, or one of twemproxy's in the low 32 bits.
+/// Returns 64 bits for XXH3, and 32 bits for twemproxy's hashes.
 uint64_t hash_of(HashKind kind, std::string_view key);
 
-/// Where a hash lies on a ring of 2^64 places. A 32-bit hash fills the high half, so that it meets
-/// the tokens in the order that it has among 32-bit tokens.
+/// Returns the position of a hash on a ring of 2^64 places. A 32-bit hash fills the high half,
+/// which preserves its order relative to 32-bit tokens.
 constexpr uint64_t position_of(HashKind kind, uint64_t hash) {
   return kind == HashKind::kXxh3 ? hash : hash << 32;
 }
 
-/// As the configuration writes it: "xxh3", "fnv1a_64", …
+/// Returns the name used in the configuration: "xxh3", "fnv1a_64", …
 std::string_view name_of(HashKind kind);
 std::optional<HashKind> hash_named(std::string_view name);
 

@@ -1,5 +1,5 @@
-// Hash tags: of "user:{1000}:name", with "{}" as the tag, only "1000" is hashed, so that keys which
-// belong together lie together. Twemproxy's rule, and Redis Cluster's (there always with "{}").
+// Hash tags keep related keys on one backend: with the tag "{}", only the "1000" in
+// "user:{1000}:name" is hashed. Twemproxy and Redis Cluster (always with "{}") use the same rule.
 #pragma once
 
 #include <cstddef>
@@ -8,8 +8,8 @@
 
 namespace quorate::cluster {
 
-/// What lies between the first `open` and the first `close` after it, if that is at least one byte;
-/// else the whole key. The two may be the same character.
+/// Returns the bytes between the first `open` and the next `close`, or the whole key if there are
+/// no such bytes. `open` and `close` may be the same character.
 inline std::string_view hashed_part(std::string_view key, char open, char close) {
   if (key.empty() || std::memchr(key.data(), open, key.size()) == nullptr) [[likely]]
     return key;

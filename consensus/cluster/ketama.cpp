@@ -15,8 +15,8 @@ constexpr uint32_t kPointsPerHash = 4;  // the words of one MD5
 }  // namespace
 
 uint32_t ketama_point_count(uint32_t weight, uint32_t total_weight, uint32_t servers) {
-  // Single precision, in this order: it decides the count. (What the originals add before they
-  // round down, 1e-10, is too little to change a float that is near a whole number.)
+  // The count depends on single precision and on this order of operations. (The originals add 1e-10
+  // before rounding down, which is too little to change a float near a whole number.)
   const float share = static_cast<float>(weight) / static_cast<float>(total_weight);
   const float hashes =
       share * float{kPointsPerServer} / float{kPointsPerHash} * static_cast<float>(servers);

@@ -27,13 +27,12 @@ constexpr std::array<uint32_t, 64> kSines = {
 constexpr std::array<std::array<int, 4>, 4> kRotations = {
     {{7, 12, 17, 22}, {5, 9, 14, 20}, {4, 11, 16, 23}, {6, 10, 15, 21}}};
 
-/// Which word of the block a step reads: the four rounds walk it by 1, 5, 3 and 7.
+/// The order in which each round reads the block's words: with a stride of 1, 5, 3 and 7.
 constexpr std::array<std::pair<size_t, size_t>, 4> kWalks = {{{1, 0}, {5, 1}, {3, 5}, {7, 0}}};
 
 template <size_t kRound>
 [[gnu::always_inline]] inline uint32_t mix(uint32_t b, uint32_t c, uint32_t d) {
-  // F and G are written so that the word which arrives last (b) is waited for by one operation
-  // less.
+  // These forms of F and G have one operation less that depends on b, which is computed last.
   if constexpr (kRound == 0) return d ^ (b & (c ^ d));
   if constexpr (kRound == 1) return (d & b) + (~d & c);
   if constexpr (kRound == 2) return b ^ c ^ d;
@@ -78,8 +77,8 @@ Md5Words md5(std::string_view text) {
     text.remove_prefix(kBlock);
   }
 
-  // What is left, a set bit, zeros, and the length in bits: one block, or two when the length does
-  // not fit behind the bytes.
+  // The tail is the remaining bytes, a set bit, zeros, and the length in bits. It takes a second
+  // block if the length does not fit into the first.
   std::array<char, 2 * kBlock> tail{};
   if (!text.empty()) std::memcpy(tail.data(), text.data(), text.size());
   tail[text.size()] = static_cast<char>(0x80);

@@ -1,7 +1,7 @@
-// MD5 (RFC 1321), because ketama's points and the "md5" key hash are cut from it. It is on the data
-// path, and most keys fit one block: there is no streaming, no context, no allocation.
+// MD5 (RFC 1321), for ketama's points and the "md5" key hash. The function runs on the data path
+// and most keys fit one block, so it has no streaming interface and allocates nothing.
 //
-// Not for security: quorate signs and verifies nothing with it.
+// Quorate does not use MD5 for security.
 #pragma once
 
 #include <array>
@@ -10,8 +10,8 @@
 
 namespace quorate::cluster {
 
-/// The digest as its four words A, B, C, D; its 16 bytes are these words, little-endian. Ketama
-/// uses the words, so nobody has to assemble them again.
+/// The digest as the four words A, B, C, D, which is the form that ketama needs. The usual 16 bytes
+/// are these words in little-endian order.
 using Md5Words = std::array<uint32_t, 4>;
 
 Md5Words md5(std::string_view text);

@@ -1,4 +1,4 @@
-// Members, sessions, leases, and the beginning of another generation.
+// Changes of members, sessions and leases, and forced recovery.
 #include <algorithm>
 
 #include "consensus/base/assert.h"
@@ -8,7 +8,7 @@
 namespace quorate::cluster::steps {
 namespace {
 
-/// Beyond what a recovery could need, and far from where numbers end.
+/// These limits exceed the needs of any recovery, and are far from overflow.
 constexpr uint32_t kMaxSessionFloor = 1u << 31;
 constexpr uint64_t kMaxEpochRaise = uint64_t{1} << 40;
 constexpr uint32_t kMaxConfigurationRaise = 1u << 24;
@@ -25,7 +25,7 @@ Verdict too_many(const char* what, size_t most) {
                 "there are " + std::to_string(most) + " " + what + " already, which is the most");
 }
 
-/// With what belongs to it. Slots are left to settle_owners().
+/// Erases a session and its leases. The caller reassigns its slots with assign_missing_owners().
 void erase_session(ClusterMap& map, SessionId id) {
   map.sessions.erase(id);
   std::erase_if(map.leases, [id](const auto& lease) { return lease.second.holder == id; });
@@ -135,7 +135,7 @@ Verdict check(const ClusterMap& map, const RemoveMember& change) {
 Applied carry_out(ClusterMap& map, const RemoveMember& change) {
   erase_sessions_of(map, change.member);
   map.members.erase(change.member);
-  settle_owners(map);
+  assign_missing_owners(map);
   return {number(change.member), 0};
 }
 
@@ -164,12 +164,12 @@ Verdict check(const ClusterMap& map, const OpenSession& change) {
 
 Applied carry_out(ClusterMap& map, const OpenSession& change) {
   if (const Session* session = map.find_session(change.nonce)) {
-    // Every observer can read a member's nonce in the map. The member takes it back.
+    // An observer can copy a member's nonce from the map. The member then replaces that session.
     const bool copied = session->member == MemberId{} && change.member != MemberId{};
     if (!copied) return {number(session->id), 0};
     erase_session(map, session->id);
   }
-  // A member runs once: what it was before has ended.
+  // A member has only one process, so its earlier sessions have ended.
   if (change.member != MemberId{}) erase_sessions_of(map, change.member);
   SessionId id{map.next_session++};
   if (mutated(Mutation::kReuseSessions) && !map.sessions.empty()) {
@@ -182,7 +182,7 @@ Applied carry_out(ClusterMap& map, const OpenSession& change) {
                       .address = change.address,
                       .coordinator = change.coordinator,
                       .ttl_ms = change.ttl_ms};
-  settle_owners(map);
+  assign_missing_owners(map);
   if (change.coordinator) spread_owners(map);
   return {number(id), 0};
 }
@@ -194,7 +194,7 @@ Verdict check(const ClusterMap& map, const EndSession& change) {
 
 Applied carry_out(ClusterMap& map, const EndSession& change) {
   erase_session(map, change.session);
-  settle_owners(map);
+  assign_missing_owners(map);
   return {number(change.session), 0};
 }
 

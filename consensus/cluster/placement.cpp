@@ -19,7 +19,7 @@ constexpr std::array<std::string_view, kDistributions> kDistributionNames = {
 
 using MemberSpan = std::span<const PlacementMember>;
 
-/// Twemproxy's: a server without a key to hash is the one at hash 0.
+/// Returns true if the distribution hashes an empty key to 0, as twemproxy does.
 bool hashes_nothing_to_zero(Distribution distribution) {
   return distribution == Distribution::kKetama || distribution == Distribution::kModula;
 }
@@ -43,8 +43,8 @@ std::vector<uint32_t> in_twemproxy_order(MemberSpan members) {
   return order;
 }
 
-/// A member's points: XXH3 of its name and of the number of the point in four bytes. They depend on
-/// nothing else, so whoever comes or goes moves only the keys it takes or leaves.
+/// Returns the sorted points of all members. A point is XXH3 of the member's name and the point's
+/// number (four bytes), so adding or removing a member moves only that member's keys.
 std::vector<RingPoint> virtual_nodes(MemberSpan members, uint32_t points_per_weight) {
   std::vector<RingPoint> points;
   std::string hashed;
@@ -56,7 +56,7 @@ std::vector<RingPoint> virtual_nodes(MemberSpan members, uint32_t points_per_wei
       points.push_back({.token = hash_of(HashKind::kXxh3, hashed), .member = member});
     }
   }
-  // Where two points coincide the smaller name owns the place, in whatever order they were listed.
+  // The smaller name wins a tie, so the order of the members does not matter.
   std::ranges::sort(points, [members](const RingPoint& a, const RingPoint& b) {
     return a.token != b.token ? a.token < b.token : members[a.member].name < members[b.member].name;
   });
@@ -137,7 +137,7 @@ std::optional<std::string> problem_with(const PlacementRules& rules, MemberSpan 
 }
 
 uint16_t redis_cluster_slot(std::string_view key) {
-  // The low 16 bits of twemproxy's crc16, which is not cut, are CRC16 (XMODEM).
+  // The low 16 bits of twemproxy's untruncated crc16 are CRC16 (XMODEM).
   const uint64_t crc = hash_of(HashKind::kCrc16, hashed_part(key, '{', '}'));
   return static_cast<uint16_t>(crc % kRedisClusterSlots);
 }
@@ -219,7 +219,7 @@ std::vector<uint32_t> Placement::preference_list(uint64_t position, size_t count
   ASSERT(has_successors());
   struct Met {
     uint32_t member;
-    uint32_t before;  // members of its zone that were met before it
+    uint32_t before;  // the number of earlier members in the same zone
   };
   std::vector<Met> met;
   std::vector<bool> seen(zones_.size(), false);

@@ -1,11 +1,11 @@
-// Placement: which member of a pool owns a key.
+// Placement: maps a key to the member of a pool that owns it.
 //
-//   key -> hash tag -> hash -> place -> member        owner(), and explain() for the same, told
+//   key -> hash tag -> hash -> place -> member        owner(), or explain() to see each step
 //                              place -> members       preference_list(), for replicated pools
 //
-// Immutable, built whole for each change of the pool, read by every worker without a lock. It does
-// not know backends, addresses or their state: a member is an index into what it was built from.
-// Two processes that build from equal rules and members (kRing: in any order) place alike.
+// A Placement is immutable: each change of the pool builds a new one, and workers read it without a
+// lock. A member is only an index into the list given to build(), with no address or state. Equal
+// rules and members (for kRing, in any order) give the same placement in every process.
 #pragma once
 
 #include <cstddef>
@@ -33,86 +33,84 @@ enum class Distribution : uint8_t {
 
 inline constexpr uint8_t kDistributions = 5;
 
-/// As the configuration writes it: "ring", "ketama", "modula", "random", "libmemcached-ketama".
+/// Returns the configuration's name: "ring", "ketama", "modula", "random", "libmemcached-ketama".
 std::string_view name_of(Distribution distribution);
 std::optional<Distribution> distribution_named(std::string_view name);
 
-/// Largest weight of a member: on kRing each unit costs `points` of memory, elsewhere none.
+/// Returns the largest weight of a member. Only on kRing does each unit of weight cost memory.
 constexpr uint32_t max_weight(Distribution distribution) {
   return distribution == Distribution::kRing ? 1000 : 1'000'000;
 }
 
 inline constexpr uint32_t kMaxPointsPerWeight = 10'000;
 
-/// Slots of a Redis Cluster: CRC16 of a key or of what its hash tag holds, modulo this.
+/// The number of slots in a Redis Cluster.
 inline constexpr uint32_t kRedisClusterSlots = 16384;
-/// REQUIRES: nothing; any bytes are a key.
+/// Returns CRC16 of the key or of its hash tag, modulo kRedisClusterSlots.
 uint16_t redis_cluster_slot(std::string_view key);
 
 struct PlacementRules {
   HashKind hash = HashKind::kXxh3;
   Distribution distribution = Distribution::kRing;
   std::string hash_tag;   ///< empty, or the opening and the closing character
-  uint32_t points = 160;  ///< virtual nodes of weight 1, 1..kMaxPointsPerWeight; kRing only
+  uint32_t points = 160;  ///< virtual nodes per unit of weight, 1..kMaxPointsPerWeight; kRing only
 
   bool operator==(const PlacementRules&) const = default;
 };
 
 struct PlacementMember {
-  std::string name;     ///< what the ring hashes; distinct
+  std::string name;     ///< hashed by the ring; unique
   uint32_t weight = 1;  ///< 1..max_weight(distribution)
-  bool on_ring = true;  ///< false: ejected with rehash; its keys go to others
-  std::string zone;     ///< what fails together; preference_list() only
+  bool on_ring = true;  ///< false if other members take this member's keys
+  std::string zone;     ///< the failure domain; used only by preference_list()
 
   bool operator==(const PlacementMember&) const = default;
 };
 
-/// Why these cannot be placed, in words for who wrote them; nothing if they can.
+/// Returns an error text for the operator if the rules cannot place these members.
 std::optional<std::string> problem_with(const PlacementRules& rules,
                                         std::span<const PlacementMember> members);
 
-/// How a key came to its owner.
+/// The steps from a key to its owner.
 struct Explanation {
-  std::string_view hashed;        ///< inside the hash tag, or the whole key; views the key
-  uint64_t hash{};                ///< of `hashed`; 32 bits unless the hash is XXH3
-  std::optional<uint64_t> token;  ///< kRing: the owner's point, 64 bits; ketama: the same, 32 bits;
-                                  ///< kModula: the slot; kRandom: none
-  std::optional<uint32_t> member;  ///< none if chosen at random, or nobody is on the ring
+  std::string_view hashed;  ///< a view of the hash tag's contents, or of the whole key
+  uint64_t hash{};          ///< the hash of `hashed`; 32 bits unless XXH3
+  /// The owner's point (kRing: 64 bits, ketama: 32 bits), the slot (kModula) or nullopt (kRandom).
+  std::optional<uint64_t> token;
+  std::optional<uint32_t> member;  ///< nullopt for kRandom and for an empty ring
 };
 
 class Placement {
  public:
-  /// Of nobody: empty().
+  /// Makes an empty placement.
   Placement() = default;
 
-  /// REQUIRES: !problem_with(rules, members). No members, or none on the ring, is no problem.
+  /// REQUIRES: !problem_with(rules, members). The ring may be empty.
   static Placement build(const PlacementRules& rules, std::span<const PlacementMember> members);
 
-  /// As a Redis Cluster places: slot i is owners[i]'s, an index into the members. Where an owner is
-  /// comes from the cluster itself, so there are no rules to agree on.
+  /// Returns a Redis Cluster's placement, in which slot i belongs to member owners[i]. The Redis
+  /// Cluster itself reports the owners, so the proxies need no shared rules.
   /// REQUIRES: owners.size() == kRedisClusterSlots.
   static Placement of_redis_cluster(std::span<const uint32_t> owners);
 
-  /// Nobody is on the ring; nothing has an owner.
+  /// Returns true if no member is on the ring.
   bool empty() const { return ring_.empty() && slots_.empty(); }
 
-  /// Index into `members` of the owner of `key`; `random` is asked by kRandom only.
+  /// Returns the member index of the owner of `key`. Only kRandom uses `random`.
   /// REQUIRES: !empty().
   uint32_t owner(std::string_view key, base::Random& random) const;
 
   Explanation explain(std::string_view key) const;
 
-  /// Where `key` lies on the ring: what preference_list() takes.
+  /// Returns the key's position on the ring, for preference_list().
   uint64_t position(std::string_view key) const;
 
-  /// Whether members follow each other on a ring, so that "the next one" means something: all
-  /// distributions but kModula and kRandom.
+  /// Returns true if the members form a ring, which they do not with kModula and kRandom.
   bool has_successors() const { return !ring_.empty(); }
 
-  /// The members met clockwise from `position`, the owner first, each once: `count` of them, or
-  /// fewer if the ring has not as many. Members of zones not met yet go before members of zones met
-  /// once, these before members of zones met twice, and so on. Without zones: in the order of the
-  /// ring. REQUIRES: has_successors().
+  /// Returns up to `count` distinct members clockwise from `position`, starting with the owner. The
+  /// first member of each zone comes before the second member of any zone, and so on. Without zones
+  /// the order is the ring's. REQUIRES: has_successors().
   std::vector<uint32_t> preference_list(uint64_t position, size_t count) const;
 
  private:
@@ -122,9 +120,9 @@ class Placement {
   PlacementRules rules_;
   int position_shift_ = 0;          // 32 for hashes of 32 bits
   Ring ring_;                       // empty for kModula and kRandom
-  Slots slots_;                     // empty for all others
+  Slots slots_;                     // empty for the other distributions
   std::vector<uint32_t> zones_;     // dense number of each member's zone
-  uint32_t members_on_circle_ = 0;  // with at least one point
+  uint32_t members_on_circle_ = 0;  // members with at least one point
 };
 
 }  // namespace quorate::cluster

@@ -1,10 +1,10 @@
-// Pools and backends: what operators and the leader's evidence may change, and what follows.
+// Changes of pools and backends, made by operators or by the leader after health checks.
 //
-// The floor: a pool keeps `min_up` places in service, unless an operator insists. A place is in
-// service if its backend is up, or a spare stands in for it.
-// The zone: the last backend of a named zone that is up does not go by evidence alone; what looks
-// like that is more often a cut between zones than the death of one. So a backend that is a zone
-// of its own is never ejected but by an operator.
+// The floor: a pool keeps `min_up` places in service, unless an operator forces the change. A place
+// is in service if its backend is up or a spare stands in for it.
+// The zone rule: health checks never eject the last backend that is up in a named zone, because a
+// partition between zones is more likely than the failure of a whole zone. So only an operator can
+// eject a backend that is alone in its zone.
 #include <algorithm>
 #include <set>
 
@@ -40,7 +40,7 @@ Verdict conflict(const ClusterMap& map, const Backend& backend, const std::strin
 
 // ---- Spares.
 
-/// Who takes the place of `target`: a free spare that is up, of its own zone if there is one.
+/// Returns a free spare that is up, preferably in the zone of `target`, or nullptr.
 Backend* free_spare(ClusterMap& map, const Backend& target) {
   Backend* best = nullptr;
   for (auto& [serial, backend] : map.backends) {
@@ -59,8 +59,8 @@ bool needs_stand_in(const ClusterMap& map, const Backend& backend) {
          rules.on_eject == OnEject::kSpare && !rules.versioned();
 }
 
-/// Sends home the stand-ins that are not needed or not able any more, and fills places.
-void settle_spares(ClusterMap& map, PoolSerial pool) {
+/// Releases stand-ins that are no longer needed or usable, then assigns spares to vacant places.
+void assign_spares(ClusterMap& map, PoolSerial pool) {
   for (auto& [serial, backend] : map.backends) {
     if (backend.pool != pool || backend.stands_in_for == BackendSerial{}) continue;
     const Backend* target = find(map, backend.stands_in_for);
@@ -76,14 +76,14 @@ void settle_spares(ClusterMap& map, PoolSerial pool) {
   }
 }
 
-/// Carries out `edit` on a pool's backends, and all that follows: stand-ins, and a new epoch if the
-/// ring looks different.
+/// Applies `edit` to a pool's backends, reassigns the spares, and gives the pool a new epoch if its
+/// view has changed.
 template <class Edit>
 uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
   Pool& pool = map.pools.at(serial);
   const PoolView before = view_of(map, pool);
   edit();
-  settle_spares(map, serial);
+  assign_spares(map, serial);
   if (view_of(map, pool) == before || mutated(Mutation::kForgetEpoch)) return pool.epoch;
   pool.epoch = mutated(Mutation::kEpochOfPoolOnly) ? pool.epoch + 1 : map.epoch + 1;
   map.epoch = std::max(map.epoch, pool.epoch);
@@ -100,22 +100,22 @@ size_t places_in_service(const ClusterMap& map, PoolSerial pool) {
   }));
 }
 
-/// How many places would be in service with `backend` in that state.
+/// Returns the number of places that would be in service with `backend` in `state`.
 size_t places_after(const ClusterMap& map, const Backend& backend, BackendState state) {
-  // On a copy of this one pool, as the answer depends on who would stand in for whom.
+  // Try the change on a copy of the pool, because the result depends on the assignment of spares.
   ClusterMap after;
   after.pools.emplace(backend.pool, map.pools.at(backend.pool));
   for (const auto& [serial, other] : map.backends) {
     if (other.pool == backend.pool) after.backends.emplace(serial, other);
   }
   after.backends.at(backend.serial).state = state;
-  settle_spares(after, backend.pool);
+  assign_spares(after, backend.pool);
   return places_in_service(after, backend.pool);
 }
 
 Verdict check_floor(const ClusterMap& map, const Backend& backend, BackendState state) {
   const size_t after = places_after(map, backend, state);
-  // An idle spare, or one that is down already: nothing becomes less.
+  // An idle spare, or a backend that is already down, does not reduce the count.
   if (after >= places_in_service(map, backend.pool)) return std::nullopt;
   const PoolRules& rules = rules_of(map, backend);
   if (after >= rules.min_up || mutated(Mutation::kForgetFloor)) return std::nullopt;
@@ -124,7 +124,7 @@ Verdict check_floor(const ClusterMap& map, const Backend& backend, BackendState 
                                          std::to_string(rules.min_up));
 }
 
-/// Whether the others are enough for the replicas that it holds.
+/// Refuses if the pool would have fewer backends than replicas without `backend`.
 Verdict check_replicas(const ClusterMap& map, const Backend& backend) {
   const PoolRules& rules = rules_of(map, backend);
   if (!rules.versioned() || backend.rules.spare) return std::nullopt;
@@ -139,7 +139,7 @@ Verdict check_replicas(const ClusterMap& map, const Backend& backend) {
                     " backends for " + std::to_string(rules.replicas) + " replicas: add one first");
 }
 
-/// Whether each of its slots that has a majority keeps one without it.
+/// Refuses if a slot would lose its majority without `backend`.
 Verdict check_majorities(const ClusterMap& map, const Backend& backend) {
   const Pool& pool = map.pools.at(backend.pool);
   const auto serving = [&](const SlotMembers& members, BackendSerial without) {
@@ -189,7 +189,7 @@ Verdict check_witnesses(Cause cause, const std::vector<MemberId>& witnesses) {
   return std::nullopt;
 }
 
-// ---- What an operator says.
+// ---- Validation of settings.
 
 bool is_pool_name(const std::string& name) {
   return !name.empty() && name.size() <= 64 && std::ranges::all_of(name, base::is_name_character);
@@ -259,7 +259,7 @@ std::optional<std::string> problem_with(const PlacementRules& placement,
   return cluster::problem_with(placement, members);
 }
 
-/// All that are not removed.
+/// Returns the rules of the pool's backends, except for removed backends.
 std::vector<BackendRules> rules_of_backends(const ClusterMap& map, PoolSerial pool) {
   std::vector<BackendRules> rules;
   for (const auto& [serial, backend] : map.backends) {
@@ -275,7 +275,7 @@ bool has_room(const ClusterMap& map, size_t backends) {
   return map.backends.size() + backends <= kMaxBackends && backends < UINT32_MAX - map.next_backend;
 }
 
-/// Numbers only grow; a removed one of the same name is forgotten.
+/// Adds a backend under a new serial, and deletes a removed backend of the same name.
 BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendRules& rules,
                           BackendState state) {
   std::erase_if(map.backends, [&](const auto& entry) {
@@ -292,7 +292,7 @@ BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendRules& 
   return serial;
 }
 
-/// Another address is another process: what was wrong with the old one is not known of it.
+/// Updates a backend's rules. A new address means a new server, so the health history is reset.
 void redefine(Backend& backend, const BackendRules& rules) {
   if (backend.rules.address != rules.address) {
     backend.run_id.clear();
@@ -315,8 +315,7 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
   if (before.placement != after.placement) {
     return refuse(RefusalKind::kConflict, "the placement of a replicated pool cannot change");
   }
-  // What holds replicas changes by moving slots: weights and zones, and how many replicas there
-  // are.
+  // In a replicated pool, changes of weights, zones and the replica count are made by moving slots.
   auto places = std::ranges::count(change.backends, false, &BackendRules::spare);
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
@@ -439,7 +438,7 @@ Verdict check(const ClusterMap& map, const AddBackend& change) {
 
 namespace {
 
-/// Whether a pool may have another backend at this address.
+/// Refuses if the pool may not have another backend at this address.
 Verdict check_address(const ClusterMap& map, const PoolRules& pool, const std::string& address) {
   for (const auto& [serial, other] : map.backends) {
     if (other.state == BackendState::kRemoved || other.rules.address != address) continue;
@@ -484,7 +483,7 @@ Verdict check(const ClusterMap& map, const EjectBackend& change) {
   if (Verdict refusal = check_witnesses(change.cause, change.witnesses)) return refusal;
   const bool by_operator = change.cause != Cause::kEvidence;
   if (backend->state == BackendState::kEjected && by_operator && !backend->by_operator) {
-    return std::nullopt;  // from now on it stays away until it is called
+    return std::nullopt;  // the backend now stays ejected until `backend ready`
   }
   if (backend->state != BackendState::kUp) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
@@ -602,8 +601,8 @@ Applied carry_out(ClusterMap& map, const RemoveBackend& change) {
   return {number(change.backend), epoch};
 }
 
-/// Whether it has had nothing yet: it was never admitted, and ThawSlots, which raises
-/// configurations, has told no slot to go on with what it has.
+/// Returns true if the backend has never held data: it was never admitted, and no ThawSlots (which
+/// raises configurations) has recovered a slot from it.
 bool is_new(const ClusterMap& map, const Backend& backend) {
   const Pool& pool = map.pools.at(backend.pool);
   return !backend.incarnation && std::ranges::all_of(pool.slots, [&](const SlotRun& run) {
@@ -613,7 +612,7 @@ bool is_new(const ClusterMap& map, const Backend& backend) {
   });
 }
 
-/// What it holds is not what it held: it does not count before it is admitted again.
+/// Records that the backend has lost data. The backend does not count until it is admitted again.
 void forget_memory(ClusterMap& map, Backend& backend) {
   backend.incarnation = {};
   empty_places_of(map.pools.at(backend.pool), backend.serial);
@@ -662,12 +661,12 @@ Applied carry_out(ClusterMap& map, const AdmitBackend& change) {
   Backend& backend = map.backends.at(change.backend);
   const uint64_t epoch = change_ring(map, backend.pool, [&] {
     Pool& pool = map.pools.at(backend.pool);
-    // To be admitted is to begin empty.
+    // An admitted backend starts empty.
     if (backend.incarnation) empty_places_of(pool, change.backend);
     forget_former(pool, change.backend);
     backend.incarnation = change.incarnation;
-    // One that has held its places from the pool's beginning has missed nothing that it had been
-    // given; any other has to be filled first.
+    // A backend that has held its places since the pool's creation has lost no write. Every other
+    // backend must resync first.
     const bool first = backend.state == BackendState::kJoining;
     if (first && slots_with(pool, change.backend) > 0) backend.state = BackendState::kUp;
   });

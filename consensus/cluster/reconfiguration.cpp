@@ -13,7 +13,7 @@ const Backend& backend_of(const ClusterMap& map, BackendSerial serial) {
   return map.backends.at(serial);
 }
 
-/// Whether it can be given keys.
+/// Returns true if keys can be copied to the backend.
 bool takes_keys(const Backend& backend) {
   return backend.incarnation &&
          (backend.state == BackendState::kUp || backend.state == BackendState::kJoining);
@@ -21,7 +21,7 @@ bool takes_keys(const Backend& backend) {
 
 bool is_majority(size_t count, const SlotMembers& members) { return count > members.count / 2u; }
 
-/// Whether those of them that have lost nothing, and are there, are a majority.
+/// Returns true if a majority of the members have their data and are available.
 bool is_able(const ClusterMap& map, const SlotMembers& members) {
   const auto able = std::ranges::count_if(members.all(), [&](const SlotMembers::Place& place) {
     if (place.backend == BackendSerial{}) return false;
@@ -60,7 +60,7 @@ const std::vector<std::vector<BackendSerial>>& Reconfiguration::places_of(const 
     if (backend.state == BackendState::kDraining || backend.state == BackendState::kRemoved) {
       continue;
     }
-    // One of the same name and another number is another one.
+    // Include the serial: a backend that is added again under its old name is a different backend.
     ring.backends.push_back(backend.rules);
     ring.backends.back().address = std::to_string(number(serial));
   }
@@ -138,7 +138,7 @@ std::vector<Change> Reconfiguration::next(const ClusterMap& map, const Pool& poo
   std::map<SessionId, std::vector<BeginMove::Slot>> waiting_of;
   for (const SlotRun& run : pool.slots) {
     if (run.phase == SlotPhase::kJoint) {
-      // What has lost its old members cannot be copied, and is not waited for.
+      // A slot whose old members are unavailable cannot be copied, and must not delay other slots.
       if (!is_able(map, pool.member_sets[run.members])) continue;
       const bool can_go_on =
           is_able(map, pool.member_sets[run.next]) && can_fill(map, pool, run, answers);
@@ -172,7 +172,7 @@ bool holds_its_slots(const ClusterMap& map, const Backend& backend) {
   const Pool& pool = map.pools.at(backend.pool);
   const bool rests = std::ranges::all_of(
       pool.slots, [](const SlotRun& run) { return run.phase == SlotPhase::kStable; });
-  if (!rests) return false;  // the next ones wait for these
+  if (!rests) return false;  // a move is in progress, and further moves may wait for it
   const auto places = places_of_slots(map, pool);
   return std::ranges::all_of(pool.slots, [&](const SlotRun& run) {
     if (pool.member_sets[run.members].contains(backend.serial)) return true;

@@ -1,15 +1,14 @@
-// Reconfiguration: which slots of replicated pools are not where they belong, which of them are to
-// move next, and how far that is. What follows from the map alone, so whoever leads next goes on
-// where the last leader was.
+// Reconfiguration: finds the slots of replicated pools that are not on their target backends,
+// chooses the next slots to move, and reports progress. All progress is in the map, so a new leader
+// continues where the previous leader stopped.
 //
-//   kStable, elsewhere ── BeginMove, proposed here ──► kJoint ── EndMove, its owner's wish ──►
-//   there
-//                                                        └── EndMove back, proposed here: too few
-//                                                            of the new members are left, or one
-//                                                            that is to be filled is gone
+//   kStable(old) ── BeginMove, proposed here ──► kJoint ── EndMove, from the owner ──► kStable(new)
+//        ▲                                         │
+//        └────── EndMove back, proposed here ──────┘ too few new members are left, or a new member
+//                                                    that needs a resync is unreachable
 //
-// Does not know whether a slot's keys have been copied: its owner does, and wishes for EndMove
-// (proxy/replicate). Not thread-safe; pure.
+// Only a slot's owner knows when the keys have been copied, and the owner then requests EndMove
+// (proxy/replicate). This class does no I/O and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -21,55 +20,56 @@
 
 namespace quorate::cluster {
 
-/// Slots of a pool, by what is to happen to them. The sum is kSlots.
+/// The number of a pool's slots in each state. The sum is kSlots.
 struct SlotCounts {
   uint32_t in_place = 0;
   uint32_t moving = 0;   ///< kJoint
   uint32_t waiting = 0;  ///< may begin to move
-  uint32_t held = 0;     ///< to move to a backend that is not admitted, or to more than there are
-  uint32_t frozen = 0;   ///< a majority of its members has lost its memory: nothing can be copied
+  uint32_t held = 0;     ///< a target backend is not admitted, or the pool has too few backends
+  uint32_t frozen = 0;   ///< a majority of the members has lost its data, so nothing can be copied
 
   uint32_t left() const { return moving + waiting + held + frozen; }
   bool operator==(const SlotCounts&) const = default;
 };
 
-/// What a backend has of its pool's slots.
+/// The slot counts of one backend.
 struct BackendSlots {
-  uint32_t held = 0;      ///< it is a member, and not only of where a slot moves to
-  uint32_t arriving = 0;  ///< kJoint, it is new there
-  uint32_t wanted = 0;    ///< where it belongs
+  uint32_t held = 0;      ///< slots that have the backend as a current member
+  uint32_t arriving = 0;  ///< slots that are moving to the backend
+  uint32_t wanted = 0;    ///< slots that the ring assigns to the backend
 
   bool operator==(const BackendSlots&) const = default;
 };
 
 struct PoolMotion {
   SlotCounts slots;
-  /// Slots whose keys cannot be written now: without an owner, or without a majority that is there.
+  /// Slots that cannot be written now, because they have no owner or no available majority.
   uint32_t unserved = 0;
   std::map<BackendSerial, BackendSlots> backends;
 };
 
-/// How many slots of a pool are kJoint at once, at most. More are fewer scans of the backends, and
-/// more writes that take one more server.
+/// The maximum number of a pool's slots in kJoint. A larger number needs fewer scans of the
+/// backends, but more writes go to an additional server.
 inline constexpr uint32_t kMovingSlots = 512;
 
 class Reconfiguration {
  public:
-  /// Whether a backend is there to be copied to.
+  /// Returns true if a backend is reachable, so that keys can be copied to it.
   using Answers = std::function<bool(BackendSerial)>;
 
-  /// How things stand. REQUIRES: `pool` is of `map` and replicated.
+  /// Returns the progress of the pool's moves. REQUIRES: `pool` is a replicated pool of `map`.
   PoolMotion motion_of(const ClusterMap& map, const Pool& pool);
 
-  /// What the leader is to propose for this pool now: one BeginMove or EndMove, or nothing. Slots
-  /// of one owner move together, as one scan of a backend serves them all; the next ones begin when
-  /// half of `moving_slots` has arrived. REQUIRES: as above; moving_slots > 0.
+  /// Returns the change that the leader should propose now: one BeginMove or EndMove, or none. The
+  /// slots of one owner move together, because one scan of a backend serves them all. The next
+  /// slots start when half of `moving_slots` have arrived.
+  /// REQUIRES: `pool` is a replicated pool of `map`; moving_slots > 0.
   std::vector<Change> next(const ClusterMap& map, const Pool& pool, uint32_t moving_slots,
                            const Answers& answers);
 
  private:
   enum class Fate : uint8_t { kInPlace, kMoving, kWaiting, kHeld, kFrozen };
-  /// All that places follow from.
+  /// The inputs that determine the slots' target backends.
   struct Ring {
     PlacementRules rules;
     uint32_t replicas = 0;
@@ -89,8 +89,8 @@ class Reconfiguration {
   std::map<PoolSerial, Known> known_;
 };
 
-/// Whether every slot that belongs to `backend` has moved there. For the moment at which it becomes
-/// ready; places all slots. REQUIRES: its pool is replicated.
+/// Returns true if every slot assigned to `backend` has moved there. Computes the placement of all
+/// slots, so call it only when the backend becomes ready. REQUIRES: the pool is replicated.
 bool holds_its_slots(const ClusterMap& map, const Backend& backend);
 
 }  // namespace quorate::cluster

@@ -11,7 +11,7 @@
 namespace quorate::cluster {
 namespace {
 
-/// The first choice differs from slot to slot, so that all members are read from.
+/// Returns the members in an order that rotates from slot to slot, to spread the reads.
 Members turned(const SlotMembers& from, uint16_t slot,
                const std::vector<ReplicaBackend>& backends) {
   Members members;

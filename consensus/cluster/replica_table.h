@@ -1,12 +1,12 @@
-// ReplicaTable: where the keys of one replicated pool live, and whose they are, ready to be asked
-// on the data path: key -> slot -> members, owner, phase.
+// ReplicaTable: the data path's lookup table for one replicated pool:
+// key -> slot -> members, owner, phase.
 //
-// Immutable; built whole from the committed ClusterMap by the control thread, read by every worker
-// without a lock. Two processes that built from the same index hold the same one. It says what is
-// agreed, never who answers at the moment.
+// The table is immutable. The control thread builds it from the committed ClusterMap, and workers
+// read it without a lock. The same index gives the same table in every process. The table holds the
+// agreed state, not the current health of the backends.
 //
-// Majorities are of the places of a set, filled or not: a place whose member has lost its memory
-// is kNobody, counts as one that never answers, and stays until the slot is reconfigured.
+// A majority is counted over all places of a set. A place whose member has lost its data is
+// kNobody, counts as a member that never replies, and stays until the slot is reconfigured.
 #pragma once
 
 #include <array>
@@ -21,7 +21,7 @@
 
 namespace quorate::cluster {
 
-/// Of a backend in ReplicaTable::backends().
+/// An index into ReplicaTable::backends().
 using BackendIndex = uint16_t;
 inline constexpr BackendIndex kNobody = UINT16_MAX;
 
@@ -29,8 +29,8 @@ inline constexpr BackendIndex kNobody = UINT16_MAX;
 struct Members {
   struct Place {
     BackendIndex backend = kNobody;
-    bool may_return = false;  ///< kNobody: a former member may come back with what it had stored
-    uint32_t joined = 0;      ///< the slot's configuration when it became a member: Install says so
+    bool may_return = false;  ///< for kNobody: the former member may return with its data
+    uint32_t joined = 0;      ///< the slot's configuration when the member joined; sent in Install
 
     bool operator==(const Place&) const = default;
   };
@@ -43,11 +43,11 @@ struct Members {
 };
 
 struct SlotView {
-  uint32_t configuration = 0;  ///< "cfg" of its terms
+  uint32_t configuration = 0;  ///< the "cfg" part of the slot's terms
   SlotPhase phase = SlotPhase::kStable;
-  SessionId owner{};  ///< as Raft has recorded it; 0: nobody
-  Members members;    ///< kJoint: the old ones
-  Members next;       ///< kJoint: the new ones, whose majority is needed besides; else nobody
+  SessionId owner{};  ///< the committed owner, or 0
+  Members members;    ///< the old members in kJoint
+  Members next;       ///< the new members in kJoint, whose majority is also needed; otherwise empty
 
   bool operator==(const SlotView&) const = default;
 };
@@ -56,8 +56,8 @@ struct ReplicaBackend {
   BackendSerial serial{};
   std::string name;
   std::string address;
-  std::string run_id;  ///< of the process that was admitted
-  Nonce incarnation;   ///< what its fence must hold; none: not admitted, counts as down
+  std::string run_id;  ///< identifies the admitted server process
+  Nonce incarnation;   ///< expected in the fences; zero if not admitted, which counts as down
   BackendState state{};
 
   bool admitted() const { return static_cast<bool>(incarnation); }
@@ -67,7 +67,7 @@ struct ReplicaBackend {
 struct ReplicaSession {
   SessionId id{};
   std::string name;
-  std::string address;       ///< where its proxy is reached by others
+  std::string address;       ///< the proxy's peer address
   bool coordinator = false;  ///< may own slots
 
   bool operator==(const ReplicaSession&) const = default;
@@ -75,33 +75,33 @@ struct ReplicaSession {
 
 class ReplicaTable {
  public:
-  /// REQUIRES: `pool` is of `map` and replicated.
+  /// REQUIRES: `pool` is a replicated pool of `map`.
   static std::shared_ptr<const ReplicaTable> build(const ClusterMap& map, const Pool& pool);
 
-  /// Of the map it was built from.
+  /// Returns the cluster id of the map that the table was built from.
   const Nonce& cluster() const { return cluster_; }
   Index index() const { return index_; }
   PoolSerial pool() const { return pool_; }
   uint32_t replicas() const { return replicas_; }
 
-  /// The upper 12 bits of XXH3 of the key, or of what its hash tag says.
+  /// Returns the upper 12 bits of XXH3 of the key or of its hash tag.
   uint16_t slot_of(std::string_view key) const;
   /// REQUIRES: slot < kSlots.
   const SlotView& slot(uint16_t slot) const { return slots_[slot]; }
 
-  /// Ascending by serial; without spares and removed ones.
+  /// Returns the backends by ascending serial, without spares and removed backends.
   std::span<const ReplicaBackend> backends() const { return backends_; }
   const ReplicaBackend* find_backend(BackendSerial serial) const;
 
-  /// Ascending by id.
+  /// Returns the sessions by ascending id.
   std::span<const ReplicaSession> sessions() const { return sessions_; }
   const ReplicaSession* find_session(SessionId id) const;
 
-  /// Coordinators in the order in which they are to take `slot` (rendezvous hashing over their
-  /// names); replaces `out`. For takeovers: it hashes for each of them.
+  /// Replaces `out` with the coordinators, in the order in which they take over `slot` (rendezvous
+  /// hashing of their names). Hashes every name, so use it only for failover.
   void candidates(uint16_t slot, std::vector<SessionId>& out) const;
 
-  /// Whether both say the same, whatever the index: then workers need not be told.
+  /// Returns true if the tables differ at most in their index, so that workers need no update.
   bool says_the_same_as(const ReplicaTable& other) const;
 
  private:

@@ -1,11 +1,10 @@
-// Ring: points on a circle of 2^64 places, and which of them comes first at or after a place.
+// Ring: points on a circle of 2^64 places, and a lookup of the first point at or after a place.
 //
-// The circle is cut into buckets, two to four for each point, by the top bits of the place; a
-// bucket names the first point at or after its start. So a lookup is one step into the index and a
-// scan of about one point, instead of a binary search that misses the branch predictor log2(n)
-// times.
+// The top bits of a place select a bucket, with two to four buckets per point. A bucket stores the
+// first point at or after its start. So a lookup is one index access and a scan of about one point,
+// whereas a binary search would mispredict log2(n) branches.
 //
-// Knows nothing of names, weights or hashes: Placement decides where points lie. Immutable.
+// A Ring is immutable and knows no names, weights or hashes: Placement chooses the points.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +18,7 @@ namespace quorate::cluster {
 
 struct RingPoint {
   uint64_t token;
-  uint32_t member;  ///< the caller's index, of what owns the places up to here
+  uint32_t member;  ///< the caller's index of the member that owns the places up to `token`
 };
 
 class Ring {
@@ -27,24 +26,24 @@ class Ring {
   static constexpr size_t kMaxPoints = size_t{1} << 24;
 
   Ring() = default;
-  /// REQUIRES: sorted by token; at most kMaxPoints. Of equal tokens the first one owns the place.
+  /// REQUIRES: at most kMaxPoints, sorted by token. The first point wins a tie.
   explicit Ring(std::span<const RingPoint> points);
 
   bool empty() const { return tokens_.empty(); }
-  /// How many points.
+  /// Returns the number of points.
   size_t size() const { return empty() ? 0 : tokens_.size() - 1; }
 
-  /// Of point `index`. REQUIRES: index < size().
+  /// REQUIRES: index < size().
   uint64_t token(size_t index) const { return tokens_[index]; }
   uint32_t member(size_t index) const { return members_[index]; }
 
-  /// The first point at or after `position`; after the last one, the first. REQUIRES: !empty().
+  /// Returns the first point at or after `position`, wrapping around. REQUIRES: !empty().
   size_t successor(uint64_t position) const {
     const size_t index = scan(position);
     return index == size() ? 0 : index;
   }
 
-  /// member(successor(position)), without asking whether it wrapped. REQUIRES: !empty().
+  /// Returns member(successor(position)), without a branch for wrapping. REQUIRES: !empty().
   uint32_t owner(uint64_t position) const { return members_[scan(position)]; }
 
  private:
@@ -55,8 +54,8 @@ class Ring {
     return index;
   }
 
-  // One more than there are points: the last stands for the first point, one turn later. Its token
-  // is the last place of all, so that every scan ends there without counting.
+  // Both vectors end with a sentinel that repeats the first point's member. The sentinel has the
+  // largest possible token, so a scan needs no bounds check.
   std::vector<uint64_t> tokens_;
   std::vector<uint32_t> members_;
   std::vector<uint32_t> first_in_bucket_;

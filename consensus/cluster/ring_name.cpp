@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::string_view kUnix = "unix:";
 constexpr uint16_t kMemcachedPort =
-    11211;  // old clients left it out, and so must all that came after
+    11211;  // old clients omit this port from the name, so compatible clients must too
 
 std::string unix_name(Distribution distribution, std::string_view path) {
   // Twemproxy takes "path:port" for the name, and a socket's port is empty; libmemcached's is 0.
@@ -25,7 +25,7 @@ std::string tcp_name(Distribution distribution, std::string_view address) {
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   const auto port = base::parse_integer<uint16_t>(written);
   if (port == kMemcachedPort) return std::string(host);
-  // Libmemcached prints the number that it read, twemproxy keeps the text ("06379").
+  // Libmemcached prints the parsed number, whereas twemproxy keeps the text ("06379").
   if (port && distribution == Distribution::kLibmemcachedKetama) {
     return std::string(host).append(":").append(std::to_string(*port));
   }

@@ -1,5 +1,5 @@
-// The name that a ring hashes for a backend to which the operator gave none, derived from its
-// address. Each distribution has its own rule, and whoever shares a ring must follow the same one.
+// Derives the ring name of a backend without a configured name from its address. Each distribution
+// has its own rule, and all programs that share a ring must use the same rule.
 //
 //   address               ring                  ketama, modula, random   libmemcached-ketama
 //   "10.0.0.1:6379"       as written            "10.0.0.1:6379"          "10.0.0.1:6379"
@@ -15,8 +15,8 @@
 
 namespace quorate::cluster {
 
-/// `address` as the configuration writes it: "host:port", "[v6]:port" or "unix:/path". Of anything
-/// else the name is what is written.
+/// Returns the ring name for "host:port", "[v6]:port" or "unix:/path". Returns any other `address`
+/// unchanged.
 std::string ring_name(Distribution distribution, std::string_view address);
 
 }  // namespace quorate::cluster

@@ -1,4 +1,4 @@
-// Slots: whose they are, and their generations.
+// Changes of the owners and the configurations of slots.
 #include <algorithm>
 
 #include "consensus/base/assert.h"
@@ -60,7 +60,7 @@ void edit(std::vector<SlotRun>& runs, uint32_t first, uint32_t count, Edit chang
   runs = joined(result);
 }
 
-/// The first candidate; none if there is none. Of two with one name, the younger session.
+/// Returns the slot's first candidate, or 0. The newer session wins if two have the same name.
 SessionId first_candidate(const std::vector<const Session*>& coordinators, uint16_t slot) {
   SessionId best{};
   uint64_t best_score = 0;
@@ -82,7 +82,7 @@ std::vector<const Session*> coordinators_of(const ClusterMap& map) {
   return coordinators;
 }
 
-void settle_owners(const ClusterMap& map, std::vector<SlotRun>& slots) {
+void assign_missing_owners(const ClusterMap& map, std::vector<SlotRun>& slots) {
   const auto has_owner = [&](const SlotRun& run) { return map.sessions.contains(run.owner); };
   if (std::ranges::all_of(slots, has_owner)) return;
   const std::vector<const Session*> coordinators = coordinators_of(map);
@@ -118,7 +118,9 @@ Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, ui
 
 }  // namespace
 
-void settle_owners(const ClusterMap& map, Pool& pool) { settle_owners(map, pool.slots); }
+void assign_missing_owners(const ClusterMap& map, Pool& pool) {
+  assign_missing_owners(map, pool.slots);
+}
 
 void spread_owners(ClusterMap& map) {
   const std::vector<const Session*> coordinators = coordinators_of(map);
@@ -136,9 +138,9 @@ void spread_owners(ClusterMap& map) {
   }
 }
 
-void settle_owners(ClusterMap& map) {
+void assign_missing_owners(ClusterMap& map) {
   if (mutated(Mutation::kForgetOwners)) return;
-  for (auto& [serial, pool] : map.pools) settle_owners(map, pool.slots);
+  for (auto& [serial, pool] : map.pools) assign_missing_owners(map, pool.slots);
 }
 
 void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by) {

@@ -1,8 +1,8 @@
-// Which backends are to keep each slot, by the pool's rules alone; and who is to own it.
+// Computes each slot's target backends and preferred owner.
 //
-// Where a slot belongs follows from the ring: the backends met from the slot's own place on, zones
-// apart first. Where it is now is in the map; what moves it from here to there is a
-// reconfiguration. Pure; for the control path.
+// The targets are the first backends on the ring from the slot's position on, preferring distinct
+// zones. The map records the slot's current members, and a reconfiguration moves the slot to its
+// targets. The functions are pure and meant for the control path.
 #pragma once
 
 #include <cstdint>
@@ -13,17 +13,17 @@
 
 namespace quorate::cluster {
 
-/// Of a key: the upper 12 bits of its hash. So a slot is an arc of the circle of hashes.
+/// Returns the upper 12 bits of a key's hash, so that a slot is an arc of the ring.
 constexpr uint16_t slot_of_hash(uint64_t hash) { return static_cast<uint16_t>(hash >> 52); }
-/// Where a slot's search for members begins.
+/// Returns the ring position at which the search for a slot's members starts.
 constexpr uint64_t position_of_slot(uint16_t slot) { return uint64_t{slot} << 52; }
 
-/// For each slot the backends that it belongs to, ascending by serial: those that are not spare, on
-/// their way out or gone. Fewer than there are replicas if there are not as many.
+/// Returns each slot's target backends by ascending serial. Spare, draining and removed backends
+/// are never targets. A slot has fewer targets than replicas if the pool has too few backends.
 std::vector<std::vector<BackendSerial>> places_of_slots(const ClusterMap& map, const Pool& pool);
 
-/// Candidates of a slot are ordered by rendezvous hashing over the coordinators' names, so that a
-/// proxy that comes back comes back to its place: the highest score first.
+/// Returns a coordinator's rendezvous hash for a slot; the highest score is the first candidate.
+/// The score depends on the name, so a restarted proxy gets its old slots back.
 uint64_t candidate_score(std::string_view name, uint16_t slot);
 
 }  // namespace quorate::cluster

@@ -1,12 +1,10 @@
-// Members of slots: where they begin, how they move, and what happens when one of them loses its
-// memory.
+// The members of slots: initial placement, moves, and recovery after members lose their data.
 //
 //   kStable(old) -- BeginMove --> kJoint(old, new) -- EndMove --> kStable(new), or kStable(old)
-//   frozen: a majority of the old has lost its memory -- ThawSlots --> those of both that are left
+//   frozen: an old majority has lost its data -- ThawSlots --> the survivors of both sets
 //
-// Each step raises the configuration, so proxies that have not heard of it are refused by a
-// majority's fences. That everything is with the new members before EndMove is the proposer's
-// business: the map cannot know.
+// Each step raises the configuration, so the fences of a majority refuse proxies with an old map.
+// The proposer of EndMove must ensure that the new members have all keys: the map cannot check it.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -27,7 +25,7 @@ uint16_t add_set(Pool& pool, const SlotMembers& members) {
   return static_cast<uint16_t>(found - pool.member_sets.begin());
 }
 
-/// Each set once, in the order of first use, and no other; runs that are one, as one.
+/// Removes unused and duplicate member sets, orders the rest by first use, and merges equal runs.
 void tidy(Pool& pool) {
   std::vector<SlotMembers> sets;
   std::vector<uint16_t> renamed(pool.member_sets.size(), SlotRun::kNowhere);
@@ -48,7 +46,7 @@ void tidy(Pool& pool) {
   pool.slots = joined(pool.slots);
 }
 
-/// The runs, one for each slot.
+/// Returns one run for each slot.
 std::vector<SlotRun> apart(const std::vector<SlotRun>& runs) {
   std::vector<SlotRun> slots;
   slots.reserve(kSlots);
@@ -62,8 +60,7 @@ std::vector<SlotRun> apart(const std::vector<SlotRun>& runs) {
   return slots;
 }
 
-/// The places that `backends` take. Who was a member stays the member it was; a place without
-/// anybody is the last.
+/// Returns a member set of `backends`. Existing members keep `joined`; empty places come last.
 SlotMembers members_of(const std::vector<BackendSerial>& backends, uint32_t replicas,
                        const SlotMembers* before, uint32_t configuration) {
   SlotMembers members;
@@ -112,10 +109,10 @@ Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots
   return std::nullopt;
 }
 
-/// Those that have not lost their memory, and those that came back with what they had stored. As
-/// any of them may have the last write alone, there are as many places as make only all of them a
-/// majority, so that each is asked (of seven places at most: of five that are left, four are).
-/// `configuration`: which they are members of then.
+/// Returns the members that still have their data or have returned with it. The last write may be
+/// on only one of them, so the set gets enough empty places that a majority needs them all. (A set
+/// has at most seven places, so it needs only four of five survivors.) `configuration` is the
+/// slot's new configuration.
 SlotMembers left_of(SlotMembers members, const std::vector<ThawSlots::Returned>& returned,
                     uint32_t configuration) {
   bool is_anybody_back = false;
@@ -137,7 +134,7 @@ SlotMembers left_of(SlotMembers members, const std::vector<ThawSlots::Returned>&
   return members;
 }
 
-/// Of the backends that the slot belongs to, those that could begin with it, empty.
+/// Returns the target backends in `places` that can start the slot empty.
 std::vector<BackendSerial> beginners(const ClusterMap& map, std::vector<BackendSerial> places) {
   std::erase_if(places, [&](BackendSerial serial) {
     const Backend& backend = map.backends.at(serial);
@@ -157,13 +154,13 @@ void lay_out_slots(const ClusterMap& map, Pool& pool) {
     run.members = add_set(pool, members_of(places[slot], pool.rules.replicas, nullptr, 1));
     pool.slots.push_back(run);
   }
-  settle_owners(map, pool);
+  assign_missing_owners(map, pool);
   tidy(pool);
 }
 
 void empty_places_of(Pool& pool, BackendSerial backend) {
   for (SlotMembers& members : pool.member_sets) {
-    // In place, not at the end: who the others are does not change by it.
+    // The empty place keeps its position, so that the other members keep theirs.
     for (SlotMembers::Place& place : members.places) {
       if (place.backend == backend) place = {{}, place.joined, backend};
     }
@@ -271,7 +268,7 @@ Verdict check(const ClusterMap& map, const EndMove& change) {
     if (change.back && slot.only_onward) {
       return refuse(RefusalKind::kConflict, "a slot has not all of its keys where it was");
     }
-    // They had all of it when somebody wished for this.
+    // The new members had all keys when EndMove was requested, but may have lost them since.
     if (!change.back && !pool.member_sets[slot.next].has_majority()) {
       return refuse(RefusalKind::kConflict, "a majority of a slot's new members has lost it");
     }

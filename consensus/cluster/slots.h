@@ -1,8 +1,8 @@
-// Slots: `hash modulo the sum of the weights`, as in twemproxy's modula: each member has as many
-// slots as it weighs, side by side, in the order of the members.
+// Slots: `hash modulo the sum of the weights`, as in twemproxy's modula. Each member has one slot
+// per unit of weight; the members' ranges are adjacent and in member order.
 //
-// Keeps where each member's slots end, not a table of all: weights may be in the thousands.
-// Immutable.
+// The class stores only the end of each range, because weights may be in the thousands. It is
+// immutable once built.
 #pragma once
 
 #include <algorithm>
@@ -25,26 +25,26 @@ class Slots {
   }
 
   bool empty() const { return ends_.empty(); }
-  /// How many slots.
+  /// Returns the number of slots.
   uint32_t count() const { return empty() ? 0 : ends_.back(); }
 
   /// REQUIRES: !empty().
   uint32_t slot(uint64_t hash) const {
     const uint32_t slots = count();
     ASSERT(slots > 0);
-    // Half the division's time for the hashes of 32 bits, which twemproxy's all are.
+    // A 32-bit division takes half the time, and all of twemproxy's hashes have 32 bits.
     if (hash <= UINT32_MAX) return static_cast<uint32_t>(hash) % slots;
     return static_cast<uint32_t>(hash % slots);
   }
 
   /// REQUIRES: slot < count().
   uint32_t owner(uint32_t slot) const {
-    if (ends_.size() == count()) return members_[slot];  // everyone weighs 1
+    if (ends_.size() == count()) return members_[slot];  // all weights are 1
     return members_[static_cast<size_t>(std::ranges::upper_bound(ends_, slot) - ends_.begin())];
   }
 
  private:
-  std::vector<uint32_t> ends_;  // of member i: one behind its last slot
+  std::vector<uint32_t> ends_;  // one past each member's last slot
   std::vector<uint32_t> members_;
 };
 

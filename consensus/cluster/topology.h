@@ -1,8 +1,8 @@
-// What the proxies agree on about the placement of one pool, ready to be turned into rings: which
-// backends are there, which of them are on the ring, and who serves in whose place.
+// The agreed placement of one pool, from which rings are built: the backends, their presence on the
+// ring, and their stand-ins.
 //
-// Made from the committed ClusterMap (topology.cpp) and published whole with each change; never
-// edited. Two proxies that hold a PoolView of the same pool with the same epoch hold the same one.
+// A PoolView is derived from the committed ClusterMap, published whole after each change, and never
+// edited. Views of the same pool with the same epoch are equal on all proxies.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@ namespace quorate::cluster {
 struct ClusterMap;
 struct Pool;
 
-/// 128 random bits. All zero: none.
+/// 128 random bits. Zero means unset.
 struct Nonce {
   uint64_t high = 0;
   uint64_t low = 0;
@@ -30,9 +30,9 @@ using BackendId = uint32_t;
 /// Dense, process-wide number of a pool; never reused for another pool.
 using PoolId = uint32_t;
 
-/// The group's number of a backend, the same in every process; never given to another one.
+/// The cluster-wide number of a backend; never reused.
 enum class BackendSerial : uint32_t {};  // 0: none
-/// The group's number of a pool; never given to another one, not even to one of the same name.
+/// The cluster-wide number of a pool; never reused, even for a pool of the same name.
 enum class PoolSerial : uint32_t {};  // 0: none
 
 constexpr uint32_t number(BackendSerial serial) { return static_cast<uint32_t>(serial); }
@@ -42,22 +42,21 @@ enum class Protocol : uint8_t { kRedis, kMemcached };
 
 enum class BackendState : uint8_t {
   kUp,
-  kEjected,   ///< its commands fail at once ("keep"), its keys have moved ("rehash"), or another
-              ///< one has them ("spare"); in a replicated pool, only a hint
-  kJoining,   ///< known, not on the ring yet: it has to answer steadily, or to be admitted
-  kDraining,  ///< on its way out: off the ring, what it holds may still be asked for
-  kRemoved,   ///< gone, and remembered until it is forgotten
+  kEjected,   ///< commands fail or go elsewhere (OnEject); only a hint in a replicated pool
+  kJoining,   ///< not on the ring yet: must pass health checks or be admitted
+  kDraining,  ///< leaving: off the ring, but its data may still be read
+  kRemoved,   ///< out of the pool, but still listed until a second RemoveBackend
 };
 
 /// One backend of a pool, as its ring sees it.
 struct BackendView {
-  BackendSerial serial{};  ///< whose name and weight the ring hashes
-  BackendSerial server{};  ///< who answers for it: itself, or its stand-in
-  std::string address;     ///< the server's
-  Nonce incarnation;       ///< the server's
+  BackendSerial serial{};  ///< the backend whose name and weight the ring hashes
+  BackendSerial server{};  ///< the backend that serves the keys: `serial` or its stand-in
+  std::string address;     ///< the address of `server`
+  Nonce incarnation;       ///< the incarnation of `server`
   BackendState state{};
   PlacementMember member;  ///< name, weight, zone, and whether it is on the ring
-  /// Whether commands for it fail at once: it is ejected, on the ring, and nobody stands in.
+  /// True if commands fail immediately: the backend is ejected, on the ring, and has no stand-in.
   bool refuses = false;
 
   bool operator==(const BackendView&) const = default;
@@ -66,14 +65,14 @@ struct BackendView {
 struct PoolView {
   PoolSerial serial{};
   std::string name;
-  uint64_t epoch = 0;  ///< names what follows, and nothing else; grows with every change of it
+  uint64_t epoch = 0;  ///< identifies the fields below, and grows whenever they change
   PlacementRules rules;
-  std::vector<BackendView> members;  ///< ascending by serial; spares and removed ones are left out
+  std::vector<BackendView> members;  ///< ascending by serial; without spares and removed backends
 
   bool operator==(const PoolView&) const = default;
 };
 
-/// REQUIRES: `pool` is of `map`.
+/// REQUIRES: `pool` belongs to `map`.
 PoolView view_of(const ClusterMap& map, const Pool& pool);
 
 }  // namespace quorate::cluster

@@ -1,8 +1,8 @@
-// What committed entries do: the map changes, observers are fed, requests get their answers.
+// Applies committed entries: changes the map, feeds the observers, and ends requests.
 //
-// A committed change that this program does not know ends the member. To skip it would be to hold
-// another map than the others under the same index; to guess would be worse. An older program among
-// newer ones has to be replaced, and says so.
+// A committed change that this program cannot decode stops the member, with an error that asks for
+// an upgrade. Skipping the change would give a map that differs from the other members' maps at the
+// same index.
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/mutation.h"
@@ -74,7 +74,7 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
   }
   map_changed_ = true;
   if (const auto* end = std::get_if<cluster::EndSession>(&change.value())) {
-    // Who has left does not come back: slots would be given to it again.
+    // A process that has left must not open a new session, which would get slots again.
     const bool is_own = session_ != SessionId{} && end->session == session_;
     if (is_own && end->cause == cluster::SessionEnd::kLeft) process_.wants_session = false;
   }

@@ -10,7 +10,7 @@ Duration milliseconds(uint32_t count) { return std::chrono::milliseconds(count);
 }  // namespace
 
 void Detector::follow(const cluster::ClusterMap& map, Instant now) {
-  next_ = now;  // to be found anew
+  next_ = now;  // on_time() computes the real deadline
   std::erase_if(watches_, [&](const auto& entry) {
     const auto backend = map.backends.find(entry.first);
     const bool stays = backend != map.backends.end() &&
@@ -26,7 +26,7 @@ void Detector::follow(const cluster::ClusterMap& map, Instant now) {
     watch.rules = map.pools.at(backend.pool).rules.detection;
     if (!is_new) continue;
     watch.address = backend.rules.address;
-    // Not all at once, and no two voters at the same moment.
+    // A random start spreads the probes of different backends and voters over time.
     const auto spread = static_cast<uint64_t>(milliseconds(watch.rules.interval_ms).count());
     watch.next = now + Duration(static_cast<int64_t>(random_.below(spread + 1)));
     watch.ordered = now - milliseconds(watch.rules.interval_ms);
@@ -49,8 +49,8 @@ void Detector::order(BackendSerial serial, Watch& watch, Instant now) {
 
 void Detector::on_result(const ProbeResult& result, Instant now) {
   const auto found = under_way_.find(result.probe);
-  if (found == under_way_.end()) {  // it came after its deadline, or is of no interest
-    // An undecided result is late only if this process was held up: the backend has not failed.
+  if (found == under_way_.end()) {  // the probe has timed out, or is obsolete
+    // An undecided result is late only if this process was stalled: the backend has not failed.
     for (auto& [serial, late] : watches_) {
       if (result.undecided && late.expired == result.probe) late.failures = 0;
     }

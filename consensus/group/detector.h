@@ -1,10 +1,9 @@
-// Detector: what one voter sees of the backends. It says when to probe which, and counts answers
-// and failures in a row. What follows from that is the Jury's business, on the leader.
+// Detector: one voter's health checks. The Detector schedules probes and counts each backend's
+// consecutive replies and failures. The Jury, on the leader, draws the conclusions.
 //
-// A probe that is not answered by its deadline has failed, unless the prober calls it undecided
-// (the backend may be busy, or restarting): that is no evidence for either side. A backend at which
-// traffic fails is probed at once, but at most four times as often as usual: a report of traffic is
-// no evidence, it only makes evidence come sooner. Pure.
+// A probe fails if it times out, unless the prober reports it as undecided (the backend may be busy
+// or restarting). An undecided probe counts neither way. Failures of client traffic do not count
+// either, but trigger an immediate probe, at up to four times the normal rate. The class is pure.
 #pragma once
 
 #include <map>
@@ -23,9 +22,9 @@ class Detector {
  public:
   explicit Detector(uint64_t seed) : random_(seed) {}
 
-  /// Whom to probe, and how often, from now on. What is known of those that stay is kept.
+  /// Takes the backends and their rules from `map`. Keeps the results of the remaining backends.
   void follow(const cluster::ClusterMap& map, Instant now);
-  /// Probes nobody any more.
+  /// Stops all probing.
   void rest();
 
   void on_result(const ProbeResult& result, Instant now);
@@ -34,11 +33,11 @@ class Detector {
   Instant next_deadline() const { return next_; }
 
   std::vector<ProbeOrder> take_orders() { return std::exchange(orders_, {}); }
-  /// One line for each opinion that has changed: a backend seen to fail, or to be back. The leader
-  /// should be told.
+  /// Returns an event for each backend that has become healthy or unhealthy. The caller should then
+  /// send a report to the leader.
   std::vector<Event> take_news() { return std::exchange(news_, {}); }
 
-  /// Of those that were probed at least once.
+  /// Returns the results for the backends that have been probed at least once.
   std::vector<Sight> sights(Instant now) const;
   std::vector<BackendStatus> status() const;
 
@@ -46,11 +45,11 @@ class Detector {
   struct Watch {
     cluster::DetectionRules rules;
     std::string address;
-    Instant next{};        ///< when to probe
-    Instant ordered{};     ///< the last one
-    uint64_t probe = 0;    ///< under way; 0: none
-    Instant deadline{};    ///< its
-    uint64_t expired = 0;  ///< the last probe that ended, if its deadline ended it
+    Instant next{};        ///< the time of the next probe
+    Instant ordered{};     ///< the start of the last probe
+    uint64_t probe = 0;    ///< the running probe, or 0
+    Instant deadline{};    ///< the deadline of the running probe
+    uint64_t expired = 0;  ///< the last probe, if it timed out
     bool probed = false;
     uint32_t failures = 0;
     uint32_t answers = 0;
@@ -67,7 +66,7 @@ class Detector {
   std::map<BackendSerial, Watch> watches_;
   std::map<uint64_t, BackendSerial> under_way_;
   uint64_t last_probe_ = 0;
-  Instant next_ = base::kNever;  ///< nothing is to be done before
+  Instant next_ = base::kNever;  ///< nothing is due before this time
   std::vector<ProbeOrder> orders_;
   std::vector<Event> news_;
 };

@@ -11,7 +11,7 @@ namespace {
 
 constexpr Duration kLeastInterval = std::chrono::milliseconds(10);
 constexpr Duration kMostInterval = std::chrono::seconds(60);
-/// Silent for so many intervals, an observer is gone.
+/// An observer is disconnected after this many intervals of silence.
 constexpr int kObserverPatience = 20;
 
 Bytes shared(const VoterMessage& message) {
@@ -73,7 +73,7 @@ bool Feed::subscribed(ConnectionId connection) const {
 bool Feed::subscribe(ConnectionId connection, const Subscribe& message,
                      const cluster::ClusterMap& map, Instant now) {
   const auto found = observers_.find(connection);
-  if (found == observers_.end()) return true;  // it was told goodbye; this crossed it
+  if (found == observers_.end()) return true;  // the message crossed a Goodbye
   Observer& observer = found->second;
   if (observer.subscribed) return false;
   if (message.version != kProtocolVersion) {
@@ -89,7 +89,7 @@ bool Feed::subscribe(ConnectionId connection, const Subscribe& message,
   observer.interval = std::clamp(message.interval, kLeastInterval, kMostInterval);
   observer.heard = now;
   observer.last_sent = now - observer.interval;  // the first Beat is due
-  // An index names one map within a generation only. One that is ahead of this voter waits for it.
+  // An index is valid only within its generation. An observer that is ahead waits for this voter.
   const bool known = message.index > 0 && message.generation == map.generation &&
                      message.cluster == map.cluster && message.index >= base_;
   observer.next = known ? message.index + 1 : 0;
@@ -119,7 +119,7 @@ void Feed::send(ConnectionId connection, const VoterMessage& message) {
   if (observers_.contains(connection)) sent_.push_back({connection, shared(message)});
 }
 
-// ---- What there is to send.
+// ---- Sending.
 
 void Feed::pump(const cluster::ClusterMap& map, const Leadership& leadership, Instant now) {
   if (std::exchange(all_ready_, false)) {
@@ -139,7 +139,7 @@ void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterM
                     Instant now) {
   if (!observer.subscribed) return;
   while (observer.sent - observer.confirmed < options_.feed_in_flight) {
-    // The snapshot must be of now: what came before the log's beginning is in no other place.
+    // An observer needs a snapshot if its next entry is no longer kept.
     if (observer.snapshot == nullptr && observer.next <= base_) begin_snapshot(observer, map);
     if (observer.snapshot != nullptr) {
       const std::string& bytes = observer.snapshot->bytes;
@@ -164,7 +164,7 @@ void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterM
 }
 
 void Feed::begin_snapshot(Observer& observer, const cluster::ClusterMap& map) {
-  // Nor is one that is older than what the observer has of any use to it.
+  // The cached snapshot must reach the kept entries, and not be older than the observer's map.
   const Index wanted = std::min(std::max(base_, observer.confirmed_index), map.index);
   if (snapshot_ == nullptr || snapshot_->index < wanted) {
     snapshot_ = std::make_shared<const Snapshot>(Snapshot{map.index, cluster::encode(map)});
@@ -210,7 +210,7 @@ void Feed::beat(const Leadership& leadership, Instant now) {
     }
     next_beat_ = std::min(next_beat_, observer.last_sent + observer.interval);
   }
-  // Not a pass over all for each of them.
+  // Batch the beats, so that not every observer's deadline causes a pass over all observers.
   next_beat_ = std::max(next_beat_, now + kLeastInterval);
   for (const ConnectionId id : silent) close(id, Goodbye::Reason::kProtocol);
   if (observers_.empty()) next_beat_ = base::kNever;

@@ -1,12 +1,12 @@
-// Feed: how a voter keeps its observers at its own map: a snapshot to begin with, unless they have
-// a map that is new enough, then every change.
+// Feed: sends a voter's map to its observers. An observer first gets a snapshot, unless its map is
+// recent enough, and then every change.
 //
 //   subscribed ──► Pieces of one snapshot ──► Changes ──► Changes …     and Beats when there is
-//        └── has the map of an index that is still kept ──▲             nothing to say
+//        └── has the map of an index that is still kept ──▲             nothing to send
 //
-// An observer that does not confirm is sent nothing more until it does; when what it misses is not
-// kept any more, it gets a snapshot again. So a slow one costs a bounded queue and delays nobody.
-// Messages are made once for all observers that are at the same place. Pure.
+// Sending pauses while an observer has too many unconfirmed messages. If the entries that it lacks
+// are dropped meanwhile, the observer gets a new snapshot. So a slow observer costs a bounded queue
+// and delays no other. Observers at the same index share one encoded message. The class is pure.
 #pragma once
 
 #include <deque>
@@ -25,40 +25,40 @@ class Feed {
  public:
   explicit Feed(const Options& options) : options_(options) {}
 
-  /// The map is of `index`, and nothing before it is kept.
+  /// Drops all kept entries and continues from the map at `index`.
   void restart(Index index);
-  /// The entry after the last one has been applied.
+  /// Adds the next applied entry.
   void append(raft::EntryRef entry);
 
   void on_connected(ConnectionId connection, Instant now);
   void on_lost(ConnectionId connection) { observers_.erase(connection); }
-  /// These ask for an observer that has subscribed, but for the first. False: that cannot be.
+  /// Both return false on a protocol violation: an observer must subscribe first, and only once.
   bool subscribe(ConnectionId connection, const Subscribe& message, const cluster::ClusterMap& map,
                  Instant now);
   bool confirm(ConnectionId connection, const Confirm& message, Instant now);
   bool subscribed(ConnectionId connection) const;
-  /// It has been told goodbye, or never came: what it still sends crossed that.
+  /// Returns true if the connection is closed or unknown. Messages from it may still arrive.
   bool is_gone(ConnectionId connection) const { return !observers_.contains(connection); }
-  /// Nothing happens if it is gone.
+  /// Does nothing if the connection is closed.
   void send(ConnectionId connection, const VoterMessage& message);
   /// Ends all connections.
   void part(Goodbye::Reason reason);
-  /// This process was held up for so long, and heard nobody.
+  /// Extends the observers' timeouts by `gap`, a time during which this process was stalled.
   void forgive(Duration gap);
 
-  /// Whom this voter takes for the leader, and of which term.
+  /// The term and the leader, as this voter knows them.
   struct Leadership {
     raft::Term term = 0;
     std::optional<MemberId> leader;
     bool operator==(const Leadership&) const = default;
   };
-  /// What there is to send.
+  /// Queues all messages that are due.
   void pump(const cluster::ClusterMap& map, const Leadership& leadership, Instant now);
   Instant next_deadline() const { return next_beat_; }
 
   std::vector<ObserverEnvelope> take_sent() { return std::exchange(sent_, {}); }
   std::vector<ConnectionId> take_closed() { return std::exchange(closed_, {}); }
-  /// Whether an observer said of a session that was not heard of here before.
+  /// Returns true if an observer has reported a new session since the last call.
   bool take_news() { return std::exchange(news_, false); }
 
   std::vector<Heard> sessions(Instant now) const;
@@ -74,11 +74,11 @@ class Feed {
     std::string name;
     SessionId session{};
     Duration interval{};
-    Index next = 0;                            ///< the index it is sent next
-    std::shared_ptr<const Snapshot> snapshot;  ///< being sent; then `next` follows it
+    Index next = 0;                            ///< the next index to send
+    std::shared_ptr<const Snapshot> snapshot;  ///< the snapshot being sent; `next` follows it
     size_t offset = 0;
     uint64_t sent = 0;       ///< Pieces and Changes
-    uint64_t confirmed = 0;  ///< of them
+    uint64_t confirmed = 0;  ///< the number of those messages that the observer has confirmed
     Index confirmed_index = 0;
     Instant heard{};
     Instant last_sent{};
@@ -97,15 +97,15 @@ class Feed {
 
   Options options_;
   std::map<ConnectionId, Observer> observers_;
-  Index base_ = 0;  ///< before the first entry that is kept
+  Index base_ = 0;  ///< the index before the first kept entry
   std::deque<raft::EntryRef> log_;
   size_t log_bytes_ = 0;
-  std::map<Index, Message> messages_;  ///< by their first index; made since the last append
+  std::map<Index, Message> messages_;  ///< cache by first index; cleared by append()
   std::shared_ptr<const Snapshot> snapshot_;
   bool all_ready_ = false;
   std::set<ConnectionId> ready_;
   Instant next_beat_ = base::kNever;
-  Leadership told_;  ///< by the last beat of all
+  Leadership told_;  ///< the value last sent to all observers
   bool news_ = false;
   std::vector<ObserverEnvelope> sent_;
   std::vector<ConnectionId> closed_;

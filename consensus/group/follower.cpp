@@ -138,7 +138,7 @@ void Follower::State::want_session() {
                                            .ttl_ms = process_.session_ttl_ms});
 }
 
-// ---- Out.
+// ---- Output.
 
 FollowerOutput Follower::State::take_output() {
   if (std::exchange(map_changed_, false)) {
@@ -164,7 +164,7 @@ FollowerStatus Follower::State::status(Instant now) const {
   return status;
 }
 
-// ---- The Follower, which is all of this.
+// ---- The public interface.
 
 Follower::Follower(Self process, const Options& options, std::vector<std::string> voters,
                    uint64_t seed, Instant now)

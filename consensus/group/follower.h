@@ -1,11 +1,10 @@
-// Follower: what an observer runs: any proxy without a vote. Events and time in, output out.
+// Follower: the core of an observer (a proxy without a vote). Events and time in, output out.
 //
-// It connects to one voter, is sent the map (a snapshot, then each change) and applies what it is
-// sent with the same apply() as the voters. When the connection ends, or nothing is heard on it, it
-// turns to the next voter; until then, and without any, it goes on with the map it has. It proposes
-// by forwarding to its voter.
+// The Follower connects to one voter, receives a snapshot of the map and then each change, and uses
+// the same apply() as the voters. If the connection closes or times out, the Follower tries the
+// next voter, and keeps its current map meanwhile. Requests are forwarded to the voter.
 //
-// Does not open connections, read a clock or look names up; does not probe. Not thread-safe.
+// The class does no I/O, reads no clock, runs no health checks, and is not thread-safe.
 #pragma once
 
 #include <memory>
@@ -20,16 +19,16 @@
 namespace quorate::group {
 
 struct FollowerStatus {
-  std::string voter;               ///< address of the one that it follows, or tries; empty: none
-  bool connected = false;          ///< and has heard from it
-  Index index = 0;                 ///< applied
-  raft::Term term = 0;             ///< as the voter said last, on this connection; 0: nothing yet
-  std::optional<MemberId> leader;  ///< likewise
-  Index voters_index = 0;          ///< what the voter had applied, when it was last heard
-  /// Since when it does not know that it has everything; kNever: it has. A stale map is served on.
+  std::string voter;               ///< the address of the current voter; may be empty
+  bool connected = false;          ///< the voter has sent a message on this connection
+  Index index = 0;                 ///< the last applied index
+  raft::Term term = 0;             ///< the term last reported on this connection, or 0
+  std::optional<MemberId> leader;  ///< the leader last reported on this connection
+  Index voters_index = 0;          ///< the voter's last reported applied index
+  /// The time since which the map may be stale, or kNever. The proxy keeps serving a stale map.
   Instant behind_since = base::kNever;
   SessionId session{};
-  /// It was sent a change that this program does not know, and stays where it is.
+  /// True if the observer has stopped at a change that this program cannot decode.
   bool upgrade_needed = false;
 
   Index behind_by() const { return voters_index > index ? voters_index - index : 0; }
@@ -37,24 +36,25 @@ struct FollowerStatus {
 
 class Follower {
  public:
-  /// `voters`: addresses to begin with; more are learnt from the map. `seed` differs at each start.
+  /// `voters` are the initial addresses; the map supplies more. `seed` must differ at each start.
   Follower(Self process, const Options& options, std::vector<std::string> voters, uint64_t seed,
            Instant now);
   ~Follower();
 
-  // ---- Events. `now` never goes back. False: the bytes cannot be; end the connection.
+  // ---- Events. `now` never goes back. on_message() returns false if the message is invalid; the
+  // caller must then close the connection.
 
   void on_connected(Instant now);
-  /// The connection has ended, or could not be made.
+  /// Reports that the connection has closed, or that connecting has failed.
   void on_lost(Instant now);
   [[nodiscard]] bool on_message(std::string_view bytes, Instant now);
-  /// This process's own traffic failed so many times in a row at a backend; the voter is told.
+  /// Passes consecutive failures of this process's client traffic at a backend on to the voter.
   void on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now);
   void on_time(Instant now);
-  /// Other addresses to begin with (the configuration was loaded again).
+  /// Replaces the initial addresses after a reload of the configuration.
   void set_voters(std::vector<std::string> voters);
 
-  /// Ends once, in an output.
+  /// Starts a request. Its outcome appears in exactly one output.
   void request(RequestId id, Request request, Instant now);
 
   FollowerOutput take_output();

@@ -1,5 +1,5 @@
-// Follower::State: the Follower itself; see follower.h. following.cpp is the connection and the
-// map, follower.cpp the way in and out, and requests.
+// Follower::State: the implementation of Follower (follower.h). following.cpp handles the
+// connection and the map; follower.cpp handles time, requests and output.
 #pragma once
 
 #include <map>
@@ -32,7 +32,7 @@ class Follower::State {
  private:
   enum class Link : uint8_t { kNone, kConnecting, kOpen };
   struct Pending {
-    std::optional<RequestId> id;  ///< none: for this process's own session
+    std::optional<RequestId> id;  ///< nullopt for the request that opens this process's session
     Request what;
     Instant deadline{};
     bool sent = false;
@@ -70,16 +70,16 @@ class Follower::State {
   Instant now_;
 
   // The connection.
-  std::vector<std::string> voters_;  ///< to begin with
+  std::vector<std::string> voters_;  ///< the initial addresses
   std::string voter_;
   Link link_ = Link::kNone;
   bool heard_anything_ = false;  ///< on this connection
-  size_t tries_ = 0;             ///< since one was heard
+  size_t tries_ = 0;             ///< attempts since a voter last replied
   Instant next_try_{};
-  Instant heard_{};  ///< also: when the attempt to connect was begun
-  Instant led_{};    ///< when the voter last knew a leader
+  Instant heard_{};  ///< the time of the last message, or the start of the attempt to connect
+  Instant led_{};    ///< the last time that the voter knew a leader
   raft::Term term_ = 0;
-  std::optional<MemberId> leader_;  ///< as the voter said last
+  std::optional<MemberId> leader_;  ///< as last reported by the voter
   Instant next_confirm_{};
   uint64_t messages_ = 0;  ///< Pieces and Changes on this connection
 
@@ -88,7 +88,7 @@ class Follower::State {
   bool has_map_ = false;
   std::shared_ptr<const cluster::ClusterMap> published_;
   bool map_changed_ = false;
-  std::string snapshot_;  ///< as far as it has come
+  std::string snapshot_;  ///< the pieces received so far
   Index voters_index_ = 0;
   Instant behind_since_;
   bool upgrade_needed_ = false;
@@ -99,8 +99,8 @@ class Follower::State {
   std::map<uint64_t, Pending> pending_;
   bool session_asked_ = false;
   Instant next_session_try_{};
-  std::string session_refusal_;  ///< the last, said once
-  Index session_index_ = 0;      ///< not missed before this has been applied
+  std::string session_refusal_;  ///< the last refusal, so that it is logged only once
+  Index session_index_ = 0;      ///< the session is not expected in the map before this index
 
   FollowerOutput output_;
 };

@@ -1,9 +1,10 @@
 // The connection to a voter, and the map that comes over it.
 //
 //   kNone ──next_try──► kConnecting ──on_connected──► kOpen: Subscribe; Pieces, Changes, Beats
-//     ▲                    │ on_lost, or too slow       │ on_lost, silence, Goodbye, no leader
-//     there └────────────────────┴────────────────────────────┘ the next voter; a pause once all
-//     were tried
+//     ▲                    │ on_lost, timeout           │ on_lost, timeout, Goodbye, no leader
+//     └────────────────────┴────────────────────────────┘
+//
+// Each attempt goes to the next voter, with a pause after all voters have been tried.
 #include <algorithm>
 
 #include "consensus/cluster/cluster_codec.h"
@@ -13,13 +14,13 @@
 
 namespace quorate::group {
 
-/// Whose session has a time of its own, or who has none, need not be heard as often.
+/// Returns the keepalive interval. Only a session without its own TTL needs the short interval.
 Duration Follower::State::interval() const {
   const bool often = process_.wants_session && process_.session_ttl_ms == 0;
   return options_.follow_interval * (often ? 1 : 5);
 }
 
-/// The map's voters, then those that it began with; each once.
+/// Returns the map's voters, then the initial addresses, without duplicates.
 std::vector<std::string> Follower::State::known_voters() const {
   std::vector<std::string> known;
   const auto add = [&](const std::string& address) {
@@ -40,7 +41,7 @@ void Follower::State::connect() {
     next_try_ = now_ + options_.reconnect_backoff_max;
     return;
   }
-  // After the one tried last; the first time any, so that voters share the observers.
+  // Take the next voter in turn. The first choice is random, to spread the observers.
   const auto last = std::ranges::find(known, voter_);
   const size_t next = last == known.end() ? random_.below(known.size())
                                           : static_cast<size_t>(last - known.begin()) + 1;
@@ -51,7 +52,7 @@ void Follower::State::connect() {
   output_.connect = voter_;
 }
 
-/// What was under way is gone.
+/// Resets the connection's state, schedules a reconnect, and ends the requests in flight.
 void Follower::State::lose() {
   link_ = Link::kNone;
   output_.connect.reset();
@@ -68,7 +69,7 @@ void Follower::State::lose() {
     const size_t rounds = std::min<size_t>(tries_ / voters - 1, 16);
     const Duration pause =
         std::min(options_.reconnect_backoff * (1 << rounds), options_.reconnect_backoff_max);
-    // Not all observers of a voter that has died at the same moment.
+    // The jitter keeps the observers of a failed voter from reconnecting all at once.
     next_try_ = now_ + pause / 2 + Duration(random_.between(0, pause.count() / 2));
   }
   std::vector<uint64_t> sent;
@@ -98,7 +99,7 @@ void Follower::State::on_connected(Instant now) {
     subscribe.index = map_.index;
   }
   send(subscribe);
-  confirm();  // so that the session is heard of at once
+  confirm();  // keeps the session alive without waiting for the next interval
   send_waiting();
 }
 
@@ -149,7 +150,7 @@ void Follower::State::take_map(const std::string& bytes) {
   }
   cluster::ClusterMap& map = decoded.value();
   const bool other = has_map_ && map_.cluster && map.cluster != map_.cluster;
-  // Within a generation time goes one way; a voter may be behind.
+  // Never go back to an older map. The new voter may lag behind the previous voter.
   const bool older = has_map_ && (map.generation < map_.generation ||
                                   (map.generation == map_.generation && map.index < map_.index));
   if (other) return leave("its map is of another cluster");
@@ -173,7 +174,7 @@ void Follower::State::handle(const Changes& message) {
   confirm();
 }
 
-/// False: it cannot be applied, and everything stays as it is.
+/// Returns false, and leaves the map unchanged, if the entry cannot be applied.
 bool Follower::State::apply(const FeedEntry& entry) {
   if (const auto* configuration = std::get_if<raft::Configuration>(&entry.data)) {
     cluster::apply(map_, entry.index, *configuration);

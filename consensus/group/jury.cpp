@@ -14,7 +14,7 @@ Duration milliseconds(uint64_t count) {
   return std::chrono::milliseconds(static_cast<int64_t>(count));
 }
 
-/// For how long a backend stays away after its last ejection, of `flaps` in a row.
+/// Returns the minimum time out of service after `flaps` consecutive ejections.
 Duration time_off(const cluster::DetectionRules& rules, uint32_t flaps) {
   if (flaps <= 1 || mutated(Mutation::kForgetBackoff)) return Duration(0);
   const uint32_t doublings = std::min(flaps - 2, 30u);
@@ -22,7 +22,7 @@ Duration time_off(const cluster::DetectionRules& rules, uint32_t flaps) {
       std::min<uint64_t>(uint64_t{rules.backoff_ms} << doublings, rules.backoff_max_ms));
 }
 
-/// A process behind an address that several answer for would be noted for ever; not more often.
+/// Limits the rate of NoteIdentity, which would repeat forever if several servers share an address.
 constexpr Duration kBetweenNotes = std::chrono::seconds(1);
 
 }  // namespace
@@ -64,7 +64,7 @@ void Jury::on_report(MemberId from, const Report& report, Instant stamp, Instant
   for (const Sight& sight : report.sights) {
     const auto found = cases_.find(sight.backend);
     if (found == cases_.end()) continue;
-    // It was sent at `stamp + held` at the earliest.
+    // The report was sent at `stamp + held` at the earliest.
     Instant seen = stamp + held - sight.age;
     if (mutated(Mutation::kTrustLateReports)) seen = now - sight.age;
     Testimony& known = found->second.testimonies[from];
@@ -97,7 +97,7 @@ std::vector<SessionStatus> Jury::sessions() const {
   return all;
 }
 
-// ---- What follows.
+// ---- Conclusions.
 
 std::vector<Jury::Proposal> Jury::deliberate(const cluster::ClusterMap& map,
                                              const raft::Configuration& configuration,
@@ -148,11 +148,11 @@ std::optional<cluster::Change> Jury::judge(const cluster::ClusterMap& map,
                                  std::move(seen_by)};
   }
   const bool comes_back = backend.state == BackendState::kEjected && !backend.by_operator;
-  // Who is to keep replicas has to be admitted, and filled: validate() says whether it is.
+  // A replica must be admitted and resynced first; validate() checks that.
   const bool joins =
       backend.state == BackendState::kJoining && (!pool.versioned() || backend.incarnation);
   if (!comes_back && !joins) return std::nullopt;
-  // A replica that answers is needed at once: without it the next one that fails costs a majority.
+  // A healthy replica returns without backoff, or the next failure could lose the quorum.
   const bool at_once = joins || pool.versioned();
   const Instant not_before = one.since + (at_once ? Duration(0) : time_off(rules, backend.flaps));
   if (now < not_before) {
@@ -167,7 +167,7 @@ std::optional<cluster::Change> Jury::judge(const cluster::ClusterMap& map,
   return cluster::ReadyBackend{backend.serial, cluster::Cause::kEvidence, std::move(seen_by)};
 }
 
-/// Another process answers, as whoever looked last says.
+/// Returns a NoteIdentity if the most recent probe has found a different server process.
 std::optional<cluster::Change> Jury::identify(const cluster::Backend& backend, Case& one,
                                               Instant now) {
   const Testimony* last = nullptr;

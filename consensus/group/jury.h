@@ -1,16 +1,16 @@
-// Jury: what the leader concludes from what all voters have seen. Evidence in, changes to propose
-// out; nothing happens but by those.
+// Jury: turns the health reports of all voters into changes for the leader to propose. The Jury is
+// pure, and has no effect except through these proposals.
 //
-//  - A backend is ejected when a majority of the voters (of both, while the group is changing) has
-//    each seen `count` failures in a row, and each one's last look at it is fresh: not older than a
-//    probe's interval and deadline and a little. What a voter saw is dated by the oldest moment at
-//    which it can have been (Report), so that a late message proves nothing.
-//  - It is used again when a majority has each seen `readmit_count` answers in a row; after a
-//    second ejection without a steady time between not before a time off, which doubles.
-//  - A session ends when nobody has heard of its process for its time. Here a late message counts
-//    from when it came: in doubt the process lives.
-// A new leader knows nothing: it waits for evidence, and nobody's time has passed. After it was
-// itself held up (paused, swapped out) nobody's time has passed either. Pure.
+//  - A backend is ejected when a majority of the voters (both majorities in a joint configuration)
+//    have each seen `count` consecutive failures. Each voter's last probe must be fresh: not older
+//    than the probe interval plus the deadline plus evidence_slack. A result is dated at its
+//    earliest possible time (Report), so a delayed report proves nothing.
+//  - A backend returns when a majority have each seen `readmit_count` consecutive replies. After
+//    repeated ejections without a steady period, the backend also waits for a doubling backoff.
+//  - A session ends when no voter has had a message from its process within the timeout. Here a
+//    delayed report counts from its arrival: in doubt, the process is alive.
+// A new leader starts without evidence and restarts all timeouts. Time during which the leader was
+// stalled (paused, swapped out) does not count towards a timeout.
 #pragma once
 
 #include <map>
@@ -34,33 +34,33 @@ class Jury {
 
   // ---- Events.
 
-  /// This member leads from now on.
+  /// Resets the Jury when this member becomes the leader.
   void begin(const cluster::ClusterMap& map, Instant now);
-  /// The map has changed.
+  /// Takes the backends, sessions and leases from a changed map.
   void follow(const cluster::ClusterMap& map, Instant now);
-  /// The leader did nothing for so long, so it heard nothing either.
+  /// Extends the timeouts by `gap`, a time during which the leader was stalled.
   void forgive(Duration gap);
   /// REQUIRES: the report answers a Pulse of this leadership, sent at `stamp`.
   void on_report(MemberId from, const Report& report, Instant stamp, Instant now);
   void heard(SessionId session, Instant when, Index confirmed);
   void renewed(cluster::LeaseId lease, Instant now);
 
-  // ---- What follows.
+  // ---- Conclusions.
 
   using Subject = std::variant<BackendSerial, SessionId, cluster::LeaseId>;
   struct Proposal {
     Subject about;
     cluster::Change change;
   };
-  /// What is to be proposed now. Nothing more about the same subject until ended().
+  /// Returns the changes to propose now. A subject gets no further proposal until ended().
   std::vector<Proposal> deliberate(const cluster::ClusterMap& map,
                                    const raft::Configuration& configuration, Instant now);
   void ended(const Subject& about) { proposed_.erase(about); }
-  /// When time alone may change the answer.
+  /// Returns the time at which deliberate() must run again, even without new evidence.
   Instant next_deadline() const { return next_deadline_; }
-  /// Whose processes have been heard, as this leader knows.
+  /// Returns the last contact of each session, as this leader knows it.
   std::vector<SessionStatus> sessions() const;
-  /// Backends that would be ejected but may not, in words.
+  /// Returns an event for each backend whose ejection or return the map refuses.
   std::vector<Event> take_held() { return std::exchange(held_, {}); }
 
  private:
@@ -72,10 +72,10 @@ class Jury {
   };
   struct Case {
     cluster::BackendState state{};
-    Instant since{};  ///< in this state, as far as this leader knows
+    Instant since{};  ///< the time since which this leader has seen the backend in this state
     std::map<MemberId, Testimony> testimonies;
-    Instant noted{};    ///< its identity, last
-    bool held = false;  ///< said so
+    Instant noted{};    ///< the time of the last NoteIdentity
+    bool held = false;  ///< the refusal has been logged
   };
 
   std::vector<MemberId> witnesses(const Case& one, const raft::Configuration& configuration,
@@ -96,7 +96,7 @@ class Jury {
   std::map<BackendSerial, Case> cases_;
   struct Hearing {
     Instant when{};
-    Index confirmed = 0;  ///< 0: not heard by this leadership
+    Index confirmed = 0;  ///< 0 until this leader gets a report about the session
   };
   std::map<SessionId, Hearing> heard_;
   std::map<cluster::LeaseId, Instant> renewed_;

@@ -1,9 +1,10 @@
-// What this layer says: members to each other, and a voter and its observers. One small struct a
-// message, in two variants, as the two kinds of connection have nothing in common.
+// The messages of this layer: between members, and between a voter and its observers. Each message
+// is a small struct. The order of the alternatives in every variant is part of the encoding: add
+// new alternatives at the end.
 //
-// Clocks are not compared across machines. What was seen is told by its age; and as a message may
-// have been under way for long, a voter's report repeats the last stamp that it had of the leader's
-// clock, and how long ago: that bounds the age from the leader's side (Report).
+// Clocks are never compared across machines, so an observation is sent with its age. A message may
+// be delayed, so a Report also echoes the leader's last timestamp and the time since it arrived.
+// From these the leader computes an upper bound of the age.
 #pragma once
 
 #include <optional>
@@ -16,46 +17,46 @@
 
 namespace quorate::group {
 
-/// Version of these messages; both ends of a connection have the same one, or it ends.
+/// The version of these messages. A connection closes if its two ends have different versions.
 inline constexpr uint16_t kProtocolVersion = 2;
 
 // ---- Between members.
 
-/// The leader's clock, for reports; also: report to me.
+/// The leader's request for a Report.
 struct Pulse {
   raft::Term term = 0;
   int64_t stamp = 0;  ///< nanoseconds of the leader's own clock
 };
 
-/// What a voter's probes have seen of a backend.
+/// The results of a voter's probes of one backend.
 struct Sight {
   BackendSerial backend{};
-  uint32_t failures = 0;  ///< in a row; or
-  uint32_t answers = 0;   ///< in a row
-  Duration age{};         ///< of the last probe's end
-  std::string run_id;     ///< of the process that answered last; empty: not told
+  uint32_t failures = 0;  ///< consecutive failures
+  uint32_t answers = 0;   ///< consecutive replies
+  Duration age{};         ///< the time since the last probe ended
+  std::string run_id;     ///< identifies the server process that replied last; may be empty
 };
 
-/// When a session's process was heard last, and what it had then.
+/// A voter's last contact with a session's process.
 struct Heard {
   SessionId session{};
   Duration age{};
-  Index confirmed = 0;  ///< applied, as it said
+  Index confirmed = 0;  ///< the applied index that the process reported
 };
 
 struct Report {
   raft::Term term = 0;
-  int64_t stamp = 0;  ///< of the leader's last Pulse
-  Duration held{};    ///< since it arrived
+  int64_t stamp = 0;  ///< copied from the leader's last Pulse
+  Duration held{};    ///< the time since that Pulse arrived
   std::vector<Sight> sights;
   std::vector<Heard> sessions;
 };
 
-/// A request for the leader to carry out. A hop only: it is refused by who does not lead `term`.
+/// A request for the leader of `term`. Any other receiver refuses it and does not forward it again.
 struct Forward {
   raft::Term term = 0;
-  uint64_t life = 0;     ///< of the sender: drawn at its start
-  uint64_t request = 0;  ///< of that life; only grows
+  uint64_t life = 0;     ///< a random number that identifies this run of the sender
+  uint64_t request = 0;  ///< increases within one run
   Request what;
 };
 
@@ -69,20 +70,20 @@ using MemberMessage = std::variant<raft::Message, Pulse, Report, Forward, Forwar
 
 // ---- From an observer to its voter.
 
-/// First of all, once.
+/// The first message on a connection, sent only once.
 struct Subscribe {
   uint16_t version = kProtocolVersion;
-  cluster::Nonce cluster;  ///< none: whichever it is
+  cluster::Nonce cluster;  ///< zero accepts any cluster
   uint32_t generation = 0;
-  Index index = 0;  ///< it has the map of this index; 0: none
+  Index index = 0;  ///< the index of the observer's map, or 0
   std::string name;
-  Duration interval{};  ///< at which both want to hear of the other
+  Duration interval{};  ///< the keepalive interval for both directions
 };
 
-/// Says what has arrived, and that it is there.
+/// The observer's acknowledgment and keepalive.
 struct Confirm {
   uint64_t messages = 0;  ///< Pieces and Changes on this connection
-  Index index = 0;        ///< applied
+  Index index = 0;        ///< the last applied index
   SessionId session{};
 };
 
@@ -91,7 +92,7 @@ struct Propose {
   Request what;
 };
 
-/// Its traffic failed so many times in a row.
+/// Reports consecutive failures of the observer's client traffic at a backend.
 struct Traffic {
   BackendSerial backend{};
   uint32_t failures = 0;
@@ -101,10 +102,10 @@ using ObserverMessage = std::variant<Subscribe, Confirm, Propose, Traffic>;
 
 // ---- From a voter to its observer.
 
-/// A part of a snapshot: cluster::encode(map). Parts come in order; offset 0 begins anew.
+/// A piece of cluster::encode(map). Pieces arrive in order; offset 0 starts a new snapshot.
 struct Piece {
   uint64_t offset = 0;
-  uint64_t size = 0;  ///< of the whole
+  uint64_t size = 0;  ///< the size of the whole snapshot
   std::string data;
 };
 
@@ -114,18 +115,18 @@ struct FeedEntry {
   std::variant<std::string, raft::Configuration> data;  ///< cluster::encode(change), or members
 };
 
-/// All that was committed in (previous, last].
+/// The entries committed in (previous, last].
 struct Changes {
   Index previous = 0;
   Index last = 0;
   std::vector<FeedEntry> entries;
 };
 
-/// It is there, and has applied so much.
+/// The voter's keepalive, with its applied index.
 struct Beat {
   Index index = 0;
   raft::Term term = 0;
-  /// Whom it takes for the leader, so that what it has applied is new.
+  /// The leader that the voter knows. Without a leader, the voter's map may be stale.
   std::optional<MemberId> leader;
 };
 
@@ -134,13 +135,13 @@ struct ProposeEnd {
   Outcome outcome;
 };
 
-/// Why a voter ends the connection: ask another one.
+/// The voter's reason for closing the connection. The observer should try another voter.
 struct Goodbye {
   enum class Reason : uint8_t {
     kOtherCluster,
-    kTooMany,   ///< observers
-    kRemoved,   ///< it is no member of the group any more
-    kProtocol,  ///< it was told what cannot be, or in another version
+    kTooMany,   ///< the voter has too many observers
+    kRemoved,   ///< the voter has been removed from the group
+    kProtocol,  ///< a protocol violation, a timeout, or a different protocol version
   };
   Reason reason{};
 };
@@ -148,7 +149,7 @@ const char* to_string(Goodbye::Reason reason);
 
 using VoterMessage = std::variant<Piece, Changes, Beat, ProposeEnd, Goodbye>;
 
-// ---- As bytes. What decodes is well-formed; whether it is true is another matter.
+// ---- Encoding. The decoders check the form of a message; the receiver checks its contents.
 
 std::string encode(const MemberMessage& message);
 std::string encode(const ObserverMessage& message);

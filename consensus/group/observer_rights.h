@@ -1,6 +1,6 @@
-// ObserverRights: what a voter accepts from *restricted* observers, which have proved only
-// observer_secret. They follow the map and may open one session that owns nothing. They can order
-// no other change, keep no member's session alive, and cannot fill the table of sessions. Pure.
+// ObserverRights: limits the requests of *restricted* observers, which have proved only
+// observer_secret. Such an observer follows the map and may open one session that owns nothing. It
+// cannot make other changes, keep a member's session alive, or fill the session table.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,7 @@ class ObserverRights {
   void restrict(ConnectionId connection) { restricted_[connection] = {}; }
   void forget(ConnectionId connection) { restricted_.erase(connection); }
 
-  /// Returns why the request is refused, or nothing if it may be proposed.
+  /// Returns the refusal, or nullopt if the request may be proposed.
   std::optional<Refused> judge(ConnectionId connection, const Request& request,
                                const cluster::ClusterMap& map, Instant now);
   /// Returns false if this connection may not report that `session` is alive.
@@ -35,7 +35,7 @@ class ObserverRights {
   std::vector<ConnectionId> take_refused() { return std::exchange(refused_, {}); }
 
  private:
-  std::map<ConnectionId, cluster::Nonce> restricted_;  ///< with the session that each asked for
+  std::map<ConnectionId, cluster::Nonce> restricted_;  ///< with the nonce of the requested session
   std::vector<ConnectionId> refused_;
   Instant second_ends_{};
   size_t opened_in_this_second_ = 0;

@@ -1,4 +1,4 @@
-// Every limit and every time of this layer, in one place; the same for all proxies of a cluster.
+// All limits and timeouts of this layer. Every proxy of a cluster uses the same values.
 #pragma once
 
 #include <chrono>
@@ -13,44 +13,44 @@ namespace quorate::group {
 struct Options {
   raft::Options raft;
 
-  /// The leader asks the voters this often what they have seen; what is new, they tell at once.
+  /// The interval at which the leader requests reports. Voters report changes immediately.
   base::Duration report_interval = std::chrono::milliseconds(200);
-  /// A session of which no report has told for so long has ended, unless it has a time of its own.
-  /// An observer whose voter falls silent needs follow_patience intervals to turn to the next one;
-  /// the end of a dead one has to be committed within a second.
+  /// A session without its own TTL ends after this much silence. The value exceeds the
+  /// follow_patience intervals that an observer needs to leave a silent voter, but lets the end of
+  /// a dead proxy's session commit within a second.
   base::Duration session_timeout = std::chrono::milliseconds(700);
-  /// What a voter saw of a backend counts for so long, beyond the interval and deadline of a probe.
+  /// A probe's result stays valid for the probe interval, plus the deadline, plus this time.
   base::Duration evidence_slack = std::chrono::milliseconds(400);
-  /// A forwarded request whose end is not heard of after so long ends as unknown.
+  /// A forwarded request with no reply after this time ends as unknown.
   base::Duration request_timeout = std::chrono::seconds(5);
-  /// A voter and an observer whose session has no time of its own hear of each other this often;
-  /// others, and those without a session, five times as rarely.
+  /// The keepalive interval between a voter and an observer. An observer without a session, or with
+  /// its own TTL, uses five times this interval.
   base::Duration follow_interval = std::chrono::milliseconds(100);
-  /// An observer that hears nothing from its voter for so many intervals turns to another one.
+  /// An observer switches to another voter after this many intervals of silence.
   int follow_patience = 4;
-  /// First pause after every voter was tried; doubles up to the other.
+  /// The first pause after all voters have been tried. Doubles up to reconnect_backoff_max.
   base::Duration reconnect_backoff = std::chrono::milliseconds(20);
   base::Duration reconnect_backoff_max = std::chrono::seconds(1);
-  /// An observer whose voter has known no leader for so long turns to another one.
+  /// An observer switches to another voter if its voter has known no leader for this long.
   base::Duration leaderless_timeout = std::chrono::seconds(2);
 
   raft::Index snapshot_every = 4096;     ///< entries
-  size_t feed_entries = 4096;            ///< kept for observers that are a little behind
-  size_t feed_bytes = size_t{4} << 20;   ///< the same
-  size_t feed_message_bytes = 64 << 10;  ///< of changes, or of a snapshot, in one message
+  size_t feed_entries = 4096;            ///< entries kept for lagging observers
+  size_t feed_bytes = size_t{4} << 20;   ///< the total size of those entries
+  size_t feed_message_bytes = 64 << 10;  ///< changes or snapshot data per message
   size_t feed_in_flight = 16;            ///< messages an observer has not confirmed
   size_t max_observers = 4096;
-  size_t max_requests = 4096;  ///< that have not ended; of one process
+  size_t max_requests = 4096;  ///< unfinished requests per process
 };
 
-/// This process, as its session tells the others.
+/// The description of this process, which its session publishes.
 struct Self {
   std::string name;
-  std::string address;        ///< where members reach it; may be empty of an observer
+  std::string address;        ///< the peer address; may be empty for an observer
   cluster::Nonce nonce;       ///< drawn at each start
-  bool wants_session = true;  ///< opens one as soon as it can, and another one if it ends
+  bool wants_session = true;  ///< open a session, and reopen it whenever it ends
   bool coordinator = false;
-  uint32_t session_ttl_ms = 0;  ///< of an optional one; see cluster::Session
+  uint32_t session_ttl_ms = 0;  ///< see cluster::Session::ttl_ms
 };
 
 }  // namespace quorate::group

@@ -1,4 +1,6 @@
-// What a Group or a Follower wants done, and how requests to it end.
+// The effects that a Group or a Follower asks its caller to carry out, and request outcomes.
+//
+// The order of the alternatives in Request and Outcome is part of their encoding.
 #pragma once
 
 #include <map>
@@ -21,16 +23,16 @@ using cluster::SessionId;
 using raft::Index;
 using raft::MemberId;
 
-/// What the caller calls a request; handed back when it ends, otherwise not looked at.
+/// The caller's id for a request. The id is only handed back with the outcome.
 enum class RequestId : uint64_t {};
-/// An observer's connection to this voter. Never used again by the same process.
+/// Identifies an observer's connection to this voter. A process never reuses an id.
 enum class ConnectionId : uint64_t {};
 
 constexpr uint64_t number(RequestId id) { return static_cast<uint64_t>(id); }
 constexpr uint64_t number(ConnectionId id) { return static_cast<uint64_t>(id); }
 
-/// One message: to be delivered whole, framed by whoever carries it. Shared, as one change goes to
-/// many observers.
+/// One encoded message, which the transport frames and delivers whole. The bytes are shared because
+/// one change goes to many observers.
 using Bytes = std::shared_ptr<const std::string>;
 
 // ---- Requests.
@@ -38,27 +40,27 @@ using Bytes = std::shared_ptr<const std::string>;
 struct TransferLeadership {
   MemberId target{};
 };
-/// May be made of any member and any observer; it is carried out by the leader.
+/// Any member or observer accepts a request, and the leader carries it out.
 using Request = std::variant<cluster::Change, raft::Change, TransferLeadership>;
 
-// How a request ends. Exactly one of these, once, for each.
+// Every request ends exactly once, with one of these outcomes.
 struct Done {
-  Index index = 0;     ///< where it was committed; of a transfer, 0
-  uint64_t id = 0;     ///< what it made or named (cluster::Applied)
-  uint64_t epoch = 0;  ///< of the pool that it touched; 0: none
+  Index index = 0;     ///< the index of the committed entry; 0 for a leadership transfer
+  uint64_t id = 0;     ///< see cluster::Applied::id
+  uint64_t epoch = 0;  ///< the epoch of the affected pool, or 0
 };
-/// Certainly not done, now or later.
+/// The request has had no effect and never will.
 struct Refused {
   enum class Reason : uint8_t {
-    kInvalid,   ///< the map, or the rules of membership, do not allow it: `text` says why
-    kNoLeader,  ///< none is known here, or it has changed meanwhile: ask again
-    kBusy,      ///< too much is under way, or another change of the members: ask again
+    kInvalid,   ///< the map or the membership rules forbid the request; see `text`
+    kNoLeader,  ///< no leader is known, or the leader has changed; retry
+    kBusy,      ///< too many requests, or another membership change, are in progress; retry
     kRejected,  ///< committed, and then refused: the map had changed
   };
   Reason reason{};
   std::string text;  ///< for the operator
 };
-struct Unknown {};  ///< it may have been done, or may yet be
+struct Unknown {};  ///< the request may have taken effect, or may do so later
 using Outcome = std::variant<Done, Refused, Unknown>;
 
 struct RequestEnd {
@@ -69,35 +71,35 @@ const char* to_string(Refused::Reason reason);
 
 // ---- Probes.
 
-/// Ask this backend now (PING, version), on a connection that is kept for it. One order is under
-/// way for each backend at most; not answered by `deadline`, it has failed without being told.
+/// An order to probe a backend now (PING, version) on a dedicated connection. Each backend has at
+/// most one running probe. A probe without a result by `deadline` counts as failed.
 struct ProbeOrder {
-  uint64_t probe = 0;  ///< for ProbeResult
+  uint64_t probe = 0;  ///< an id, to be returned in ProbeResult
   BackendSerial backend{};
   Instant deadline{};
 };
 
 struct ProbeResult {
-  uint64_t probe = 0;  ///< the order's
+  uint64_t probe = 0;  ///< copied from the ProbeOrder
   bool answered = false;
   bool undecided = false;  ///< not answered, but no failure yet: the backend may only be busy
   Duration latency{};
-  std::string run_id;   ///< of the process that answered; empty: not told
-  std::string failure;  ///< why not, for logs
+  std::string run_id;   ///< identifies the server process that replied; may be empty
+  std::string failure;  ///< the error text, for logs
 };
 
-// ---- What operators should read.
+// ---- Events for the log.
 
 enum class EventKind : uint8_t {
-  kLeader,         ///< another leader, or none
+  kLeader,         ///< the leader has changed or is lost
   kApplied,        ///< a change of the map
   kRejected,       ///< a committed change that was refused
   kSession,        ///< this process's own session began or ended
-  kOpinion,        ///< this voter's opinion of a backend changed
-  kHeld,           ///< a backend would be ejected, but for the floor or its zone
-  kFollowing,      ///< this observer follows a voter, or none
+  kOpinion,        ///< this voter's health check of a backend has a new result
+  kHeld,           ///< the map refuses the ejection or the return of a backend
+  kFollowing,      ///< this observer has connected to a voter, or lost it
   kMembership,     ///< the Raft group's members changed
-  kProtocol,       ///< somebody sent what cannot be
+  kProtocol,       ///< a peer sent an invalid message
   kUpgradeNeeded,  ///< a committed change that this program does not know
 };
 
@@ -121,31 +123,31 @@ struct ObserverEnvelope {
   Bytes bytes;
 };
 
-/// Of a Group. To be carried out from top to bottom; `persist` only has to be begun.
+/// A Group's output. The caller carries it out from top to bottom, without waiting for `persist`.
 struct Output {
   std::optional<raft::Persist> persist;
   std::vector<MemberEnvelope> to_members;  ///< in order; may be lost, never altered
   std::vector<ObserverEnvelope>
-      to_observers;                 ///< in order, and all of them, or the connection ends
-  std::vector<ConnectionId> close;  ///< observers whose connection is to end
+      to_observers;                 ///< delivered in order; a loss must close the connection
+  std::vector<ConnectionId> close;  ///< observer connections to close
   /// Restricted observers, once for each forbidden request.
   std::vector<ConnectionId> refused_orders;
-  /// Who to be connected to, by address, this member left out; when it has changed.
+  /// The addresses of the other members to connect to. Set only when they have changed.
   std::optional<std::map<MemberId, std::string>> peers;
-  std::shared_ptr<const cluster::ClusterMap> map;  ///< to be published; none: it has not changed
+  std::shared_ptr<const cluster::ClusterMap> map;  ///< the map to publish; null if unchanged
   std::vector<RequestEnd> ended;
   std::vector<raft::ReadEnd> reads;
   std::vector<ProbeOrder> probes;
   std::vector<Event> events;
-  /// The member must stop, without doing what this output says: it cannot apply what was committed.
+  /// Set if a committed entry cannot be applied. The member must stop and ignore the other fields.
   std::optional<std::string> fatal;
-  bool more = false;  ///< there is more: take the next output soon
+  bool more = false;  ///< take the next output soon
 };
 
-/// Of a Follower. To be carried out from top to bottom.
+/// A Follower's output. The caller carries it out from top to bottom.
 struct FollowerOutput {
-  bool disconnect = false;             ///< end the connection, or the attempt, that there is
-  std::optional<std::string> connect;  ///< to this address; answered by on_connected or on_lost
+  bool disconnect = false;             ///< close the connection, or cancel the attempt
+  std::optional<std::string> connect;  ///< an address; call on_connected or on_lost with the result
   std::vector<Bytes> send;             ///< on the connection, in order
   std::shared_ptr<const cluster::ClusterMap> map;
   std::vector<RequestEnd> ended;

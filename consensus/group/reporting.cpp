@@ -1,7 +1,7 @@
-// Evidence: the leader asks, voters report, the jury concludes (jury.h).
+// Health reports: the leader requests them, voters send them, and the Jury evaluates them (jury.h).
 //
-//   leader: Pulse(stamp of its clock) ──► voter: Report(that stamp, how long ago, what was seen)
-//   voter, when its opinion changes or a session is new: Report at once, with the last stamp
+//   leader: Pulse(stamp of its clock) ──► voter: Report(that stamp, its age, probe results)
+//   voter, when a result changes or a session is new: Report at once, with the last stamp
 #include <algorithm>
 
 #include "consensus/group/state.h"
@@ -29,8 +29,8 @@ void Group::State::pulse() {
 
 void Group::State::handle(MemberId from, const Pulse& message) {
   if (leader_ != from || message.term != term_) return;
-  // Of two that overtook each other the later one says more. That holds only for a moment, so
-  // that one absurd stamp cannot silence this voter for the rest of the term.
+  // Ignore a Pulse that a newer Pulse has overtaken, but only for one interval. Otherwise a single
+  // stamp far in the future would silence this voter for the rest of the term.
   const bool late = last_pulse_ && last_pulse_->from == from && last_pulse_->term == message.term &&
                     message.stamp < last_pulse_->stamp &&
                     now_ - last_pulse_->arrived < options_.report_interval;
@@ -63,7 +63,7 @@ void Group::State::report() {
 }
 
 void Group::State::handle(MemberId from, const Report& message) {
-  // Only stamps that this leadership has given away say anything.
+  // Accept only stamps from this leader's current term.
   const bool ours = leads_ && message.term == term_ && message.stamp <= stamp_of(now_) &&
                     message.stamp >= stamp_of(began_to_lead_);
   if (!ours) return;

@@ -1,14 +1,15 @@
-// Requests: from this process, its observers, other members, the jury; to the leader, and back.
+// Routes requests to the leader and their outcomes back. Requests come from this process, its
+// observers, other members and the Jury.
 //
-//             ┌── no leader, it cannot be reached, or does not take it now ────┐   certainly not
-//             done ▼                                                                │
-//   start ─► kWaiting ──► this member leads ──► kProposed ──► committed ──► applied, or rejected
-//             │       └─► another one does ───► kForwarded ──► its answer, or in time: unknown
-//             └── in time: refused
+//               ┌── retry: no leader has accepted ──┐
+//               ▼                                   │
+//   start ─► kWaiting ──► another member leads ──► kForwarded ──► its reply, or timeout: unknown
+//               │     └─► this member leads ─────► kProposed ───► committed: applied or rejected
+//               └── timeout: refused
 //
-// A forwarded request names the term that it is for and is carried out once by who led it, however
-// often it arrives: so "refused" is certain. Unknown is what a lost connection or silence leaves,
-// or a leader that has begun another life since.
+// A forwarded request names a term. Only that term's leader carries the request out, and only once
+// even if it arrives twice, so a refusal is final. The outcome is unknown after a lost connection,
+// a timeout, or a restart of the leader.
 #include <algorithm>
 
 #include "consensus/cluster/cluster_codec.h"
@@ -55,11 +56,11 @@ void Group::State::start(Origin origin, Request what) {
 void Group::State::route(uint64_t id) {
   Pending& pending = pending_.at(id);
   if (leads_) return carry_out(id, pending);
-  // A forward hops once; and what the jury or a leader wants is not another one's business.
+  // A request is forwarded at most once, and the Jury's proposals are never forwarded.
   const bool stays = std::holds_alternative<OfMember>(pending.origin) ||
                      std::holds_alternative<Jury::Subject>(pending.origin);
   if (stays) return finish(id, Refused{Reason::kNoLeader, "this member does not lead"});
-  // What cannot be sent is not sent: it waits for this leader to be heard again, or for the next.
+  // The request waits until this leader is reachable again, or a new leader is elected.
   if (!leader_ || unreachable_.contains(*leader_)) {
     pending.stage = Stage::kWaiting;
     next_retry_ = std::min(next_retry_, now_ + kRetryInterval);
@@ -87,7 +88,7 @@ void Group::State::carry_out(uint64_t id, Pending& pending, const cluster::Chang
 
 void Group::State::carry_out(uint64_t id, Pending& pending, const raft::Change& change) {
   for (const auto& step : change) {
-    // Numbers come from the map, so that none is given twice.
+    // Member ids must come from the map, so that no id is used twice.
     const auto* add = std::get_if<raft::AddLearner>(&step);
     if (add == nullptr || map_.members.contains(add->id)) continue;
     return finish(id, Refused{Reason::kInvalid, "there is no such member: add it first"});
@@ -97,7 +98,7 @@ void Group::State::carry_out(uint64_t id, Pending& pending, const raft::Change& 
   await(id, pending, index.value());
 }
 
-/// It has been proposed; the core ends it.
+/// Marks the request as proposed. Raft reports its outcome and handles its timeout.
 void Group::State::await(uint64_t id, Pending& pending, Index index) {
   pending.stage = Stage::kProposed;
   pending.deadline = base::kNever;
@@ -121,7 +122,7 @@ void Group::State::refuse(uint64_t id, Pending& pending, const raft::Refusal& re
     case raft::RefusalReason::kNotLeader:
     case raft::RefusalReason::kTransferring:
     case raft::RefusalReason::kNotReady:
-      // What the jury concluded is not kept: its evidence ages, and it concludes again.
+      // The Jury's proposals are not retried: their evidence ages, and the Jury decides again.
       if (std::holds_alternative<OfMember>(pending.origin) ||
           std::holds_alternative<Jury::Subject>(pending.origin)) {
         return finish(id, Refused{Reason::kNoLeader, "the leader is changing"});
@@ -148,7 +149,7 @@ void Group::State::refuse(uint64_t id, Pending& pending, const raft::Refusal& re
 void Group::State::handle(MemberId from, const Forward& message) {
   Forwards& known = forwards_[from];
   if (known.life != message.life) known = {message.life, {}};
-  // The one before may have been carried out; its answer is, or was, under way.
+  // Ignore a duplicate. The first copy may have been carried out, and gets the reply.
   const bool forgotten =
       known.seen.size() >= kForwardsKept && message.request < *known.seen.begin();
   const bool again = forgotten || !known.seen.insert(message.request).second;
@@ -167,7 +168,7 @@ void Group::State::take_ended(const raft::ProposalEnd& end) {
   const auto found = pending_.find(id);
   if (found == pending_.end()) return;
   if (std::holds_alternative<raft::Committed>(end.outcome)) {
-    // What became of it is known, unless this member skipped the entry by a snapshot.
+    // The result is known, unless this member skipped the entry by installing a snapshot.
     const auto& applied = found->second.applied;
     return finish(id, applied ? *applied : Outcome(Unknown{}));
   }
@@ -177,7 +178,7 @@ void Group::State::take_ended(const raft::ProposalEnd& end) {
   finish(id, Unknown{});
 }
 
-// ---- Elsewhere.
+// ---- On the forwarding member.
 
 void Group::State::handle(MemberId, const ForwardEnd& message) {
   const auto found = pending_.find(message.request);
@@ -186,7 +187,7 @@ void Group::State::handle(MemberId, const ForwardEnd& message) {
   if (pending.stage != Stage::kForwarded) return;
   const auto* refused = std::get_if<Refused>(&message.outcome);
   if (refused != nullptr && refused->reason == Reason::kNoLeader) {
-    // Certainly not done: it may be asked of somebody else, under another number.
+    // The request had no effect, so it can be retried at another leader under a new number.
     Pending again = std::move(pending);
     pending_.erase(found);
     again.stage = Stage::kWaiting;
@@ -205,7 +206,7 @@ void Group::State::give_up_forwarded(MemberId target) {
   for (const uint64_t id : lost) finish(id, Unknown{});
 }
 
-// ---- Ends.
+// ---- Outcomes.
 
 void Group::State::finish(uint64_t id, Outcome outcome) {
   const auto found = pending_.find(id);
@@ -265,7 +266,7 @@ void Group::State::expire_requests() {
   }
 }
 
-/// Another term has begun: leadership was handed over, if to whom was asked for.
+/// Ends leadership transfers after a new term has begun. A transfer succeeded if its target leads.
 void Group::State::end_transfers() {
   std::vector<uint64_t> over;
   for (const auto& [id, pending] : pending_) {
@@ -278,10 +279,10 @@ void Group::State::end_transfers() {
   }
 }
 
-// ---- What this process wants for itself.
+// ---- This process's own requests.
 
-/// The cluster's id, a name for a member that has none, a session.
-void Group::State::mind_own_affairs() {
+/// Requests the cluster's id, this member's name and this process's session, if they are missing.
+void Group::State::start_own_requests() {
   if (map_.index < std::max<Index>(own_index_, 1) || now_ < next_own_ || removed_) return;
   const auto want = [&](Own own, cluster::Change change) {
     if (own_.insert(own).second) start(own, std::move(change));
@@ -314,7 +315,7 @@ void Group::State::finish_own(Own own, const Outcome& outcome) {
   const auto* refused = std::get_if<Refused>(&outcome);
   const bool for_good = refused != nullptr && refused->reason != Reason::kNoLeader &&
                         refused->reason != Reason::kBusy;
-  // Another member has the name: that is for an operator to settle.
+  // Another member has the name. An operator must resolve the conflict.
   if (own == Own::kDescribe && for_good) name_refused_ = true;
 }
 

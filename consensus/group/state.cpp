@@ -10,7 +10,7 @@
 namespace quorate::group {
 namespace {
 
-/// How long a member that has left is still connected to, so that it hears of it.
+/// The connection to a removed member stays open this long, so that it learns of its removal.
 constexpr Duration kFarewell = std::chrono::seconds(2);
 
 std::string plain(MemberId id) { return std::to_string(raft::number(id)); }
@@ -39,12 +39,12 @@ Group::State::State(MemberId self, Self process, const Options& options,
       jury_(options),
       life_(random_.next()),
       last_life_term_(raft_.status().term) {
-  settle();
+  finish_event();
 }
 
 void Group::State::advance(Instant now) {
   ASSERT(now >= now_);
-  // It heard nobody while it was held up: that is no evidence against anybody.
+  // This process received nothing while it was stalled, so that time must not cause timeouts.
   const Duration gap = now - now_;
   if (gap > 2 * options_.report_interval && !mutated(Mutation::kForgetPauses)) {
     jury_.forgive(gap);
@@ -70,11 +70,11 @@ bool Group::State::on_message(MemberId from, std::string_view bytes, Instant now
                                    std::to_string(raft::term_of(*of_raft)));
     return false;
   }
-  // A leader that was lost is one again when it speaks as one: it may have begun another life.
+  // A lost leader counts as reachable only after a leader's message: it may have restarted.
   const bool is_back = leader_ != from || is_of_leader(*message);
   if (is_back && unreachable_.erase(from) > 0 && leader_ == from) next_retry_ = now_;
   std::visit([&](const auto& one) { handle(from, one); }, *message);
-  settle();
+  finish_event();
   return true;
 }
 
@@ -87,13 +87,13 @@ void Group::State::on_connection_lost(MemberId member, Instant now) {
   raft_.on_connection_lost(member);
   unreachable_.insert(member);
   give_up_forwarded(member);
-  settle();
+  finish_event();
 }
 
 void Group::State::on_observer_connected(ConnectionId connection, Instant now) {
   advance(now);
   feed_.on_connected(connection, now);
-  settle();
+  finish_event();
 }
 
 bool Group::State::on_observer_message(ConnectionId connection, std::string_view bytes,
@@ -120,7 +120,7 @@ bool Group::State::on_observer_message(ConnectionId connection, std::string_view
     }
   }
   if (!fine) note(EventKind::kProtocol, "an observer sent what cannot be");
-  settle();
+  finish_event();
   return fine;
 }
 
@@ -128,25 +128,25 @@ void Group::State::on_observer_lost(ConnectionId connection, Instant now) {
   advance(now);
   feed_.on_lost(connection);
   rights_.forget(connection);
-  settle();
+  finish_event();
 }
 
 void Group::State::on_persisted(uint64_t sequence, Instant now) {
   advance(now);
   raft_.on_persisted(sequence, now);
-  settle();
+  finish_event();
 }
 
 void Group::State::on_probe(const ProbeResult& result, Instant now) {
   advance(now);
   detector_.on_result(result, now);
-  settle();
+  finish_event();
 }
 
 void Group::State::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now) {
   advance(now);
   if (failures_in_a_row > 0) detector_.on_traffic(backend, now);
-  settle();
+  finish_event();
 }
 
 void Group::State::on_time(Instant now) {
@@ -154,24 +154,24 @@ void Group::State::on_time(Instant now) {
   if (now >= raft_.next_deadline()) raft_.on_time(now);
   detector_.on_time(now);
   expire_requests();
-  settle();
+  finish_event();
 }
 
 void Group::State::request(RequestId id, Request what, Instant now) {
   advance(now);
   start(Local{id}, std::move(what));
-  settle();
+  finish_event();
 }
 
 void Group::State::read(raft::ReadId id, Instant now) {
   advance(now);
   raft_.read(id, now);
-  settle();
+  finish_event();
 }
 
-// ---- What follows.
+// ---- After each event.
 
-void Group::State::settle() {
+void Group::State::finish_event() {
   watch_leader();
   watch_configuration();
   for (Event& event : detector_.take_news()) {
@@ -183,7 +183,7 @@ void Group::State::settle() {
   if (leads_ && now_ >= next_pulse_) pulse();
   if (std::exchange(report_wanted_, false)) report();
   if (leads_ && (deliberate_wanted_ || now_ >= jury_.next_deadline())) deliberate();
-  mind_own_affairs();
+  start_own_requests();
   feed_.pump(map_, {term_, leader_}, now_);
 }
 
@@ -207,7 +207,7 @@ void Group::State::watch_leader() {
   end_transfers();
 }
 
-/// Whom to be connected to follows from the latest configuration, committed or not.
+/// Derives the set of peers from the latest configuration, committed or not.
 void Group::State::watch_configuration() {
   const raft::Configuration& configuration = raft_.configuration();
   std::erase_if(leaving_, [&](const auto& one) {
@@ -222,7 +222,7 @@ void Group::State::watch_configuration() {
   seen_configuration_ = configuration;
   peers_changed_ = true;
   std::erase_if(unreachable_, [&](MemberId id) { return !configuration.contains(id); });
-  // Who does not vote does not judge either.
+  // Only voters run health checks.
   is_voter() ? detector_.follow(map_, now_) : detector_.rest();
 }
 
@@ -230,7 +230,7 @@ void Group::State::send(MemberId to, const MemberMessage& message) {
   to_members_.push_back({to, std::make_shared<const std::string>(encode(message))});
 }
 
-// ---- Out.
+// ---- Output.
 
 Output Group::State::take_output() {
   Output output;
@@ -248,9 +248,9 @@ Output Group::State::take_output() {
   output.persist = std::move(from_raft.persist);
   output.reads = std::move(from_raft.reads);
   for (raft::Envelope& envelope : from_raft.send) send(envelope.to, std::move(envelope.message));
-  // What was applied may have consequences of its own; they are in the next output.
+  // The applied entries may cause new proposals, which go into the next output.
   const Index proposed_before = raft_.log().last_index();
-  settle();
+  finish_event();
   maybe_take_snapshot();
   output.more = from_raft.more || raft_.log().last_index() != proposed_before;
   if (raft_.snapshot() != nullptr && raft_.snapshot()->head.index > snapshot_index_) {
@@ -303,7 +303,7 @@ void Group::State::check_invariants() const {
   for (const auto& [index, id] : proposed_) ASSERT(pending_.contains(id));
 }
 
-// ---- The Group, which is all of this.
+// ---- The public interface.
 
 Group::Group(MemberId self, Self process, const Options& options, const raft::Durable& durable,
              uint64_t seed, Instant now)

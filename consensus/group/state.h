@@ -1,7 +1,7 @@
-// Group::State: the Group itself; see group.h.
+// Group::State: the implementation of Group (group.h).
 //
-// Split by idea: state.cpp is the way in and out, applying.cpp what committed entries do,
-// requests.cpp what is asked of the leader, reporting.cpp evidence and what the leader makes of it.
+// The methods are in state.cpp (events and output), applying.cpp (committed entries), requests.cpp
+// (requests to the leader) and reporting.cpp (health reports).
 #pragma once
 
 #include <set>
@@ -45,7 +45,7 @@ class Group::State {
   const raft::Configuration& configuration() const { return raft_.configuration(); }
 
  private:
-  // Who asked for something.
+  // The origins of a request.
   struct Local {
     RequestId id{};
   };
@@ -58,14 +58,14 @@ class Group::State {
     uint64_t life = 0;
     uint64_t request = 0;
   };
-  enum class Own : uint8_t { kFound, kDescribe, kSession };  ///< this process, for itself
+  enum class Own : uint8_t { kFound, kDescribe, kSession };  ///< this process's own requests
   using Origin = std::variant<Local, OfObserver, OfMember, Own, Jury::Subject>;
 
   enum class Stage : uint8_t {
-    kWaiting,    ///< for a leader that takes it; certainly not done
-    kForwarded,  ///< to `target`
-    kProposed,   ///< here, at `index`
-    kTransfer,   ///< of leadership, begun in `term`
+    kWaiting,    ///< no leader has accepted the request yet
+    kForwarded,  ///< sent to `target`
+    kProposed,   ///< proposed by this member, at `index`
+    kTransfer,   ///< a leadership transfer, started in `term`
   };
   struct Pending {
     Origin origin;
@@ -74,8 +74,8 @@ class Group::State {
     Instant deadline{};
     MemberId target{};
     raft::Term term = 0;
-    Index index = 0;                 ///< that it may get; 0: it is not proposed
-    std::optional<Outcome> applied;  ///< what became of the entry at its index
+    Index index = 0;                 ///< the index of the proposed entry, or 0
+    std::optional<Outcome> applied;  ///< the result of applying the entry at `index`
   };
   struct LastPulse {
     MemberId from{};
@@ -83,15 +83,15 @@ class Group::State {
     int64_t stamp = 0;
     Instant arrived{};
   };
-  struct Forwards {  ///< from one member
+  struct Forwards {  ///< the requests that one member has forwarded
     uint64_t life = 0;
     std::set<uint64_t> seen;
   };
 
   // state.cpp
   void advance(Instant now);
-  /// After every event: what follows from it here.
-  void settle();
+  /// Does the work that an event has made due: probes, reports, proposals and the feed.
+  void finish_event();
   void watch_leader();
   void watch_configuration();
   void note(EventKind kind, std::string text) { events_.push_back({kind, std::move(text)}); }
@@ -125,7 +125,7 @@ class Group::State {
   void expire_requests();
   void end_transfers();
   void give_up_forwarded(MemberId target);
-  void mind_own_affairs();
+  void start_own_requests();
 
   // reporting.cpp
   void handle(MemberId from, const Pulse& message);
@@ -149,7 +149,7 @@ class Group::State {
   std::shared_ptr<const cluster::ClusterMap> published_;
   bool map_changed_ = false;
   Index snapshot_index_ = 0;
-  SessionId session_{};  ///< this process's, in map_
+  SessionId session_{};  ///< this process's session in map_
   std::optional<std::string> fatal_;
 
   Feed feed_;
@@ -157,7 +157,7 @@ class Group::State {
   Detector detector_;
   Jury jury_;
 
-  // Who leads.
+  // Leadership.
   std::optional<MemberId> leader_;
   raft::Term term_ = 0;
   bool leads_ = false;
@@ -167,29 +167,31 @@ class Group::State {
   bool report_wanted_ = false;
   bool deliberate_wanted_ = false;
 
-  // Who belongs to the group.
+  // Membership.
   raft::Configuration seen_configuration_;
-  std::map<MemberId, std::pair<std::string, Instant>> leaving_;  ///< until when
+  std::map<MemberId, std::pair<std::string, Instant>> leaving_;  ///< address, time to disconnect
   bool peers_changed_ = true;
   bool removed_ = false;
 
   // Requests.
   const uint64_t life_;
-  const raft::Term last_life_term_;  ///< it may have led that one, and have forgotten what it did
+  /// The term at startup. This member may have led it, and forgotten the requests that it ran.
+  const raft::Term last_life_term_;
   uint64_t last_request_ = 0;
   std::map<uint64_t, Pending> pending_;
-  std::map<Index, uint64_t> proposed_;  ///< here, by the index they may get
+  std::map<Index, uint64_t> proposed_;  ///< this member's proposals, by index
   std::map<MemberId, Forwards> forwards_;
-  /// Nothing was heard from them since a connection to them was lost; of a leader, nothing as one.
+  /// Members that have been silent since their connection was lost. The leader stays in this set
+  /// until it sends a leader's message.
   std::set<MemberId> unreachable_;
   Instant next_retry_ = base::kNever;
   Instant next_expiry_ = base::kNever;
-  std::set<Own> own_;  ///< under way
+  std::set<Own> own_;  ///< own requests in progress
   Instant next_own_{};
-  Index own_index_ = 0;  ///< of what was done last; nothing is missed before it is applied
+  Index own_index_ = 0;  ///< the index of the last own change; new requests wait for it
   bool name_refused_ = false;
 
-  // On the way out.
+  // The contents of the next output.
   std::vector<MemberEnvelope> to_members_;
   std::vector<RequestEnd> ended_;
   std::vector<Event> events_;

@@ -1,10 +1,9 @@
-// Messages, configurations and entries as bytes: for the wire and for the disk.
+// Encodes messages, configurations and entries for the wire and for the disk.
 //
-// Bytes from outside are judged here and nowhere else: what decodes is well-formed (lengths, known
-// kinds, consecutive indexes, terms that do not fall), so that the core may rely on it. Whether it
-// is true is another matter, and the core's.
-// Version 1 of the format. Peers agree on a version when they meet, files begin with theirs;
-// nothing in here guesses.
+// External bytes are validated here and nowhere else. The core may rely on a decoded value being
+// well-formed: correct lengths, known kinds, consecutive indexes, non-decreasing terms. The core
+// checks the value against its own state.
+// The bytes carry no version: peers agree on one in their handshake, and files begin with one.
 #pragma once
 
 #include <string>

@@ -52,7 +52,7 @@ struct TakeStep {
   }
 };
 
-/// Addresses of those who left; the voters of C_old are needed for as long as it is joint.
+/// Drops the addresses of former members. C_old's voters keep theirs during the joint phase.
 void drop_addresses_of_strangers(Configuration& c) {
   std::erase_if(c.addresses, [&c](const auto& entry) {
     return !c.is_voter(entry.first) && c.find_learner(entry.first) == nullptr;

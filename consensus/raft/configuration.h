@@ -1,17 +1,17 @@
-// Configuration: who belongs to the group, who votes, and how one turns into the next.
+// Configuration: the members and voters of the group, and the rules for changing them.
 //
 // Voters change by joint consensus (§4.3), not one server at a time (§4.1). Why:
-//  - replacing a dead member is one decision. One at a time, three voters with one dead would pass
-//    through four (quorum three, of which one is dead) or two (quorum two, no failure left);
-//  - there is one path, C_old → C_old,new → C_new, for every change of voters, tested as one;
-//  - the flaw that was found in single-server changes after the dissertation (raft-dev, July 2015:
-//    two leaders each with an uncommitted change, whose majorities need not meet) cannot arise, as
-//    C_old,new asks a majority of C_old as well. The remedy is kept nevertheless: a leader starts a
-//    change only after it has committed an entry of its own term, and one change at a time.
-// Learners do not vote (§4.2.1); a change of learners only moves no majority and is one entry.
+//  - Replacing a dead member is one decision. One at a time, three voters with one dead would pass
+//    through four voters (quorum three) or two (quorum two), and tolerate no further failure.
+//  - Every change of voters takes the same path, C_old → C_old,new → C_new, so one path is tested.
+//  - Single-server changes have a known flaw (raft-dev, July 2015): two leaders can each have an
+//    uncommitted change, with majorities that do not intersect. The flaw cannot arise here, because
+//    C_old,new also needs a majority of C_old. The remedy is kept anyway: a leader makes one change
+//    at a time, and only after committing an entry of its own term.
+// Learners do not vote (§4.2.1), so a change that affects only learners takes a single entry.
 //
-// As in the paper a configuration is in force from the moment it is in a member's log, committed or
-// not. Addresses travel with it, so that a group that starts again can find itself from its logs.
+// As in the paper, a configuration takes effect as soon as it is in a member's log, committed or
+// not. A configuration includes the addresses, so restarted members find each other in their logs.
 #pragma once
 
 #include <map>
@@ -30,7 +30,7 @@ inline constexpr size_t kMaxAddressBytes = 512;
 
 struct Learner {
   MemberId id{};
-  bool joining = false;  ///< the leader makes it a voter as soon as it has caught up
+  bool joining = false;  ///< the leader promotes this learner once it has caught up
 
   bool operator==(const Learner&) const = default;
 };
@@ -39,14 +39,14 @@ struct Configuration {
   std::vector<MemberId> voters;               ///< ascending; C_new while joint
   std::vector<MemberId> old_voters;           ///< ascending; C_old while joint, otherwise empty
   std::vector<Learner> learners;              ///< ascending
-  std::map<MemberId, std::string> addresses;  ///< of every member, and of nobody else; opaque here
+  std::map<MemberId, std::string> addresses;  ///< exactly one per member; opaque to Raft
 
   bool joint() const { return !old_voters.empty(); }
-  /// Votes in C_new, or in C_old while joint.
+  /// Returns true if `id` votes in C_new, or in C_old during the joint phase.
   bool is_voter(MemberId id) const;
   const Learner* find_learner(MemberId id) const;
   bool contains(MemberId id) const { return addresses.contains(id); }
-  std::vector<MemberId> members() const;  ///< all of them, ascending
+  std::vector<MemberId> members() const;  ///< voters and learners, ascending
 
   bool operator==(const Configuration&) const = default;
 };
@@ -60,7 +60,7 @@ struct AddLearner {
 struct Promote {  ///< a learner becomes a voter
   MemberId id{};
 };
-struct Remove {  ///< of voters and of learners
+struct Remove {  ///< a voter or a learner leaves the group
   MemberId id{};
 };
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
@@ -70,20 +70,20 @@ enum class ChangeError : uint8_t {
   kEmpty,          ///< nothing would change
   kJoint,          ///< a change of voters is under way
   kAlreadyMember,  ///< AddLearner of a member
-  kNotLearner,     ///< Promote of somebody who is not a learner
-  kNotMember,      ///< Remove of somebody who is not a member
-  kNoVoter,        ///< nobody would be left to vote
+  kNotLearner,     ///< Promote names an id that is not a learner
+  kNotMember,      ///< Remove names an id that is not a member
+  kNoVoter,        ///< no voter would be left
   kTooMany,        ///< more than kMaxVoters or kMaxMembers
   kBadAddress,     ///< longer than kMaxAddressBytes
 };
 
-/// The configuration to enter: joint if the voters change, otherwise at once the next one.
+/// Returns the next configuration, which is joint if the voters change.
 base::Result<Configuration, ChangeError> enter(const Configuration& from, const Change& change);
 
-/// C_new of a joint configuration. REQUIRES: from.joint().
+/// Returns C_new of a joint configuration. REQUIRES: from.joint().
 Configuration leave_joint(const Configuration& from);
 
-/// Whether it is one that the functions above could have made; for bytes from outside.
+/// Returns true if the functions above could have produced `configuration`. Used by the decoder.
 bool valid(const Configuration& configuration);
 
 }  // namespace quorate::raft

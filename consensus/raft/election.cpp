@@ -1,6 +1,6 @@
 // Elections: §3.4, the restriction of §3.6.1, pre-vote (§9.6), stickiness (§4.2.3), check-quorum
-// (§6.2). A vote leaves this member only when it is on disk; so does a request for votes, as it
-// claims a term and a log that must still be there after a crash.
+// (§6.2). A member sends a vote only after persisting it. A request for votes also waits for the
+// disk, because the term and the log that it claims must survive a crash.
 #include <algorithm>
 
 #include "consensus/base/assert.h"
@@ -24,14 +24,15 @@ Instant Raft::election_deadline() const {
 
 bool Raft::hears_leader() const {
   if (mutated(Mutation::kForgetStickiness)) return false;
-  if (leader() != nullptr) return true;  // check-quorum sees to it that this is not for ever
+  if (leader() != nullptr) return true;  // check-quorum makes an isolated leader step down
   const auto* follower = std::get_if<Follower>(&role_);
   return follower != nullptr && follower->leader &&
          now_ - follower->last_contact < options_.election_timeout;
 }
 
-/// A voter of the latest configuration; or of the one before, as long as the latest, in which it
-/// has no vote, is not committed: it may be the only one that can still commit it (§4.2.2).
+/// Returns true for a voter of the latest configuration. A voter that the latest configuration
+/// removes may campaign until that configuration commits: perhaps no other member can commit it
+/// (§4.2.2).
 bool Raft::may_campaign() const {
   if (log_.configuration().is_voter(self_)) return true;
   return log_.configuration_index() > commit_index_ &&
@@ -53,8 +54,8 @@ void Raft::on_election_deadline() {
   }
 }
 
-/// Takes up a follower's life, in `term`. The election deadline stays, unless there was none:
-/// only a leader that is heard, or a vote that is given, puts it off.
+/// Becomes a follower in `term`. An existing election deadline is kept: only a message from a
+/// leader or a granted vote postpones the deadline.
 void Raft::become_follower(Term term, std::optional<MemberId> known) {
   ASSERT(term >= hard_state_.term);
   if (Leader* leading = leader()) fail_reads(*leading);
@@ -72,8 +73,8 @@ void Raft::become_follower(Term term, std::optional<MemberId> known) {
   role_ = follower;
 }
 
-/// A leader of the current term was heard. Returns false if this member leads itself: then somebody
-/// breaks the rules, and is not followed.
+/// Follows `from`, the leader of the current term. Returns false if this member is the leader
+/// itself, which means that the sender violates the protocol.
 bool Raft::follow(MemberId from) {
   if (leader() != nullptr) return false;
   const auto* follower = std::get_if<Follower>(&role_);
@@ -163,7 +164,7 @@ void Raft::count_vote(MemberId voter, bool granted) {
 void Raft::become_leader() {
   role_ = Leader{};
   Leader& leading = *leader();
-  leading.heartbeat_deadline = now_;  // a heartbeat at once: it ends other candidacies
+  leading.heartbeat_deadline = now_;  // an immediate heartbeat stops other candidates
   leading.term_start = log_.last_index() + 1;
   for (Index index = commit_index_ + 1; index <= log_.last_index(); ++index) {
     leading.uncommitted_bytes += cost(*log_.at(index));

@@ -1,7 +1,7 @@
-// What a member keeps on disk: entries, the hard state, snapshots; and the orders to keep them.
+// A member's durable state (entries, hard state, snapshots), and the orders that write it to disk.
 //
-// Entries and snapshots are immutable and shared by pointer: the log, the messages to each member
-// and the disk's queue hold the same one.
+// Entries and snapshots are immutable. The log, outgoing messages and the disk queue share them by
+// pointer.
 #pragma once
 
 #include <memory>
@@ -15,7 +15,7 @@
 
 namespace quorate::raft {
 
-/// A new leader's first entry; with it, what earlier leaders left commits (§3.6.2, §6.4).
+/// A new leader's first entry. Committing it commits earlier leaders' entries too (§3.6.2, §6.4).
 struct Noop {
   bool operator==(const Noop&) const = default;
 };
@@ -40,21 +40,21 @@ struct Entry {
 
 using EntryRef = std::shared_ptr<const Entry>;
 
-/// What an entry takes of a limit that is counted in bytes; about its size on the wire.
+/// Returns the bytes that an entry counts against size limits: roughly its size on the wire.
 size_t cost(const Entry& entry);
 
-/// What must not be forgotten between two messages (the paper's persistent state).
+/// The term and the vote, which must survive a crash (the paper's persistent state).
 struct HardState {
   Term term = 0;
-  std::optional<MemberId> vote;  ///< whom this member voted for in `term`
+  std::optional<MemberId> vote;  ///< the candidate that this member voted for in `term`
 
   bool operator==(const HardState&) const = default;
 };
 
-/// Which snapshot, and that its bytes are the same: two members' snapshots at one index may differ.
+/// Identifies a snapshot's exact bytes: two members' snapshots at the same index may differ.
 struct SnapshotHead {
-  Index index = 0;  ///< the last entry it stands for
-  Term term = 0;    ///< that entry's
+  Index index = 0;  ///< the last entry that the snapshot covers
+  Term term = 0;    ///< the term of that entry
   uint64_t size = 0;
   uint32_t checksum = 0;  ///< CRC-32C of the state
 
@@ -72,27 +72,27 @@ using SnapshotRef = std::shared_ptr<const Snapshot>;
 
 SnapshotRef make_snapshot(Index index, Term term, Configuration configuration, std::string state);
 
-/// One order to the disk. Orders are carried out in the order of their sequence; several may share
-/// one fsync. Within an order: the hard state, then the snapshot, then the entries.
+/// One write order for the disk. Orders run by ascending `sequence`, and several may share one
+/// fsync. An order writes the hard state, then the snapshot, then the entries.
 struct Persist {
   uint64_t sequence = 0;
   std::optional<HardState> hard_state;
   SnapshotRef snapshot;
-  bool snapshot_replaces_log = false;  ///< it came from the leader: no entry before it counts
-  std::vector<EntryRef> entries;       ///< consecutive; those on disk from the first's index on
-                                       ///< are void
+  bool snapshot_replaces_log = false;  ///< the leader sent the snapshot; discard the old log
+  /// Consecutive entries. They replace all entries on disk from their first index on.
+  std::vector<EntryRef> entries;
 };
 
-/// What a member finds on its disk when it starts.
+/// The state that a member reads from its disk at startup.
 struct Durable {
   HardState hard_state;
-  SnapshotRef snapshot;           ///< none: the log begins at index 1
+  SnapshotRef snapshot;           ///< null if the log begins at index 1
   std::vector<EntryRef> entries;  ///< consecutive, from just after the snapshot
 };
 
-/// The first order to the disk of a member that founds a group: entry 1 in term 1 holds the
-/// configuration. All founders write the same, so that it is committed from the start. Members
-/// that join later found nothing: they start with an empty disk, and the leader finds them.
+/// Returns the first write order of a founding member: entry 1 in term 1 holds the configuration.
+/// All founders write the same entry, so it is committed from the start. A member that joins later
+/// starts with an empty disk instead, and the leader contacts it.
 Persist founding(const Configuration& configuration);
 
 }  // namespace quorate::raft

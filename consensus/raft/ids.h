@@ -1,21 +1,21 @@
-// The numbers Raft counts with, named as in Ongaro's dissertation ("Consensus: Bridging Theory and
-// Practice", 2014), which is what "§" means in this folder.
+// Raft's numbers and ids, named as in Ongaro's dissertation ("Consensus: Bridging Theory and
+// Practice", 2014). In this folder, "§" refers to that dissertation.
 #pragma once
 
 #include <cstdint>
 
 namespace quorate::raft {
 
-/// An election's number. 0: before the first.
+/// The number of an election; 0 before the first election.
 using Term = uint64_t;
-/// A place in the log. The first entry has 1; 0: before it.
+/// A position in the log. The first entry has index 1.
 using Index = uint64_t;
 
-/// A member of the group. Chosen by whoever adds it and never given to another one: a member that
-/// lost its disk comes back under a new id, or it could vote twice.
+/// A member's id, chosen by the caller that adds the member. Ids are never reused: a member that
+/// lost its disk must rejoin under a new id, or it could vote twice.
 enum class MemberId : uint64_t {};
 
-/// What the caller calls a proposal or a read; handed back when it ends, otherwise not looked at.
+/// The caller's id for a proposal or a read. Raft only hands the id back with the outcome.
 enum class ProposalId : uint64_t {};
 enum class ReadId : uint64_t {};
 

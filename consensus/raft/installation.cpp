@@ -1,9 +1,10 @@
-// Snapshots: taking one, sending it in pieces to a member that is too far behind, installing it
-// (§5.1). A snapshot carries the configuration in force at its index: whoever installs it has no
-// other way to learn who votes.
+// Snapshots (§5.1): taking them, sending them to members that lag too far, and installing them. A
+// snapshot carries the configuration at its index, because the receiver has no other way to learn
+// the voters.
 //
-// Pieces go one at a time. The receiver says which it wants next, so that a transfer goes on where
-// it stopped, over lost messages and also from a new leader if that one has the very same snapshot.
+// The leader sends one piece at a time, and the receiver replies with the next offset that it
+// needs. So a transfer resumes after lost messages, and even under a new leader with the same
+// snapshot.
 #include <algorithm>
 
 #include "consensus/base/assert.h"
@@ -15,7 +16,7 @@ namespace quorate::raft {
 
 void Raft::on_snapshot_taken(Index index, std::string state) {
   ASSERT(index <= applied_index_);
-  // One from the leader may have overtaken it.
+  // A newer snapshot from the leader may have been installed meanwhile.
   if (index <= log_.base_index() || (snapshot_ != nullptr && index <= snapshot_->head.index))
     return;
   snapshot_ =
@@ -23,7 +24,7 @@ void Raft::on_snapshot_taken(Index index, std::string state) {
   unsaved_snapshot_ = snapshot_;
 }
 
-/// The snapshot is on disk: what it stands for need not be in memory.
+/// Drops from memory the entries that a persisted snapshot covers, except for the trailing entries.
 void Raft::compact(const Snapshot& snapshot) {
   const Index index = snapshot.head.index;
   const Index keep_after = index - std::min(index, options_.trailing_entries);
@@ -37,7 +38,7 @@ void Raft::handle(MemberId from, const InstallSnapshot& m) {
   const SnapshotHead& head = m.snapshot;
   const bool in_log = log_.term_at(head.index) == head.term;
   if (head.index > commit_index_ && in_log && !mutated(Mutation::kSnapshotForgetsTail)) {
-    advance_commit(head.index);  // the log has it all, and perhaps more
+    advance_commit(head.index);  // the log already has every entry of the snapshot
   }
   if (head.index > commit_index_) {
     if (!receive_piece(m)) {
@@ -75,7 +76,7 @@ void Raft::install(SnapshotRef snapshot) {
   commit_index_ = index;
   applied_index_ = index;
   unsaved_from_ = index + 1;
-  // Whatever is on disk, or on the way there, is of another log until the snapshot is there too.
+  // Entries that are on disk or queued for it belong to the replaced log, and no longer count.
   persisted_index_ = 0;
   for (Write& write : writes_) write.last_index = 0;
   end_proposals_through(index, Unknown{});
@@ -111,8 +112,7 @@ void Raft::handle(MemberId from, const InstallSnapshotResponse& m) {
     if (news) commit_what_a_quorum_has();
     return;
   }
-  // A second answer to the same piece says nothing new; if it was the piece that was lost, it is
-  // sent again in time.
+  // Ignore a duplicate reply. A lost piece is sent again after the resend timeout.
   if (m.next_offset == install->offset || m.next_offset > install->snapshot->head.size) return;
   install->offset = m.next_offset;
   install->sent.reset();

@@ -1,4 +1,4 @@
-// What holds between two events, whatever has happened. Tests ask after every event.
+// The invariants that hold between any two events. Tests check them after every event.
 #include "consensus/base/assert.h"
 #include "consensus/raft/raft.h"
 

@@ -12,8 +12,8 @@
 namespace quorate::raft {
 
 inline constexpr Term kMaxTermJump = Term{1} << 24;
-/// The bound for log indexes. Also for a leader's term at a member that knows no leader: a new
-/// member must be able to join after jumps have added up.
+/// The bound for log indexes, and for a leader's term at a member that knows no leader. This bound
+/// is larger so that a new member can join after many term jumps.
 inline constexpr uint64_t kMaxCatchUp = uint64_t{1} << 40;
 
 /// Returns true if a member at `term` and `last_index` must refuse the message.

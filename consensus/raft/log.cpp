@@ -58,7 +58,7 @@ void Log::compact_to(Index index) {
   base_term_ = *term_at(index);
   entries_.erase(entries_.begin(), entries_.begin() + static_cast<ptrdiff_t>(index - base_index_));
   base_index_ = index;
-  // The last one at or before the base stays, as the first; the ones before it go.
+  // Keep the last configuration at or before the base, and drop the older configurations.
   auto first_after = std::find_if(configurations_.begin(), configurations_.end(),
                                   [index](const auto& c) { return c.first > index; });
   configurations_.erase(configurations_.begin(), first_after - 1);

@@ -2,7 +2,7 @@
 // that catch up (§4.2.1), removal of the leader itself (§4.2.2), leadership transfer (§3.10).
 //
 //    change_membership ─► C_old,new in the log ─► committed ─► C_new in the log ─► committed:
-//                         in force at once        by both      by whoever leads    others leave
+//                         in force at once        by both      by any leader       others leave
 #include <algorithm>
 #include <set>
 
@@ -52,8 +52,8 @@ Index Raft::append_configuration(Configuration configuration) {
   return append_own(std::move(configuration));
 }
 
-/// The log goes to every member; and to those that have left, until the configuration that leaves
-/// them out is committed and for a while after.
+/// Updates the set of members that the leader replicates to. A removed member stays in the set
+/// until a while after its removal is committed.
 void Raft::follow_configuration() {
   Leader* leading = leader();
   if (leading == nullptr) return;
@@ -82,12 +82,13 @@ void Raft::follow_configuration() {
   }
 }
 
-/// What a leader does when the commit index has moved; `configured`: over a configuration.
+/// Runs on the leader after the commit index advances. `configured` is true if a configuration has
+/// just been committed.
 void Raft::after_commit(bool configured) {
   if (commit_index_ >= leader()->term_start) start_reads();
   if (log_.configuration_index() > commit_index_) return;
   const Configuration& configuration = log_.configuration();
-  // A joint one may have been committed under an earlier leader.
+  // An earlier leader may have committed the joint configuration.
   if (configuration.joint()) {
     append_configuration(leave_joint(configuration));
     return;
@@ -96,8 +97,8 @@ void Raft::after_commit(bool configured) {
   if (configured) follow_configuration();
 }
 
-/// The configuration without this leader is committed: its work is done. Departure from §4.2.2: the
-/// voter that has most is told to campaign, so that nobody waits for an election timeout.
+/// Steps down, because the configuration without this leader is committed. Unlike §4.2.2, the
+/// leader asks the voter with the longest log to campaign, which saves an election timeout.
 void Raft::leave() {
   open_round();
   const auto& progress = leader()->progress;
@@ -109,7 +110,7 @@ void Raft::leave() {
   become_follower(hard_state_.term, std::nullopt);
 }
 
-/// Learners that joined to vote do so as soon as they would not hold the group up (§4.2.1).
+/// Promotes the joining learners that have caught up (§4.2.1).
 void Raft::promote_joining() {
   if (refuse_change()) return;
   Change change;
@@ -137,7 +138,7 @@ base::Result<Term, Refusal> Raft::transfer_leadership(MemberId target, Instant n
   return hard_state_.term;
 }
 
-/// As soon as the target has the whole log, it is told to campaign.
+/// Sends TimeoutNow to the target as soon as the target has the whole log.
 void Raft::hand_over(Transfer& transfer) {
   const auto target = leader()->progress.find(transfer.target);
   if (target == leader()->progress.end()) return leader()->transfer.reset();

@@ -1,13 +1,12 @@
-// What members say to each other: one small struct a message, in a variant.
+// The messages between members: one small struct for each message, in a variant.
 //
-// The names are the paper's. Where there are more of them than in the paper, it is so that no field
-// means two things:
-//  - Heartbeat is not an empty AppendEntries. Its answer promises nothing that is on disk, so it
-//    need not wait for one, and a slow disk loses neither leadership nor reads;
-//  - what AppendEntriesResponse says with success = false is AppendEntriesRefused if the logs
-//    differ and StaleTerm if the sender's term is over;
-//  - pre-votes have messages of their own: they change nothing where they arrive.
-// `term` is always the sender's current one.
+// The names follow the paper. Additional messages exist so that no field has two meanings:
+//  - Heartbeat is not an empty AppendEntries. Its response promises nothing durable and does not
+//    wait for the disk, so a slow disk costs neither leadership nor reads.
+//  - The paper's AppendEntries response with success = false is AppendEntriesRefused if the logs
+//    differ, and StaleTerm if the request's term is over.
+//  - Pre-votes have their own messages, which change nothing at the receiver.
+// `term` is always the sender's current term.
 #pragma once
 
 #include <optional>
@@ -19,17 +18,17 @@
 
 namespace quorate::raft {
 
-/// Would you vote for me? (§9.6)
+/// Asks whether the receiver would vote for the sender (§9.6).
 struct PreVote {
   Term term = 0;
-  Term next_term = 0;  ///< the one the sender would campaign in
+  Term next_term = 0;  ///< the term that the sender would campaign in
   Index last_log_index = 0;
   Term last_log_term = 0;
 };
 
 struct PreVoteResponse {
   Term term = 0;
-  Term next_term = 0;  ///< the question's
+  Term next_term = 0;  ///< copied from the PreVote
   bool granted = false;
 };
 
@@ -50,27 +49,27 @@ struct AppendEntries {
   Index prev_log_index = 0;
   Term prev_log_term = 0;
   Index leader_commit = 0;
-  std::vector<EntryRef> entries;  ///< the first has prev_log_index + 1
+  std::vector<EntryRef> entries;  ///< starting at prev_log_index + 1
 };
 
-/// The log through match_index is the leader's, and is on this member's disk.
+/// The sender's log matches the leader's up to match_index, and is on disk up to there.
 struct AppendEntriesResponse {
   Term term = 0;
   Index match_index = 0;
 };
 
-/// The log does not hold the entry before those sent (§3.5, the paper's fast back-up).
+/// The sender's log lacks the entry that precedes the new entries (§3.5, the paper's fast back-up).
 struct AppendEntriesRefused {
   Term term = 0;
-  Index prev_log_index = 0;  ///< the message's
-  Index conflict_index = 0;  ///< first entry of the term found there; or where the log ends, plus 1
-  Term conflict_term = 0;    ///< the term found there; 0: the log ends before it
+  Index prev_log_index = 0;  ///< copied from the AppendEntries
+  Index conflict_index = 0;  ///< the first index of conflict_term, or else the last index + 1
+  Term conflict_term = 0;    ///< the term at prev_log_index; 0 if the log is shorter
 };
 
 struct Heartbeat {
   Term term = 0;
-  Index commit_index = 0;  ///< never beyond what the leader knows this member to have
-  uint64_t round = 0;      ///< for ReadIndex: its answer confirms reads up to this round (§6.4)
+  Index commit_index = 0;  ///< at most the receiver's match index
+  uint64_t round = 0;      ///< the response confirms the reads up to this round (§6.4)
 };
 
 struct HeartbeatResponse {
@@ -78,7 +77,7 @@ struct HeartbeatResponse {
   uint64_t round = 0;
 };
 
-/// A piece of a snapshot; whatever makes it up to `snapshot.size` is repeated in each (§5.1).
+/// One piece of a snapshot. Every piece repeats the head and the configuration (§5.1).
 struct InstallSnapshot {
   Term term = 0;
   SnapshotHead snapshot;
@@ -90,16 +89,16 @@ struct InstallSnapshot {
 struct InstallSnapshotResponse {
   Term term = 0;
   Index snapshot_index = 0;
-  uint64_t next_offset = 0;  ///< the piece wanted next
-  bool installed = false;    ///< all that the snapshot stands for is on this member's disk
+  uint64_t next_offset = 0;  ///< the offset of the next piece to send
+  bool installed = false;    ///< everything that the snapshot covers is on the sender's disk
 };
 
-/// Campaign now: you are to lead (§3.10).
+/// Asks the receiver to campaign immediately, to transfer leadership (§3.10).
 struct TimeoutNow {
   Term term = 0;
 };
 
-/// A member asks the leader how far it must have applied before it may read (§6.4).
+/// Asks the leader for the index that the sender must apply before it may read (§6.4).
 struct ReadIndex {
   Term term = 0;
   uint64_t request = 0;
@@ -108,10 +107,10 @@ struct ReadIndex {
 struct ReadIndexResponse {
   Term term = 0;
   uint64_t request = 0;
-  std::optional<Index> index;  ///< none: ask again
+  std::optional<Index> index;  ///< nullopt if the read must be retried
 };
 
-/// What you sent belongs to a term that is over.
+/// The response to a request from an older term.
 struct StaleTerm {
   Term term = 0;
 };

@@ -1,4 +1,4 @@
-// What the core wants done, and how requests to it end.
+// The effects that the core asks its caller to carry out, and the outcomes of requests.
 #pragma once
 
 #include <optional>
@@ -10,12 +10,12 @@
 
 namespace quorate::raft {
 
-// How a proposal ends. Exactly one of these, once, for each that was accepted.
-struct Committed {  ///< at `index`; it has been handed out to be applied, now or before
+// Every accepted proposal ends exactly once, with one of these outcomes.
+struct Committed {  ///< the entry is in `apply` of this or an earlier output
   Index index = 0;
 };
-struct Lost {};     ///< certainly not committed, now or later: another entry was, in its place
-struct Unknown {};  ///< it may have been committed, or may yet be
+struct Lost {};     ///< will never commit: another entry was committed at its index
+struct Unknown {};  ///< may have been committed, or may commit later
 using ProposalOutcome = std::variant<Committed, Lost, Unknown>;
 
 struct ProposalEnd {
@@ -23,35 +23,35 @@ struct ProposalEnd {
   ProposalOutcome outcome;
 };
 
-/// How a read ends. With an index: read the state now, it holds at least what was acknowledged
-/// anywhere before the read was asked. Without: nothing is known, ask again.
+/// The outcome of a read. If `index` is set, the caller may read the state now: the state includes
+/// every write acknowledged before the read began. Otherwise the caller must retry.
 struct ReadEnd {
   ReadId id{};
   std::optional<Index> index;
 };
 
-/// To be carried out from top to bottom. `persist` only has to be begun: nothing below depends on
-/// its end, as the core holds back what promises durability until on_persisted says so.
+/// The caller carries out the fields from top to bottom, and need not wait for `persist` to finish:
+/// the core holds back every message that promises durability until on_persisted.
 struct Output {
   std::optional<Persist> persist;
   std::vector<Envelope> send;
-  SnapshotRef restore;          ///< the replicated state becomes this one, before `apply`
-  std::vector<EntryRef> apply;  ///< committed, consecutive; of every kind
+  SnapshotRef restore;          ///< replaces the replicated state, before `apply`
+  std::vector<EntryRef> apply;  ///< consecutive committed entries of all kinds
   std::vector<ProposalEnd> ended;
   std::vector<ReadEnd> reads;
   bool more = false;  ///< there is more to apply: take the next output soon
 };
 
-/// Why a request was not accepted. Nothing has happened, nor will.
+/// The reason for refusing a request. A refused request has no effect.
 enum class RefusalReason : uint8_t {
-  kNotLeader,         ///< ask `leader`, if one is known
-  kTransferring,      ///< leadership is being handed over; ask again soon
-  kOverloaded,        ///< too much is waiting to be committed
+  kNotLeader,         ///< retry at `leader`, if known
+  kTransferring,      ///< leadership is being transferred; retry soon
+  kOverloaded,        ///< too many uncommitted bytes
   kTooLarge,          ///< larger than Options::max_command_bytes
-  kNotReady,          ///< the leader has not committed an entry of its term yet; ask again soon
+  kNotReady,          ///< the leader has not committed an entry of its term yet; retry soon
   kChangeInProgress,  ///< the last change of the configuration is not complete
   kInvalidChange,     ///< see `change_error`
-  kNotCaughtUp,       ///< a learner to be promoted would hold the group up
+  kNotCaughtUp,       ///< a learner to be promoted lags too far
   kNotVoter,          ///< leadership goes to voters only
 };
 
@@ -61,7 +61,7 @@ struct Refusal {
   std::optional<ChangeError> change_error;
 };
 
-/// What operators see.
+/// A member's role, as shown to operators.
 enum class RoleName : uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
 const char* to_string(RoleName role);
 
@@ -69,7 +69,7 @@ struct PeerStatus {
   MemberId id{};
   Index match = 0;
   base::Instant last_contact{};
-  bool installing = false;  ///< it is being sent a snapshot
+  bool installing = false;  ///< the peer is receiving a snapshot
 };
 
 struct Status {
@@ -78,10 +78,10 @@ struct Status {
   Term term = 0;
   std::optional<MemberId> leader;
   Index commit = 0;
-  Index applied = 0;  ///< handed out
+  Index applied = 0;  ///< the last index handed out in Output::apply
   Index last = 0;
   Index snapshot = 0;
-  std::vector<PeerStatus> peers;  ///< a leader's only
+  std::vector<PeerStatus> peers;  ///< empty unless this member leads
 };
 
 }  // namespace quorate::raft

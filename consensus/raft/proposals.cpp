@@ -1,7 +1,7 @@
-// Proposals and their ends. A proposal is an entry at an index in a term. It has been committed
-// when that entry is; it is lost when another entry is committed at its index. Being overwritten in
-// this member's log proves nothing: the entry may live on elsewhere and be committed by a later
-// leader (figure 3.7). What is not known in time ends as unknown.
+// Proposals and their outcomes. A proposal is an entry with an index and a term. The proposal is
+// committed when that entry commits, and lost when another entry commits at its index. An entry
+// that is overwritten in this member's log is not lost yet: a later leader may commit a copy from
+// another member (figure 3.7). A proposal that times out ends as unknown.
 #include "consensus/base/assert.h"
 #include "consensus/raft/raft.h"
 
@@ -42,7 +42,7 @@ void Raft::expect(ProposalId id, Index index) {
   proposals_deadline_ = std::min(proposals_deadline_, deadline);
 }
 
-/// `applied` is committed: that settles everything that was proposed at its index.
+/// Ends all proposals at the index of the committed entry `applied`.
 void Raft::end_proposals_at(const Entry& applied) {
   const auto [first, last] = proposals_.equal_range(applied.index);
   for (auto proposal = first; proposal != last; ++proposal) {

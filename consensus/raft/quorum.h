@@ -1,6 +1,5 @@
-// Quorum arithmetic, all of it: what a majority is, and what a configuration's majorities have
-// voted for or stored. While a configuration is joint, every answer needs a majority of C_new and
-// a majority of C_old (§4.3). Learners are never counted.
+// All quorum arithmetic: majorities for votes and for stored entries. While a configuration is
+// joint, a quorum is a majority of C_new and a majority of C_old (§4.3). Learners never count.
 #pragma once
 
 #include <algorithm>
@@ -15,14 +14,14 @@ namespace quorate::raft {
 
 constexpr size_t majority(size_t voters) { return voters / 2 + 1; }
 
-/// Whether a majority of `voters` has what `has(MemberId)` asks. Of no voters: never.
+/// Returns true if `has(MemberId)` holds for a majority of `voters`; false if `voters` is empty.
 template <class Has>
 bool majority_has(const std::vector<MemberId>& voters, Has has) {
   const auto count = static_cast<size_t>(std::count_if(voters.begin(), voters.end(), has));
   return !voters.empty() && count >= majority(voters.size());
 }
 
-/// Whether a quorum of the configuration has what `has(MemberId)` asks.
+/// Returns true if `has(MemberId)` holds for a quorum of the configuration.
 template <class Has>
 bool quorum_has(const Configuration& configuration, Has has) {
   if (!majority_has(configuration.voters, has)) return false;
@@ -30,8 +29,8 @@ bool quorum_has(const Configuration& configuration, Has has) {
   return majority_has(configuration.old_voters, has);
 }
 
-/// The largest index that `needed` of `ids` have reached, where `match(MemberId)` is each one's.
-/// 0 if there are not so many.
+/// Returns the largest index that `needed` of `ids` have reached, or 0 if there are too few ids.
+/// `match(MemberId)` gives a member's index.
 template <class Match>
 Index index_reached_by(const std::vector<MemberId>& ids, size_t needed, Match match) {
   if (ids.size() < needed) return 0;
@@ -48,7 +47,7 @@ Index majority_index(const std::vector<MemberId>& voters, Match match) {
   return index_reached_by(voters, majority(voters.size()), match);
 }
 
-/// The largest index that a quorum of the configuration has reached.
+/// Returns the largest index that a quorum of the configuration has reached.
 template <class Match>
 Index quorum_index(const Configuration& configuration, Match match) {
   const std::vector<MemberId>& voters = configuration.voters;
@@ -61,7 +60,7 @@ Index quorum_index(const Configuration& configuration, Match match) {
 
 enum class Tally { kPending, kWon, kLost };
 
-/// How an election stands. `votes`: who answered, and whether the vote was granted.
+/// Returns the state of an election. `votes` maps each member that responded to its decision.
 Tally tally(const Configuration& configuration, const std::map<MemberId, bool>& votes);
 
 }  // namespace quorate::raft

@@ -18,7 +18,7 @@ Log log_of(const Durable& durable) {
   return log;
 }
 
-/// Requests that only the leader or a candidate of the current term may make.
+/// Returns true for requests that only the leader or a candidate of the current term may send.
 bool claims_term(const Message& message) {
   return std::holds_alternative<RequestVote>(message) ||
          std::holds_alternative<AppendEntries>(message) ||
@@ -48,12 +48,12 @@ Raft::Raft(MemberId self, const Options& options, const Durable& durable, uint64
       unsaved_from_(log_.last_index() + 1),
       persisted_index_(log_.last_index()),
       restore_(durable.snapshot),
-      // Answers to reads of an earlier life may still arrive; they must not fit any of this one.
+      // Responses to reads from before a restart may still arrive, and must not match a new read.
       next_request_(mutated(Mutation::kReadNumbersRestart) ? 0 : random_.next() >> 1) {
   ASSERT(log_.last_term() <= hard_state_.term);
   Follower follower;
   follower.election_deadline = draw_election_deadline();
-  // The only voter need not wait for anybody.
+  // A single voter campaigns immediately.
   const Configuration& configuration = log_.configuration();
   const bool alone = !configuration.joint() && configuration.voters == std::vector{self_};
   if (alone) follower.election_deadline = now;
@@ -71,13 +71,14 @@ void Raft::on_message(MemberId from, Message message, Instant now) {
   std::visit([this, from](const auto& m) { handle(from, m); }, message);
 }
 
-/// The rules for all servers (figure 3.1): a newer term makes a follower, an older one is refused.
+/// Returns false if the message must be dropped. Applies the rules for all servers (figure 3.1): a
+/// newer term makes this member a follower, and an older term is refused.
 bool Raft::admit(MemberId from, const Message& message) {
   const Term term = term_of(message);
   const Term current = hard_state_.term;
-  if (is_pre_vote(message)) return true;  // they are about a term that nobody has begun
+  if (is_pre_vote(message)) return true;  // a pre-vote is about a term that has not begun
   if (const auto* vote = std::get_if<RequestVote>(&message)) {
-    // Leader stickiness (§4.2.3): while a leader is heard, no candidate even raises the term.
+    // Leader stickiness (§4.2.3): a candidate cannot raise the term while a leader is active.
     if (term > current && !vote->leadership_transfer && hears_leader()) return false;
   }
   if (term > current) become_follower(term, std::nullopt);
@@ -110,17 +111,17 @@ Instant Raft::next_deadline() const {
   return next;
 }
 
-// ---- To the disk.
+// ---- Persistence.
 
 bool Raft::has_unsaved() const {
   return hard_state_unsaved_ || unsaved_snapshot_ != nullptr || unsaved_from_ <= log_.last_index();
 }
 
-/// Sends `message` as soon as all that the core has decided up to now is on disk.
+/// Sends `message` as soon as the core's current state is on disk.
 void Raft::send_when_persisted(MemberId to, Message message) {
   const uint64_t sequence = has_unsaved() ? ordered_ + 1 : ordered_;
-  // One promise about the same order replaces another, so that resent entries pile nothing up
-  // while the disk is stuck.
+  // A newer acknowledgment replaces an older one that waits for the same write, so that resent
+  // entries do not grow the queue while the disk is stuck.
   const auto* promise = std::get_if<AppendEntriesResponse>(&message);
   if (promise != nullptr && !held_.empty() && held_.back().sequence == sequence) {
     Envelope& last = held_.back().envelope;
@@ -138,8 +139,8 @@ void Raft::release_held() {
   while (!held_.empty() && held_.front().sequence <= confirmed_) {
     Envelope envelope = std::move(held_.front().envelope);
     held_.pop_front();
-    // What was promised in a term that is over interests nobody; nor do requests for votes, once
-    // the election is: the log that they speak of may have been overwritten by the winner's.
+    // Drop messages of an older term. Also drop vote requests after the election has ended: the
+    // winner may have overwritten the log that they describe.
     if (term_of(envelope.message) != hard_state_.term) continue;
     const bool request = std::holds_alternative<RequestVote>(envelope.message);
     if (request && !std::holds_alternative<Candidate>(role_)) continue;
@@ -186,8 +187,8 @@ void Raft::append(EntryRef entry) {
   if (configures) follow_configuration();
 }
 
-/// What was on disk from `index` on, or is on the way there, says nothing about the entries that
-/// will stand there now.
+/// Removes the entries from `index` on. Finished and pending writes of those entries do not count
+/// for the entries that replace them.
 void Raft::truncate_from(Index index) {
   ASSERT(index > commit_index_ || mutated(Mutation::kTruncateOnEveryAppend));
   log_.truncate_from(index);
@@ -197,7 +198,7 @@ void Raft::truncate_from(Index index) {
   for (Write& write : writes_) write.last_index = std::min(write.last_index, index - 1);
 }
 
-// ---- Out.
+// ---- Output.
 
 Output Raft::take_output() {
   replicate();

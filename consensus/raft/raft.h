@@ -1,26 +1,26 @@
 // Raft: the consensus core of one member. Events and time in, output out.
 //
-// Why nothing is called from in here: every effect is a value in an Output, so there is no
-// re-entry, nothing to mock, and a run can be repeated from its events. The caller owns sockets,
-// disk and clock, and does, after every event:
+// The core has no callbacks. Every effect is a value in an Output, so there is no re-entry and
+// nothing to mock, and a run can be replayed from its events. The caller owns the sockets, the disk
+// and the clock, and runs this loop:
 //
 //        event ──► on_…(…, now) ──► take_output() ──► begin persist, send, apply, answer
 //                                       ▲                 │
 //     next_deadline() ──► on_time       └── on_persisted ─┘ when the disk has it, in any later turn
 //
-// The disk may be slow. Meanwhile the core goes on: a leader sends entries while it writes them
-// itself (§10.2.1), and everything that promises durability (a vote, an answer to AppendEntries,
-// the own vote and the own copy of an entry) is held in here until on_persisted covers it.
-// Departures from the dissertation: heartbeats are messages of their own (messages.h); a member
-// applies whatever is committed, not only what is on its own disk; followers are told the commit
-// index at once, not with the next entry; a leader that leaves the group hands over (§4.2.2).
+// The core does not wait for the disk: a leader sends entries while it writes them (§10.2.1).
+// Everything that promises durability (a vote, a response to AppendEntries, counting the member's
+// own vote or its own copy of an entry) is held back until on_persisted covers it.
+// Departures from the dissertation: heartbeats are separate messages (messages.h); a member applies
+// committed entries even before they are on its own disk; followers receive the commit index
+// immediately, not with the next entry; a removed leader transfers leadership (§4.2.2).
 //
-// Does not forward proposals: it refuses them with the leader's id. Whoever holds the client knows
-// whether and where to ask again; a hop in here would need a second time-out and a third unknown.
-// Does not look into commands, addresses or snapshots. Not thread-safe.
+// A follower does not forward proposals, but refuses them with the leader's id. The caller decides
+// whether and where to retry; forwarding here would add another timeout and another unknown
+// outcome. Commands, addresses and snapshots are opaque to the core. The class is not thread-safe.
 //
-// Split by idea: election.cpp, replication.cpp, installation.cpp (snapshots), membership.cpp,
-// reads.cpp, proposals.cpp; raft.cpp is the way in and out; invariants.cpp what always holds.
+// The methods are in election.cpp, replication.cpp, installation.cpp (snapshots), membership.cpp,
+// reads.cpp, proposals.cpp, invariants.cpp, and raft.cpp (events and output).
 #pragma once
 
 #include <deque>
@@ -39,8 +39,8 @@ namespace quorate::raft {
 
 class Raft {
  public:
-  /// `seed` must differ at each start of a member. REQUIRES: `durable` is consistent, as storage
-  /// has checked: terms never fall and none is above the hard state's.
+  /// `seed` must differ at each start of a member. REQUIRES: storage has validated `durable`: its
+  /// terms never decrease and do not exceed the hard state's term.
   Raft(MemberId self, const Options& options, const Durable& durable, uint64_t seed, Instant now);
 
   // ---- Events. `now` never goes back.
@@ -48,29 +48,29 @@ class Raft {
   /// REQUIRES: `message` has passed decode_message or was made by another Raft.
   void on_message(MemberId from, Message message, Instant now);
   void on_time(Instant now);
-  /// Every order up to `sequence` is on disk. (If the disk fails, the member has to stop.)
+  /// Reports that every order up to `sequence` is on disk. If the disk fails, the member must stop.
   void on_persisted(uint64_t sequence, Instant now);
-  /// `state`: all that has been applied up to and including `index`. The log before it goes.
+  /// Saves a snapshot and compacts the log. `state` is the state after applying entry `index`.
   void on_snapshot_taken(Index index, std::string state);
-  /// Messages to `member` were lost; it need not wait for a time-out to send them again.
+  /// Reports that messages to `member` were lost, so that a leader resends them without a timeout.
   void on_connection_lost(MemberId member);
 
-  // ---- Requests. Each ends once: refused here, or in an output.
+  // ---- Requests. Each request ends once: with a refusal, or in an output.
 
-  /// The index at which it will be committed, if it is.
+  /// Returns the index of the new entry, which is not committed yet.
   base::Result<Index, Refusal> propose(ProposalId id, std::string command, Instant now);
-  /// Ends as committed when the change is decided: what is left of it (leaving a joint
-  /// configuration) happens by itself, whoever leads.
+  /// Returns the index of the new entry. The proposal ends as committed when that entry commits;
+  /// the current leader or a later leader then leaves the joint configuration automatically.
   base::Result<Index, Refusal> change_membership(ProposalId id, const Change& change, Instant now);
-  /// The term in which it was begun. Complete when another term has begun; given up after an
-  /// election timeout.
+  /// Returns the term in which the transfer started. The transfer is complete when a new term
+  /// begins, and is abandoned after an election timeout.
   base::Result<Term, Refusal> transfer_leadership(MemberId target, Instant now);
   void read(ReadId id, Instant now);
 
-  // ---- What to do, and until when.
+  // ---- Output and state.
 
   Output take_output();
-  /// When on_time is wanted; kNever: not at all.
+  /// Returns the time at which on_time must be called next, or kNever.
   Instant next_deadline() const;
 
   Status status() const;
@@ -78,7 +78,7 @@ class Raft {
   const Log& log() const { return log_; }
   const HardState& hard_state() const { return hard_state_; }
   const SnapshotRef& snapshot() const { return snapshot_; }
-  /// Whether the latest configuration is committed and this member is not in it.
+  /// Returns true if the latest configuration is committed and excludes this member.
   bool removed() const;
 
   /// ASSERTs everything that must hold between two events.
@@ -87,7 +87,7 @@ class Raft {
  private:
   struct Write {  ///< an order that the disk has not confirmed
     uint64_t sequence = 0;
-    Index last_index = 0;  ///< with it, the log is on disk up to here
+    Index last_index = 0;  ///< after this write, the log is on disk up to here
     SnapshotRef snapshot;
   };
   struct Held {  ///< a message that waits for the disk
@@ -102,7 +102,7 @@ class Raft {
   struct LocalRead {
     ReadId id{};
     Instant deadline{};
-    std::optional<Index> index;  ///< confirmed; waits until so much has been applied
+    std::optional<Index> index;  ///< set once confirmed; the read ends when this is applied
   };
   struct Incoming {  ///< a snapshot that is being received
     SnapshotHead head;
@@ -130,7 +130,7 @@ class Raft {
   void handle(MemberId from, const RequestVote& message);
   void handle(MemberId from, const RequestVoteResponse& message);
   void handle(MemberId from, const TimeoutNow& message);
-  void handle(MemberId, const StaleTerm&) {}  // admit() has taken note of the term
+  void handle(MemberId, const StaleTerm&) {}  // admit() has already adopted the term
   void on_election_deadline();
   void ask_for_pre_votes();
   void campaign(bool leadership_transfer);
@@ -206,14 +206,14 @@ class Raft {
 
   HardState hard_state_;
   Log log_;
-  SnapshotRef snapshot_;  ///< the latest; what is sent to a member that is too far behind
+  SnapshotRef snapshot_;  ///< the latest snapshot, sent to members that lag too far
   Index commit_index_ = 0;
   Index applied_index_ = 0;
   Role role_;
 
-  // On the way to the disk.
+  // State that waits for the disk.
   bool hard_state_unsaved_ = false;
-  Index unsaved_from_ = 1;  ///< entries from here on are in no order yet
+  Index unsaved_from_ = 1;  ///< the first entry that no write order includes yet
   SnapshotRef unsaved_snapshot_;
   bool unsaved_snapshot_replaces_log_ = false;
   uint64_t ordered_ = 0;    ///< sequence of the last order
@@ -222,15 +222,15 @@ class Raft {
   Index persisted_index_ = 0;  ///< this log is on disk up to here
   std::deque<Held> held_;
 
-  // On the way out.
+  // The contents of the next output.
   std::vector<Envelope> outbox_;
   std::vector<ProposalEnd> ended_;
   std::vector<ReadEnd> ended_reads_;
   SnapshotRef restore_;
 
-  // On the way to their end.
+  // Unfinished requests and transfers.
   std::multimap<Index, Proposal> proposals_;
-  Instant proposals_deadline_ = base::kNever;  ///< no proposal expires before
+  Instant proposals_deadline_ = base::kNever;  ///< no proposal expires before this time
   std::map<uint64_t, LocalRead> reads_;        ///< by request number
   uint64_t next_request_;
   std::optional<Incoming> incoming_;

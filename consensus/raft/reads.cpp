@@ -1,12 +1,12 @@
-// ReadIndex (§6.4): a read that sees everything acknowledged before it was asked, without an entry
-// in the log and without a clock.
+// ReadIndex (§6.4): a read sees every write acknowledged before the read began, and needs neither a
+// log entry nor a clock.
 //
 //   any member ── ReadIndex ──► leader: index := its commit index        (once it has committed
 //                               round of heartbeats ──► a quorum answers  an entry of its term)
 //   wait until applied ≥ index ◄── ReadIndexResponse
 //
-// The answers prove that no newer leader had been elected when the read was asked. Reads that are
-// asked while the heartbeats of a round are still in the outbox share the round.
+// The responses prove that no newer leader existed when the read began. Reads that arrive while a
+// round's heartbeats are still in the outbox share that round.
 #include "consensus/raft/mutation.h"
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/raft.h"
@@ -39,13 +39,13 @@ void Raft::take_read(MemberId from, uint64_t request) {
     return answer_read(from, request, std::nullopt);
   }
   leading->reads.push_back({from, request, 0, 0});
-  // Before it has committed an entry of its term, a leader may not know what is committed.
+  // A leader's commit index may be stale until the leader commits an entry of its own term.
   const bool knows_commit =
       commit_index_ >= leading->term_start || mutated(Mutation::kReadBeforeTermCommits);
   if (knows_commit) start_reads();
 }
 
-/// Gives the reads that have no round yet the current commit index and the next round.
+/// Assigns the current commit index and the next round to the reads that have no round yet.
 void Raft::start_reads() {
   Leader& leading = *leader();
   if (leading.reads.empty() || leading.reads.back().round != 0) return;
@@ -71,7 +71,7 @@ void Raft::confirm_reads() {
   }
 }
 
-/// On its way out of office.
+/// Fails the unconfirmed reads of a leader that steps down.
 void Raft::fail_reads(Leader& leading) {
   for (const UnconfirmedRead& read : leading.reads) {
     answer_read(read.from, read.request, std::nullopt);
@@ -79,7 +79,7 @@ void Raft::fail_reads(Leader& leading) {
   leading.reads.clear();
 }
 
-// ---- Whoever asked.
+// ---- The member that requested the read.
 
 void Raft::handle(MemberId, const ReadIndexResponse& m) { answer_read(self_, m.request, m.index); }
 
@@ -95,7 +95,7 @@ void Raft::answer_read(MemberId from, uint64_t request, std::optional<Index> ind
   }
 }
 
-/// Their answers, if they come, will be of a leader that is no longer listened to.
+/// Fails the reads that wait for a leader that this member no longer follows.
 void Raft::fail_unconfirmed_reads() {
   for (auto read = reads_.begin(); read != reads_.end();) {
     if (read->second.index) {

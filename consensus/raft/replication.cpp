@@ -1,5 +1,5 @@
-// Log replication: §3.5, what may be committed by counting (§3.6.2), batching and pipelining
-// (§10.2.2), the leader's own disk in parallel with its followers' (§10.2.1).
+// Log replication: §3.5, the commit rule (§3.6.2), batching and pipelining (§10.2.2), and writing
+// to the leader's disk in parallel with the followers' disks (§10.2.1).
 #include <algorithm>
 
 #include "consensus/base/assert.h"
@@ -13,8 +13,8 @@ namespace quorate::raft {
 
 void Raft::handle(MemberId from, const AppendEntries& m) {
   if (!follow(from)) return;
-  // What is committed is in every later leader's log (leader completeness, §3.6.3): before the
-  // commit index there is nothing to compare, and may be nothing to compare with.
+  // Every later leader has all committed entries (leader completeness, §3.6.3). So entries up to
+  // the commit index need no comparison; they may also be compacted already.
   const bool fits =
       m.prev_log_index <= commit_index_ || log_.term_at(m.prev_log_index) == m.prev_log_term ||
       (mutated(Mutation::kForgetLogMatching) && m.prev_log_index <= log_.last_index());
@@ -24,7 +24,8 @@ void Raft::handle(MemberId from, const AppendEntries& m) {
     truncate_from(m.prev_log_index + 1);
   for (const EntryRef& entry : m.entries) {
     if (entry->index <= commit_index_ || log_.term_at(entry->index) == entry->term) continue;
-    if (entry->term < *log_.term_at(entry->index - 1)) return;  // no log of any leader
+    // terms never decrease in a valid log
+    if (entry->term < *log_.term_at(entry->index - 1)) return;
     if (entry->index <= log_.last_index()) truncate_from(entry->index);
     append(entry);
   }
@@ -36,7 +37,7 @@ void Raft::handle(MemberId from, const AppendEntries& m) {
   mutated(Mutation::kAckBeforePersist) ? send(from, promise) : send_when_persisted(from, promise);
 }
 
-/// Says where the term that stands in the way begins, so that the leader skips all of it at once.
+/// Replies with the first index of the conflicting term, so that the leader skips the whole term.
 void Raft::refuse_append(MemberId from, Index prev_log_index) {
   AppendEntriesRefused refusal{hard_state_.term, prev_log_index, log_.last_index() + 1, 0};
   if (const std::optional<Term> found = log_.term_at(prev_log_index)) {
@@ -54,7 +55,8 @@ void Raft::handle(MemberId from, const Heartbeat& m) {
 
 // ---- A leader.
 
-/// The progress of a member that has just answered; none if it has none, or this is no leader.
+/// Records a response and returns the sender's progress. Returns nullptr if this member is not the
+/// leader or does not replicate to the sender.
 Progress* Raft::contact(MemberId from) {
   Leader* leading = leader();
   if (leading == nullptr) return nullptr;
@@ -82,7 +84,7 @@ void Raft::handle(MemberId from, const AppendEntriesResponse& m) {
 void Raft::handle(MemberId from, const AppendEntriesRefused& m) {
   Progress* progress = contact(from);
   if (progress == nullptr || std::holds_alternative<Install>(progress->state)) return;
-  // Overtaken by a later answer, or by another question of a probe.
+  // Ignore a refusal that a later response or a later probe has made obsolete.
   if (m.prev_log_index <= progress->match || m.prev_log_index >= progress->next) return;
   Index next = m.conflict_index;
   if (m.conflict_term != 0) {
@@ -113,8 +115,8 @@ bool Raft::hears_quorum() const {
 void Raft::on_leader_time() {
   Leader& leading = *leader();
   if (leading.transfer && now_ >= leading.transfer->deadline) leading.transfer.reset();
-  if (now_ < leading.heartbeat_deadline) return;  // replicate() sees to what has to be sent again
-  // Check-quorum (§6.2): whoever hears no quorum leaves the field, and its clients look elsewhere.
+  if (now_ < leading.heartbeat_deadline) return;  // replicate() handles resending
+  // Check-quorum (§6.2): a leader that has lost its quorum steps down, so clients try elsewhere.
   if (!hears_quorum()) return become_follower(hard_state_.term, std::nullopt);
   leading.heartbeat_deadline = now_ + options_.heartbeat_interval;
   std::erase_if(leading.progress, [this](const auto& entry) {
@@ -136,7 +138,7 @@ void Raft::open_round() {
 }
 
 void Raft::send_heartbeat(MemberId to, Progress& progress) {
-  // Its log may differ from the leader's after `match`.
+  // The member's log may differ from the leader's after `match`.
   const Index known =
       mutated(Mutation::kHeartbeatCommitsUnmatched) ? log_.last_index() : progress.match;
   const Index commit = std::min(known, commit_index_);
@@ -144,8 +146,8 @@ void Raft::send_heartbeat(MemberId to, Progress& progress) {
   send(to, Heartbeat{hard_state_.term, commit, leader()->round});
 }
 
-/// Sends every member what it lacks and may be sent. Called when all events of a turn are in, so
-/// that what was proposed together travels together.
+/// Sends each member its missing entries, as far as flow control allows. Runs after all events of a
+/// turn, so that the proposals of one turn form one batch.
 void Raft::replicate() {
   Leader* leading = leader();
   if (leading == nullptr) return;
@@ -168,7 +170,7 @@ void Raft::send_pending(MemberId to, Progress& progress) {
   if (progress.told_commit < std::min(progress.match, commit_index_)) send_heartbeat(to, progress);
 }
 
-/// One AppendEntries, if the state allows it. Returns whether another may follow.
+/// Sends one AppendEntries if the state allows it. Returns true if another message may follow.
 bool Raft::send_entries(MemberId to, Progress& progress) {
   auto* probe = std::get_if<Probe>(&progress.state);
   auto* replicate = std::get_if<Replicate>(&progress.state);
@@ -209,8 +211,8 @@ void Raft::commit_what_a_quorum_has() {
     if (id != self_) return leading->progress.at(id).match;
     return mutated(Mutation::kCountOwnUnpersisted) ? log_.last_index() : persisted_index_;
   });
-  // Only entries of its own term are committed by counting; what is before them, with them (§3.6.2,
-  // figure 3.7): an older entry may be on a majority and still be overwritten.
+  // A leader commits only entries of its own term by counting; earlier entries commit with them. An
+  // older entry may be on a majority and still be overwritten (§3.6.2, figure 3.7).
   const bool own = log_.term_at(reached) == hard_state_.term;
   if (reached <= commit_index_ || !(own || mutated(Mutation::kCommitOldTermByCounting))) return;
   const bool configured = log_.configuration_index() > commit_index_;

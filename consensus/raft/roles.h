@@ -1,4 +1,4 @@
-// The roles of a member (§3.1), as types: what only a leader has exists only while it leads.
+// The roles of a member (§3.1), as types, so that a leader's state exists only while it leads.
 //
 //            no leader heard              a quorum would vote           a quorum voted
 //   Follower ───────────────► PreCandidate ───────────────► Candidate ───────────────► Leader
@@ -21,7 +21,7 @@ namespace quorate::raft {
 
 struct Follower {
   std::optional<MemberId> leader;
-  Instant last_contact{};  ///< with `leader`
+  Instant last_contact{};  ///< the time of the last message from `leader`
   Instant election_deadline{};
 };
 
@@ -37,14 +37,14 @@ struct Candidate {
 
 /// A read that waits for a quorum to confirm that this leader still leads (§6.4).
 struct UnconfirmedRead {
-  MemberId from{};  ///< who asked; the leader itself among them
+  MemberId from{};  ///< the requester, which may be the leader itself
   uint64_t request = 0;
-  Index index = 0;     ///< the commit index when it was asked
-  uint64_t round = 0;  ///< the heartbeat round that confirms it; 0: none yet, as the leader has not
-                       ///< committed an entry of its term
+  Index index = 0;  ///< the commit index when the read began
+  /// The heartbeat round that confirms the read; 0 until the leader commits an entry of its term.
+  uint64_t round = 0;
 };
 
-/// Leadership is being handed over (§3.10); meanwhile nothing is proposed.
+/// A leadership transfer in progress (§3.10). Proposals are refused meanwhile.
 struct Transfer {
   MemberId target{};
   Instant deadline{};
@@ -52,8 +52,8 @@ struct Transfer {
 };
 
 struct Leader {
-  std::map<MemberId, Progress> progress;  ///< of everyone the log goes to, without the leader
-  Index term_start = 0;                   ///< its first entry, a Noop
+  std::map<MemberId, Progress> progress;  ///< for every member that the leader replicates to
+  Index term_start = 0;                   ///< the index of the leader's first entry, a Noop
   Instant heartbeat_deadline{};
   uint64_t round = 0;
   bool round_unsent = false;  ///< the heartbeats of `round` are still in the outbox

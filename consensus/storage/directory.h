@@ -1,9 +1,9 @@
-// The file system as the log needs it: one directory, files that only grow, and the two syncs.
+// The file system interface of the log: one directory of append-only files.
 //
-// What the two implementations share (posix_directory.h; the tests' simulated disk) is what POSIX
-// promises and no more: until File::sync has succeeded, any part of what was appended may be
-// missing after a crash, in any order; until Directory::sync has, so may the file itself, a rename
-// or a removal. After a failed sync nobody knows what is on disk, whatever a later sync says.
+// Both implementations (posix_directory.h and the tests' simulated disk) guarantee no more than
+// POSIX does. Until File::sync succeeds, a crash may lose any part of the appended data, in any
+// order. Until Directory::sync succeeds, a crash may undo a creation, a rename or a removal. After
+// a failed sync the contents of the disk are unknown, even if a later sync succeeds.
 #pragma once
 
 #include <memory>
@@ -18,7 +18,7 @@ namespace quorate::storage {
 class File {
  public:
   virtual ~File() = default;
-  /// Appends all of `bytes`, or fails with some of them appended.
+  /// Appends all of `bytes`. After a failure, a part may have been appended.
   virtual Status append(std::string_view bytes) = 0;
   virtual Status sync() = 0;
 };
@@ -26,10 +26,10 @@ class File {
 class Directory {
  public:
   virtual ~Directory() = default;
-  /// The names of the files in it, ascending.
+  /// Returns the file names in ascending order.
   virtual Result<std::vector<std::string>> list() = 0;
   virtual Result<std::string> read(const std::string& name) = 0;
-  /// An empty file of that name, in place of any there is.
+  /// Creates an empty file, replacing any file of that name.
   virtual Result<std::unique_ptr<File>> create(const std::string& name) = 0;
   virtual Status rename(const std::string& from, const std::string& to) = 0;
   virtual Status remove(const std::string& name) = 0;

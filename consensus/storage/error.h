@@ -1,5 +1,5 @@
-// Why the disk could not do what was asked. There is no way on from any of these: the member stops,
-// says so, and promises nothing more; what it had promised is still there.
+// Storage errors. Every error is fatal: the member logs it, stops, and acknowledges nothing more.
+// Stopping does not remove data that the member has already acknowledged.
 #pragma once
 
 #include <cstdint>
@@ -10,13 +10,13 @@
 namespace quorate::storage {
 
 enum class ErrorKind : uint8_t {
-  kCorrupt,  ///< bytes that were on disk are not what was written: this member cannot be trusted
-             ///< with its vote; remove it from the group and add it under a new id with an empty
-             ///< disk
-  kVersion,  ///< written by another version of the format
+  /// Synced bytes have changed, so this member's vote cannot be trusted. Remove the member from the
+  /// group, and add it again under a new id with an empty disk.
+  kCorrupt,
+  kVersion,  ///< written in another version of the format
   kFull,     ///< no space, or over quota: make room and start again
-  kLocked,   ///< another process has the directory
-  kInput,    ///< any other failure to read, with the system's words
+  kLocked,   ///< another process has locked the directory
+  kInput,    ///< any other failure to read, with the system's error text
   kOutput,   ///< any other failure to write or to sync; nothing written since the last sync is safe
 };
 
@@ -27,7 +27,7 @@ struct Error {
   std::string what;
 };
 
-/// One line for the log.
+/// Returns one line for the log.
 std::string to_string(const Error& error);
 
 template <class T>

@@ -56,7 +56,7 @@ class PosixFile : public File {
     return Done{};
   }
 
-  // Not retried, not even after EINTR: after any failure the kernel may have dropped the pages.
+  // A sync is never retried, even after EINTR: the kernel may have dropped the dirty pages.
   Status sync() override { return output_status(::fdatasync(fd_.get()) == 0, path_, "fdatasync"); }
 
  private:

@@ -1,4 +1,4 @@
-// A directory of the real file system, held by this process alone (flock) as long as the object is.
+// A directory of the real file system, locked with flock for the lifetime of the object.
 #pragma once
 
 #include <memory>
@@ -8,7 +8,7 @@
 
 namespace quorate::storage {
 
-/// Creates the directory if it is missing; its parent must be there.
+/// Creates the directory if it is missing. The parent directory must exist.
 Result<std::unique_ptr<Directory>> open_directory(const std::string& path);
 
 }  // namespace quorate::storage

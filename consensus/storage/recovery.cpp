@@ -24,10 +24,10 @@ Failure<Error> corrupt(const std::string& file, uint64_t offset, std::string wha
   return Failure{Error{ErrorKind::kCorrupt, file, offset, std::move(what)}};
 }
 
-/// The log as its records tell it, one after the other.
+/// Rebuilds the log by applying its records in order.
 class Replay {
  public:
-  /// The segments before the first were removed when the log ended with `last_index`.
+  /// `last_index` is the end of the log at the start of the oldest remaining segment.
   explicit Replay(Index last_index) : base_index_(last_index) {}
 
   Status apply(const std::string& file, const Record& record) {
@@ -45,7 +45,7 @@ class Replay {
   }
 
   Index base_index() const { return base_index_; }
-  /// Whether the log reaches `index` and has `term` there, as far as is known.
+  /// Returns true if the log has `term` at `index`. An unknown term at the base counts as a match.
   bool holds(Index index, raft::Term term) const {
     if (index == base_index_) return base_term_ == 0 || base_term_ == term;
     return index <= last_index() && entries_[index - base_index_ - 1]->term == term;
@@ -75,7 +75,7 @@ class Replay {
                      "entry " + std::to_string(record.index) + " follows entry " +
                          std::to_string(last_index()));
     }
-    if (record.index <= base_index_) {  // before what is left of the log: it begins here then
+    if (record.index <= base_index_) {  // the entry replaces the whole remaining log
       entries_.clear();
       base_index_ = record.index - 1;
       base_term_ = 0;
@@ -92,7 +92,7 @@ class Replay {
   }
 
   Index base_index_;
-  raft::Term base_term_ = 0;  ///< 0: not known
+  raft::Term base_term_ = 0;  ///< 0 if unknown
   std::deque<EntryRef> entries_;
   std::optional<raft::HardState> hard_state_;
 };
@@ -104,7 +104,7 @@ Failure<Error> damaged(const std::string& file, uint64_t offset, uint64_t durabl
 
 struct Loaded {
   std::string name;
-  std::unique_ptr<const std::string> bytes;  ///< which `segment` looks into
+  std::unique_ptr<const std::string> bytes;  ///< `segment` holds views into these bytes
   Segment segment;
 };
 
@@ -129,7 +129,7 @@ class Recoverer {
         segments_.push_back(*number);
       } else if (const auto index = snapshot_index(name)) {
         if (newest_snapshot_) result_.dead_files.push_back(snapshot_name(*newest_snapshot_));
-        newest_snapshot_ = index;  // names ascend as their indexes do
+        newest_snapshot_ = index;  // the names are sorted by index
       } else if (name.ends_with(kPartialSuffix)) {
         result_.dead_files.push_back(name);
       }
@@ -161,8 +161,8 @@ class Recoverer {
     return loaded;
   }
 
-  /// The newest segment that counts and, backwards, those that it continues. Others are no part of
-  /// the log; if one that should be is missing, finish() sees the gap.
+  /// Finds the newest complete segment and follows its predecessors backwards. Other segments are
+  /// not part of the log. finish() detects the gap that a missing segment leaves.
   Status find_chain() {
     if (Status done = find_tail(); !done || chain_.empty()) return done;
     while (true) {
@@ -187,8 +187,8 @@ class Recoverer {
     segments_.pop_back();
   }
 
-  /// The last segment, unless the crash came before it was complete: what it began with is then
-  /// still in the one before it.
+  /// Finds the newest complete segment. Skips a segment that a crash left incomplete, because its
+  /// predecessor still has the same data.
   Status find_tail() {
     while (!segments_.empty()) {
       auto loaded = load(segments_.back(), UINT64_MAX);
@@ -215,7 +215,7 @@ class Recoverer {
       chain_.push_back(std::move(last));
       return Done{};
     }
-    // Nothing is left. That is as it should be only if nothing was ever completed.
+    // No complete segment exists. This is valid only if no segment was ever completed.
     if (incomplete_ > 1)
       return corrupt(segment_name(incomplete_), 0, "the log before it is missing");
     if (newest_snapshot_) return corrupt(snapshot_name(*newest_snapshot_), 0, "its log is missing");
@@ -252,7 +252,7 @@ class Recoverer {
     from = from == 0 ? record.index : std::min(from, record.index);
   }
 
-  /// Brings snapshot and log together, and checks that they fit.
+  /// Combines the snapshot and the log, and checks that they are consistent.
   Status finish(const Replay& log) {
     const raft::Snapshot* snapshot = result_.durable.snapshot.get();
     const Index snapshot_at = snapshot == nullptr ? 0 : snapshot->head.index;
@@ -277,8 +277,8 @@ class Recoverer {
     return Done{};
   }
 
-  /// The entries after the snapshot; none of them, if the log is not the snapshot's (§5.1: then the
-  /// snapshot came from the leader, and the crash before the log could follow).
+  /// Keeps the entries after the snapshot. Keeps no entry if the log conflicts with the snapshot:
+  /// the member then crashed after saving a leader's snapshot and before resetting its log (§5.1).
   void keep_entries(const Replay& log, const raft::Snapshot* snapshot) {
     const Index after = snapshot == nullptr ? 0 : snapshot->head.index;
     if (snapshot != nullptr && !log.holds(after, snapshot->head.term)) {
@@ -289,14 +289,14 @@ class Recoverer {
     const auto begin = log.entries().begin() + static_cast<ptrdiff_t>(after - log.base_index());
     result_.durable.entries.assign(begin, log.entries().end());
     result_.last_index = log.last_index();
-    // Entries that would have to be written again, but that the snapshot stands for.
+    // The snapshot covers some of the entries that would have to be rewritten.
     if (result_.unproven_from != 0 && result_.unproven_from <= after) result_.restart_log = true;
   }
 
   Directory& directory_;
   Recovery result_;
-  std::vector<uint64_t> segments_;  ///< not yet looked at, ascending
-  uint64_t incomplete_ = 0;         ///< the lowest that was never completed
+  std::vector<uint64_t> segments_;  ///< the segments not yet examined, ascending
+  uint64_t incomplete_ = 0;         ///< the lowest segment that was never completed
   std::optional<Index> newest_snapshot_;
   std::deque<Loaded> chain_;
 };

@@ -1,9 +1,8 @@
-// Recovery: from the files of a directory to what a member may rely on, or to the reason why it may
-// not. Reads only; what follows from it (a new segment, files that are no longer needed) is
-// Storage's to do.
+// Recovery: reads a directory and returns the member's durable state, or an error. Recovery writes
+// nothing; Storage then starts a new segment and removes obsolete files.
 //
-// Damage is told from an interrupted write by what vouches for the bytes (segment.h). Besides, all
-// must fit together: segments in one chain, indexes without a gap, no term above the hard state's.
+// segment.h explains how corruption is distinguished from a torn write. Recovery also checks that
+// the segments form one chain, that indexes have no gap, and that no term exceeds the hard state's.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +14,8 @@
 
 namespace quorate::storage {
 
-/// Bytes at the end of the log that a crash left unfinished. They were promised to nobody and are
-/// not used any more; worth a line in the log.
+/// Bytes at the end of the log that a crash left unfinished. These bytes were never acknowledged
+/// and are ignored; the caller should log them.
 struct TornTail {
   std::string file;
   uint64_t offset = 0;
@@ -25,7 +24,7 @@ struct TornTail {
 
 struct KeptSegment {
   uint64_t number = 0;
-  raft::Index max_index = 0;  ///< of any entry in it
+  raft::Index max_index = 0;  ///< the highest index of an entry in the segment
 };
 
 struct Recovery {
@@ -35,12 +34,12 @@ struct Recovery {
 
   // For the writer.
   std::vector<KeptSegment> segments;    ///< the chain, oldest first
-  std::vector<std::string> dead_files;  ///< of no use any more
-  uint64_t highest_number = 0;          ///< of any segment seen
-  uint64_t proven_end = 0;              ///< in the last segment: what is certainly on disk
-  raft::Index unproven_from = 0;        ///< the first entry after proven_end; 0: there is none
+  std::vector<std::string> dead_files;  ///< obsolete files, to be removed
+  uint64_t highest_number = 0;          ///< the highest segment number seen
+  uint64_t proven_end = 0;              ///< the last segment is proven durable up to here
+  raft::Index unproven_from = 0;        ///< the first entry after proven_end, or 0
   bool restart_log = false;             ///< the log on disk has to begin again at the snapshot
-  raft::Index last_index = 0;           ///< the last entry; or the snapshot's, if that is later
+  raft::Index last_index = 0;           ///< the index of the last entry or snapshot
 };
 
 Result<Recovery> recover(Directory& directory);

@@ -22,7 +22,7 @@ constexpr std::string_view kSegmentMagic = "QUORATE\n";
 constexpr std::string_view kSegmentPrefix = "log-";
 constexpr size_t kNumberDigits = 16;
 
-/// Where a record stands, as the start of its checksum. Never 0 for zeros.
+/// Returns the seed of a record's checksum, made from its position, so that zeros are no record.
 uint32_t place_checksum(uint64_t number, uint64_t offset) {
   std::string place;
   put(place, number);
@@ -30,7 +30,7 @@ uint32_t place_checksum(uint64_t number, uint64_t offset) {
   return crc32c(place);
 }
 
-/// The record at `offset`, if there is a good one.
+/// Returns the record at `offset`, or nullopt if no valid record starts there.
 std::optional<Record> read_record(uint64_t number, std::string_view bytes, uint64_t offset) {
   if (offset + kRecordHeaderBytes > bytes.size()) return std::nullopt;
   ByteReader in(bytes.substr(offset));
@@ -53,7 +53,7 @@ std::optional<Record> read_record(uint64_t number, std::string_view bytes, uint6
   return record;
 }
 
-/// The header, if it is good; an error if it is of another version.
+/// Returns the header, nullopt if the header is invalid, or an error if it has another version.
 Result<std::optional<SegmentHeader>> read_header(uint64_t number, std::string_view bytes) {
   using Header = std::optional<SegmentHeader>;
   if (bytes.size() < kSegmentHeaderBytes) return Header();
@@ -61,7 +61,7 @@ Result<std::optional<SegmentHeader>> read_header(uint64_t number, std::string_vi
   ByteReader in(bytes.substr(0, kSegmentHeaderBytes));
   if (in.take(kSegmentMagic.size()) != kSegmentMagic) return Header();
   const auto version = in.get<uint32_t>();
-  if (version == 0) return Header();  // no version, but what a torn write leaves
+  if (version == 0) return Header();  // a torn write leaves zeros
   if (version != kFormatVersion) {
     return Failure{Error{ErrorKind::kVersion, segment_name(number), 0,
                          "format version " + std::to_string(version) + "; this program reads " +
@@ -138,7 +138,7 @@ Result<Segment> read_segment(uint64_t number, std::string_view bytes, uint64_t l
       segment.records.push_back(*record);
     }
   }
-  // Records after a bad one are not used, but they may vouch for it.
+  // Records after an invalid record are not used, but may prove that it was once synced.
   for (uint64_t offset = segment.end + 1; offset < std::min<uint64_t>(limit, bytes.size());
        ++offset) {
     const auto record = read_record(number, bytes, offset);

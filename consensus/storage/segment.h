@@ -1,19 +1,19 @@
-// Segments: the files of the log, byte by byte. Little-endian throughout.
+// The format of segments, the files of the log. All numbers are little-endian.
 //
 //   segment  := header record*                          named log-<number, 16 hex digits>
 //   header   := "QUORATE\n" version:4 number:8 previous:8 previous_end:8 last_index:8 crc:4
 //   record   := crc:4 length:4 durable_before:8 term:8 index:8 kind:1 0:3 payload:length
 //
-// A segment continues `previous` (0: none), of which only the bytes before `previous_end` count, at
-// a time when the log ended with `last_index`. A checksum (CRC-32C) covers the rest of its record
-// and where it stands, so that neither a stale nor a misplaced record passes.
+// A segment continues the segment `previous` (0 for none), in which only the bytes before
+// `previous_end` count. The log then ended at `last_index`. A checksum (CRC-32C) covers the rest of
+// its record and the record's position, so stale and misplaced records are rejected.
 //
-// `durable_before` is what tells a torn write from damage. When a record was written, the bytes of
-// its segment before that offset were on disk. So if bytes are bad and any later record vouches for
-// them, they were good once, and were promised to somebody: that is damage, and nothing of this
-// disk may be used. If nothing vouches for them, a crash interrupted the write, and nobody was
-// promised anything. A `synced` record is written after every sync for nothing but this. (The idea
-// is that of Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.)
+// `durable_before` distinguishes a torn write from corruption: when a record was written, its
+// segment was synced up to that offset. Invalid bytes below a later record's `durable_before` were
+// once valid and may have been acknowledged. That is corruption, and the disk must not be used.
+// Other invalid bytes come from an interrupted write and were never acknowledged. A `synced` record
+// follows every sync only to provide this proof. (The idea is from Alagappan et al.,
+// "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.)
 #pragma once
 
 #include <cstdint>
@@ -38,8 +38,8 @@ struct SegmentHeader {
 };
 
 enum class RecordKind : uint8_t {
-  kHardState = 1,  ///< term; payload: whether there is a vote (1), for whom (8)
-  kEntry = 2,      ///< term, index; payload: raft's encoding. Voids what stood there and after it
+  kHardState = 1,  ///< term; payload: has_vote:1 candidate:8
+  kEntry = 2,      ///< term, index; payload: the encoded entry. Replaces the log from `index` on
   kReset = 3,      ///< term, index: the log begins again after a snapshot that ends there
   kSynced = 4,     ///< nothing but durable_before
 };
@@ -49,31 +49,31 @@ struct Record {
   uint64_t term = 0;
   uint64_t index = 0;
   uint64_t durable_before = 0;
-  uint64_t offset = 0;  ///< where it begins in its segment
+  uint64_t offset = 0;  ///< the start of the record in its segment
   std::string_view payload;
 };
 
 /// Appends to `out`.
 void encode(const SegmentHeader& header, std::string& out);
-/// Appends to `out`; `record.offset` says where it will stand in segment `number`.
+/// Appends to `out`. `record.offset` must be the record's position in segment `number`.
 void encode(const Record& record, uint64_t number, std::string& out);
 
 std::string segment_name(uint64_t number);
-/// The number in such a name.
+/// Returns the number in a segment's file name, or nullopt for any other name.
 std::optional<uint64_t> segment_number(std::string_view name);
 
-/// What could be read of a segment.
+/// The readable part of a segment.
 struct Segment {
   uint64_t number = 0;
-  std::optional<SegmentHeader> header;  ///< none: it is bad
-  std::vector<Record> records;          ///< up to the first bad one; views into the bytes read
-  uint64_t end = 0;                     ///< where the good bytes end
-  uint64_t size = 0;                    ///< where the file ends
-  uint64_t durable_end = 0;  ///< the highest durable_before of a good record, wherever it stands
+  std::optional<SegmentHeader> header;  ///< nullopt if invalid
+  std::vector<Record> records;          ///< up to the first invalid record; views into the file
+  uint64_t end = 0;                     ///< the end of the valid bytes
+  uint64_t size = 0;                    ///< the size of the file
+  uint64_t durable_end = 0;  ///< the highest durable_before of any valid record, even after `end`
 };
 
-/// Reads `bytes`, the whole file, but no record that begins at `limit` or later. Bad bytes are not
-/// an error here, with one exception: a header of another version.
+/// Parses the whole file `bytes`, ignoring records that begin at or after `limit`. Returns an error
+/// only for a header of another version, not for invalid bytes.
 Result<Segment> read_segment(uint64_t number, std::string_view bytes, uint64_t limit = UINT64_MAX);
 
 }  // namespace quorate::storage

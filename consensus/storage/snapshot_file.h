@@ -1,5 +1,5 @@
-// Snapshots as files: snapshot-<index, 16 hex digits>, written beside under another name, synced,
-// and only then renamed. A file of this name is complete, or damaged.
+// Snapshot files, named snapshot-<index, 16 hex digits>. A snapshot is written under a temporary
+// name, synced, and then renamed. So a file with the final name is either complete or corrupt.
 //
 //   "QUORATE\n" version:4 index:8 term:8 configuration(length:4 …) state(length:8 …) crc:4
 #pragma once
@@ -16,7 +16,7 @@ namespace quorate::storage {
 inline constexpr std::string_view kPartialSuffix = ".partial";
 
 std::string snapshot_name(raft::Index index);
-/// The index in such a name.
+/// Returns the index in a snapshot's file name, or nullopt for any other name.
 std::optional<raft::Index> snapshot_index(std::string_view name);
 
 std::string encode_snapshot(const raft::Snapshot& snapshot);

@@ -34,7 +34,8 @@ Result<Storage::Opened> Storage::open(Directory& directory, const StorageOptions
   auto recovered = recover(directory);
   if (!recovered) return Failure{recovered.error()};
   Recovery& recovery = recovered.value();
-  // What was read may have a name that is not on disk yet; what it replaces must not go before.
+  // The names of the recovered files must be durable before the files that they replace are
+  // removed.
   if (Status done = directory.sync(); !done) return Failure{done.error()};
   for (const std::string& name : recovery.dead_files) {
     if (Status done = directory.remove(name); !done) return Failure{done.error()};
@@ -42,8 +43,8 @@ Result<Storage::Opened> Storage::open(Directory& directory, const StorageOptions
   std::unique_ptr<Storage> storage(new Storage(directory, options, recovery));
   const uint64_t previous = recovery.segments.empty() ? 0 : recovery.segments.back().number;
   Status done = storage->begin_segment(recovery.highest_number + 1, previous, &recovery);
-  // Once more: as long as it is not on disk that the new segment is complete, recovery would go
-  // back to the last one, of which the end is not proven.
+  // Sync again, to persist the proof that the new segment is complete. Without the proof, recovery
+  // would fall back to the previous segment, whose end is not proven durable.
   if (done) done = storage->sync_segment();
   if (!done) return Failure{done.error()};
   return Opened{std::move(storage), std::move(recovery.durable), recovery.empty,
@@ -77,7 +78,7 @@ Status Storage::write_order(const raft::Persist& order) {
     put_hard_state();
   }
   if (order.snapshot != nullptr) {
-    // Its term may be one that only the hard state before it knows.
+    // Sync the hard state first: the snapshot's term must not exceed the term on disk.
     if (Status done = write(); !done) return done;
     if (Status done = sync_segment(); !done) return done;
     if (Status done = save_snapshot(*order.snapshot); !done) return done;
@@ -91,9 +92,9 @@ Status Storage::write_order(const raft::Persist& order) {
 
 // ---- Segments.
 
-/// Begins a segment and makes it durable. It starts with the hard state, so that those before it
-/// can go; after a restart also with what the last one holds but is not proven to be on disk: a
-/// sync may have failed, and what recovery could read may have been in the kernel's memory only.
+/// Starts a segment and makes it durable. The segment begins with the hard state, so that older
+/// segments can be removed. After a restart it also repeats the records that are not proven
+/// durable: a sync may have failed, and recovery may have read them from the page cache only.
 Status Storage::begin_segment(uint64_t number, uint64_t previous, const Recovery* restart) {
   auto file = directory_.create(segment_name(number));
   if (!file) return Failure{file.error()};
@@ -118,7 +119,7 @@ void Storage::put_unproven(const Recovery& recovery) {
   }
 }
 
-/// Everything written is on disk after this; then a record says so.
+/// Syncs the segment, then writes a `synced` record as proof.
 Status Storage::sync_segment() {
   ASSERT(buffer_.empty());
   Status done = mutated(Mutation::kSkipLogSync) ? Status(Done{}) : file_->sync();
@@ -128,9 +129,9 @@ Status Storage::sync_segment() {
   return write();
 }
 
-/// Removes the oldest segments, as far as they hold no entry after `through`.
-/// REQUIRES: a sync of the current segment since it was begun. Without what that leaves on disk,
-/// recovery would take the segment for incomplete, and look for the one before it.
+/// Removes the oldest segments that hold no entry after `through`.
+/// REQUIRES: the current segment has been synced since begin_segment(). Otherwise recovery would
+/// consider the segment incomplete and look for its predecessor.
 Status Storage::remove_segments(Index through) {
   size_t count = 0;
   while (count + 1 < segments_.size() &&

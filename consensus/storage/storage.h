@@ -1,13 +1,14 @@
 // Storage: a member's log, hard state and snapshots on disk.
 //
-// Carries out the orders of the core (raft::Persist) in their order. append() writes, sync() makes
-// what was written durable; several orders may share one sync. Only then may on_persisted be
-// called. Snapshots are durable when append() returns, as the log before them may go then.
+// Storage runs the core's write orders (raft::Persist) in sequence. append() writes, and sync()
+// makes the writes durable; several orders may share one sync. The caller may call on_persisted
+// only after sync(). A snapshot is durable when append() returns, because the log before it may
+// then be removed.
 //
-// Belongs to one thread, which may wait for the disk: the one that runs the core must not.
-// Any error is final: it is returned again from every later call, and the member has to stop. After
-// a failed sync nobody knows what is on disk (the kernel may have dropped what it could not write),
-// so there is no second try; recovery sorts it out, from what can be proven (segment.h).
+// Storage blocks on the disk, so it belongs to one thread, which must not be the core's thread.
+// Every error is final: all later calls return it too, and the member must stop. A failed sync is
+// not retried, because the kernel may have dropped the unwritten pages. The next recovery
+// determines which bytes are durable (segment.h).
 #pragma once
 
 #include <memory>
@@ -21,13 +22,13 @@
 namespace quorate::storage {
 
 struct StorageOptions {
-  uint64_t segment_bytes = uint64_t{8} << 20;  ///< a segment that is larger is followed by the next
+  uint64_t segment_bytes = uint64_t{8} << 20;  ///< a new segment starts above this size
 };
 
 class Storage {
  public:
   struct Opened;
-  /// Recovers what is there, and begins a new segment. `directory` must outlive the Storage.
+  /// Recovers the stored state and starts a new segment. `directory` must outlive the Storage.
   static Result<Opened> open(Directory& directory, const StorageOptions& options = {});
 
   Status append(const raft::Persist& order);
@@ -57,21 +58,21 @@ class Storage {
 
   raft::HardState hard_state_;
   raft::Index last_index_ = 0;
-  std::string snapshot_file_;          ///< empty: there is none
-  std::vector<KeptSegment> segments_;  ///< the last one is being written
-  uint64_t previous_end_ = 0;          ///< how much of the last segment counts, for the next one
+  std::string snapshot_file_;          ///< empty if no snapshot exists
+  std::vector<KeptSegment> segments_;  ///< the last segment is being written
+  uint64_t previous_end_ = 0;          ///< `previous_end` for the next segment's header
 
   std::unique_ptr<File> file_;
-  uint64_t offset_ = 0;  ///< where the next record will stand
-  uint64_t synced_ = 0;  ///< what was before this offset is on disk
+  uint64_t offset_ = 0;  ///< the position of the next record
+  uint64_t synced_ = 0;  ///< the segment is durable up to this offset
   std::string buffer_;   ///< records that are not written yet
-  std::string payload_;  ///< of the next one; kept for its memory
+  std::string payload_;  ///< reused buffer for a record's payload
 };
 
 struct Storage::Opened {
   std::unique_ptr<Storage> storage;
   raft::Durable durable;
-  bool empty = false;  ///< nothing was there: a member that founds a group, or joins one
+  bool empty = false;  ///< no state was found: the member is founding or joining a group
   std::vector<TornTail> torn_tails;
 };
 

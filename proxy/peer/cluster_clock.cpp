@@ -10,13 +10,13 @@ namespace {
 using base::WallTime;
 
 constexpr auto kReadingLife = std::chrono::seconds(3);
-/// A starting cluster waits so long for the clocks of members that are missing.
+/// A starting cluster waits this long for the clocks of missing members.
 constexpr auto kClockStart = std::chrono::seconds(10);
-/// More than a member drifts between two readings, so that old readings hold nobody back.
+/// Exceeds a member's drift between two readings, so that old readings do not slow the drift.
 constexpr auto kClockTolerance = std::chrono::milliseconds(10);
-/// The time runs faster or slower by one part in so many.
+/// While drifting, the cluster time runs faster or slower by 1 / kDriftParts.
 constexpr int kDriftParts = 100;
-/// If the wall clocks are so far away for as long, drifting would take hours.
+/// The time jumps if it is this far from the wall clocks for this long: drifting would take hours.
 constexpr auto kFarAway = std::chrono::minutes(1);
 /// Lua's numbers are exact up to here: the year 2255.
 constexpr WallTime kLatestTime{int64_t{1} << 53};
@@ -51,7 +51,7 @@ void ClusterClock::on_reading(raft::MemberId from, const Reading& reading, base:
   if (!is_running_) {
     offset_ = median_of_walls(now).least;
   } else if (offset_ < cluster.least || offset_ > cluster.most) {
-    offset_ = cluster.most;  // not earlier, which would pull a single other member back
+    offset_ = cluster.most;  // an earlier time would pull a single other member back
   }
 }
 
@@ -87,7 +87,7 @@ ClusterClock::Range ClusterClock::median_of_walls(Now now) const {
   return median(std::move(offsets));
 }
 
-// Of two times the earlier one wins: a key that lives too long does less harm than a lock that ends
+// The earlier of two times wins: a key that lives too long does less harm than a lock that expires
 // too soon.
 void ClusterClock::follow_members() {
   std::vector<WallTime> offsets;

@@ -1,15 +1,15 @@
-// ClusterClock: the one time by which all proxies of a cluster let keys expire.
+// ClusterClock: the shared time by which all proxies of a cluster expire keys.
 //
-// It is this machine's monotonic clock plus an offset, so a wall clock that jumps does not move it.
-// Every proxy asks the members for their cluster time and their wall clock. The answer was read
-// between question and answer (Cristian's method): a delay makes it less exact, but never wrong.
+// The time is this machine's monotonic clock plus an offset, so jumps of the wall clock do not
+// affect it. Every proxy asks the members for their cluster time and their wall clock. A reading
+// lies between request and reply (Cristian's method), so a delay costs precision, not correctness.
 //
-//   starting  It takes the time of any member that is running. If all are starting, it takes the
-//             median of their wall clocks.
-//   running   It stays with the median of the members' cluster times, and drifts slowly towards the
-//             median of their wall clocks. It jumps there only if that has long been far away.
+//  - A starting clock adopts the time of any running member. If all members are starting, the clock
+//    adopts the median of their wall clocks.
+//  - A running clock follows the median of the members' cluster times, and drifts slowly towards
+//    the median of their wall clocks. It jumps only if that median stays far away for long.
 //
-// Pure. Called on the control loop.
+// The class is pure and runs on the control loop.
 #pragma once
 
 #include <cstddef>
@@ -29,7 +29,7 @@ class ClusterClock {
     base::Instant instant;
     base::WallTime wall;
   };
-  /// What a member answers.
+  /// A member's reply.
   struct Reading {
     base::WallTime cluster;
     base::WallTime wall;
@@ -40,16 +40,16 @@ class ClusterClock {
   ClusterClock(bool is_member, Now now);
 
   Reading read(Now now) const;
-  /// `asked_at`: when the question left. An impossible or very late answer is ignored.
+  /// `asked_at` is the time of the request. Invalid and very late readings are ignored.
   void on_reading(raft::MemberId from, const Reading& reading, base::Instant asked_at, Now now);
-  /// `members`: how many the cluster has, or 0 while no majority of them is in touch.
+  /// `members` is the size of the cluster, or 0 while the cluster has no quorum.
   void on_time(size_t members, Now now);
 
-  /// The cluster's time since the epoch, minus the monotonic clock.
+  /// Returns the cluster's time since the epoch, minus the monotonic clock.
   base::WallTime offset() const { return offset_; }
 
  private:
-  /// The offsets that fit an answer.
+  /// The offsets that are consistent with a reading.
   struct Range {
     base::WallTime least;
     base::WallTime most;
@@ -61,7 +61,7 @@ class ClusterClock {
     bool is_running = false;
   };
 
-  /// Returns the two in the middle, which are one if the count is odd; offset_ if there are none.
+  /// Returns the two middle values (equal for an odd count), or offset_ if `offsets` is empty.
   Range median(std::vector<base::WallTime> offsets) const;
   Range median_of_walls(Now now) const;
   void follow_members();
@@ -73,7 +73,7 @@ class ClusterClock {
   base::Instant last_time_;
   std::optional<base::Instant> in_touch_since_;
   std::optional<base::Instant> far_since_;
-  std::map<raft::MemberId, Heard> heard_;  // within the last seconds
+  std::map<raft::MemberId, Heard> heard_;  // the readings of the last few seconds
 };
 
 }  // namespace quorate::peer

@@ -11,10 +11,10 @@ namespace quorate::peer {
 namespace {
 
 constexpr size_t kLongestRefusal = 512;
-/// So much of what waits for its turn is queued at once: what is sent next waits behind it.
+/// Bytes of forwards that enter the send queue at once. Other frames wait behind at most this much.
 constexpr size_t kTurnBytes = 4 * kPieceBytes;
 
-/// A peer's words, as far as they may stand in a log.
+/// Returns a peer's text, shortened and made safe for the log.
 std::string printable(std::string_view text) {
   std::string out(text.substr(0, kLongestRefusal));
   std::ranges::replace_if(
@@ -98,7 +98,7 @@ std::optional<Frame> Connection::next_frame() {
   return std::nullopt;
 }
 
-/// Returns false if no whole record is there, or if the connection has ended.
+/// Returns false if no complete record has arrived, or if the connection has ended.
 bool Connection::open_record() {
   const auto record = decoder_.next();
   if (!record && !decoder_.broken()) return false;
@@ -150,7 +150,7 @@ void Connection::on_proof(std::string_view payload, base::Instant now) {
   offence_ = Offence::kSecret;
 }
 
-/// Returns false if the proof is wrong. Otherwise it is answered.
+/// Returns false if the proof is wrong. Otherwise replies with the listener's proof.
 bool Connection::accept_dialer(std::string_view proof, base::Instant now) {
   if (!same_proof(proof, proof_of(Side::kDialer))) return false;
   std::string answer;
@@ -293,7 +293,7 @@ void Connection::on_sent(size_t count) {
   take_turns();
 }
 
-// ---- Time, and the end.
+// ---- Timeouts and closing.
 
 void Connection::on_time(base::Instant now) {
   if (over()) return;
@@ -302,7 +302,7 @@ void Connection::on_time(base::Instant now) {
     return;
   }
   if (now >= heard_ + limits_.silence) return end("silent for too long");
-  // With bytes waiting, a ping would say nothing sooner.
+  // A ping is useless while bytes are queued, because it would arrive after them.
   if (now >= spoke_ + limits_.ping) {
     spoke_ = now;
     if (queued_bytes_ == 0) put(FrameKind::kPing, {}, now);

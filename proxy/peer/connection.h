@@ -1,23 +1,22 @@
-// Connection: one connection between two members, without its socket: bytes and time in; frames,
-// bytes and the reason of its end out.
+// Connection: the protocol of one connection between two proxies, without its socket. Bytes and
+// time go in; frames, bytes and the reason for closing come out.
 //
 //   dialer                    listener
 //   Hello(nonce)        ──►                     versions, cluster name and id must agree
 //                       ◄──   Hello(nonce)
 //   Proof               ──►                     HMAC over both hellos (proof.h)
-//                       ◄──   Proof             the dialer proves itself first: whoever merely
-//   frames              ◄─►   frames            connects learns nothing to guess the secret from
+//                       ◄──   Proof             the dialer proves itself first, so a stranger
+//   frames              ◄─►   frames            gets no proof to guess the secret from
 //
 // After the handshake, frames travel in authenticated records (seal.h). A dialer that has only
 // observer_secret makes a *restricted* connection: the listener then puts the voter key in front of
 // its proof (voter_key.h).
 //
-// What is to be sent waits in a queue with a bound. A peer that does not read costs its own
-// messages and nobody else's: Raft's messages are dropped (its core repeats what matters), any
-// other message closes the connection, since whoever follows a stream must start again after a gap.
-// Forwards and their replies wait beside it, each for its turn, as long as it takes; whoever sends
-// them looks at waiting_bytes() first. Silence beyond a limit ends it too; each side says something
-// often enough.
+// Each connection has a bounded send queue, so a peer that does not read affects only its own
+// messages. When the queue is full, Raft's messages are dropped, because Raft resends them. Any
+// other message closes the connection, because a stream must restart after a gap. Forwards and
+// their replies wait in a separate queue without a timeout; the sender must check waiting_bytes()
+// first. A silent connection times out, so both sides send pings when idle.
 #pragma once
 
 #include <cstdint>
@@ -40,31 +39,31 @@ namespace quorate::peer {
 
 struct Limits {
   base::Duration handshake = std::chrono::seconds(2);
-  base::Duration silence = std::chrono::seconds(2);  ///< heard nothing for so long: it is gone
+  /// the connection closes after this much silence
+  base::Duration silence = std::chrono::seconds(2);
   base::Duration ping = std::chrono::milliseconds(500);
   size_t queue_bytes = size_t{8} << 20;
 };
 
-/// Who this side is. Must outlive its connections; may change while they last.
+/// The identity of this side. The object must outlive its connections, and may change meanwhile.
 struct Local {
-  Hello hello;         ///< its nonce is not used
-  std::string secret;  ///< empty: nobody is asked for one, and nobody who has one is served
-  /// A listener also accepts this one; a dialer uses it if it has no `secret`. Empty: none.
+  Hello hello;         ///< the nonce is not used
+  std::string secret;  ///< if empty, only peers without a secret are accepted
+  /// An optional second secret. A listener accepts it too; a dialer uses it if `secret` is empty.
   std::string observer_secret;
-  Key private_key{};      ///< of a listener with observer_secret: voters_private_key(secret)
-  std::string voter_key;  ///< that a restricted dialer demands, as key_text(); empty: any
-  /// Why a peer is not welcome, besides what a connection finds out itself; a sentence, or nothing.
-  /// May be missing.
+  Key private_key{};      ///< voters_private_key(secret), for a listener with observer_secret
+  std::string voter_key;  ///< the key_text() that a restricted dialer demands; empty accepts any
+  /// An optional extra check of the peer. Returns the reason for refusing, or an empty string.
   std::function<std::string(const Hello& remote)> objection;
 };
 
 enum class SendResult : uint8_t {
   kQueued,
-  kDropped,  ///< no room; the connection goes on
-  kClosed,   ///< it is over, or is now
+  kDropped,  ///< the queue is full; the connection stays open
+  kClosed,   ///< the connection was closed, before or by this call
 };
 
-/// What a peer did wrong, if that ended its connection.
+/// The peer's violation that closed the connection.
 enum class Offence : uint8_t {
   kNone,
   kSecret,  ///< a wrong proof or voter key
@@ -80,39 +79,39 @@ class Connection {
   void on_time(base::Instant now);
   base::Instant next_deadline() const;
 
-  /// The next frame of an established connection. Its payload is valid until the next call.
+  /// Returns the next frame after the handshake. The payload is valid until the next call.
   std::optional<Frame> next_frame();
   bool established() const { return state_ == State::kEstablished; }
-  /// Who the other side says it is. REQUIRES: established().
+  /// Returns the peer's hello. REQUIRES: established().
   const Hello& remote() const { return remote_; }
-  /// Whether the peer has proved only observer_secret. REQUIRES: established().
+  /// Returns true if the peer has proved only observer_secret. REQUIRES: established().
   bool peer_is_restricted() const { return restricted_ && side_ == Side::kListener; }
-  /// Returns the key that the listener has proved to a restricted dialer; otherwise it is empty.
+  /// Returns the key that the listener has proved to a restricted dialer, or an empty string.
   const std::string& voter_key() const { return voter_key_; }
 
   /// REQUIRES: established().
   SendResult send(FrameKind kind, std::string_view payload, base::Instant now);
-  /// Whether `bytes` of payload more would be queued.
+  /// Returns true if the send queue has room for a payload of `bytes`.
   bool has_room(size_t bytes) const;
-  /// A forward or a reply to one, of any length: `more` follows `payload`. It leaves between other
-  /// frames, and they may overtake each other. Returns false if it is longer than
-  /// kMaxMessageBytes; nothing is sent of it. REQUIRES: established(), and pieces of about
-  /// kPieceBytes.
+  /// Returns false, and sends nothing, if the message exceeds kMaxMessageBytes. Otherwise queues a
+  /// forward or its reply, made of `payload` and then `more`. The pieces are interleaved with other
+  /// frames, so messages may overtake each other.
+  /// REQUIRES: established(), and pieces of about kPieceBytes.
   bool send_in_turn(FrameKind kind, std::string_view payload, std::vector<std::string> more,
                     base::Instant now);
-  /// Of forwards and replies that have not had their turn.
+  /// Returns the bytes of forwards and replies that have not entered the send queue yet.
   size_t waiting_bytes() const { return waiting_.bytes(); }
   size_t queued_bytes() const { return queued_bytes_; }
-  /// Returns the memory taken by input that is not whole yet. For a restricted peer, also by the
-  /// output that it has not read.
+  /// Returns the memory used by incomplete input, plus the unsent output for a restricted peer.
   size_t held_bytes() const;
 
-  /// Why it is over: a sentence; empty: it is not. What is unsent may still be sent, once.
+  /// Returns the reason for closing, or an empty string while the connection is open. After
+  /// closing, the caller may make one attempt to write the unsent bytes.
   const std::string& problem() const { return problem_; }
   Offence offence() const { return offence_; }
   bool over() const { return state_ == State::kOver; }
 
-  /// Calls visit(bytes) for what is to be sent, in order, until it returns false.
+  /// Calls visit(bytes) for each unsent buffer, in order, until `visit` returns false.
   template <class Visit>
   void visit_unsent(Visit visit) {
     close_record();
@@ -149,7 +148,7 @@ class Connection {
   State state_ = State::kHello;
   const Nonce nonce_;
   bool restricted_ = false;
-  std::string secret_;  ///< of this handshake
+  std::string secret_;  ///< the secret that this handshake uses
   std::string voter_key_;
   std::string dialer_hello_;
   std::string listener_hello_;
@@ -158,16 +157,16 @@ class Connection {
   Offence offence_ = Offence::kNone;
   std::optional<Seal> sending_;
   std::optional<Seal> receiving_;
-  FrameDecoder decoder_;  ///< of the socket's bytes: the handshake, then records
-  FrameDecoder frames_;   ///< of the bytes in records
+  FrameDecoder decoder_;  ///< decodes the socket's bytes: the handshake, then records
+  FrameDecoder frames_;   ///< decodes the bytes inside the records
   PieceReader pieces_;
-  std::string first_piece_;  ///< of the message that next_frame() gave last
+  std::string first_piece_;  ///< holds the payload of the last reassembled message
   base::Instant handshake_deadline_;
-  base::Instant read_;   ///< any bytes
-  base::Instant heard_;  ///< authentic bytes
+  base::Instant read_;   ///< the last arrival of any bytes
+  base::Instant heard_;  ///< the last arrival of authentic bytes
   base::Instant spoke_;
   std::deque<std::string> queue_;
-  std::string record_;  ///< follows the queue; it has no tag yet
+  std::string record_;  ///< the open record, which follows queue_ and has no tag yet
   size_t queued_bytes_ = 0;
   PieceQueue waiting_;
   size_t sent_of_front_ = 0;

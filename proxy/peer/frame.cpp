@@ -24,8 +24,7 @@ std::string encode_frame(FrameKind kind, std::string_view payload) {
 }
 
 void FrameDecoder::add(std::string_view bytes) {
-  // What was handed out goes when it is at least half: each byte is moved a bounded number of
-  // times.
+  // Drop consumed bytes once they fill half of the buffer, which keeps the copying linear.
   if (taken_ * 2 >= buffer_.size()) {
     buffer_.erase(0, taken_);
     taken_ = 0;

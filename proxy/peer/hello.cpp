@@ -39,7 +39,7 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
   Hello hello;
   hello.least_version = reader.get<uint16_t>();
   hello.version = reader.get<uint16_t>();
-  // What follows may differ in a version that this one does not speak.
+  // The remaining fields may differ in an unsupported version.
   if (reader.failed() || hello.least_version > kVersion || hello.version < kLeastVersion) {
     return base::Failure{"speaks versions " + std::to_string(hello.least_version) + " to " +
                          std::to_string(hello.version) + " of the peer protocol, this one " +
@@ -52,7 +52,7 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
   hello.cluster = reader.get_bytes();
   hello.name = reader.get_bytes();
   hello.address = reader.get_bytes();
-  // Names end up in logs. Bytes left over are a later version's.
+  // Names must be safe for logs. Extra bytes are allowed, because a later version may add fields.
   if (reader.failed() || !is_plain(hello.cluster, kMaxNameBytes) ||
       !is_plain(hello.name, kMaxNameBytes) || !is_plain(hello.address, kMaxAddressBytes)) {
     return base::Failure{std::string("sent a hello that cannot be")};

@@ -1,10 +1,10 @@
-// Hello: the first frame of each side. Who it is, of which cluster, what it speaks, and a nonce.
+// Hello: each side's first frame, with its identity, cluster, protocol versions and a nonce.
 //
 //   hello := "QUORATE\n" least_version:2 version:2 flags:4 cluster_id:16 member:8 nonce:32
 //            cluster name address (each length:4 bytes)
 //
-// `flags` announce what a later version may begin after the handshake (TLS is meant to); a bit that
-// is not known here is ignored. Versions: both sides take the highest that both speak.
+// `flags` lets later versions announce features that start after the handshake, such as TLS.
+// Unknown bits are ignored. Both sides use the highest version that they have in common.
 #pragma once
 
 #include <array>
@@ -32,18 +32,18 @@ struct Hello {
   uint16_t least_version = kLeastVersion;
   uint16_t version = kVersion;
   uint32_t flags = 0;
-  ClusterId cluster_id{};   ///< zeros: not known yet (it founds a cluster, or joins one)
-  raft::MemberId member{};  ///< zero: not known yet
+  ClusterId cluster_id{};   ///< zeros while the sender is founding or joining a cluster
+  raft::MemberId member{};  ///< 0 if not known yet
   Nonce nonce{};            ///< new for every connection
-  std::string cluster;      ///< its name
-  std::string name;         ///< the member's
-  std::string address;      ///< where it listens for members; may be empty
+  std::string cluster;      ///< the cluster's name
+  std::string name;         ///< the sender's name
+  std::string address;      ///< the sender's peer address; may be empty
   bool operator==(const Hello&) const = default;
 };
 
 std::string encode(const Hello& hello);
 
-/// Errors: a sentence for the log of either side.
+/// Returns the hello, or an error text for the logs of both sides.
 base::Result<Hello, std::string> decode_hello(std::string_view bytes);
 
 }  // namespace quorate::peer

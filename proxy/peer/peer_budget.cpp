@@ -22,8 +22,8 @@ std::optional<uint64_t> PeerBudget::to_close() const {
     return restricted_.bytes.rbegin()->first;
   }
   if (members_.sum + restricted_.sum <= kMaxHeldBytes) return std::nullopt;
-  // Restricted peers cannot push out a member's longest message; ordinary observers stay if
-  // members hold too much.
+  // Close a connection of the group that exceeds its share. So restricted peers cannot displace a
+  // member's largest message, and members cannot displace ordinary observers.
   const bool restricted_hold_much = restricted_.sum > (kMaxHeldBytes - kMaxMessageBytes) / 2;
   const Holders& holders = restricted_hold_much ? restricted_ : members_;
   return std::ranges::max_element(holders.bytes, {}, [](const auto& one) { return one.second; })

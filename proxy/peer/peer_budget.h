@@ -1,5 +1,5 @@
-// PeerBudget: bounds the memory that all peer connections hold together, mostly for messages that
-// are not whole yet. It also keeps restricted peers from taking all connections. Pure.
+// PeerBudget: limits the total memory of all peer connections, which is mostly incomplete messages,
+// and the number of restricted connections. The class is pure.
 #pragma once
 
 #include <cstddef>
@@ -17,12 +17,12 @@ inline constexpr size_t kMaxRestrictedConnections = 7168;
 
 class PeerBudget {
  public:
-  /// Records what a connection holds now. `restricted`: its peer has only observer_secret.
-  /// Newer connections have higher numbers.
+  /// Records a connection's memory use. `restricted` is true if the peer has only observer_secret.
+  /// Newer connections must have higher numbers.
   void set(uint64_t connection, size_t bytes, bool restricted);
   void remove(uint64_t connection);
 
-  /// Returns the connection that must be closed, or nothing if all are within the bounds.
+  /// Returns the connection that must be closed, or nullopt if no limit is exceeded.
   std::optional<uint64_t> to_close() const;
 
  private:

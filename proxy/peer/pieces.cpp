@@ -83,7 +83,7 @@ PieceReader::Step PieceReader::add(std::string_view piece) {
 
 size_t PieceReader::held_bytes() const {
   size_t held = 0;
-  // A tiny piece costs more than its bytes.
+  // Count the overhead of each piece too, which dominates for tiny pieces.
   for (const Lane& lane : lanes_) {
     held += lane.size - lane.left + lane.message.pieces.capacity() * 2 * sizeof(std::string);
   }

@@ -1,13 +1,13 @@
-// Pieces: forwards, and replies to them, that are larger than a frame should be. They travel
-// between other frames, so that neither Raft's heartbeats nor small commands wait for a large one.
+// Large forwards and their replies are sent in pieces, interleaved with other frames, so that they
+// delay neither Raft's heartbeats nor small commands.
 //
-//   piece := lane:1 kind:1 left:4 bytes       `left`: what follows this piece, of its message
+//   piece := lane:1 kind:1 left:4 bytes       `left`: the bytes of the message after this piece
 //
-// A message has a lane for itself until its last piece has left. Lanes take turns; who finds none
-// free waits for one. Messages overtake each other: each says itself whose it is.
+// A message occupies a lane until its last piece is sent, and waits if no lane is free. The lanes
+// take turns. Messages may overtake each other, so each message carries its own id.
 //
-// Whoever reads allocates for what has come, never for what is announced. A message that is not
-// whole when the connection ends has not been sent.
+// The reader allocates memory for received bytes, never for an announced size. A message that is
+// incomplete when the connection closes counts as not sent.
 #pragma once
 
 #include <array>
@@ -24,21 +24,21 @@ namespace quorate::peer {
 
 inline constexpr size_t kLanes = 8;
 inline constexpr size_t kPieceHeaderBytes = 6;
-/// Of a message; the last piece has what is left.
+/// Message bytes per piece. The last piece may be shorter.
 inline constexpr size_t kPieceBytes = size_t{64} << 10;
-/// Redis' longest value with its command. Also the bound for the messages in all lanes together.
+/// Fits Redis' largest value with its command. Also limits the messages in all lanes together.
 inline constexpr size_t kMaxMessageBytes = size_t{513} << 20;
 
-/// What waits for its turn.
+/// The outgoing messages that wait for their turn.
 class PieceQueue {
  public:
-  /// The bytes are those of `pieces`, one behind the other. One alone travels as an ordinary frame.
-  /// REQUIRES: none is empty or too long for a frame, and all are at most kMaxMessageBytes.
+  /// Queues the message that consists of `pieces`. A single piece is sent as an ordinary frame.
+  /// REQUIRES: each piece is non-empty and fits a frame; the total is at most kMaxMessageBytes.
   void add(FrameKind kind, std::vector<std::string> pieces);
   bool empty() const { return bytes_ == 0; }
   size_t bytes() const { return bytes_; }
 
-  /// A frame: its payload's end is not copied.
+  /// A frame in two parts, so that the piece need not be copied.
   struct Next {
     std::string head;
     std::string rest;
@@ -49,17 +49,17 @@ class PieceQueue {
  private:
   struct Message {
     FrameKind kind{};
-    std::vector<std::string> pieces;  ///< none: the lane is free
-    size_t taken = 0;                 ///< of them
-    size_t size = 0;                  ///< bytes
+    std::vector<std::string> pieces;  ///< empty if the lane is free
+    size_t taken = 0;                 ///< pieces already taken
+    size_t size = 0;                  ///< total bytes
     size_t left = 0;                  ///< bytes not taken yet
   };
 
   void fill_lanes();
 
   std::array<Message, kLanes> lanes_;
-  std::deque<Message> waiting_;  ///< for a lane, or for room in the lanes
-  size_t in_lanes_ = 0;          ///< the sizes of their messages
+  std::deque<Message> waiting_;  ///< messages that wait for a lane, or for room in the lanes
+  size_t in_lanes_ = 0;          ///< the total size of the messages in the lanes
   size_t turn_ = 0;
   size_t bytes_ = 0;
 };
@@ -67,17 +67,17 @@ class PieceQueue {
 class PieceReader {
  public:
   enum class Step : uint8_t {
-    kMore,   ///< the message is not whole
-    kWhole,  ///< take() has it
-    kWrong,  ///< it cannot be: nothing more is to be read
+    kMore,   ///< the message is incomplete
+    kWhole,  ///< take() returns the complete message
+    kWrong,  ///< the piece is invalid; the caller must stop reading
   };
   Step add(std::string_view piece);
 
   struct Message {
     FrameKind kind{};
-    std::vector<std::string> pieces;  ///< as they came; one at least
+    std::vector<std::string> pieces;  ///< in order of arrival; at least one
   };
-  /// REQUIRES: add() has just said kWhole.
+  /// REQUIRES: add() has just returned kWhole.
   Message take() { return std::move(whole_); }
   /// Returns the memory that unfinished messages take.
   size_t held_bytes() const;
@@ -85,11 +85,11 @@ class PieceReader {
  private:
   struct Lane {
     Message message;
-    size_t size = 0;  ///< as announced
-    size_t left = 0;  ///< 0: it is free
+    size_t size = 0;  ///< the announced size of the message
+    size_t left = 0;  ///< bytes still missing; 0 if the lane is free
   };
   std::array<Lane, kLanes> lanes_;
-  size_t announced_ = 0;  ///< of all lanes
+  size_t announced_ = 0;  ///< the sum of the lanes' sizes
   Message whole_;
 };
 

@@ -1,6 +1,6 @@
-// Proof: that a peer knows the cluster's secret, without saying it. HMAC-SHA256 over both hellos of
-// the connection, so that a proof fits no other connection, and over the side that gives it, so
-// that it cannot be sent back to where it came from.
+// A proof shows that a peer knows the cluster's secret, without revealing the secret. The proof is
+// an HMAC-SHA256 over both hellos, which prevents replay on another connection, and over the
+// sender's side, which prevents reflecting the proof back to its sender.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@ inline constexpr size_t kProofBytes = 32;
 
 enum class Side : bool { kDialer, kListener };
 
-/// Empty if the secret is.
+/// Returns the proof of `side`, or an empty string if `secret` is empty.
 std::string prove(std::string_view secret, Side side, std::string_view dialer_hello,
                   std::string_view listener_hello);
 
@@ -21,7 +21,7 @@ std::string prove(std::string_view secret, Side side, std::string_view dialer_he
 std::string record_key(std::string_view secret, Side side, std::string_view dialer_hello,
                        std::string_view listener_hello);
 
-/// Compares in a time that does not tell where two proofs differ.
+/// Compares two proofs in constant time.
 bool same_proof(std::string_view given, std::string_view wanted);
 
 }  // namespace quorate::peer

@@ -23,7 +23,7 @@
 namespace quorate::peer {
 
 inline constexpr size_t kTagBytes = 16;
-/// The most bytes of frames in one record.
+/// The maximum bytes of frames in one record.
 inline constexpr size_t kRecordBytes = size_t{16} << 10;
 
 class Seal {
@@ -31,7 +31,7 @@ class Seal {
   /// REQUIRES: a key of 32 bytes that no other connection or direction uses (record_key()).
   explicit Seal(std::string_view key);
 
-  /// Returns the next record as it travels. REQUIRES: at most kRecordBytes.
+  /// Returns the next record, encoded and tagged. REQUIRES: at most kRecordBytes.
   std::string close(std::string_view bytes);
   /// Returns the bytes in `record`, or nothing if it is not the sender's next record.
   std::optional<std::string_view> open(const Frame& record);

@@ -1,4 +1,4 @@
-// The voter key: how an observer tells a voter from another holder of observer_secret.
+// The voter key lets an observer distinguish a voter from other holders of observer_secret.
 //
 // All observers know observer_secret, so it cannot prove who is a voter. Voters derive an X25519
 // key pair (RFC 7748) from `secret`; its public half is the voter key. An observer draws a pair for
@@ -16,7 +16,7 @@ namespace quorate::peer {
 
 using Key = std::array<uint8_t, 32>;
 
-/// Takes some milliseconds.
+/// Derives the voters' private key from `secret`, which takes some milliseconds.
 Key voters_private_key(std::string_view secret);
 Key public_key_of(const Key& private_key);
 /// Returns the 32 bytes that both sides compute, or nothing if `public_key` is a weak point.

@@ -1,14 +1,14 @@
-// Forward: a command of a replicated pool on its way to the worker that owns its slot, of this
-// process or of another one, and how it ended on its way back.
+// Forward: a command of a replicated pool that is sent to the worker that owns its slot, or the
+// reply to such a command. The owner may be in this process or in another.
 //
 //   worker ─► outbox ─► (other worker of the process: its mailbox, once a turn)
 //                   └─► control thread ─► peer connection ─► control thread ─► worker
 //
-// The header says where to and who asks; what follows is the coordinator's (proxy/replicate): the
-// command, or its end. Little-endian, of a fixed size. Pure.
+// A little-endian header of fixed size names the sender and the destination. The coordinator
+// (proxy/replicate) defines the payload.
 //
-// A long one is cut, and joined again, by the workers: the control thread, which Raft needs, moves
-// its pieces and copies no more than a few of them at once.
+// The workers cut a large forward into pieces and join them again. The control thread, which must
+// stay responsive for Raft, moves the pieces and copies only a few at a time.
 #pragma once
 
 #include <cstdint>
@@ -23,13 +23,13 @@
 namespace quorate::relay {
 
 struct ForwardHeader {
-  cluster::SessionId from{};  ///< who asks: the process,
-  uint32_t worker = 0;        ///< and the worker of it
+  cluster::SessionId from{};  ///< the requesting process
+  uint32_t worker = 0;        ///< the requesting worker in that process
   cluster::SessionId to{};
   cluster::PoolSerial pool{};
   uint16_t slot = 0;
-  uint64_t id = 0;  ///< the asker's
-  base::Term seen;  ///< what the asker knows of the slot's fence
+  uint64_t id = 0;  ///< chosen by the requester
+  base::Term seen;  ///< the slot's fence, as the requester knows it
 
   bool operator==(const ForwardHeader&) const = default;
 };
@@ -37,25 +37,26 @@ inline constexpr size_t kForwardHeaderBytes = 4 + 4 + 4 + 4 + 2 + 8 + 8 + 4;
 
 struct Forward {
   ForwardHeader header;
-  std::string bytes;                ///< the command, or how it ended
-  std::vector<std::string> more{};  ///< what follows, of one that is cut
-  uint64_t way_back = 0;  ///< of one that came from another process: the connection it came on
+  std::string bytes;                ///< the command or its outcome
+  std::vector<std::string> more{};  ///< the remaining pieces, after cut()
+  uint64_t way_back = 0;  ///< the connection on which a forward from another process arrived
   bool is_reply = false;
-  bool is_local = false;       ///< for a worker of this process
-  bool is_restricted = false;  ///< its sender has only observer_secret
+  bool is_local = false;       ///< addressed to a worker of this process
+  bool is_restricted = false;  ///< the sender has only observer_secret
 };
 
-/// Which worker of a process answers for a slot.
+/// Returns the worker that handles `slot` in a process with `workers` workers.
 inline uint32_t worker_of(uint16_t slot, uint32_t workers) { return slot % workers; }
 
-/// Leaves the first `piece` bytes in `bytes`, and as many in each piece of `more`.
+/// Cuts the payload into pieces of `piece` bytes: the first stays in `bytes`, the rest go to
+/// `more`.
 void cut(Forward& forward, size_t piece);
-/// All of it in `bytes`.
+/// Moves all pieces back into `bytes`.
 void join(Forward& forward);
 
-/// Appended to `out`, without `more`.
+/// Appends the header and `bytes`, but not `more`, to `out`.
 void encode(const Forward& forward, std::string& out);
-/// `more`, `way_back` and what follows are left to the caller. Nothing: it is no forward.
+/// Returns a forward with only `header` and `bytes` set, or nullopt if the header is invalid.
 std::optional<Forward> decode_forward(std::string_view bytes);
 
 }  // namespace quorate::relay
