@@ -3,10 +3,9 @@
 //   mutations [--seeds N] [NAME...]       all faults, or those named; the last line: caught N of M
 //                                         (N seeds of Raft; a third as many of the layer above)
 //
-// Expects the test programs, built with -DQUORATE_MUTATIONS, beside itself, and the conversations
-// in the folder that it was built with. Raft and the layer above it have programs of their own;
-// versioned writes are replicate/'s. A fault counts as caught only by a test that fails, and that
-// does not without it.
+// The test programs, built with -DQUORATE_MUTATIONS, must be in this program's directory; the path
+// of the conversations is compiled in. replicate/ covers the faults of versioned writes. A fault
+// counts as caught only if a test fails with the fault and passes without it.
 #include <cstdio>
 #include <filesystem>
 #include <string>
@@ -25,10 +24,10 @@ class Judge {
  public:
   Judge(std::string folder, uint64_t seeds) : folder_(std::move(folder)), seeds_(seeds) {}
 
-  /// What noticed the fault, one a line; nothing: it was not noticed.
+  /// Returns one line for each test program that caught the fault.
   std::vector<std::string> catches(int mutation, bool of_group) const {
     std::vector<std::string> caught;
-    // A world of the group takes several times as long as one of Raft alone.
+    // A group simulation takes several times as long as a Raft simulation.
     const std::string layer = of_group ? "group_" : "";
     const uint64_t seeds = of_group ? seeds_ / 3 : seeds_;
     const Run simulation = run(
@@ -49,7 +48,7 @@ class Judge {
   }
 
  private:
-  /// One that is not done when its time is up has noticed nothing, it is only slow.
+  /// Returns true if the run failed. A run that timed out is only slow, and has caught nothing.
   static bool noticed(const Run& run) { return !run.passed && run.has_ended; }
   static std::string describe_conversations(const Run& result) {
     const std::string place = first_with(result, QUORATE_CONVERSATIONS "/");

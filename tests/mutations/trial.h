@@ -1,5 +1,4 @@
-// Trials of planted faults: runs test programs built with -DQUORATE_MUTATIONS, and says which of
-// them noticed.
+// Runs test programs built with -DQUORATE_MUTATIONS, and reports which programs catch each fault.
 #pragma once
 
 #include <sys/wait.h>
@@ -15,12 +14,12 @@ namespace quorate::mutations {
 
 struct Run {
   bool passed = false;
-  bool has_ended = false;  ///< by itself, before its time was up
+  bool has_ended = false;  ///< the program ended before its timeout
   std::vector<std::string> lines;
 };
 
-/// Runs a program with a fault planted. One that does not end is stopped, and has failed. Its time
-/// is the processor's: on a machine that others use, the one on the wall says little.
+/// Runs a program with a planted fault. The program is stopped, and fails, after `seconds` of CPU
+/// time; wall time is unreliable on a shared machine.
 inline Run run(const std::string& command, int mutation, int seconds = 600) {
   const std::string line = "ulimit -St " + std::to_string(seconds) +
                            "; QUORATE_MUTATION=" + std::to_string(mutation) + " timeout " +
@@ -43,7 +42,7 @@ inline Run run(const std::string& command, int mutation, int seconds = 600) {
   return result;
 }
 
-/// The first line that says what went wrong, from where `mark` ends.
+/// Returns the text after `mark` in the first line that contains `mark`.
 inline std::string first_with(const Run& result, const std::string& mark) {
   for (const std::string& line : result.lines) {
     const size_t at = line.find(mark);
@@ -64,10 +63,10 @@ inline std::string describe_simulation(const Run& result) {
   return "simulation, " + seed + " seeds: ASSERT(" + assertion + ")";
 }
 
-/// Counts what was planted and what was caught, and says both.
+/// Counts and prints the planted and the caught faults.
 class Trial {
  public:
-  /// `names`: those that are wanted; none: all.
+  /// `names` selects the faults; an empty list selects all.
   explicit Trial(const std::vector<std::string>& names) : names_(names) {}
 
   bool wants(std::string_view name) const {
@@ -76,7 +75,7 @@ class Trial {
     }
     return names_.empty();
   }
-  /// `by`: what noticed it, one a line; nothing: it was not noticed.
+  /// `by` has one line for each test that caught the fault.
   void planted(std::string_view name, std::string_view what, const std::vector<std::string>& by) {
     ++planted_;
     if (!by.empty()) ++caught_;

@@ -1,11 +1,11 @@
 // The planted faults of versioned writes, what each one breaks, and the family of simulated worlds
 // (tests/simulation/replicate/profile.h) in which it is looked for.
 //
-// Not among them, as nothing could show it:
-//   - that a slot is owned once one fence has the term. Each read, proposal and floor asks for a
-//     majority by exactly that term itself, and sets the other fences on its way.
-//   - that a direct read only begins too early, beside the write before it: it waits for its turn
-//     then, and begins once more. read_overtakes_write leaves out the second as well.
+// Two faults are left out, because they have no visible effect:
+//  - Owning a slot as soon as one fence has the term. Each read, proposal and floor needs its own
+//    majority for exactly that term, and sets the other fences.
+//  - Starting a direct read while the preceding write still runs. The read then waits for its turn
+//    and starts again. read_overtakes_write removes that second safeguard too.
 #pragma once
 
 #include <array>

@@ -3,11 +3,11 @@
 //
 //   replicate_mutations [--quick] [--seeds N] [NAME...]     the last line: caught N of M
 //
-// --quick: a fault that a case has shown is not simulated as well.
+// --quick skips the simulation for a fault that a case has caught.
 //
-// Expects replicate_cases_mutant and replicate_simulation_mutant beside itself. A fault counts as
-// caught only by a test that fails, and that does not without it; one whose time is up shows
-// nothing.
+// replicate_cases_mutant and replicate_simulation_mutant must be in this program's directory. A
+// fault counts as caught only if a test fails with the fault and passes without it. A timeout does
+// not count.
 #include <cstdio>
 #include <filesystem>
 #include <set>
@@ -26,7 +26,7 @@ class Judge {
  public:
   Judge(std::string folder, uint64_t seeds) : folder_(std::move(folder)), seeds_(seeds) {}
 
-  /// What noticed the fault; nothing: it was not noticed.
+  /// Returns the cases that caught the fault.
   std::vector<std::string> by_cases(int mutation) const {
     const Run cases = run(folder_ + "/replicate_cases_mutant", mutation, 10);
     if (cases.passed || !cases.has_ended) return {};
@@ -45,7 +45,7 @@ class Judge {
   uint64_t seeds_;
 };
 
-/// What fails without a fault.
+/// Returns the tests that fail without a planted fault.
 std::vector<std::string> false_alarms(const Judge& judge, bool is_quick) {
   std::vector<std::string> alarms = judge.by_cases(0);
   std::set<std::string_view> mixes;

@@ -1,5 +1,5 @@
-// Clients: they ask any voter and any observer for changes of every kind. Most carry something that
-// no other change carries, so that what was said of each can be checked at the end.
+// Clients request changes of every kind at random voters and observers. Most changes are unique, so
+// that each reported outcome can be checked at the end.
 #include "consensus/cluster/cluster_codec.h"
 #include "tests/simulation/group/town.h"
 
@@ -31,7 +31,7 @@ void Town::ask(group::Request request) {
   }
 }
 
-/// Whoever asked has died: nobody was told anything.
+/// Drops the requests of a process that has died, and so will report no outcome.
 void Town::forget_requests_of(const std::string& at) {
   std::vector<uint64_t> lost;
   for (const auto& [id, asker] : asked_at_) {

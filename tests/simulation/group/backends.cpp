@@ -25,7 +25,7 @@ void Backends::count(Seen& seen, bool may_fail, bool may_answer) {
 }
 
 /// A probe whose deadline has passed without an outcome has failed.
-void Backends::settle(Track& track) {
+void Backends::expire_probe(Track& track) {
   if (track.probe == 0 || world_.now() < track.deadline) return;
   track.probe = 0;
   count(track.seen, true, false);
@@ -34,8 +34,8 @@ void Backends::settle(Track& track) {
 void Backends::probe(MemberId voter, Process& voter_process, const std::string& address,
                      const group::ProbeOrder& order, Answer answer) {
   Track& track = tracks_[{voter, order.backend}];
-  if (track.probe != 0) track.deadline = world_.now();  // it has given up, whatever the clock says
-  settle(track);
+  if (track.probe != 0) track.deadline = world_.now();  // the voter has abandoned the last probe
+  expire_probe(track);
   track.probe = order.probe;
   const Duration patience = order.deadline - voter_process.local_now();
   track.deadline = world_.now() + patience - patience / 40;
@@ -55,7 +55,7 @@ void Backends::probe(MemberId voter, Process& voter_process, const std::string& 
     Track& now_track = tracks_[{voter, backend}];
     if (now_track.probe == result.probe) {
       now_track.probe = 0;
-      // On the edge of its deadline the voter may count it as either.
+      // A result close to the deadline may count as a reply or as a failure.
       const bool late = world_.now() >= now_track.deadline;
       count(now_track.seen, !result.answered || late, result.answered);
     }
@@ -76,7 +76,7 @@ void Backends::forget(MemberId voter) {
 
 Seen Backends::seen(MemberId voter, BackendSerial backend) {
   Track& track = tracks_[{voter, backend}];
-  settle(track);
+  expire_probe(track);
   return track.seen;
 }
 

@@ -1,6 +1,6 @@
-// The backends of the simulated world: they die, hang, answer slowly, flap and are replaced, and
-// some voters may not reach some of them. Also the truth about it: what each voter's probes have
-// shown, against which every ejection and readmission is held.
+// Simulated backends that die, hang, reply slowly, flap, get replaced, or are unreachable for some
+// voters. The class also records each voter's probe results, against which the oracle checks every
+// ejection and readmission.
 #pragma once
 
 #include <functional>
@@ -15,10 +15,10 @@ namespace quorate::group_simulation {
 
 using cluster::BackendSerial;
 
-/// What a voter has seen of a backend, by the outcomes that reached it.
+/// The probe results that one voter has received for one backend.
 struct Seen {
-  uint32_t failures = 0;  ///< in a row, counting those that may be failures
-  uint32_t answers = 0;   ///< in a row, counting those that may be answers
+  uint32_t failures = 0;  ///< consecutive results that may count as failures
+  uint32_t answers = 0;   ///< consecutive results that may count as replies
   Instant failing_at{};   ///< global time of the last outcome with enough failures in a row
   Instant answering_at{};
 };
@@ -35,7 +35,7 @@ class Backends {
   void hang(const std::string& address) { state(address).hangs = true; }
   void slow(const std::string& address, Duration latency) { state(address).latency = latency; }
   void restart(const std::string& address);
-  /// Answers once after so long, and then as always.
+  /// Delays the next reply, and only that reply, by `latency`.
   void slow_once(const std::string& address, Duration latency) {
     state(address).slow_once = latency;
   }
@@ -49,12 +49,12 @@ class Backends {
 
   // ---- Probes.
 
-  /// `deadline`: in the voter's time, as `voter_process` has it.
+  /// `order.deadline` is in the local time of `voter_process`.
   void probe(MemberId voter, Process& voter_process, const std::string& address,
              const group::ProbeOrder& order, Answer answer);
-  /// The voter's process ended: it counts anew.
+  /// Resets the counts of a voter whose process has ended.
   void forget(MemberId voter);
-  /// What the voter can have seen up to now.
+  /// Returns the results that the voter can have received so far.
   Seen seen(MemberId voter, BackendSerial backend);
 
  private:
@@ -68,12 +68,12 @@ class Backends {
   };
   struct Track {
     Seen seen;
-    uint64_t probe = 0;  ///< under way
-    Instant deadline{};  ///< in global time, about
+    uint64_t probe = 0;  ///< the running probe
+    Instant deadline{};  ///< approximate, in global time
   };
 
   State& state(const std::string& address) { return states_[address]; }
-  void settle(Track& track);
+  void expire_probe(Track& track);
   void count(Seen& seen, bool may_fail, bool may_answer);
 
   World& world_;

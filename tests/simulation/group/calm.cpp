@@ -1,5 +1,5 @@
-// A calm town: one thing at a time, and a bound for how long it may take. And a crowded one: how a
-// change spreads to very many observers.
+// Calm towns inject one fault at a time and limit the reaction time. Crowded towns measure how fast
+// a change reaches many observers.
 #include "tests/simulation/group/town.h"
 
 namespace quorate::group_simulation {
@@ -11,7 +11,7 @@ void Town::calm_turn() {
     world_.after(ms(20), [this] { calm_turn(); });
     return;
   }
-  // Only from a town where all is well.
+  // Inject a fault only while the town is healthy.
   if (settled()) {
     switch (calm_turns_++ % 3) {
       case 0: calm_backend_dies(); break;
@@ -22,14 +22,14 @@ void Town::calm_turn() {
   world_.after(ms(100), [this] { calm_turn(); });
 }
 
-/// Gone from everybody's ring within a second of its death.
+/// Every proxy must see the ejection within a second of the backend's death.
 void Town::calm_backend_dies() {
   const ClusterMap& map = leader()->group().map();
   const cluster::Pool* pool = map.find_pool("cache");
   if (pool == nullptr) return;
   const cluster::Backend* victim = map.find_backend(pool->serial, "b0");
   if (victim == nullptr || victim->state != cluster::BackendState::kUp) return;
-  // One that flaps stays away for longer each time; another one is taken then.
+  // A flapping backend has a growing backoff, during which another backend is chosen.
   const std::string address = victim->rules.address;
   const bool hangs = below(2) == 0;
   world_.counted.add(hangs ? Count::kBackendHangs : Count::kBackendKills);
@@ -66,7 +66,7 @@ void Town::calm_observer_dies() {
   for (const auto& [id, voter] : voters_) waiting_->missing.insert(voter->address());
 }
 
-/// One slow answer ejects nobody.
+/// A single slow reply must not cause an ejection.
 void Town::calm_slow_answer() {
   backends_.slow_once("backend-1", ms(700));
   const ClusterMap& map = leader()->group().map();
@@ -81,7 +81,7 @@ void Town::calm_slow_answer() {
   });
 }
 
-/// One change of the ring after the other, each seen by everybody before the next.
+/// Changes the ring repeatedly, each time after all proxies have seen the previous change.
 void Town::crowd_turn() {
   if (healed_) return;
   world_.after(ms(100), [this] { crowd_turn(); });

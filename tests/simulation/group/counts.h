@@ -1,5 +1,5 @@
-// How often each fault of this layer was made, and each transition seen. What never happened in a
-// run of many seeds has not been tested, and fails it.
+// Counters of this layer's faults and transitions. A run of many seeds fails if a counter stays at
+// zero, because that case was not tested.
 #pragma once
 
 #include <array>
@@ -54,7 +54,7 @@ enum class Count : uint8_t {
   kForwardedByObserver,
   kVotersAdded,
   kVotersRemoved,
-  // What was told.
+  // Outcomes reported to clients.
   kDone,
   kRefusedAsInvalid,
   kRefusedAsRejected,

@@ -15,7 +15,7 @@ ConnectionId Lines::open(const std::string& observer, const std::string& voter, 
   line.voter = voter;
   line.at_observer = std::move(at_observer);
   line.at_voter = std::move(at_voter);
-  if (is_cut(line)) return id;  // nobody answers
+  if (is_cut(line)) return id;  // the attempt gets no reply
   world_.at(arrival(line.last_to_voter), [this, id, voter_is_there] {
     const auto found = lines_.find(id);
     if (found == lines_.end()) return;
@@ -53,7 +53,7 @@ void Lines::send(ConnectionId id, bool to_voter, const Bytes& bytes) {
             });
 }
 
-/// Nothing passes any more; the ends learn it after a while.
+/// Stops all traffic on the line. Both ends are notified after a delay.
 void Lines::break_line(ConnectionId id) {
   lines_.at(id).broken = true;
   world_.after(world_.between(ms(200), ms(4000)), [this, id] {
@@ -73,7 +73,7 @@ void Lines::close(ConnectionId id, bool by_voter, bool silently) {
   const auto other = by_voter ? line.at_observer.lost : line.at_voter.lost;
   Instant& last = by_voter ? found->second.last_to_observer : found->second.last_to_voter;
   const bool told = !silently && (by_voter || line.open) && !is_cut(line);
-  // After all that was sent before.
+  // The close arrives after all bytes sent before it.
   const Instant when = told ? arrival(last) : world_.now() + ms(5000);
   if (!told) found->second.broken = true;
   world_.at(when, [this, id, other] {

@@ -1,5 +1,5 @@
-// Lines: the connections of observers to voters. In order and whole, or not at all: a line that
-// loses a byte has ended, and both ends learn it sooner or later (or by silence).
+// Lines: simulated connections from observers to voters. A line delivers all bytes in order or
+// breaks. Both ends learn of a break, by a notification or by a timeout.
 #pragma once
 
 #include <functional>
@@ -15,7 +15,7 @@ namespace quorate::group_simulation {
 using group::Bytes;
 using group::ConnectionId;
 
-/// What an end of a line does; called at the end's own place.
+/// The callbacks of one end of a line.
 struct LineEnd {
   std::function<void(ConnectionId)> opened;
   std::function<void(ConnectionId, const std::string&)> arrived;
@@ -26,12 +26,12 @@ class Lines {
  public:
   explicit Lines(World& world) : world_(world) {}
 
-  /// `voter` and `observer` in words that cuts know them by.
+  /// `voter` and `observer` are the names that network cuts refer to.
   ConnectionId open(const std::string& observer, const std::string& voter, LineEnd at_observer,
                     LineEnd at_voter, bool voter_is_there);
   void send_to_voter(ConnectionId line, const Bytes& bytes) { send(line, true, bytes); }
   void send_to_observer(ConnectionId line, const Bytes& bytes) { send(line, false, bytes); }
-  /// By one end, which is told nothing more; the other one is, unless the machine is gone.
+  /// Closes one end, which gets no more callbacks. `silently` means that its machine is gone.
   void close(ConnectionId line, bool by_voter, bool silently);
   void close_all_of(const std::string& end, bool silently);
 

@@ -1,7 +1,8 @@
 // The program `group_simulation`: the layer above Raft by seed (tests/simulation/seeds.h has its
 // options).
 //
-//   --seed N --crowd M   how a change of the ring spreads to M observers; slower than it may be, it
+//   --seed N --crowd M   measures how fast a ring change reaches M observers; exceeding
+//   kSpreadLimit
 //                        is a violation
 #include <algorithm>
 #include <cstdio>
@@ -12,7 +13,7 @@
 namespace quorate::group_simulation {
 namespace {
 
-/// What a crowd may take, at the 99th percentile.
+/// The time limit for a change to reach a crowd, at the 99th percentile.
 constexpr Duration kSpreadLimit = ms(100);
 
 Duration percentile(std::vector<Duration> times, size_t percent) {
@@ -25,7 +26,7 @@ std::string crowd_violation(const std::vector<Duration>& spreads) {
   return percentile(spreads, 99) < kSpreadLimit ? "" : "a change spreads too slowly";
 }
 
-/// How long `what` took: half of the times, 99 of 100, and at most.
+/// Prints the median, the 99th percentile and the maximum of `times`.
 void print_times(const char* what, const std::vector<Duration>& times) {
   if (times.empty()) return;
   const auto at = [&](size_t percent) {
@@ -39,9 +40,9 @@ void append(std::vector<Duration>& to, const std::vector<Duration>& from) {
   to.insert(to.end(), from.begin(), from.end());
 }
 
-/// All that the process has run so far.
+/// Runs towns and collects their measurements.
 struct Towns {
-  uint64_t crowd = 0;  ///< observers; 0: towns as they are drawn
+  uint64_t crowd = 0;  ///< the number of observers; 0 lets the seed decide
   Measures measures;
 
   seeds::Outcome run(uint64_t seed, bool verbose) {

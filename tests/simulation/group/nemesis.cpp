@@ -1,4 +1,4 @@
-// The nemesis: what may go wrong in a town that is not calm.
+// The nemesis injects random faults into a town that is not calm.
 #include "tests/simulation/group/town.h"
 
 namespace quorate::group_simulation {
@@ -106,7 +106,7 @@ void Town::backend_fault() {
       break;
   }
   if (below(2) == 0) return;
-  // Traffic notices, too.
+  // Client traffic fails too.
   const Voter* any = any_voter();
   if (any == nullptr) return;
   for (const auto& [serial, backend] : any->group().map().backends) {
@@ -117,7 +117,7 @@ void Town::backend_fault() {
   }
 }
 
-/// Some voters do not reach a backend that is well.
+/// Makes a healthy backend unreachable for some voters.
 void Town::cut_backend() {
   world_.counted.add(Count::kBackendCuts);
   const std::string address = any_address();
@@ -137,7 +137,7 @@ void Town::cut_line() {
   if (observer != nullptr && voter != nullptr) lines_.cut(observer->name(), voter->address());
 }
 
-/// A new machine that joins to vote, or a voter that leaves; numbers come from the map.
+/// Adds a new voter, with an id from the map, or removes a voter.
 void Town::change_members() {
   Voter* leads = leader();
   if (leads == nullptr || leads->paused()) return;

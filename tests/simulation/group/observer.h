@@ -1,4 +1,4 @@
-// An observer of the simulated world: a Follower, its connection, and lives that end.
+// A simulated observer: a Follower and its connection, in a process that can die and restart.
 #pragma once
 
 #include <memory>
@@ -45,7 +45,7 @@ class Observer : public Process {
   Outside outside_;
   std::string name_;
   std::vector<std::string> voters_;
-  std::optional<uint32_t> ttl_ms_;  ///< of its session; none: it opens none
+  std::optional<uint32_t> ttl_ms_;  ///< the session's TTL; nullopt for no session
 
   std::unique_ptr<group::Follower> follower_;
   cluster::Nonce nonce_;

@@ -28,7 +28,7 @@ uint64_t digest_of(const cluster::PoolView& view) {
   return hash;
 }
 
-/// Places of the pool that somebody answers for.
+/// Returns the number of the pool's places that a backend serves.
 size_t in_service(const ClusterMap& map, cluster::PoolSerial pool) {
   size_t count = 0;
   for (const auto& [serial, backend] : map.backends) {
@@ -40,7 +40,7 @@ size_t in_service(const ClusterMap& map, cluster::PoolSerial pool) {
   return count;
 }
 
-/// Whether no other request has the same bytes.
+/// Returns true if no other request can have the same bytes.
 bool is_unique(const std::string& bytes) {
   const auto change = cluster::decode_change(bytes);
   return change && (std::holds_alternative<cluster::AddBackend>(change.value()) ||
@@ -106,7 +106,7 @@ void Oracle::saw_applied(const raft::Entry& entry, const ClusterMap& before,
   count(change.value(), before, after);
 }
 
-/// A new session's number was never a session's before.
+/// Checks that session ids are never reused.
 void Oracle::check_sessions(const ClusterMap& before, const ClusterMap& after) {
   for (const auto& [id, session] : after.sessions) {
     const auto [place, is_new] = sessions_.try_emplace(id, session.nonce);
@@ -150,14 +150,14 @@ void Oracle::check_ejection(const cluster::EjectBackend& change, const ClusterMa
   if (!another) throw Violation{"a whole zone is ejected by evidence"};
 }
 
-/// Anti-flap: after the second ejection in a row it stays away for its time.
+/// Checks that a flapping backend has waited for its backoff.
 void Oracle::check_readmission(const cluster::Backend& backend) const {
   if (backend.flaps < 2) return;
   const uint32_t doublings = std::min(backend.flaps - 2, 16u);
   const Duration time = milliseconds(
       std::min(setting_.detection.backoff_ms << doublings, setting_.detection.backoff_max_ms));
   const auto since = ejected_.find(backend.serial);
-  // Clocks differ by up to 2 %; and it is committed where it was applied before it is seen here.
+  // Allow 5 %: clocks differ by up to 2 %, and the oracle sees an ejection after its commit.
   if (since == ejected_.end() || world_.now() - since->second >= time - time / 20) return;
   throw Violation{"a backend that flaps comes back too soon"};
 }

@@ -1,6 +1,6 @@
-// What must hold, whatever happens; kept apart from what is tested. It is told what every process
-// did and compares: with what others did at the same index, with the truth about the backends, and
-// with what clients were told.
+// The oracle checks the safety properties, independently of the code under test. It compares the
+// actions of each process with other processes at the same index, with the true state of the
+// backends, and with the outcomes reported to clients.
 #pragma once
 
 #include <map>
@@ -23,21 +23,21 @@ class Oracle {
   Oracle(World& world, Backends& backends, const Setting& setting)
       : world_(world), backends_(backends), setting_(setting) {}
 
-  /// A process shows a map: the same one as everybody at that index, with epochs that name what
-  /// they named before. `before`: what the same process showed last, or none.
+  /// Checks a published map: all maps at one index are equal, and an epoch always names the same
+  /// view. `before` is the process's previous map, or nullptr.
   void saw_map(const std::string& who, const ClusterMap* before, const ClusterMap& map);
-  /// A voter applies an entry, of which `after` is the result.
+  /// Checks an entry that a voter has applied to `before`, with the result `after`.
   void saw_applied(const raft::Entry& entry, const ClusterMap& before, const ClusterMap& after);
-  /// The leader proposes an entry, now.
+  /// Checks a change at the moment when the leader proposes it.
   void saw_proposed(MemberId leader, const raft::Configuration& configuration,
                     const cluster::Change& change, const ClusterMap& map);
 
-  // ---- Clients. Every change that a client asks for can be told from all others.
+  // ---- Clients. A change's bytes identify its request.
 
   void asked(uint64_t request, const std::string& bytes) { asked_[request] = bytes; }
   void ended(uint64_t request, const group::Outcome& outcome);
   size_t open_requests() const { return asked_.size(); }
-  /// At the end: what was said to be done is there, what was said not to be is not.
+  /// Checks at the end that changes reported as done were applied, and refused changes were not.
   void check_answers() const;
 
   Index last_applied() const { return committed_.empty() ? 0 : committed_.rbegin()->first; }

@@ -1,5 +1,5 @@
-// What a simulated process has: lives, a clock of its own, and a scheduler that may forget it for a
-// while. What belongs to an earlier life does not happen.
+// A simulated process, which has its own clock and can be paused, killed and restarted. Events
+// scheduled before a restart are dropped.
 #pragma once
 
 #include <algorithm>
@@ -37,7 +37,7 @@ class Process {
   }
   Instant local_now() const { return local(world_.now()); }
 
-  /// In this life, when it is not paused, and after all that came before.
+  /// Runs `what` after all earlier events, once the process is not paused. A restart drops it.
   void when_awake(std::function<void()> what) {
     if (!running_) return;
     if (!paused() && missed_.empty()) return what();
@@ -67,7 +67,7 @@ class Process {
     if (wanted == base::kNever) return;
     const int64_t wait = std::max<int64_t>(1000, (wanted - local_now()).count());
     const Instant when = world_.now() + Duration(wait + wait / 1'000'000 * 20'000 + wait / 1000);
-    // With a clock that is late it looks once more; with one that is early it is late by 2 %.
+    // With a slow clock the timer is armed again; with a fast clock it fires up to 2 % late.
     if (timer_ != base::kNever && timer_ <= when && timer_ > world_.now()) return;
     timer_ = when;
     world_.at(when, in_this_life([this, when, what] {
@@ -97,7 +97,7 @@ class Process {
   uint64_t life_ = 0;
   bool running_ = false;
   Instant paused_until_{};
-  std::deque<std::function<void()>> missed_;  ///< while it was paused; the oldest first
+  std::deque<std::function<void()>> missed_;  ///< events that arrived during a pause, oldest first
   Instant timer_ = base::kNever;
 };
 

@@ -1,5 +1,5 @@
-// What a seed makes of the world: how many of whom, which faults, and the world itself (virtual
-// time, chance, the trace), which is the one of the Raft simulation.
+// The parameters that a seed selects: the numbers of processes and the enabled faults. Virtual
+// time, randomness and the trace come from the Raft simulation's World.
 #pragma once
 
 #include <string>
@@ -24,7 +24,7 @@ struct Setting {
   uint32_t voters = 3;
   uint32_t observers = 4;
   uint32_t backends = 5;
-  /// One thing at a time, and nothing wrong with the network: what must be quick is timed.
+  /// One fault at a time on a healthy network, with limits on the reaction times.
   bool calm = false;
   /// Nothing but a few changes, and very many observers.
   bool crowd = false;

@@ -28,7 +28,7 @@ Town::Town(World& world, const Setting& setting)
   for (const MemberId id : founders.members()) add_voter(id, founders);
   for (uint32_t i = 0; i < setting.observers; ++i) {
     std::optional<uint32_t> ttl_ms = i % 3 == 2 ? 1500 : 0;
-    // Of a crowd, a few have sessions, the others only follow.
+    // In a crowd, only a few observers have sessions.
     if (setting.crowd) ttl_ms = i % 20 == 0 ? std::optional<uint32_t>(30'000) : std::nullopt;
     add_observer("observer-" + std::to_string(i + 1), ttl_ms);
   }
@@ -142,7 +142,7 @@ void Town::run() {
   oracle_.check_answers();
 }
 
-/// The two pools of every town: one without replicas, one with.
+/// Defines the two pools of every town: one without replicas and one with replicas.
 void Town::found() {
   if (founded_) return;
   Voter* leads = leader();
@@ -197,7 +197,7 @@ void Town::heal() {
 }
 
 std::string Town::voter_unsettled(const Voter& voter, const ClusterMap& map) {
-  // One that was removed, or that never joined, follows nobody.
+  // A voter that was removed, or never joined, receives no changes.
   const auto member = map.members.find(voter.id());
   if (member == map.members.end() || member->second.role != cluster::MemberRole::kVoter) return "";
   if (!voter.running()) return voter.address() + " does not run";
@@ -257,14 +257,14 @@ std::string Town::unsettled_because() {
   return why.empty() ? backends_unsettled(map) : why;
 }
 
-// ---- How long things take.
+// ---- Measurements.
 
 void Town::published(const std::string& who, const ClusterMap& map) {
   if (!waiting_ || !waiting_->missing.contains(who) || !waiting_->holds(map)) return;
   const Duration took = world_.now() - waiting_->since;
   if (!std::exchange(waiting_->first_seen, true)) {
     if (waiting_->first != nullptr) waiting_->first->push_back(took);
-    // From the commit on, for those that measure how it spreads.
+    // The spread of a change is measured from its commit.
     if (waiting_->each != nullptr) waiting_->since = world_.now();
   }
   if (waiting_->each != nullptr) waiting_->each->push_back(world_.now() - waiting_->since);

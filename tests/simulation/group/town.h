@@ -1,9 +1,9 @@
-// A town: voters, observers, backends, clients that ask for changes, and a nemesis. After a while
-// everything is healed, and then everything must end well: a leader, every request ended, everybody
-// at the same map, the sessions of those that live and of nobody else.
+// A town: voters, observers, backends, clients that request changes, and a nemesis. After a while
+// all faults are healed. The town must then converge: a leader exists, all requests have ended, all
+// maps are equal, and exactly the live processes have sessions.
 //
-// In a calm town one thing goes wrong at a time, and how long it takes the others to notice is
-// bounded: that is where "within a second" is tested.
+// A calm town has one fault at a time and limits the time to detect it. Calm towns test the promise
+// "within a second".
 #pragma once
 
 #include <memory>
@@ -13,9 +13,9 @@
 
 namespace quorate::group_simulation {
 
-/// How long things took, in virtual time.
+/// Measured durations, in virtual time.
 struct Measures {
-  std::vector<Duration> ejections;        ///< from a kill to the last process that knows
+  std::vector<Duration> ejections;        ///< from a kill until every process has the ejection
   std::vector<Duration> first_ejections;  ///< from a kill to the commit
   std::vector<Duration> sessions;         ///< from a proxy's death to the end of its session
   std::vector<Duration> spreads;          ///< from a commit to each process that has it
@@ -87,7 +87,7 @@ class Town {
   uint64_t unique_ = 0;
 
   Measures measures_;
-  struct Waiting {  ///< for a map in which it is so
+  struct Waiting {  ///< a wait for a map that satisfies `holds`
     Instant since{};
     std::function<bool(const ClusterMap&)> holds;
     std::set<std::string> missing;

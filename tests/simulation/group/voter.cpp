@@ -46,7 +46,7 @@ void Voter::start() {
 void Voter::stop(bool silently) {
   end_life();
   world_.counted.add(Count::kKills);
-  // Of what was not synced, the first part may be there.
+  // A prefix of the unsynced orders may survive.
   size_t kept = world_.random.below(unsynced_.size() + 1);
   world_.counted.add(Count::kLostOrders, unsynced_.size() - kept);
   for (; kept > 0; --kept) {
@@ -124,7 +124,7 @@ LineEnd Voter::line_end() {
   return end;
 }
 
-// ---- What the Group wants done.
+// ---- The Group's output.
 
 void Voter::pump() {
   bool more = true;
@@ -134,7 +134,7 @@ void Voter::pump() {
     carry_out(output);
     if (!running()) return;
   }
-  // Looking at the whole map takes its time: only when there is another one.
+  // Checking the whole map is slow, so check only after a change.
   if (std::exchange(checked_, group_->map().index) != group_->map().index) {
     group_->check_invariants();
   }
@@ -180,7 +180,7 @@ void Voter::carry_out(group::Output& output) {
   }
 }
 
-/// What the leader appends to its log, it proposes just now.
+/// Reports the entries that a leader appends to the oracle, as new proposals.
 void Voter::watch_proposals(const raft::Persist& order) {
   if (order.snapshot != nullptr && order.snapshot_replaces_log) {
     world_.counted.add(Count::kSnapshotsRestored);

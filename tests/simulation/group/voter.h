@@ -1,6 +1,5 @@
-// A voter of the simulated world: a Group with a disk that takes its time, probes that reach the
-// simulated backends, and connections to members and observers. Processes come and go; what was
-// synced stays.
+// A simulated voter: a Group with a slow disk, probes of the simulated backends, and connections to
+// members and observers. Synced data survives a restart.
 #pragma once
 
 #include <deque>
@@ -33,8 +32,8 @@ class Voter : public Process {
   bool leads() const { return running() && group_->status().leads; }
 
   void start();
-  /// The process ends; orders that are not synced may be lost. `silently`: the machine, too, so
-  /// that nobody is told.
+  /// Ends the process; unsynced orders may be lost. With `silently` the machine dies too, so the
+  /// peers are not notified.
   void stop(bool silently);
   void receive(MemberId from, const std::string& bytes);
   void connection_lost(MemberId peer);
@@ -65,13 +64,14 @@ class Voter : public Process {
   raft::Durable durable_;
   bool empty_ = true;
 
-  // Of one life.
+  // State that a restart resets.
   std::unique_ptr<group::Group> group_;
   std::deque<raft::Persist> unsynced_;
   size_t being_written_ = 0;
   std::shared_ptr<const ClusterMap> shown_;
-  ClusterMap followed_;                  ///< the oracle's own application of what was committed
-  std::map<Index, raft::EntryRef> log_;  ///< as ordered to the disk
+  /// the committed entries, applied separately for the oracle
+  ClusterMap followed_;
+  std::map<Index, raft::EntryRef> log_;  ///< the entries of all write orders
   Index proposed_ = 0;
   Index checked_ = 0;
   std::set<ConnectionId> observers_;

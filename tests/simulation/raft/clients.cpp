@@ -1,4 +1,4 @@
-// Clients: they propose commands, mostly to the leader, and read anywhere.
+// Clients propose commands, mostly at the leader, and read at any member.
 #include "tests/simulation/raft/cluster.h"
 
 namespace quorate::simulation {
@@ -68,7 +68,7 @@ void Cluster::take_read(MemberId at, const raft::ReadEnd& end) {
   world_.counts.add(read.at_leader ? Count::kReadsAtLeader : Count::kReadsElsewhere);
 }
 
-/// A process died with what it was asked: nobody will ever hear how that ended.
+/// Drops the requests of a process that has died, and so will report no outcome.
 void Cluster::forget(MemberId died) {
   std::erase_if(proposals_, [&](const auto& proposal) { return proposal.second == died; });
   std::erase_if(reads_, [&](const auto& read) { return read.second.at == died; });

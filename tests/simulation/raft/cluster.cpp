@@ -63,7 +63,7 @@ void Cluster::run() {
     if (world_.now() > deadline) throw Violation{"not well after healing: " + unsettled_because()};
     world_.run_until(world_.now() + kLookInterval);
   }
-  // One more change, to see that the group is alive and not only at rest.
+  // Commit one more command, to show that the group still makes progress.
   const Index before = oracle_.applied();
   while (oracle_.applied() == before || !settled()) {
     if (world_.now() > deadline) throw Violation{"dead after healing: " + unsettled_because()};
@@ -135,7 +135,7 @@ void Cluster::check_end() {
   }
 }
 
-/// Called when `at` is the first to apply an entry, and has just decided so if it leads.
+/// Called when `at` is the first member to apply an entry. A leader has then just committed it.
 void Cluster::check_quorum_of(MemberId at, Index index) {
   const raft::Raft& core = machines_.at(at)->core();
   const std::optional<Term> term = core.log().term_at(index);

@@ -1,6 +1,6 @@
-// A cluster in a simulated world: machines, network, clients that propose and read, and a nemesis
-// that makes faults and changes the group. After a while everything is healed, and then everything
-// must end well: a leader, every proposal ended, every member at the same state.
+// A simulated cluster: machines, a network, clients that propose and read, and a nemesis that
+// injects faults and changes the membership. After a while all faults are healed. The cluster must
+// then converge: a leader exists, all proposals have ended, and all members have the same state.
 #pragma once
 
 #include <map>
@@ -69,7 +69,7 @@ class Cluster {
   bool healed_ = false;
   uint64_t highest_id_ = 0;
 
-  std::map<ProposalId, MemberId> proposals_;  ///< not ended, and where
+  std::map<ProposalId, MemberId> proposals_;  ///< the member of each unfinished proposal
   std::map<raft::ReadId, Read> reads_;
   uint64_t next_request_ = 0;
   Term calm_term_ = 0;  ///< in a calm world, the term that has to last

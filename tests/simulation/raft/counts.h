@@ -1,5 +1,5 @@
-// How often each fault was made and each transition seen. A run of many seeds in which one of them
-// never happened has not tested what it claims to, and fails.
+// Counters of faults and transitions. A run of many seeds fails if a counter stays at zero, because
+// that case was not tested.
 #pragma once
 
 #include <array>
@@ -62,7 +62,7 @@ enum class Count : uint8_t {
   kLeaderRemoved,
   kChangeUnderFire,
   kSnapshotUnderFire,
-  // What clients saw.
+  // Outcomes reported to clients.
   kCommitted,
   kLost,
   kUnknown,

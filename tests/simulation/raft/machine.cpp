@@ -167,7 +167,7 @@ void Machine::start() {
   pump();
 }
 
-/// A new process must find what was synced; and, of what was not, any part.
+/// Checks that recovery has found all synced data. Any part of the unsynced data may be there too.
 void Machine::check_recovered(const raft::Durable& durable) {
   Shadow found;
   found.set(durable);
@@ -290,7 +290,7 @@ void Machine::read(raft::ReadId id) {
   pump();
 }
 
-// ---- What the core wants done.
+// ---- The core's output.
 
 void Machine::pump() {
   const uint64_t life = life_;
@@ -308,7 +308,7 @@ void Machine::pump() {
   if (life == life_) arm_timer();
 }
 
-/// Notes what has changed, for the oracle and for the counts.
+/// Reports state changes to the oracle and the counters.
 void Machine::watch() {
   core_->check_invariants();
   const raft::Status now = core_->status();
@@ -375,7 +375,7 @@ void Machine::carry_out(Output& output) {
   for (const raft::ReadEnd& end : output.reads) outside_.read_ended(id_, end);
 }
 
-/// What the message promises to be on disk must be there, before it leaves.
+/// Checks, before a message is sent, that the state that it promises is on disk.
 void Machine::check_promise(MemberId to, const Message& message) const {
   const raft::HardState& on_disk = shadow_.hard_state();
   const auto require = [this](bool kept, const char* what) {
@@ -416,7 +416,7 @@ void Machine::maybe_take_snapshot() {
 
 // ---- The disk.
 
-/// Writes what there is; the sync takes its time. Orders that come meanwhile share the next one.
+/// Writes the queued orders and starts a sync. Orders that arrive meanwhile share the next sync.
 void Machine::write() {
   if (writing_ || unwritten_.empty()) return;
   writing_ = true;
@@ -455,7 +455,7 @@ void Machine::finish_write() {
   });
 }
 
-/// There is no way on for the process.
+/// A disk error is fatal for the process.
 void Machine::fail_disk() { stop(world_.random.below(2) == 0); }
 
 // ---- Time.

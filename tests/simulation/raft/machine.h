@@ -1,8 +1,8 @@
-// A machine: one member of the group with its disk and its clock, and what it does with the core's
-// outputs. Processes come and go; the disk stays.
+// A machine: one simulated member with its disk and its clock. The machine carries out the core's
+// outputs. The disk survives restarts of the process.
 //
-// It keeps a shadow of its disk: what must be there, as syncs have succeeded. Every message that
-// promises durability is held against it before it leaves, and so is what a new process finds.
+// A shadow of the disk holds the state that successful syncs guarantee. Every message that promises
+// durability, and every recovered state, is checked against the shadow.
 #pragma once
 
 #include <deque>
@@ -20,7 +20,7 @@
 
 namespace quorate::simulation {
 
-/// The replicated state: a digest of all commands, in bytes enough for several pieces.
+/// The replicated state: a digest of all commands, padded to fill several snapshot pieces.
 class StateMachine {
  public:
   void apply(const Entry& entry);
@@ -34,28 +34,28 @@ class StateMachine {
   uint64_t digest_ = 0;
 };
 
-/// What is on a disk for certain.
+/// The state that is guaranteed to be on a disk.
 class Shadow {
  public:
   void set(const raft::Durable& durable);
   void apply(const raft::Persist& order);
   std::optional<Term> term_at(Index index) const;
   bool holds(Index index, Term term) const;
-  /// Whether `other` has all entries of this one before `limit`.
+  /// Returns true if `other` has all of this shadow's entries before `limit`.
   bool included_in(const Shadow& other, Index limit) const;
   bool operator==(const Shadow&) const = default;
   const raft::HardState& hard_state() const { return hard_state_; }
 
  private:
   raft::HardState hard_state_;
-  Index base_ = 0;  ///< of the snapshot
+  Index base_ = 0;  ///< the snapshot's index
   Term base_term_ = 0;
-  std::vector<Term> terms_;  ///< of the entries after it
+  std::vector<Term> terms_;  ///< the terms of the entries after the snapshot
 };
 
 class Machine {
  public:
-  /// What a machine needs of the rest of the world.
+  /// The machine's callbacks into the cluster.
   struct Outside {
     std::function<void(MemberId from, MemberId to, const raft::Message& message)> send;
     std::function<void(MemberId at, const raft::ProposalEnd& end)> proposal_ended;
@@ -76,20 +76,20 @@ class Machine {
   SimulatedDisk& disk() { return disk_; }
   bool leads() const { return running() && core_->status().role == raft::RoleName::kLeader; }
 
-  // ---- What happens to it.
+  // ---- Events and faults.
 
   void start();
-  /// The process ends; the power of the machine fails, too, if `power`.
+  /// Ends the process. With `power`, the machine also loses power.
   void stop(bool power);
   void receive(MemberId from, const std::string& bytes);
   void connection_lost(MemberId peer);
   void pause(Duration duration) { paused_until_ = world_.now() + duration; }
   void slow_disk(Duration duration) { slow_until_ = world_.now() + duration; }
   void set_clock_rate(int64_t ppm);
-  /// From now on its disk does as it should.
+  /// Ends all disk faults.
   void repair();
 
-  // ---- What clients ask. REQUIRES: running().
+  // ---- Client requests. REQUIRES: running().
 
   base::Result<Index, raft::Refusal> propose(ProposalId id, std::string command);
   base::Result<Index, raft::Refusal> change(ProposalId id, const raft::Change& change);
@@ -99,7 +99,7 @@ class Machine {
  private:
   Instant local(Instant global) const;
   Instant local_now() const { return local(world_.now()); }
-  /// Runs `what` in this life of the process, when it is not paused.
+  /// Runs `what` once the process is not paused. A restart drops the call.
   void when_awake(std::function<void()> what);
   void check_recovered(const raft::Durable& durable);
   void note_unsynced(const raft::Persist& order);
@@ -123,10 +123,10 @@ class Machine {
   std::optional<raft::Configuration> founds_;
   SimulatedDisk disk_;
   Shadow shadow_;
-  bool unsynced_ = false;             ///< more than the shadow may be on the disk; entries from
-  Index unsynced_from_ = UINT64_MAX;  ///< this index on may be others, or gone
+  bool unsynced_ = false;             ///< the disk may hold more than the shadow
+  Index unsynced_from_ = UINT64_MAX;  ///< entries from here on may be replaced or gone
 
-  // Of one life of the process.
+  // State that a restart resets.
   uint64_t life_ = 0;
   std::unique_ptr<storage::Storage> storage_;
   std::unique_ptr<raft::Raft> core_;
@@ -137,10 +137,10 @@ class Machine {
   Index snapshot_taken_ = 0;
   size_t segments_ = 0;
   Instant timer_ = base::kNever;
-  uint64_t last_piece_end_ = 0;  ///< of the snapshot's piece received last
+  uint64_t last_piece_end_ = 0;  ///< the end offset of the last received snapshot piece
   raft::Status seen_;
   bool seen_joint_ = false;
-  bool change_asked_ = false;  ///< a client is asking for it just now
+  bool change_asked_ = false;  ///< true while a client requests a membership change
 
   // The clock: local time passes at its own rate.
   Instant clock_set_{};

@@ -1,5 +1,5 @@
-// The nemesis: it makes what goes wrong in real clusters happen often, and at the worst moments;
-// and it changes the group meanwhile, as operators do.
+// The nemesis injects the faults of real clusters, often and at the worst moments. Meanwhile it
+// changes the membership, as operators do.
 #include "tests/simulation/raft/cluster.h"
 
 namespace quorate::simulation {
@@ -15,7 +15,7 @@ bool leads(const Machine& machine) { return machine.leads(); }
 
 void Cluster::nemesis_turn() {
   if (healed_) return;
-  // What this world allows, each as likely as the others; healing more often than breaking.
+  // All faults that the profile allows are equally likely; healing is more likely than a fault.
   std::vector<std::function<void()>> choices;
   const Profile& p = profile_;
   const auto add = [&choices](bool allowed, auto what) {
@@ -66,7 +66,7 @@ void Cluster::partition_symmetric() {
   }
 }
 
-/// One machine hears nobody, or is heard by nobody; often the leader.
+/// Cuts all incoming or all outgoing links of one machine, often the leader.
 void Cluster::partition_one_way() {
   world_.counts.add(Count::kPartitionOneWay);
   Machine* one = world_.random.below(2) == 0 ? leader() : nullptr;
@@ -77,7 +77,7 @@ void Cluster::partition_one_way() {
   }
 }
 
-/// Some pairs do not reach each other, but others that both reach.
+/// Cuts the links between some pairs of machines, which can still reach the other machines.
 void Cluster::partition_partial() {
   world_.counts.add(Count::kPartitionPartial);
   for (const auto& [a, first] : machines_) {
@@ -112,7 +112,7 @@ void Cluster::start_later(MemberId id) {
   world_.after(wait, [this, id] {
     Machine& machine = *machines_.at(id);
     if (machine.running()) return;
-    // Sometimes it crashes again while it starts.
+    // Sometimes the machine crashes again during its start.
     if (!healed_ && profile_.crashes && world_.random.below(4) == 0) {
       machine.disk().crash_after(world_.random.below(12));
     }
@@ -168,7 +168,7 @@ raft::Change Cluster::draw_change(const raft::Configuration& c) {
   if (!c.learners.empty()) learner = c.learners[random.below(c.learners.size())].id;
   switch (random.below(6)) {
     case 0:
-    case 1:  // A new machine, to watch or to vote.
+    case 1:  // Add a learner, which may be joining as a voter.
       if (machines_.size() >= kMaxMachines) break;
       world_.counts.add(Count::kLearnersAdded);
       add_machine(MemberId{highest_id_ + 1}, std::nullopt);
@@ -208,9 +208,10 @@ void Cluster::transfer_leadership() {
 
 // ---- A calm world.
 
-/// One thing at a time. Either a follower is cut off, wholly or in one direction, and comes back:
-/// nobody else may notice, the leader's term has to last (pre-vote, §9.6; stickiness, §4.2.3). Or
-/// the leader becomes deaf: it has to be replaced, though all still hear it (check-quorum, §6.2).
+/// Injects one of two faults:
+///  - A follower is cut off, in one or both directions, and returns. The leader's term must last
+///    (pre-vote, §9.6; stickiness, §4.2.3).
+///  - The leader can send but not receive. It must be replaced (check-quorum, §6.2).
 void Cluster::calm_turn() {
   if (healed_) return;
   network_.heal();
@@ -250,7 +251,7 @@ void Cluster::deafen(Machine& leads) {
     }
     network_.heal();
     calm_term_ = 0;
-    // It may lead on in its old term for a moment, and the next election may follow.
+    // The old leader may keep its term for a moment, and another election may follow.
     world_.after(ms(1000), [this] { calm_turn(); });
   });
 }

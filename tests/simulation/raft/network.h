@@ -1,5 +1,5 @@
-// The network between members: bytes that are delayed, lost, doubled and overtaken, and links that
-// are cut in one direction or both. What is under way on a link that is cut does not arrive.
+// The simulated network delays, drops, duplicates and reorders messages, and cuts links in one or
+// both directions. Messages in flight on a cut link are lost.
 #pragma once
 
 #include <functional>
@@ -24,7 +24,7 @@ class Network {
 
   void send(MemberId from, MemberId to, std::string bytes);
   void cut(MemberId from, MemberId to) { cuts_.insert({from, to}); }
-  /// All links work, and lose and delay nothing any more.
+  /// Restores all links, and stops dropping and delaying messages.
   void heal_for_good();
   void heal() { cuts_.clear(); }
   bool is_cut(MemberId from, MemberId to) const { return cuts_.contains({from, to}); }

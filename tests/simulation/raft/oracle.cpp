@@ -80,7 +80,7 @@ bool Oracle::saw_applied(MemberId member, const Entry& entry, uint64_t state, Te
   return true;
 }
 
-/// C_old → C_old,new → C_new; or other learners only.
+/// Checks that voters change only by C_old → C_old,new → C_new. Learners may change directly.
 void Oracle::saw_configuration(const Entry& entry, const raft::Configuration& next) {
   if (!configurations_.empty()) {
     const raft::Configuration& before = configurations_.rbegin()->second;

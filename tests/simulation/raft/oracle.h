@@ -1,5 +1,5 @@
-// The oracle: what must never happen, whatever goes wrong. It knows nothing of how the core
-// decides; it sees logs, what is applied, and what clients are told.
+// The oracle checks the safety properties. It sees only logs, applied entries and the outcomes
+// reported to clients, and none of the core's decisions.
 //
 //  - one leader per term (election safety, §3.4)
 //  - one entry per index and term, and one before it (log matching, §3.5: the rest is by induction)
@@ -30,15 +30,14 @@ using raft::Term;
 class Oracle {
  public:
   void saw_leader(MemberId member, Term term, const raft::Log& log);
-  /// `entries` of `log` are on their way to a disk.
+  /// Checks the `entries` of `log` that a member is about to write.
   void saw_entries(const raft::Log& log, const std::vector<raft::EntryRef>& entries);
-  /// Returns whether it is the first time that this index was applied anywhere.
-  /// `current_term`: the member's.
+  /// Returns true if `member`, which is in `current_term`, is the first to apply this index.
   bool saw_applied(MemberId member, const Entry& entry, uint64_t state, Term current_term);
-  /// `configuration`: in force after the snapshot.
+  /// `configuration` is the member's configuration after restoring the snapshot.
   void saw_restored(MemberId member, Index index, uint64_t state,
                     const raft::Configuration& configuration);
-  /// `holds(MemberId)`: whether the entry just applied is on that member's disk.
+  /// `holds(MemberId)` returns true if the entry at `index` is on that member's disk.
   template <class Holds>
   void check_quorum(const raft::Configuration& configuration, Index index, Holds holds) const {
     if (majority_holds(configuration.voters, holds) &&
@@ -51,12 +50,12 @@ class Oracle {
   void accepted(ProposalId id, Index index, Term term);
   void ended(ProposalId id, const raft::ProposalOutcome& outcome);
 
-  /// What a read that is asked now has to see.
+  /// Returns the lowest index that a read starting now may see.
   Index read_floor() const { return read_floor_; }
   void read_saw(Index floor, Index applied);
 
   Index applied() const { return chronicle_.size(); }
-  /// The state after all that was applied.
+  /// Returns the state after all applied entries.
   uint64_t state() const { return chronicle_.empty() ? 0 : chronicle_.back().state; }
 
  private:
@@ -88,14 +87,14 @@ class Oracle {
   std::map<Term, MemberId> leaders_;
   std::map<std::pair<Index, Term>, Seen> seen_;
   std::vector<Chapter> chronicle_;                       ///< by index - 1
-  std::map<Index, raft::Configuration> configurations_;  ///< that were applied
+  std::map<Index, raft::Configuration> configurations_;  ///< the applied configurations
   std::map<uint64_t, Index> commands_;
   std::map<ProposalId, Proposal> proposals_;
   std::map<std::pair<Index, Term>, ProposalId> lost_;
   Index read_floor_ = 0;
 };
 
-/// A command: which proposal it is, and some bytes.
+/// Returns a command made of the proposal's number and padding.
 raft::Command make_command(uint64_t proposal, size_t padding);
 
 }  // namespace quorate::simulation

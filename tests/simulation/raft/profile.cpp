@@ -5,7 +5,7 @@ namespace {
 
 bool percent(base::Random& random, uint64_t chance) { return random.below(100) < chance; }
 
-/// 0 in about half of the worlds, otherwise up to `most`.
+/// Returns 0 in about half of the worlds, and otherwise a number up to `most`.
 uint32_t sometimes(base::Random& random, uint64_t most) {
   return percent(random, 50) ? 0 : static_cast<uint32_t>(random.below(most + 1));
 }

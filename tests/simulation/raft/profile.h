@@ -1,5 +1,5 @@
-// What kind of world a seed makes. Each seed draws its own mixture ("swarm testing", Groce et al.,
-// ISSTA 2012): a fault that is always there hides what happens without it.
+// The parameters that a seed selects. Each seed draws its own mix of faults ("swarm testing", Groce
+// et al., ISSTA 2012), because a fault that is always on can hide bugs.
 #pragma once
 
 #include <string>
@@ -12,19 +12,19 @@ namespace quorate::simulation {
 struct Profile {
   uint32_t voters = 3;
   uint32_t learners = 0;
-  /// One member at a time is cut off, and nothing else goes wrong: nothing may be disturbed.
+  /// The only fault is that one member at a time is cut off. The others must not be disturbed.
   bool calm = false;
 
   // The network. In parts per million of the messages.
   uint32_t drop = 0;
   uint32_t duplicate = 0;
-  uint32_t spike = 0;    ///< of messages that take up to max_spike
+  uint32_t spike = 0;    ///< messages delayed by up to max_spike
   bool reorder = false;  ///< otherwise a link delivers in order, as a connection does
   Duration min_delay = us(50);
   Duration max_delay = ms(2);
   Duration max_spike = ms(300);
 
-  // What the nemesis may do.
+  // The faults that the nemesis may inject.
   bool partitions = false;
   bool crashes = false;
   bool disk_faults = false;
@@ -36,7 +36,7 @@ struct Profile {
   Duration fault_interval = ms(150);  ///< on average
 
   Duration disk_latency = ms(1);
-  uint32_t clock_drift_ppm = 0;  ///< each clock is off by up to so much
+  uint32_t clock_drift_ppm = 0;  ///< the maximum error of each clock's rate
   Duration proposal_interval = ms(5);
   Duration read_interval = ms(20);
   uint32_t max_command_bytes = 60;

@@ -120,7 +120,7 @@ Status SimulatedDisk::append(Inode& inode, const std::string& name, std::string_
   return failure(ErrorKind::kFull, name, "no space left");
 }
 
-/// Copies a page from the cache to the disk. A page that begins beyond the end leaves zeros before.
+/// Copies a page from the cache to the disk. A gap before the page is filled with zeros.
 void SimulatedDisk::store_page(Inode& inode, size_t page) {
   const size_t begin = page * kPageBytes;
   const size_t end = std::min(begin + kPageBytes, inode.cached.size());
@@ -145,8 +145,8 @@ Status SimulatedDisk::sync_file(Inode& inode, const std::string& name) {
   return failure(ErrorKind::kOutput, name, "sync: input/output error");
 }
 
-/// What the power failure leaves of a file.
-void SimulatedDisk::settle(Inode& inode) {
+/// Decides which unsynced parts of a file survive a power failure.
+void SimulatedDisk::tear_unsynced(Inode& inode) {
   const size_t synced_size = inode.on_disk.size();
   bool unsynced = false;
   for (size_t page = 0; page < inode.pages.size(); ++page) {
@@ -187,7 +187,7 @@ void SimulatedDisk::lose_power() {
   }
   unsynced_names_.clear();
   names_ = names_on_disk_;
-  for (auto& [name, inode] : names_) settle(*inode);
+  for (auto& [name, inode] : names_) tear_unsynced(*inode);
   restart();
 }
 

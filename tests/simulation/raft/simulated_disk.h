@@ -1,5 +1,5 @@
-// A disk that does to the log what disks do, and nothing that they do not: until a sync has
-// succeeded, what was written may be lost, wholly or in parts, in any order.
+// A simulated disk with the failure modes of real disks. Until a sync succeeds, written data may be
+// lost, wholly or in parts, in any order.
 //
 //  - a power failure keeps, drops or tears each unsynced page, leaves a file's length anywhere
 //    between what was synced and what was written, and keeps any part of the names that were not
@@ -39,15 +39,16 @@ class SimulatedDisk : public storage::Directory {
 
   /// The next `count` file syncs fail.
   void fail_syncs(uint32_t count) { failing_syncs_ = count; }
-  /// Writes fail once the files together hold so many bytes; none: there is room.
+  /// Makes writes fail once all files together hold `bytes`. nullopt removes the limit.
   void limit(std::optional<uint64_t> bytes) { capacity_ = bytes; }
-  /// The operation after `operations` more ones is cut short, and all later ones fail.
+  /// Lets `operations` more operations succeed, interrupts the next, and fails all later
+  /// operations.
   void crash_after(uint64_t operations) { crash_in_ = operations; }
   bool crashed() const { return crashed_; }
 
-  /// The power fails. What survives is what a new process finds.
+  /// Simulates a power failure.
   void lose_power();
-  /// The process ends; another one may begin.
+  /// Simulates a restart of the process, which keeps the page cache.
   void restart();
 
   // ---- For tests that look at bytes, and for counting.
@@ -72,24 +73,24 @@ class SimulatedDisk : public storage::Directory {
 
   enum class Page : uint8_t { kClean, kDirty, kLost };
   struct Inode {
-    std::string cached;   ///< what a process reads
-    std::string on_disk;  ///< what a power failure leaves
+    std::string cached;   ///< the contents that a process reads
+    std::string on_disk;  ///< the contents that survive a power failure
     std::vector<Page> pages;
   };
   using InodeRef = std::shared_ptr<Inode>;
   struct NameChange {
-    std::string gone;     ///< empty: none
-    std::string appears;  ///< empty: none
+    std::string gone;     ///< the removed name, if any
+    std::string appears;  ///< the added name, if any
     InodeRef inode;
   };
 
   storage::Status append(Inode& inode, const std::string& name, std::string_view bytes);
   storage::Status sync_file(Inode& inode, const std::string& name);
-  void settle(Inode& inode);
+  void tear_unsynced(Inode& inode);
   void store_page(Inode& inode, size_t page);
   static void apply(std::map<std::string, InodeRef>& names, const NameChange& change);
   storage::Status change_names(NameChange change);
-  /// Whether this operation is one too many.
+  /// Returns true if crash_after() interrupts this operation.
   bool interrupted();
 
   base::Random random_;

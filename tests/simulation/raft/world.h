@@ -1,8 +1,8 @@
-// What everything in one simulated world shares: virtual time, one source of chance, the trace.
+// The shared state of one simulation: virtual time, one source of randomness, and the trace.
 //
-// One seed decides everything. Nothing here or in what uses it may depend on an address, on the
-// order of an unordered container, on a clock, or on std::*_distribution: the trace of a seed is
-// the same on every run and with every compiler.
+// One seed decides everything. No simulated code may depend on an address, on the order of an
+// unordered container, on a real clock, or on std::*_distribution. So a seed gives the same trace
+// on every run and with every compiler.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ constexpr Duration us(int64_t count) { return std::chrono::microseconds(count); 
 /// Hundreds of times more than a world needs.
 inline constexpr uint64_t kMaxEvents = 3'000'000;
 
-/// A rule was broken; ends the run.
+/// Thrown when a rule is broken, to end the run.
 struct Violation {
   std::string what;
 };
@@ -41,7 +41,7 @@ class World {
   Counts counts;
 
   Instant now() const { return now_; }
-  /// REQUIRES: not in the past. Things at the same time happen in the order of the calls.
+  /// REQUIRES: `when` is not in the past. Events with equal times run in the order of the calls.
   void at(Instant when, std::function<void()> what) {
     events_.push({when, ++scheduled_, std::move(what)});
   }
@@ -50,7 +50,7 @@ class World {
   /// Runs until `end`, or until nothing is left to happen.
   void run_until(Instant end) {
     while (!events_.empty() && events_.top().when <= end) {
-      // Moved out before it runs, as it may schedule more.
+      // Move the event out first, because running it may schedule more events.
       Event event = std::move(const_cast<Event&>(events_.top()));
       events_.pop();
       now_ = event.when;
@@ -60,7 +60,7 @@ class World {
     now_ = end;
   }
 
-  /// Mixes what happened into the trace; `text` makes a line of it for whoever reads along.
+  /// Mixes an event into the trace hash. `text` returns the event's line for --verbose.
   template <class Text>
   void trace(uint64_t what, uint64_t where, uint64_t detail, Text text) {
     mix(static_cast<uint64_t>(now_.time_since_epoch().count()));
@@ -104,7 +104,7 @@ class World {
   bool verbose_;
 };
 
-/// FNV-1a; for digests that are compared, not for chance.
+/// FNV-1a, for comparing contents. Not a source of randomness.
 constexpr uint64_t digest(std::string_view bytes, uint64_t before = 0xCBF29CE484222325u) {
   for (const char c : bytes) before = (before ^ static_cast<uint8_t>(c)) * 0x100000001B3u;
   return before;

@@ -1,4 +1,4 @@
-// What changes do to the map, and which are refused.
+// The effects of changes on the map, and their refusals.
 #include "consensus/cluster/cluster_change.h"
 
 #include <set>
@@ -198,7 +198,7 @@ TEST_CASE("a session's number is never given twice, however sessions come and go
   for (uint64_t nonce = 1; nonce < 20; ++nonce) {
     const uint64_t id = done(map, session(nonce)).id;
     CHECK(id > last);
-    CHECK(done(map, session(nonce)).id == id);  // asked twice
+    CHECK(done(map, session(nonce)).id == id);  // a retry gets the same session
     last = id;
     done(map, EndSession{SessionId{static_cast<uint32_t>(id)}, SessionEnd::kLost});
   }
@@ -209,7 +209,7 @@ TEST_CASE("an observer cannot have a voter's name") {
   done(map, AddMember{"one", "one:1"});
   OpenSession observer = session(1);
   observer.name = "one";
-  CHECK(done(map, observer).id != 0);  // it may become a voter, and is none
+  CHECK(done(map, observer).id != 0);  // the member is not a voter yet
   raft::Configuration configuration;
   configuration.voters = {MemberId{1}};
   apply(map, map.index + 1, configuration);

@@ -28,7 +28,7 @@ TEST_CASE("a tag may open and close with the same character") {
   CHECK(hashed_part("a$b", '$', '$') == "a$b");
 }
 
-/// The rule once more, byte by byte.
+/// A reference implementation that works byte by byte.
 std::string_view by_the_letter(std::string_view key) {
   for (size_t open = 0; open < key.size(); ++open) {
     if (key[open] != '{') continue;

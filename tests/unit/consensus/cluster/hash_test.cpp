@@ -52,7 +52,7 @@ TEST_CASE("the standard check value shows which CRCs are the true ones") {
   CHECK(hash_of(HashKind::kCrc32a, kCheck) == 0xcbf43926);
   CHECK(hash_of(HashKind::kCrc32, kCheck) == (0xcbf43926 >> 16 & 0x7fff));
   CHECK((hash_of(HashKind::kCrc16, kCheck) & 0xffff) == 0x31c3);  // XMODEM, as in Redis Cluster …
-  CHECK(hash_of(HashKind::kCrc16, kCheck) != 0x31c3);             // … but for what is above
+  CHECK(hash_of(HashKind::kCrc16, kCheck) != 0x31c3);             // … except for the high bits
 }
 
 TEST_CASE("xxh3 is the published function, so other programs can place the same keys") {

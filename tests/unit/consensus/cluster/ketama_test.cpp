@@ -57,7 +57,7 @@ TEST_CASE("a server far lighter than the others may have no point at all") {
 }
 
 TEST_CASE("where two points coincide, that of the earlier server comes first") {
-  // Equal names have equal points: the sharpest case there is.
+  // Equal names have equal points, so every point is a tie.
   const auto points = ketama_points(std::vector<KetamaServer>{{"same", 1, 5}, {"same", 1, 2}});
   REQUIRE(points.size() == 320);
   for (size_t i = 0; i < points.size(); i += 2) {

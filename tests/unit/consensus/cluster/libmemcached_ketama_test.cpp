@@ -1,5 +1,4 @@
-// libmemcached itself says where a key lies (memcached_server_by_key opens no socket), and our
-// kLibmemcachedKetama has to say the same.
+// Compares kLibmemcachedKetama with libmemcached itself (memcached_server_by_key opens no socket).
 #include <doctest/doctest.h>
 #include <libmemcached/memcached.h>
 

@@ -1,4 +1,4 @@
-// Maps to begin a test with, and how to change them in one line.
+// Initial maps for tests, and helpers that apply changes.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -7,7 +7,7 @@
 
 namespace quorate::cluster {
 
-/// Applies it, and expects that to work.
+/// Applies the change and requires success.
 inline Applied done(ClusterMap& map, const Change& change) {
   const auto result = apply(map, map.index + 1, change);
   REQUIRE_MESSAGE(result.ok(), (result.ok() ? std::string() : result.error().text));
@@ -15,7 +15,7 @@ inline Applied done(ClusterMap& map, const Change& change) {
   return result.value();
 }
 
-/// Why it is refused; and that nothing has changed by it.
+/// Returns the kind of the refusal, after checking that the map is unchanged.
 inline RefusalKind refused(ClusterMap& map, const Change& change) {
   ClusterMap before = map;
   const auto expected = validate(map, change);
@@ -28,8 +28,8 @@ inline RefusalKind refused(ClusterMap& map, const Change& change) {
   return result.error().kind;
 }
 
-/// A pool "cache" of backends a, b, c …, in the zones given (one letter each, '-' for none), and
-/// spares behind them.
+/// Returns a map with a pool "cache" of backends a, b, c …, followed by the spares. `zones` has one
+/// letter per backend, or '-' for no zone.
 inline ClusterMap map_with_pool(OnEject on_eject, const std::string& zones = "---",
                                 uint32_t spares = 0, uint32_t min_up = 1) {
   ClusterMap map;

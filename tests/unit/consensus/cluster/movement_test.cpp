@@ -1,4 +1,4 @@
-// What moves when members come and go, and how evenly keys lie: the promises of kRing.
+// The guarantees of kRing: few keys move when the members change, and keys are spread evenly.
 #include <doctest/doctest.h>
 
 #include <cmath>

@@ -1,4 +1,4 @@
-// The members that hold a key of a replicated pool: who follows whom on the ring, zones considered.
+// The members that hold a key of a replicated pool, in ring order and spread over zones.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -28,8 +28,7 @@ Placement build(const PlacementMembers& members, Distribution distribution = Dis
   return Placement::build({.distribution = distribution, .hash_tag = "", .points = 40}, members);
 }
 
-/// The members in the order in which the ring names them from `position` on: found by taking the
-/// owner off the ring again and again, which is what "the next one" means.
+/// Returns the members in ring order from `position`, found by removing the owner repeatedly.
 std::vector<uint32_t> owners_one_after_another(PlacementMembers members, uint64_t position) {
   std::vector<uint32_t> order;
   for (size_t left = members.size(); left > 0; --left) {

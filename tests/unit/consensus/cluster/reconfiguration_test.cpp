@@ -11,7 +11,7 @@ namespace {
 
 bool everybody(BackendSerial) { return true; }
 
-/// Of any test: it remembers nothing that a map does not say.
+/// All tests share this object, which only caches data derived from the map.
 Reconfiguration reconfiguration;
 
 std::vector<Change> next(const ClusterMap& map, uint32_t moving_slots = kMovingSlots,
@@ -41,7 +41,7 @@ uint32_t end_all(ClusterMap& map) {
   return static_cast<uint32_t>(end.slots.size());
 }
 
-/// A leader and owners, until nothing is left; how many slots have moved.
+/// Acts as leader and owners until no move is left. Returns the number of moved slots.
 uint32_t move_all(ClusterMap& map, uint32_t moving_slots = 3000) {
   uint32_t moved = 0;
   while (true) {
@@ -110,7 +110,7 @@ TEST_CASE("slots of one owner move together; the next ones when half have arrive
   add(map, "d");
   admit(map, "d", 4);
   std::vector<SessionId> owners;
-  for (int round = 0; round < 2; ++round) {  // the half that is under way is no hindrance
+  for (int round = 0; round < 2; ++round) {  // the first half does not block the second
     const auto changes = next(map, 512);
     REQUIRE(changes.size() == 1);
     const auto& begin = std::get<BeginMove>(changes.front());
@@ -171,12 +171,12 @@ TEST_CASE("slots whose majority is lost go on with what is left, once somebody s
   for (const char* name : {"a", "b"}) restart(map, name);
   const uint32_t frozen = motion(map).slots.frozen;
   CHECK(frozen > 0);
-  CHECK(frozen < kSlots);  // those of c, d and one other
-  // They may come back with more than is left.
+  CHECK(frozen < kSlots);  // the slots on c, d and one other backend are not frozen
+  // The restarted backends may return with more data than the others have.
   CHECK(refused(map, ThawSlots{pool}) == RefusalKind::kConflict);
   done(map, DismissBackend{named(map, "a"), {}, true});
   CHECK(refused(map, ThawSlots{pool}) == RefusalKind::kConflict);
-  admit(map, "b", 9);  // with nothing
+  admit(map, "b", 9);  // empty
   const ClusterMap before = map;
   done(map, ThawSlots{pool});
   CHECK(motion(map).slots.frozen == 0);
@@ -188,7 +188,7 @@ TEST_CASE("slots whose majority is lost go on with what is left, once somebody s
     const bool thawed = !store(before).member_sets[was.members].has_majority();
     CHECK(is.configuration == was.configuration + (thawed ? 1 : 0));
     CHECK(members.count == (thawed ? 1 : 3));
-    // It was there all the time.
+    // This member never left the slot.
     if (thawed) CHECK(members.places[0].joined == 1);
   }
   admit(map, "a", 8);
@@ -204,7 +204,7 @@ TEST_CASE("those that come back with what they had stored are the members that t
   ClusterMap map = map_of(3);
   const PoolSerial pool = store(map).serial;
   const std::vector<SlotMembers> members = store(map).member_sets;
-  // To whom slots belong by now is another matter.
+  // The slots' current target backends do not matter.
   for (const char* name : {"d", "e"}) {
     done(map, AddBackend{pool, {.name = name, .address = std::string(name) + ":1"}});
     admit(map, name, 7);
@@ -225,14 +225,14 @@ TEST_CASE("those that come back with what they had stored are the members that t
   const SlotMembers& all = store(map).member_sets[0];
   CHECK(all.places[0] == members[0].places[0]);
   CHECK(all.places[2] == members[0].places[2]);
-  CHECK(all.count == 5);  // any of them may have the last write alone: each is asked
+  CHECK(all.count == 5);  // a majority needs all three, since any may have the last write
 
   done(without, DismissBackend{c.backend, {}, true});
   done(without, ThawSlots{pool, {a, b}});
   REQUIRE(store(without).member_sets.size() == 1);
   CHECK(store(without).member_sets[0].count == 3);
   CHECK(store(without).member_sets[0].has_majority());
-  // One that is gone again can be given up, too.
+  // A backend that has failed again can be given up too.
   done(without, DismissBackend{b.backend, {}, true});
   restart(without, "a");
   done(without, ThawSlots{pool, {back(without, "a")}});
@@ -251,7 +251,7 @@ TEST_CASE("what servers hold that do not count any more may be gone on with, unl
   const auto [a, b, c] = std::array{back(map, "a"), back(map, "b"), back(map, "c")};
   done(map, ThawSlots{pool, {a, b, c}});
   CHECK(motion(map).slots.frozen == 0);
-  // As new ones: that a key is not there does not tell that it was deleted.
+  // The backends count as new members, so a missing key does not mean a deleted key.
   for (size_t i = 0; i < names.size(); ++i) {
     CHECK(store(map).member_sets[0].places[i].joined == run_of(store(map), 0).configuration);
   }
@@ -295,7 +295,7 @@ TEST_CASE("of a slot that moves the new members count, too: they may have the la
   CHECK(store(map).member_sets[is.members].count == 1);
   CHECK(store(map).member_sets[is.next].count == 3);
   CHECK(store(map).member_sets[is.next].contains(named(map, "d")));
-  // So it never stays with the old ones, also if a new one fails; or loses its memory, too.
+  // The move is never rolled back, even if a new member fails or loses its data.
   const auto goes_back = [&] {
     const auto changes = next(map);
     return std::ranges::any_of(changes, [&](const Change& change) {
@@ -344,7 +344,7 @@ TEST_CASE("a slot that lost its majority on its way keeps no other slot from mov
   done(map, NoteIdentity{named(map, "a"), "run-a", "run-a2"});
   const SlotCounts slots = motion(map).slots;
   CHECK(slots.moving > 0);
-  CHECK(slots.moving < 256);  // of the others nobody can copy the keys any more
+  CHECK(slots.moving < 256);  // the keys of the other slots can no longer be copied
   CHECK(slots.frozen > 0);
   CHECK(slots.waiting > 0);
   uint32_t begun = 0;
@@ -360,7 +360,7 @@ TEST_CASE("a slot that lost its majority on its way keeps no other slot from mov
 
 TEST_CASE("slots go back if too few of their new members are left") {
   ClusterMap map = map_of(5);
-  // Three of these belong to d and e, in part.
+  // After this drain, d and e are targets of some slots.
   done(map, DrainBackend{named(map, "a")});
   done(map, DrainBackend{named(map, "b")});
   const auto changes = next(map);

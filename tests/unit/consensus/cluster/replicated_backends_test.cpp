@@ -1,4 +1,4 @@
-// Backends that hold replicas: who may, and what becomes of them.
+// Admission and state changes of the backends of replicated pools.
 #include <algorithm>
 
 #include "tests/unit/consensus/cluster/replicated_maps.h"
@@ -43,7 +43,7 @@ TEST_CASE("a backend that has thrown keys away has to be admitted again, empty")
                              [&](const SlotMembers& members) { return members.contains(a); }));
   CHECK(refused(map, DismissBackend{a, {1, 1}}) == RefusalKind::kConflict);
   done(map, AdmitBackend{a, {}, {3, 3}});
-  CHECK(map.backends.at(a).state == BackendState::kJoining);  // it is filled before it counts
+  CHECK(map.backends.at(a).state == BackendState::kJoining);  // the backend must resync first
 }
 
 TEST_CASE("who is started again before it was ever admitted has lost nothing") {

@@ -28,7 +28,7 @@ inline void admit(ClusterMap& map, const std::string& name, uint64_t incarnation
   done(map, AdmitBackend{backend.serial, backend.incarnation, {incarnation, incarnation}});
 }
 
-/// Another process answers there.
+/// Records a new server process at the backend's address.
 inline void restart(ClusterMap& map, const std::string& name) {
   const Backend& backend = map.backends.at(named(map, name));
   done(map, NoteIdentity{backend.serial, backend.run_id, backend.run_id + "+"});

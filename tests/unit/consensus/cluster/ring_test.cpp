@@ -25,12 +25,12 @@ std::vector<RingPoint> points_at(std::vector<uint64_t> tokens) {
   return points;
 }
 
-/// Every place at which the answer could change, and the two ends of the circle.
+/// Returns every place at which the owner could change, and both ends of the circle.
 std::set<uint64_t> places_to_try(const std::vector<RingPoint>& points) {
   std::set<uint64_t> places = {0, 1, kLast - 1, kLast};
   for (const RingPoint& point : points) {
     places.insert(
-        {point.token - 1, point.token, point.token + 1});  // they wrap, as the circle does
+        {point.token - 1, point.token, point.token + 1});  // the arithmetic wraps like the circle
   }
   return places;
 }

@@ -10,7 +10,7 @@
 namespace quorate::cluster {
 namespace {
 
-/// All slots that are not where they belong, at most as many as move at once.
+/// Returns a move of the misplaced slots, up to the limit of one move.
 BeginMove next_move(const ClusterMap& map) {
   const Pool& pool = store(map);
   const auto places = places_of_slots(map, pool);
@@ -109,7 +109,7 @@ TEST_CASE(
   done(map, DrainBackend{a});
   CHECK(refused(map, DrainBackend{named(map, "b")}) == RefusalKind::kFloor);
   ClusterMap another = map;
-  restart(another, "a");  // it goes all the same
+  restart(another, "a");  // a restart does not prevent the removal
   done(another, RemoveBackend{a});
   CHECK(refused(map, RemoveBackend{a}) == RefusalKind::kConflict);
   for (BeginMove move = next_move(map); !move.slots.empty(); move = next_move(map)) {

@@ -1,4 +1,4 @@
-// When a voter probes, and what it counts.
+// The scheduling of a voter's probes, and the counting of their results.
 #include "consensus/group/detector.h"
 
 #include "tests/unit/consensus/cluster/maps.h"

@@ -1,5 +1,4 @@
-// What an observer does with what a voter sends that a voter of this program would not: the
-// simulator's voters are honest.
+// An observer's handling of a faulty voter. The simulator has only correct voters.
 #include "consensus/group/follower.h"
 
 #include <doctest/doctest.h>
@@ -24,7 +23,7 @@ cluster::ClusterMap founded_map() {
   return map;
 }
 
-/// An observer that follows the voter that the test speaks for.
+/// An observer whose voter is played by the test.
 class Following {
  public:
   Following() : follower_(Self{.name = "o", .nonce = {7, 7}}, {}, {"one:1"}, 1, now_) {

@@ -1,4 +1,4 @@
-// A voter alone, its observers over a wire that is a queue, and what must end it.
+// A single voter, its observers (connected by queues), and its fatal errors.
 #include "consensus/group/group.h"
 
 #include <doctest/doctest.h>
@@ -27,7 +27,7 @@ raft::Durable founded() {
   return {*order.hard_state, nullptr, order.entries};
 }
 
-/// A group of one, whose disk is quick; what it publishes, ends and probes is kept.
+/// A group of one voter with an instant disk. Records published maps, outcomes and probes.
 class Alone {
  public:
   explicit Alone(const raft::Durable& disk = founded(), Options options = {})
@@ -79,7 +79,7 @@ class Alone {
         .backends = {{.name = "a", .address = "a:1"}, {.name = "b", .address = "b:1"}}});
     REQUIRE(std::holds_alternative<Done>(outcome));
   }
-  /// For so long, `a` fails and `b` answers, each as it is asked.
+  /// Runs for `time`, and answers or fails the probes of backends a and b.
   void probe(Duration time, bool a_answers, bool b_answers) {
     const Instant end = now + time;
     while (now < end) {

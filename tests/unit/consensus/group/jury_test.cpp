@@ -1,4 +1,4 @@
-// What the leader concludes from reports.
+// The changes that the leader derives from health reports.
 #include "consensus/group/jury.h"
 
 #include "tests/unit/consensus/cluster/maps.h"
@@ -28,7 +28,7 @@ struct Court {
   Court() { jury.begin(map, now); }
   BackendSerial a() const { return cluster::named(map, "a"); }
 
-  /// From a voter that looked `age` ago, in answer to a stamp of `stamp_age` ago.
+  /// Delivers a report whose probe is `age` old and whose stamp is `stamp_age` old.
   void report(MemberId from, uint32_t failures, uint32_t answers, Duration age = 10ms,
               Duration stamp_age = 0ms) {
     Report report;
@@ -146,7 +146,7 @@ TEST_CASE("how far a session's process is, the leader knows from whichever voter
   Report report;
   report.sessions = {{SessionId{1}, 50ms, 17}, {SessionId{9}, 0ms, 3}};
   court.jury.on_report(kTwo, report, court.now, court.now);
-  // What another voter had of it before does not count.
+  // Another voter's older contact with the session is ignored.
   report.sessions = {{SessionId{1}, 300ms, 12}};
   court.jury.on_report(kThree, report, court.now, court.now);
   const auto sessions = court.jury.sessions();

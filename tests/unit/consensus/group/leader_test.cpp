@@ -1,4 +1,4 @@
-// What a leader of three does with its own conclusions while it hands its leadership over.
+// The Jury's proposals during a leadership transfer among three voters.
 #include <doctest/doctest.h>
 
 #include <map>
@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 constexpr MemberId kMembers[] = {MemberId{1}, MemberId{2}, MemberId{3}};
 
-/// Three voters on a wire without delay, their disks quick. All probes of one moment end alike.
+/// Three voters without network or disk delay. Simultaneous probes have the same result.
 class Three {
  public:
   Three() {
@@ -49,8 +49,8 @@ class Three {
     settle();
   }
 
-  std::optional<MemberId> deaf;  ///< hears nothing
-  bool answers = true;           ///< every backend, to every probe
+  std::optional<MemberId> deaf;  ///< receives no messages
+  bool answers = true;           ///< the result of every probe
   int ejections = 0;
 
  private:
@@ -97,7 +97,7 @@ TEST_CASE("what was concluded while the leader was handing over is not done late
   three.pass(500ms);
   REQUIRE(three.leader().map().backends.size() == 2);
 
-  // Its target hears nothing, so it waits: within that time the backends fail, and answer again.
+  // The transfer hangs, because its target is cut off. Meanwhile the backends fail and recover.
   three.deaf = three.follower();
   three.request(TransferLeadership{three.follower()});
   three.answers = false;
@@ -107,7 +107,7 @@ TEST_CASE("what was concluded while the leader was handing over is not done late
   CHECK(three.leader().status().leads);
   CHECK(three.ejections == 0);
 
-  // Nothing keeps it from doing so when it is free.
+  // Without a transfer in progress, the leader does eject failed backends.
   three.answers = false;
   three.pass(300ms);
   CHECK(three.ejections > 0);

@@ -1,4 +1,4 @@
-// What a voter that does not lead does with a request: where it goes, and what is known of its end.
+// The forwarding of requests by a voter that is not the leader, and their outcomes.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -23,7 +23,7 @@ raft::Durable founded_by_three() {
   return {*order.hard_state, nullptr, order.entries};
 }
 
-/// A voter of three; the two others are whoever the test speaks for.
+/// One of three voters. The test plays the other two.
 class Voter {
  public:
   Voter() : group_(kMe, Self{.name = "one", .address = "one:1"}, {}, founded_by_three(), 1, now_) {}
@@ -57,10 +57,10 @@ class Voter {
     settle();
   }
 
-  /// To whom it has forwarded, one for each time.
+  /// The receiver of each forwarded request.
   std::vector<MemberId> forwarded;
   std::vector<Outcome> ended;
-  std::vector<Outcome> answered;  ///< what others have forwarded to it
+  std::vector<Outcome> answered;  ///< the replies to requests from other members
 
  private:
   void settle() {
@@ -137,13 +137,13 @@ TEST_CASE("a leader that was lost is forwarded to when it speaks as one again, n
   voter.hear(kLeader, 5);
   voter.lose(kLeader);
   voter.ask();
-  voter.hear_vote(kLeader, 5);  // it has begun another life
+  voter.hear_vote(kLeader, 5);  // the leader has restarted
   voter.pass(1ms);
   CHECK(voter.forwarded.empty());
 }
 
 TEST_CASE("what it may have done in an earlier life is unknown; what it cannot have is refused") {
-  Voter voter;  // its disk says that it was in term 1
+  Voter voter;  // starts from a disk with term 1
   voter.hear(kLeader, 5);
   voter.hear_forward(kOther, 1, 1);
   REQUIRE(voter.answered.size() == 1);

@@ -72,7 +72,7 @@ TEST_CASE("a message that is cut short, or goes on for too long, is refused") {
   for (const Message& message : one_of_each()) {
     const std::string bytes = bytes_of(message);
     for (size_t size = 0; size < bytes.size(); ++size) {
-      // A command may end anywhere, but what counts its bytes notices.
+      // A command has no end marker, but its entry's length reveals the truncation.
       REQUIRE(!decode_message(bytes.substr(0, size)).ok());
     }
     REQUIRE(!decode_message(bytes + 'x').ok());

@@ -22,7 +22,7 @@ Configuration configuration_of(uint32_t voters, uint32_t old_voters) {
 
 bool in(uint32_t bits, MemberId id) { return ((bits >> number(id)) & 1) != 0; }
 
-/// How many configurations of up to five members, joint or not, lack what `holds` asks.
+/// Returns the number of configurations of up to five members, joint or not, that violate `holds`.
 template <class Holds>
 size_t exceptions(Holds holds) {
   size_t count = 0;
@@ -99,7 +99,7 @@ TEST_CASE("the quorum index is the highest that a quorum has reached") {
 TEST_CASE("an election is won by a quorum, and lost as soon as none can come together") {
   CHECK(exceptions([](const Configuration& c) {
           for (uint32_t answers = 0; answers < 243;
-               ++answers) {  // none, granted or refused of each
+               ++answers) {  // each vote is missing, granted or refused
             std::map<MemberId, bool> votes;
             uint32_t granted = 0;
             uint32_t refused = 0;

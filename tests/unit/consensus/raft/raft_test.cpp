@@ -1,4 +1,4 @@
-// What correct members do not bring about, but a broken network or a broken peer may.
+// Inputs that only a faulty network or a faulty peer produces.
 #include "consensus/raft/raft.h"
 
 #include <doctest/doctest.h>
@@ -28,7 +28,7 @@ Raft follower() {
   return Raft(kSelf, Options{}, durable, 1, Instant{});
 }
 
-/// All that it wants to send once everything is on disk.
+/// Returns the messages that `raft` sends once everything is on disk.
 std::vector<Message> answers(Raft& raft) {
   std::vector<Message> sent;
   const auto take = [&] {

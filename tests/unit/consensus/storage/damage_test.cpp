@@ -79,7 +79,7 @@ void flip_every_bit(const Files& files, const Durable& expected, With with) {
       }
     }
   }
-  // Only what nothing depends on any more may be flipped without being noticed.
+  // A flipped bit may go unnoticed only in bytes that are no longer needed.
   CHECK(refused > 0);
   CHECK(unharmed < refused);
 }
@@ -114,8 +114,8 @@ TEST_CASE("a flipped bit on the real file system is refused or changes nothing")
   });
 }
 
-/// Cuts the last segment at every byte: what is found must be a state that the story passed
-/// through, and must be there to stay.
+/// Truncates the last segment at every byte. The recovered state must be one of the story's states,
+/// and must be durable.
 template <class Open>
 void cut_everywhere(const Files& files, const std::vector<Persist>& orders, Open open) {
   std::string last;
@@ -171,7 +171,7 @@ TEST_CASE("a log cut at any byte on the real file system is a prefix of what was
     auto found = recover(*directory.value());
     REQUIRE(found.ok());
     REQUIRE(one_of(found.value().durable, states_of(orders)));
-    // A real sync takes its time: every ninth cut is written after, too.
+    // Real syncs are slow, so only every ninth cut is followed by a write.
     if (cuts++ % 9 == 0) then(*directory.value());
   });
 }

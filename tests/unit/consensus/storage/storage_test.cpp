@@ -88,13 +88,13 @@ TEST_CASE("a power failure before or in any operation loses nothing that was syn
           finished = synced == orders.size() && !disk.crashed();
         }
         disk.lose_power();
-        // What was not synced may be there too, up to any record.
+        // Unsynced records may have survived too, up to any record.
         const Durable before = state_after(orders, synced);
         std::vector<Persist> rest(orders.begin() + static_cast<ptrdiff_t>(synced), orders.end());
         rest.resize(std::min<size_t>(rest.size(), 1));
         const Storage::Opened again = open(disk, segment_bytes);
         REQUIRE(one_of(again.durable, states_of(rest, before)));
-        // And whatever was found once is found from then on.
+        // A recovered state must survive the next power failure.
         disk.lose_power();
         REQUIRE(same(open(disk, segment_bytes).durable, again.durable));
       }
@@ -171,7 +171,7 @@ TEST_CASE("what a failed sync left in the page cache only is on disk once it has
       REQUIRE(opened.storage->append(entries({entry(2, 0, std::string(300, 'b'))})).ok());
       REQUIRE(!opened.storage->sync());
     }
-    disk.restart();  // the process died of it; the cache still shows entry 2
+    disk.restart();  // the error ended the process; the page cache still has entry 2
     Durable found;
     {
       Storage::Opened opened = open(disk);
@@ -270,7 +270,7 @@ TEST_CASE("a segment or a log that is missing refuses to start") {
       if (name != removed) copy.replace(name, content);
     }
     const auto opened = Storage::open(copy);
-    // The last one holds nothing yet that the one before it does not.
+    // The last segment holds no data yet that its predecessor lacks.
     CHECK(opened.ok() == (removed == files.rbegin()->first));
   }
 }

@@ -1,5 +1,5 @@
-// A story: orders to the disk, one after the other, and what must be found after each of their
-// records. Stories are small, so that every cut, flipped bit and crash can be tried.
+// A story is a sequence of write orders, with the expected state after each record. Stories are
+// short, so that tests can try every truncation, flipped bit and crash.
 #pragma once
 
 #include <string>
@@ -51,7 +51,7 @@ inline Persist installed(raft::Index index, raft::Term term, std::string state) 
   return order;
 }
 
-/// What a member has after `before` and then `order`, by the words of raft::Persist.
+/// Returns the state after applying `order` to `before`, as raft::Persist specifies.
 inline Durable after(Durable before, const Persist& order) {
   if (order.hard_state) before.hard_state = *order.hard_state;
   if (order.snapshot != nullptr) {
@@ -86,8 +86,8 @@ inline bool one_of(const Durable& found, const std::vector<Durable>& states) {
   return false;
 }
 
-/// Every state that `orders` pass through, record by record, beginning with `before`. Within an
-/// order a crash may leave the hard state without the snapshot, and some of the entries.
+/// Returns the state after each record of `orders`, starting with `before`. A crash within an order
+/// may leave the hard state without the snapshot, or only some of the entries.
 inline std::vector<Durable> states_of(const std::vector<Persist>& orders, Durable before = {}) {
   std::vector<Durable> states{before};
   for (const Persist& order : orders) {

@@ -33,7 +33,7 @@ TEST_CASE("no frame comes out of a record with any bit flipped") {
     pair.settle();
     std::string record = record_from(pair.dialer, "x");
     record[bit / 8] = static_cast<char>(record.at(bit / 8) ^ (1 << bit % 8));
-    // A length that has grown waits for more bytes. They do not count as a sign of life.
+    // An increased length makes the decoder wait for more bytes, which must not reset the timeout.
     const base::Instant later = pair.now + Limits().silence;
     pair.listener.on_bytes(record, later);
     CHECK_FALSE(pair.listener.next_frame());

@@ -19,7 +19,7 @@ struct ClockedMachines {
   };
   std::vector<Machine> all;
   base::WallTime truth = 500'000h;
-  base::Duration delay = 1ms;  ///< of answers
+  base::Duration delay = 1ms;  ///< the delay of replies
 
   explicit ClockedMachines(std::initializer_list<base::WallTime> skews) {
     for (const base::WallTime skew : skews) {

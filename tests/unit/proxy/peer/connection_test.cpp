@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Why each side says it is over.
+/// Checks each side's reason for closing.
 void check_refused(Pair& pair, std::string_view by_listener) {
   pair.settle();
   CHECK(pair.listener.over());
@@ -58,7 +58,7 @@ TEST_CASE("a listener without a secret does not serve a dialer that has one") {
 }
 
 TEST_CASE("a listener that does not know the secret is found out by the dialer") {
-  // It answers the proof with the dialer's own.
+  // The listener reflects the dialer's proof.
   Local local = member(1);
   Connection dialer(Side::kDialer, local, nonce(1), {}, {});
   FrameDecoder heard;
@@ -100,7 +100,7 @@ TEST_CASE("members of clusters with different names or ids refuse each other") {
   Pair ids(first, second);
   check_refused(ids, "another cluster of the same name: its id differs");
 
-  // One that does not know the id yet is let in.
+  // A peer that does not know the cluster id yet is accepted.
   Pair founding(member(1), second);
   founding.settle();
   CHECK(founding.dialer.established());
@@ -120,7 +120,7 @@ TEST_CASE("a version that is not spoken here is refused with both versions named
   future.hello.version = 9;
   Pair pair(future, member(2));
   check_refused(pair, "speaks versions 7 to 9 of the peer protocol, this one 3 to 3");
-  // A newer one that still speaks this version is welcome.
+  // A newer peer that still supports this version is accepted.
   Local newer = member(1);
   newer.hello.version = 9;
   Pair both(newer, member(2));

@@ -31,7 +31,7 @@ inline Nonce nonce(uint8_t seed) {
   return made;
 }
 
-/// Returns the seal that the dialer of a Pair of these two begins with.
+/// Returns the initial seal of the dialer in a Pair of these two sides.
 inline Seal dialers_seal(Local dialer, Local listener) {
   dialer.hello.nonce = nonce(1);
   listener.hello.nonce = nonce(2);
@@ -47,7 +47,7 @@ class Pair {
         dialer(Side::kDialer, dialer_local_, nonce(1), limits, now),
         listener(Side::kListener, listener_local_, nonce(2), limits, now) {}
 
-  /// Moves everything, `piece` bytes at a time, until neither has anything to say.
+  /// Delivers bytes in both directions, `piece` at a time, until none are left.
   void settle(size_t piece = 1 << 20) {
     while (move(dialer, listener, piece) || move(listener, dialer, piece)) {
     }

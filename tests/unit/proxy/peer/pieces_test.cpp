@@ -24,7 +24,7 @@ std::string piece(uint8_t lane, FrameKind kind, uint32_t left, std::string_view 
   return made.append(bytes);
 }
 
-/// So many bytes, no two pieces of them alike, as a sender cuts them.
+/// Returns `size` bytes in distinct pieces, cut as a sender would cut them.
 std::vector<std::string> cut(size_t size, char seed) {
   std::vector<std::string> pieces;
   for (size_t at = 0; at < size; at += kPieceBytes) {
@@ -148,7 +148,7 @@ TEST_CASE("pieces that cannot be are told from others") {
   CHECK(PieceReader().add(piece(1, FrameKind::kPiece, 5, "abc")) == Step::kWrong);
   CHECK(PieceReader().add(piece(1, FrameKind::kForward, kMaxMessageBytes, "a")) == Step::kWrong);
   CHECK(PieceReader().add(piece(1, FrameKind::kForward, kMaxMessageBytes - 1, "a")) == Step::kMore);
-  // What follows has to fit what was announced.
+  // Later pieces must match the announced message.
   const auto after_good = [&](const std::string& next) {
     PieceReader reader;
     REQUIRE(reader.add(good) == Step::kMore);
