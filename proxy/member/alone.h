@@ -1,5 +1,5 @@
-// Alone: a group of one, in memory. The map is made from the configuration at every start, and what
-// is asked for is decided at once: no election, no log, no delay.
+// Alone: a group with one member, in memory. The map is built from the configuration at every
+// start. Requests are decided at once, without an election or a log.
 #pragma once
 
 #include <vector>
@@ -11,11 +11,12 @@ namespace quorate::member {
 
 class Alone final : public Membership {
  public:
-  /// `pools` begin as their seeds say, all backends up.
+  /// Starts with a map that has no pools.
   Alone(cluster::Nonce cluster, Upcalls upcalls);
 
-  /// The file's pools, at start and at each reload. One whose seed is another now begins anew, with
-  /// the next epoch: what operators had changed in it is forgotten, as the file says otherwise.
+  /// Defines the file's pools, at the start and at each reload. A pool whose seed has changed is
+  /// recreated with the next epoch and all backends up; the operators' changes to that pool are
+  /// lost.
   void define(const std::vector<cluster::DefinePool>& seeds);
 
   void request(group::Request request, Answer answer) override;

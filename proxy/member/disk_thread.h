@@ -1,10 +1,10 @@
-// DiskThread: the thread that waits for the member's disk, so that nothing else does.
+// DiskThread: writes the member's log, so that no other thread waits for the disk.
 //
-//   control loop ── order ──►  queue ──► append … append, one fsync for all that waited
+//   control loop ── order ──►  queue ──► append … append, one fsync for the whole batch
 //        ▲                                      │
 //        └──────── on_persisted(sequence) ──────┘   through the control loop's mailbox
 //
-// After an error nothing more is written, and nothing more is confirmed.
+// After an error, the thread writes and confirms nothing more.
 #pragma once
 
 #include <condition_variable>
@@ -25,7 +25,7 @@ class DiskThread {
  public:
   struct Upcalls {
     std::function<void(uint64_t sequence)> on_persisted;
-    std::function<void(const std::string& why)> on_failed;  ///< once
+    std::function<void(const std::string& why)> on_failed;  ///< called at most once
   };
 
   /// Upcalls come through `mailbox`, on its loop, until stop().
@@ -34,7 +34,7 @@ class DiskThread {
   ~DiskThread();
 
   void write(raft::Persist order);
-  /// Writes what has been ordered, then ends. No upcall comes afterwards.
+  /// Writes the queued orders and ends the thread. No upcall comes afterwards.
   void stop();
 
  private:

@@ -1,4 +1,4 @@
-// What a group tells operators: its events as lines of the log, the end of a request as a sentence.
+// Texts for operators: the group's events as log lines, and the outcome of a request.
 #pragma once
 
 #include <string>
@@ -11,10 +11,10 @@ namespace quorate::member {
 
 void log_events(const std::vector<group::Event>& events);
 
-/// A member's name, or its number while it has not told one.
+/// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const cluster::ClusterMap& map, raft::MemberId id);
 
-/// Why a request was not done; "done" if it was.
+/// Returns "done", or the reason for any other outcome.
 std::string text_of(const group::Outcome& outcome);
 
 }  // namespace quorate::member

@@ -1,7 +1,7 @@
-// The file that says who the owner of a data directory is: its number in the group, and the
-// cluster, once it has one. Written beside, synced and renamed, like a snapshot.
+// The identity file names the owner of a data directory: its member number and, once known, its
+// cluster. The file is written under a temporary name, synced and renamed, like a snapshot.
 //
-// It is what tells a member that comes back from one that has lost its disk.
+// The file distinguishes a restarted member from a member that has lost its disk.
 #pragma once
 
 #include <optional>
@@ -14,13 +14,13 @@ namespace quorate::member {
 
 struct Identity {
   raft::MemberId id{};
-  cluster::Nonce cluster;  ///< none: not known yet
-  std::string name;        ///< for people who look at it
+  cluster::Nonce cluster;  ///< none until the cluster is known
+  std::string name;        ///< for human readers only
 };
 
 inline constexpr std::string_view kIdentityFile = "member";
 
-/// Nothing: there is no such file. Damage is an error.
+/// Returns nullopt if the file does not exist, and an error if the file is damaged.
 storage::Result<std::optional<Identity>> read_identity(storage::Directory& directory);
 storage::Status write_identity(storage::Directory& directory, const Identity& identity);
 

@@ -14,7 +14,7 @@ std::string text_of(const Json& json) {
   return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
-/// Calls read(json); what is missing or of another type is an error, as is an "error" in it.
+/// Returns read(json). Fails if a field is missing or has the wrong type, or if "error" is set.
 template <class Value, class Read>
 base::Result<Value, std::string> decode(const std::string& text, Read read) {
   const auto json = io::parse_untrusted_json<Json>(text);

@@ -1,13 +1,13 @@
-// What a process that is no member yet asks a member, and what members ask each other on behalf of
-// an operator: one JSON object each way (frame kinds kRequest and kResponse).
+// The requests for joining a cluster and for listing its members. A request and its response are
+// one JSON object each (frame kinds kRequest and kResponse).
 //
 //   {"op":"register","name":"d","address":"10.0.0.4:7400"}   -> {"id":4,"cluster":"…"}
 //   {"op":"admit","id":4,"address":…,"joining":true}         -> {"ok":true}
 //   {"op":"members"}                                         -> {"term":3,"members":[…]}
-//   anything that is not done                                -> {"error":"a sentence"}
+//   any request that fails                                   -> {"error":"a message"}
 //
-// A newcomer first gets a number, keeps it on disk, starts, and only then asks to be admitted: so
-// a number never belongs to two disks. A member that has lost its disk has to be removed first.
+// A new member gets a number, stores the number, starts, and only then requests admission. So a
+// number never belongs to two disks. A member that has lost its disk must be removed first.
 #pragma once
 
 #include <cstdint>
@@ -28,13 +28,13 @@ struct Register {
 struct Admit {
   raft::MemberId id{};
   std::string address;
-  bool joining = true;  ///< to vote as soon as it has caught up
+  bool joining = true;  ///< true if the member becomes a voter once it has caught up
 };
 struct ListMembers {};
 using Question = std::variant<Register, Admit, ListMembers>;
 
 std::string encode(const Question& question);
-/// Errors: a sentence for who asked.
+/// Returns the request, or an error message for the sender.
 base::Result<Question, std::string> decode_question(const std::string& text);
 
 std::string encode_error(const std::string& why);
@@ -43,7 +43,7 @@ std::string encode_admitted();
 std::string encode_table(const MemberTable& table);
 
 base::Result<Identity, std::string> decode_registered(const std::string& text);
-/// Nothing: admitted. Otherwise why not.
+/// Returns the reason for a refusal, or nullopt if the member was admitted.
 std::optional<std::string> decode_admitted(const std::string& text);
 base::Result<MemberTable, std::string> decode_table(const std::string& text);
 

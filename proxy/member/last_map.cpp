@@ -28,8 +28,8 @@ std::string head_of(std::string_view bytes) {
   return fmt::format("quorate last map 1 {:08x}\n", raft::crc32c(bytes));
 }
 
-/// Empty: done. Otherwise why not.
-std::string write_beside(const std::string& path, std::string_view bytes) {
+/// Returns an error message, or "" on success.
+std::string write_atomically(const std::string& path, std::string_view bytes) {
   const std::string beside = path + ".new";
   const int file = ::open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (file < 0) return std::strerror(errno);
@@ -79,7 +79,7 @@ base::Result<cluster::ClusterMap, std::string> parse_last_map(std::string_view f
   return std::move(map).value();
 }
 
-/// One file, in the thread pool.
+/// One write of the file, which runs in the thread pool.
 struct LastMap::Write {
   uv_work_t work{};
   LastMap* owner;
@@ -90,7 +90,7 @@ struct LastMap::Write {
 
 LastMap::LastMap(uv_loop_t* loop, const std::string& folder)
     : loop_(loop), file_(folder + "/" + std::string(kFileName)), timer_(new uv_timer_t) {
-  ::mkdir(folder.c_str(), 0700);  // an observer's; whether it is there, the first write says
+  ::mkdir(folder.c_str(), 0700);  // for an observer; the first write reports a failure
   uv_timer_init(loop_, timer_);
   timer_->data = this;
 }
@@ -120,10 +120,10 @@ bool LastMap::is_news(const cluster::ClusterMap& map) const {
 void LastMap::keep(std::shared_ptr<const cluster::ClusterMap> map) {
   if (!map->cluster || timer_ == nullptr) return;
   if (kept_ != nullptr && serve_the_same(*kept_, *map)) {
-    waits_ = nullptr;
+    pending_ = nullptr;
     return;
   }
-  waits_ = std::move(map);
+  pending_ = std::move(map);
   if (writing_ || uv_is_active(reinterpret_cast<uv_handle_t*>(timer_)) != 0) return;
   uv_timer_start(
       timer_, [](uv_timer_t* timer) { static_cast<LastMap*>(timer->data)->begin_write(); },
@@ -131,8 +131,8 @@ void LastMap::keep(std::shared_ptr<const cluster::ClusterMap> map) {
 }
 
 void LastMap::begin_write() {
-  if (waits_ == nullptr) return;
-  kept_ = std::exchange(waits_, nullptr);
+  if (pending_ == nullptr) return;
+  kept_ = std::exchange(pending_, nullptr);
   writing_ = true;
   auto* write =
       new Write{.owner = this, .path = file_, .bytes = last_map_file(*kept_), .problem = {}};
@@ -141,7 +141,7 @@ void LastMap::begin_write() {
       loop_, &write->work,
       [](uv_work_t* work) {
         auto& one = *static_cast<Write*>(work->data);
-        one.problem = write_beside(one.path, one.bytes);
+        one.problem = write_atomically(one.path, one.bytes);
       },
       [](uv_work_t* work, int) {
         const std::unique_ptr<Write> one(static_cast<Write*>(work->data));
@@ -152,12 +152,12 @@ void LastMap::begin_write() {
 void LastMap::end_write(const std::string& problem) {
   writing_ = false;
   if (!problem.empty()) kept_ = nullptr;
-  if (std::exchange(said_, problem) != problem && !problem.empty()) {
+  if (std::exchange(logged_problem_, problem) != problem && !problem.empty()) {
     io::log_warn("what was agreed last cannot be kept", {{"file", file_}, {"why", problem}});
   }
-  if (waits_ == nullptr) return;
+  if (pending_ == nullptr) return;
   if (timer_ == nullptr) return begin_write();
-  keep(std::exchange(waits_, nullptr));
+  keep(std::exchange(pending_, nullptr));
 }
 
 void LastMap::close() {

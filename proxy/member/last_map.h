@@ -1,10 +1,10 @@
-// LastMap: what was agreed last, in the data directory, so that a proxy that starts while no voter
-// is in reach serves what it knew.
+// LastMap: saves the last agreed map in the data directory, so that a proxy can start and serve
+// while no voter is reachable.
 //
-//   on_map ──► keep() ──► a second later, in libuv's thread pool: write beside, sync, rename
+//   on_map ──► keep() ──► a second later, in libuv's thread pool: write a new file, sync, rename
 //
-// Replicated pools are left out: who owns a slot is asked of the group, not of a file. The file is
-// no promise: one that is missing or damaged is as if nothing had been known.
+// Replicated pools are not served from the file, because only the group knows a slot's owner. The
+// file is only a cache: if it is missing or damaged, the proxy starts without a map.
 #pragma once
 
 #include <uv.h>
@@ -20,20 +20,20 @@ namespace quorate::member {
 
 class LastMap {
  public:
-  /// `folder` is this proxy's own; made if it is missing.
+  /// Creates `folder` if it is missing. No other proxy may use the folder.
   LastMap(uv_loop_t* loop, const std::string& folder);
   ~LastMap();
   LastMap(const LastMap&) = delete;
   LastMap& operator=(const LastMap&) = delete;
 
-  /// nullptr: there is none, or it is of no use, which is logged.
+  /// Returns nullptr if the file is missing or unusable. Logs an unusable file.
   std::shared_ptr<const cluster::ClusterMap> read();
-  /// Whether `map` is not older than the one that was read. A voter that has just started goes
-  /// once more through maps that it has served already.
+  /// Returns false if `map` is older than the map from read(). A restarted voter replays its log,
+  /// and so publishes old maps again.
   bool is_news(const cluster::ClusterMap& map) const;
-  /// At most one write a second, of the last one; only of what can be served.
+  /// Saves the latest map, at most once a second. Skips a map with unchanged pools and backends.
   void keep(std::shared_ptr<const cluster::ClusterMap> map);
-  /// Writes what still waits. The loop has to run until handles are closed.
+  /// Starts the pending write. The loop must keep running until the handles are closed.
   void close();
 
  private:
@@ -44,18 +44,18 @@ class LastMap {
   uv_loop_t* loop_;
   const std::string file_;
   std::shared_ptr<const cluster::ClusterMap> read_;
-  std::shared_ptr<const cluster::ClusterMap> kept_;  ///< written, or on the way
-  std::shared_ptr<const cluster::ClusterMap> waits_;
+  std::shared_ptr<const cluster::ClusterMap> kept_;  ///< the map that is written or being written
+  std::shared_ptr<const cluster::ClusterMap> pending_;
   bool writing_ = false;
-  std::string said_;  ///< the last problem
+  std::string logged_problem_;  ///< the problem that was logged last
   uv_timer_t* timer_;
 };
 
-// As a file: a line with the version and the CRC-32C of what follows, in hex; then the map as
-// cluster_codec.h has it.
+// The file has one line with the version and the hexadecimal CRC-32C of the rest. The map follows
+// in the encoding of cluster_codec.h.
 
 std::string last_map_file(const cluster::ClusterMap& map);
-/// Errors: what is wrong with it.
+/// Returns the map, or an error message.
 base::Result<cluster::ClusterMap, std::string> parse_last_map(std::string_view file);
 
 }  // namespace quorate::member

@@ -1,11 +1,11 @@
-// Membership: this proxy's part in its group, whichever it is. The process asks for changes and is
-// told the map; it does not know who decides, or where.
+// Membership: this proxy's role in its group. The process requests changes and receives maps,
+// without knowing which member decides.
 //
-//   Alone      a group of one, in memory: what a proxy without [cluster] is. Decides at once
+//   Alone      a proxy without [cluster]: a group with one member, in memory, that decides at once
 //   Voter      a member with a log (voter or learner): group::Group, a disk thread, a peer port
 //   Observer   follows a voter: group::Follower and a peer port without a listener
 //
-// All on the control loop.
+// All calls happen on the control loop.
 #pragma once
 
 #include <functional>
@@ -23,42 +23,41 @@ namespace quorate::member {
 
 class Timekeeper;
 
-/// What follows the first bytes of a long forward, or of a long reply to one.
+/// The remaining bytes of a long forward or of a long reply.
 using Pieces = std::vector<std::string>;
 
-/// What the others are to be told of, and the process.
+/// Callbacks from the membership to the process.
 struct Upcalls {
   std::function<void(std::shared_ptr<const cluster::ClusterMap>)> on_map;
   std::function<void(const group::ProbeOrder&)> on_probe_order;
-  /// Commands of replicated pools that other members send (relay/forward.h).
+  /// Receives a command of a replicated pool from another member (relay/forward.h).
   std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
   std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
-  /// What came of these at once has all been told.
+  /// Called after each batch of forwards and replies.
   std::function<void()> after_forwards;
   std::function<void(raft::MemberId member)> on_member_lost;
-  /// The member cannot go on; the proxy serves with the last map.
+  /// Called when the member has stopped. The proxy keeps serving with the last map.
   std::function<void(const std::string& why)> on_stopped;
   /// Outlives the membership; nullptr for a proxy that is alone.
   Timekeeper* timekeeper = nullptr;
 };
 
-/// How this proxy stands to its group now.
+/// The current state of this proxy in its group.
 struct Standing {
   std::string role;    ///< "alone" "voter" "learner" "observer"
-  std::string member;  ///< its name; empty if alone
+  std::string member;  ///< this member's name; empty if alone
   std::string cluster;
   uint64_t id = 0;
-  uint64_t term = 0;     ///< 0: not known
-  uint64_t applied = 0;  ///< index
-  /// Entries that are committed and that it has not applied, as far as it knows; nothing: it does
-  /// not hear what is committed.
+  uint64_t term = 0;     ///< 0 if unknown
+  uint64_t applied = 0;  ///< index of the last applied entry
+  /// Number of committed entries that are not applied yet; nullopt if the commit index is unknown.
   std::optional<uint64_t> behind = 0;
   bool leads = false;
-  bool in_touch = false;  ///< knows a leader that answers, or follows a voter that does
-  std::string leader;     ///< its name; empty: not known
-  std::string voter;      ///< address of the one that an observer follows, or tries to
-  std::string problem;  ///< "address: why" of the last one that could not be followed; empty: none
-  std::string stopped;  ///< why; empty: it runs
+  bool in_touch = false;  ///< true if the leader, or the followed voter, responds
+  std::string leader;     ///< the leader's name; empty if unknown
+  std::string voter;      ///< address of the voter that an observer follows or dials
+  std::string problem;    ///< "address: reason" of the last failure to follow, or empty
+  std::string stopped;    ///< why the member has stopped, or empty
 };
 
 /// A line of `quorate member list`.
@@ -77,11 +76,11 @@ struct MemberTable {
   std::vector<MemberRow> rows;
 };
 
-/// What became of a forward that was to be sent.
+/// The result of sending a forward.
 enum class Delivery : uint8_t {
   kOnItsWay,
   kNobody,  ///< there is no connection
-  kNoRoom,  ///< there is one, on which too much waits, or which cannot carry one so long
+  kNoRoom,  ///< the connection's queue is full, or the forward is too long
 };
 
 class Membership {
@@ -90,16 +89,16 @@ class Membership {
 
   virtual ~Membership() = default;
 
-  /// The answer comes once; never after close().
+  /// Calls `answer` once, but never after close().
   virtual void request(group::Request request, Answer answer) = 0;
   virtual void on_probe(const group::ProbeResult&) {}
-  /// Whether it orders the probes it wants; if not, the process probes by the pools' own rules.
+  /// Returns true if the membership schedules the probes. Otherwise the pools' intervals apply.
   virtual bool orders_probes() const { return false; }
   virtual void on_traffic(cluster::BackendSerial, uint32_t) {}
 
-  /// This process's own, as long as the map has it; 0: none.
+  /// Returns this process's session, or 0 if the map has none.
   virtual cluster::SessionId session() const { return {}; }
-  /// As PeerPort has them. flush_forwards() sends what was queued.
+  /// See PeerPort for the forwarding methods. flush_forwards() writes the queued messages.
   virtual Delivery forward_to_member(raft::MemberId, std::string_view, Pieces) {
     return Delivery::kNobody;
   }
@@ -110,12 +109,12 @@ class Membership {
   /// Returns how often peers were refused, by reason.
   virtual std::map<std::string_view, uint64_t> refusals() const { return {}; }
 
-  /// Never nullptr; of a group that is not known yet, an empty map.
+  /// Returns the map, which is empty until the group is known. Never returns nullptr.
   virtual std::shared_ptr<const cluster::ClusterMap> map() const = 0;
   virtual Standing standing() const = 0;
-  /// As the leader sees it, if it can be asked; an empty table otherwise.
+  /// Calls `answer` with the leader's table, or with an empty table if no leader responds.
   virtual void list_members(std::function<void(MemberTable)> answer) = 0;
-  /// The loop has to run until handles are closed.
+  /// The loop must keep running until the handles are closed.
   virtual void close() = 0;
 };
 

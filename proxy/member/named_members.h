@@ -1,7 +1,8 @@
-// The members that have ever told their names, as far as a data directory knows: what was
-// committed, and what may yet be. A founder tells its name once it has the cluster's id on disk; so
-// who comes under the number of one of these and knows no cluster has lost its disk. The map says
-// the same, but after a restart it is empty until something is committed. Pure.
+// Lists the members whose names are in a data directory, committed or not. Pure.
+//
+// A founder announces its name only after it has the cluster's id on disk. So a peer that has a
+// listed number but no cluster id has lost its disk. The map has the same names, but after a
+// restart the map is empty until an entry is committed.
 #pragma once
 
 #include <map>

@@ -104,9 +104,9 @@ void Observer::pump() {
     log_events(output.events);
     if (output.map != nullptr) {
       map_ = output.map;
-      // Whoever is of another cluster is not listened to any more.
+      // The handshake refuses peers of another cluster from now on.
       port_->local().hello.cluster_id = wire(map_->cluster);
-      know_owners();
+      connect_to_owners();
       if (upcalls_.on_map) upcalls_.on_map(map_);
     }
     for (const group::RequestEnd& end : output.ended) {
@@ -120,7 +120,7 @@ void Observer::pump() {
   arm_timer();
 }
 
-void Observer::know_owners() {
+void Observer::connect_to_owners() {
   const bool replicated = std::ranges::any_of(
       map_->pools, [](const auto& one) { return one.second.rules.versioned(); });
   std::map<raft::MemberId, std::string> voters;
@@ -180,7 +180,7 @@ Standing Observer::standing() const {
   return standing;
 }
 
-/// Whoever leads answers; the others say so, and the next one is asked.
+/// Tries the addresses in turn, because only the leader returns the table.
 void Observer::ask_members(std::vector<std::string> addresses,
                            std::function<void(MemberTable)> answer) {
   if (addresses.empty()) return answer({});

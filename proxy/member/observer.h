@@ -1,7 +1,6 @@
-// Observer: a proxy without a vote. Carries out what group::Follower wants done: one connection to
-// one voter at a time. While a pool keeps replicas, it is connected to every voter besides, for
-// commands that only the owner of a slot carries out: an observer reads and forwards, and owns
-// none.
+// Observer: a proxy without a vote. Does the I/O for group::Follower, which follows one voter at a
+// time. An observer owns no slots. So if a pool is replicated, the observer also connects to every
+// voter, to forward the commands that only a slot's owner can run.
 #pragma once
 
 #include <uv.h>
@@ -39,7 +38,7 @@ class Observer final : public Membership {
 
  private:
   void pump();
-  void know_owners();
+  void connect_to_owners();
   void arm_timer();
   void ask_members(std::vector<std::string> addresses, std::function<void(MemberTable)> answer);
 

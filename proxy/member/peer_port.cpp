@@ -26,13 +26,13 @@ constexpr base::Duration kBackoff = 50ms;
 constexpr base::Duration kBackoffMax = 1s;
 constexpr uint64_t kTickMs = 50;
 constexpr int kBacklog = 256;
-constexpr size_t kIncoming = 8192;  ///< connections that others may have made
+constexpr size_t kIncoming = 8192;  ///< no peer is accepted at this many connections
 static_assert(peer::kMaxRestrictedConnections < kIncoming);
 constexpr size_t kLongestQuestion = 4096;
 constexpr size_t kWriteParts = 64;
-/// Raft's messages wait for no more than this of what large commands have given the kernel.
+/// Limit of unsent bytes in the kernel, so that Raft messages do not queue behind large commands.
 constexpr int kUnsent = 128 << 10;
-/// Then it is others' turn, also if the socket would take more.
+/// Bytes that one connection may write before other connections get their turn.
 constexpr size_t kWriteAtOnce = size_t{1} << 20;
 
 peer::Nonce random_hello_nonce() {
@@ -54,25 +54,25 @@ peer::ClusterId wire(const cluster::Nonce& nonce) {
 struct PeerPort::Link {
   uint64_t id = 0;
   Purpose purpose{};
-  raft::MemberId member{};  ///< kMember: whom it was dialed for
-  std::string address;      ///< whom it was dialed at; kIncoming: where it comes from
+  raft::MemberId member{};  ///< the dialed member, for kMember
+  std::string address;      ///< the dialed address; the source address for kIncoming
   io::Stream* stream = nullptr;
   std::optional<peer::Connection> connection;
-  bool known = false;     ///< it has been told that it is established
-  bool observer = false;  ///< kIncoming: its first message was an observer's
+  bool known = false;     ///< true once on_established() was called
+  bool observer = false;  ///< true for an incoming link that has sent an observer's message
   base::Instant ask_time_at{};
   std::string question;
   std::function<void(std::string, std::string)> done;
 };
 
-/// A member that is to be connected to.
+/// A member to which this port keeps a connection.
 struct PeerPort::Dialed {
   std::string address;
-  uint64_t link = 0;  ///< 0: none at the moment
+  uint64_t link = 0;  ///< 0 while there is no link
   base::Instant next_try{};
   base::Duration backoff = kBackoff;
-  bool tried = false;   ///< connected, or failed to, at least once
-  std::string problem;  ///< the last that was logged
+  bool tried = false;   ///< true once a connection attempt has succeeded or failed
+  std::string problem;  ///< the problem that was logged last
 };
 
 PeerPort::PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, uint64_t seed,
@@ -121,7 +121,7 @@ void PeerPort::close() {
            [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
 }
 
-// ---- Connections begin.
+// ---- Opening connections.
 
 PeerPort::Link& PeerPort::add_link(Purpose purpose) {
   const uint64_t id = ++last_id_;
@@ -160,7 +160,7 @@ void PeerPort::accept() {
 
 void PeerPort::dial(Link& link, const std::string& address) {
   link.address = address;
-  // What is no address is dialed all the same, at nobody's port: it fails like any other, later.
+  // An invalid address is dialed as port 0, so that the failure arrives later like any other.
   const auto parsed = config::parse_address(address);
   io::Endpoint endpoint{.host = "127.0.0.1", .port = 0, .path = {}};
   if (parsed.ok()) endpoint = {parsed.value().host, parsed.value().port, {}};
@@ -177,7 +177,7 @@ void PeerPort::on_dialed(uint64_t id, io::Stream* stream) {
   }
   if (stream == nullptr) {
     lose(*link, "cannot connect");
-    return told();
+    return finish_event();
   }
   begin(*link, peer::Side::kDialer, stream);
 }
@@ -221,7 +221,7 @@ void PeerPort::ask(const std::string& address, const std::string& question,
   dial(link, address);
 }
 
-// ---- What comes.
+// ---- Receiving.
 
 void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
   auto& link = *static_cast<Link*>(stream.owner);
@@ -243,10 +243,10 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
     }
   }
   if (still != nullptr && still->known) keep_budget(*still);
-  if (is_new || taken.others || still == nullptr) told();
+  if (is_new || taken.others || still == nullptr) finish_event();
 }
 
-/// May close any connection, also this one.
+/// May close any connection, including `link`.
 void PeerPort::keep_budget(const Link& link) {
   budget_.set(link.id, link.connection->held_bytes(), link.connection->peer_is_restricted());
   while (timer_ != nullptr) {
@@ -323,7 +323,7 @@ void PeerPort::ask_time(Link& link, base::Instant now) {
   if (connection.has_room(question.size())) send(link, peer::FrameKind::kAskTime, question);
 }
 
-/// Returns false if the frame is malformed, or tells the time of somebody who is no member.
+/// Returns false if the frame is malformed, or if a peer that is not a member sends its time.
 bool PeerPort::on_time_frame(Link& link, const peer::Frame& frame) {
   if (upcalls_.timekeeper == nullptr || !link.connection) return true;
   if (frame.kind == peer::FrameKind::kTime) {
@@ -385,7 +385,7 @@ void PeerPort::answer(uint64_t id, const std::string& text) {
   write(*link);
 }
 
-// ---- What goes.
+// ---- Sending.
 
 peer::SendResult PeerPort::send(Link& link, peer::FrameKind kind, std::string_view bytes) {
   return link.connection->send(kind, bytes, io::monotonic_now());
@@ -399,7 +399,7 @@ const PeerPort::Link* PeerPort::link_to(raft::MemberId member) const {
     const auto found = links_.find(dialed->second.link);
     if (found != links_.end() && usable(*found->second)) return found->second.get();
   }
-  // One that was only added to the group knows its members by their connections.
+  // A newly added member has no addresses yet, so it replies on incoming connections.
   for (const auto& [id, link] : links_) {
     if (link->purpose == Purpose::kIncoming && usable(*link) && !link->observer &&
         link->connection->remote().member == member) {
@@ -465,7 +465,7 @@ void PeerPort::send_to_observer(group::ConnectionId to, std::string_view bytes) 
 void PeerPort::close_observer(group::ConnectionId connection) {
   Link* link = find(group::number(connection));
   if (link == nullptr) return;
-  link->observer = false;  // whoever closes it need not be told
+  link->observer = false;  // the caller needs no on_observer_lost
   lose(*link, "closed by this voter");
 }
 
@@ -497,7 +497,7 @@ void PeerPort::flush() {
   sweep();
 }
 
-/// What the socket takes at once, within bounds; of the rest, one part is handed to libuv.
+/// Writes up to about kWriteAtOnce bytes directly, then gives one part of the rest to libuv.
 void PeerPort::write(Link& link) {
   if (link.stream == nullptr || link.stream->is_writing()) return;
   peer::Connection& connection = *link.connection;
@@ -516,7 +516,7 @@ void PeerPort::write(Link& link) {
       connection.on_sent(static_cast<size_t>(written));
       continue;
     }
-    // A socket that is of no more use is told by reading from it.
+    // A write error is ignored here: the next read reports the broken socket.
     if (written == 0 && link.stream->start_write(parts.data(), 1, true) == 0) return;
     return;
   }
@@ -528,14 +528,14 @@ void PeerPort::on_written(io::Stream& stream, size_t count) {
   write(link);
 }
 
-// ---- Connections end.
+// ---- Closing connections.
 
 void PeerPort::on_end(io::Stream& stream, int status) {
   auto& link = *static_cast<Link*>(stream.owner);
   const std::string why = status == UV_EOF ? "closed by the peer" : uv_strerror(status);
   const bool said = link.connection && !link.connection->problem().empty();
   lose(link, said ? link.connection->problem() : why);
-  told();
+  finish_event();
 }
 
 void PeerPort::expel(Link& link, std::string_view reason, const std::string& why) {
@@ -557,7 +557,7 @@ void PeerPort::lose(Link& link, const std::string& why) {
   ASSERT(!node.empty());
   const Link& lost = *node.mapped();
   if (lost.stream != nullptr) {
-    // A refusal is worth one attempt to be heard.
+    // One last write lets the peer learn the reason for a refusal.
     if (lost.connection && !lost.stream->is_writing()) write(*node.mapped());
     lost.stream->close();
   }
@@ -601,7 +601,7 @@ void PeerPort::lose(Link& link, const std::string& why) {
   }
 }
 
-/// Connections that ended while something was sent on them.
+/// Removes the connections that failed during a send.
 void PeerPort::sweep() {
   std::vector<uint64_t> over;
   for (const auto& [id, link] : links_) {
@@ -619,7 +619,7 @@ void PeerPort::tick() {
     if (link->connection) link->connection->on_time(now);
   }
   flush();
-  // Not at once: whoever hears of it may send again.
+  // Lost messages are reported on the tick, not during the send, because the callback may resend.
   for (const raft::MemberId member : std::exchange(undelivered_, {})) {
     if (upcalls_.on_member_lost) upcalls_.on_member_lost(member);
   }
@@ -628,11 +628,11 @@ void PeerPort::tick() {
     if (dialed.link == 0 && now >= dialed.next_try) due.push_back(member);
   }
   for (const raft::MemberId member : due) dial_member(member);
-  told();
+  finish_event();
 }
 
-void PeerPort::told() {
-  const auto after = upcalls_.after;  // it may close() this port
+void PeerPort::finish_event() {
+  const auto after = upcalls_.after;  // a copy, because the callback may close() this port
   if (after) after();
 }
 

@@ -1,13 +1,12 @@
 // PeerPort: the sockets between this member and others, all on the control loop.
 //
-//   members     each dials every other one and sends on what it dialed; what a member sends is
-//               taken from any connection, and answered there if there is no other
-//   observers   dial a voter; the connection that their first message comes on is theirs
-//   newcomers   dial any member and ask (joining.h)
+//   members     dial each other and send on the dialed connection; a member receives on any
+//               connection, and sends on an incoming connection only as a fallback
+//   observers   dial a voter; the first message marks the connection as an observer's
+//   newcomers   dial any member and send a request (joining.h)
 //
-// What is on a connection, who may speak on it and how much may wait is peer::Connection's to say.
-// Nothing is told from within a call: send() only queues, flush() writes, and what there is to tell
-// is told from the loop.
+// peer::Connection does the framing and the authentication, and limits the queues. Sending only
+// queues a message; flush() writes. The loop delivers received messages through the upcalls.
 #pragma once
 
 #include <uv.h>
@@ -32,16 +31,17 @@
 
 namespace quorate::member {
 
-/// As Hello has it.
+/// Returns the cluster id in the format of peer::Hello.
 peer::ClusterId wire(const cluster::Nonce& nonce);
 
 class PeerPort final : private io::Stream::Listener {
  public:
-  /// What happens on the connections. False: what came cannot be, the connection ends.
+  /// Events on the connections. A callback returns false for an invalid message; the port then
+  /// closes the connection.
   struct Upcalls {
     std::function<bool(raft::MemberId from, std::string_view bytes)> on_member_message;
     std::function<void(raft::MemberId member)> on_member_lost;
-    /// Of a connection that this member made and that was never established.
+    /// Called when a dialed connection ends before its handshake is complete.
     std::function<void(raft::MemberId member, const std::string& why)> on_member_failed;
     std::function<void(group::ConnectionId)> on_observer_connected;
     std::function<bool(group::ConnectionId, std::string_view bytes)> on_observer_message;
@@ -49,16 +49,16 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void(uint64_t link, const std::string& question,
                        std::function<void(std::string)> answer)>
         on_request;
-    /// Of a member or an observer; `way_back` is what reply_forward() takes.
+    /// Receives a forward from a member or an observer. reply_forward() needs `way_back`.
     std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
     std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
-    // Of the one connection that connect_to_voter() made.
+    // Events on the connection that connect_to_voter() opened.
     std::function<void()> on_voter_connected;
     std::function<bool(std::string_view bytes)> on_voter_message;
     std::function<void(const std::string& why)> on_voter_lost;  ///< "address: why"
-    /// One read's forwards and replies to them have been told: there may be many.
+    /// Called once after all forwards and forward replies of one read.
     std::function<void()> after_forwards;
-    std::function<void()> after;  ///< something else of the above has been called
+    std::function<void()> after;  ///< called after the other events
     Timekeeper* timekeeper = nullptr;
   };
 
@@ -66,34 +66,35 @@ class PeerPort final : private io::Stream::Listener {
            Upcalls upcalls);
   ~PeerPort() override;
 
-  /// Accepts on a bound descriptor, which it then owns. Returns 0 or a libuv error.
+  /// Returns 0 or a libuv error. Takes ownership of the bound descriptor and accepts peers.
   int listen(int descriptor);
-  /// The loop has to run until handles are closed. Nothing is told any more.
+  /// Stops all upcalls. The loop must keep running until the handles are closed.
   void close();
 
-  /// Who this member is to say it is, from the next connection on.
+  /// Returns this member's identity for handshakes. A change applies to new connections.
   peer::Local& local() { return local_; }
 
-  /// Whether the peer on this connection has only observer_secret; true if it has gone.
+  /// Returns true if the peer has only observer_secret, or if the connection is gone.
   bool is_restricted(uint64_t id) const;
-  /// Counts and logs that the peer on this connection has ordered what it may not.
+  /// Counts and logs that the peer on this connection requested a change without permission.
   void note_refused_order(uint64_t id);
   const io::Refusals& refusals() const { return refusals_; }
 
-  /// The members to be connected to; connections to others end.
+  /// Sets the members to dial. Closes dialed connections to all other members.
   void set_members(const std::map<raft::MemberId, std::string>& addresses);
-  /// May be lost; on_member_lost then tells.
+  /// The message may be lost; on_member_lost reports a loss.
   void send_to_member(raft::MemberId to, std::string_view bytes);
-  /// Whether each member has been connected to, or could not be, at least once.
+  /// Returns true if a connection attempt to every member has succeeded or failed.
   bool has_tried_all() const;
-  /// Unless it is on its way, it was certainly not sent. If it is, it arrives whole, perhaps after
-  /// later ones, and is replied to, or on_member_lost tells. No connection is closed for it.
+  /// Returns kOnItsWay if the forward is queued; any other result means "certainly not sent". A
+  /// queued forward arrives whole, possibly out of order, and ends in a reply or in on_member_lost.
+  /// A forward never causes the connection to close.
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more);
-  /// Waits until there is room. False: there is no connection, or it cannot carry one so long.
+  /// Returns false if the connection is gone or the reply is too long. Otherwise queues the reply.
   bool reply_forward(uint64_t way_back, std::string_view bytes, Pieces more);
-  /// If not, so much waits to go this way back that nothing should be begun that is replied there.
+  /// Returns false if so many replies wait on the connection that new requests must be refused.
   bool takes_replies(uint64_t way_back) const;
-  /// Arrives, in order, or the connection ends.
+  /// The messages arrive in order, or the connection closes.
   void send_to_observer(group::ConnectionId to, std::string_view bytes);
   void close_observer(group::ConnectionId connection);
 
@@ -101,11 +102,11 @@ class PeerPort final : private io::Stream::Listener {
   void disconnect_from_voter();
   void send_to_voter(std::string_view bytes);
 
-  /// Asks a member once; an empty answer: there was none.
+  /// Sends one request on a new connection. `done` gets the response, or else a problem.
   void ask(const std::string& address, const std::string& question,
            std::function<void(std::string answer, std::string problem)> done);
 
-  /// Writes what is queued, and closes what has ended.
+  /// Writes the queued messages and closes failed connections.
   void flush();
 
  private:
@@ -142,7 +143,7 @@ class PeerPort final : private io::Stream::Listener {
   void note_end(const Link& link, const std::string& why);
   void sweep();
   void tick();
-  void told();
+  void finish_event();
 
   void on_connected(io::Stream&, int) override {}
   void on_read(io::Stream& stream, const char* bytes, size_t count) override;
@@ -163,8 +164,8 @@ class PeerPort final : private io::Stream::Listener {
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Link>> links_;
   std::map<raft::MemberId, Dialed> members_;
-  std::map<std::string, std::string> voter_problems_;  ///< by address; the last that were logged
-  std::set<raft::MemberId> undelivered_;               ///< to whom something could not be sent
+  std::map<std::string, std::string> voter_problems_;  ///< last logged problem by address
+  std::set<raft::MemberId> undelivered_;               ///< members whose messages were dropped
 };
 
 }  // namespace quorate::member

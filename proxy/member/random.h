@@ -1,4 +1,4 @@
-// Random numbers from the system, for what must not be guessed or repeated.
+// Random numbers from the system, for values that must not be guessed or repeated.
 #pragma once
 
 #include <cstdint>

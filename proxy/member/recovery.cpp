@@ -14,15 +14,15 @@ namespace {
 
 using base::Failure;
 
-// More than a group gives away before anybody notices that it has lost its majority.
+// Each gap exceeds the numbers that the lost members can have assigned without this member.
 constexpr uint32_t kSessionsSkipped = 1'000'000;
 constexpr uint64_t kEpochsSkipped = 1'000'000;
 constexpr uint32_t kConfigurationsSkipped = 1000;
-constexpr uint32_t kNumbersSkipped = 1000;  ///< of members, pools, backends and leases
+constexpr uint32_t kNumbersSkipped = 1000;  ///< ids of members, pools, backends and leases
 
 constexpr base::WallTime kYear2026 = std::chrono::seconds(1'767'225'600);
 
-/// What is skipped besides: more than a recovered group gives away from one recovery to the next.
+/// An extra gap that grows with the date, faster than a recovered group can assign numbers.
 struct Since2026 {
   uint32_t seconds;
   uint32_t minutes;
@@ -54,14 +54,14 @@ base::Result<cluster::ClusterMap, std::string> map_of(const raft::Durable& durab
         return Failure{"entry " + std::to_string(entry->index) +
                        " is not understood: " + to_string(change.error())};
       }
-      // One that is refused changes nothing, as everywhere.
+      // A refused change has no effect, here as on every member.
       (void)cluster::apply(map, entry->index, change.value());
     }
   }
   return map;
 }
 
-/// The map of a group of this one member, with everything that may have been given away skipped.
+/// Returns the snapshot of a group with only this member. Skips all numbers that may be in use.
 base::Result<raft::SnapshotRef, std::string> restart(cluster::ClusterMap map,
                                                      raft::Index last_index, raft::Term term,
                                                      const Identity& self,
@@ -80,7 +80,7 @@ base::Result<raft::SnapshotRef, std::string> restart(cluster::ClusterMap map,
   for (const auto& [id, member] : map.members) {
     if (id != self.id) others.push_back(id);
   }
-  // Their numbers are not given again, and their old logs must not be taken for new ones.
+  // Removal retires the members' numbers, so that their old logs are never accepted again.
   for (const raft::MemberId id : others) {
     if (std::string why = carry_out(cluster::RemoveMember{id}); !why.empty()) return Failure{why};
   }
@@ -157,7 +157,7 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
   if (!write) return report;
 
   raft::Persist order;
-  // The hard state must never be below the log, also after a crash: a term falls in a second step.
+  // The stored term must never be below the log's, even after a crash. So a second write lowers it.
   order.hard_state = raft::HardState{std::max(term, report.term), std::nullopt};
   order.snapshot = std::move(snapshot).value();
   order.snapshot_replaces_log = true;

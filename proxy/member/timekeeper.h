@@ -1,7 +1,7 @@
-// Timekeeper: runs the cluster's clock (peer/cluster_clock.h) on this machine's clocks, tells it to
-// the workers, and warns when this machine's wall clock differs from it. On the control loop.
+// Timekeeper: runs the cluster's clock (peer/cluster_clock.h) on this machine's clocks and shares
+// its offset with the workers. Warns if the local wall clock differs. Runs on the control loop.
 //
-//   question := asked_at:8                                 nanoseconds, monotonic, of who asks
+//   question := asked_at:8                                 the sender's monotonic nanoseconds
 //   answer   := asked_at:8 cluster:8 wall:8 is_running:1   microseconds since the epoch
 #pragma once
 
@@ -16,20 +16,20 @@ namespace quorate::member {
 
 class Timekeeper {
  public:
-  /// Between two questions on one connection.
+  /// Time between two questions on one connection.
   static constexpr base::Duration kInterval = std::chrono::milliseconds(500);
 
-  /// `offset_us` is kept at ClusterClock::offset(), and outlives this.
+  /// Keeps `offset_us` equal to ClusterClock::offset(). `offset_us` must outlive this object.
   Timekeeper(bool is_member, std::atomic<int64_t>& offset_us);
 
   static std::string question();
   std::string answer(std::string_view asked) const;
-  /// Returns false if the bytes are no answer.
+  /// Returns false if the answer is malformed.
   bool on_answer(raft::MemberId from, std::string_view bytes);
-  /// `members`: as in ClusterClock::on_time().
+  /// See ClusterClock::on_time() for `members`.
   void on_tick(size_t members);
 
-  /// How far this machine's wall clock is ahead of the cluster's time.
+  /// Returns how far this machine's wall clock is ahead of the cluster's time.
   double skew_seconds() const;
 
  private:

@@ -16,10 +16,9 @@ namespace quorate::member {
 
 namespace {
 
-constexpr uint64_t kHouseMs = 100;
+constexpr uint64_t kSetupIntervalMs = 100;
 
-/// Who is refused with these words was a member, whatever it takes itself for: part of the
-/// protocol.
+/// Part of the peer protocol: a refusal with these words means that the peer was a member before.
 constexpr std::string_view kLostItsDisk = " has lost its disk: ";
 
 bool is_blank(const raft::Durable& durable) {
@@ -31,7 +30,7 @@ std::vector<config::Founder> by_name(std::vector<config::Founder> founders) {
   return founders;
 }
 
-/// The same in every founder: numbers in the order of the names.
+/// Returns the first configuration. Every founder numbers the members in the order of their names.
 raft::Configuration founders_of(const config::ClusterSettings& settings) {
   raft::Configuration configuration;
   uint64_t number = 0;
@@ -65,7 +64,7 @@ void close_timer(uv_timer_t*& timer) {
 
 }  // namespace
 
-// ---- The beginning.
+// ---- Start.
 
 Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
              const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
@@ -78,7 +77,7 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
       own_address_(settings.own_address()->text()),
       map_(std::make_shared<const cluster::ClusterMap>()),
       timer_(new uv_timer_t),
-      house_(new uv_timer_t) {
+      setup_timer_(new uv_timer_t) {
   peer::Local local;
   local.hello.cluster = settings.name;
   local.hello.name = settings.member;
@@ -89,8 +88,8 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
   local.objection = [this](const peer::Hello& remote) { return objection_to(remote); };
   port_.emplace(loop, buffer, std::move(local), random_number(), port_upcalls());
   uv_timer_init(loop_, timer_);
-  uv_timer_init(loop_, house_);
-  timer_->data = house_->data = this;
+  uv_timer_init(loop_, setup_timer_);
+  timer_->data = setup_timer_->data = this;
 }
 
 Voter::~Voter() { ASSERT(timer_ == nullptr); }
@@ -99,7 +98,7 @@ base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
     uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
     const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds, int descriptor,
     Upcalls upcalls) {
-  auto looked = look_into(settings);
+  auto looked = open_data_dir(settings);
   if (!looked.ok()) return base::Failure{looked.error()};
   std::unique_ptr<Voter> voter(
       new Voter(loop, buffer, mailbox, settings, std::move(seeds), std::move(upcalls)));
@@ -111,7 +110,8 @@ base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
   return voter;
 }
 
-base::Result<Voter::Found, std::string> Voter::look_into(const config::ClusterSettings& settings) {
+base::Result<Voter::Found, std::string> Voter::open_data_dir(
+    const config::ClusterSettings& settings) {
   Found found;
   auto directory = storage::open_directory(settings.data_dir);
   if (!directory) return base::Failure{storage::to_string(directory.error())};
@@ -128,13 +128,13 @@ base::Result<Voter::Found, std::string> Voter::look_into(const config::ClusterSe
   found.storage = std::move(opened.value().storage);
   found.durable = std::move(opened.value().durable);
   if (auto why = group::Group::problem_with(found.durable)) return base::Failure{*why};
-  if (auto why = Voter::found(settings, found)) return base::Failure{*why};
+  if (auto why = Voter::bootstrap(settings, found)) return base::Failure{*why};
   return found;
 }
 
-/// A founder's first log and number. Nothing: all is well, whether there was something to do or
-/// not.
-std::optional<std::string> Voter::found(const config::ClusterSettings& settings, Found& found) {
+/// Returns an error message, or nullopt on success. Checks that identity and log belong together,
+/// and writes both for a new founder.
+std::optional<std::string> Voter::bootstrap(const config::ClusterSettings& settings, Found& found) {
   const bool founder = !settings.bootstrap.empty();
   const bool blank = is_blank(found.durable);
   if (found.identity && blank && founder) {
@@ -144,7 +144,7 @@ std::optional<std::string> Voter::found(const config::ClusterSettings& settings,
   }
   if (found.identity) return std::nullopt;
   if (!founder) {
-    if (blank) return std::nullopt;  // it asks for its number
+    if (blank) return std::nullopt;  // join() will request a member number
     return settings.data_dir + ": a log, but no file \"member\" that says whose it is";
   }
   if (blank) {
@@ -164,7 +164,8 @@ std::optional<std::string> Voter::found(const config::ClusterSettings& settings,
 void Voter::begin(Found found) {
   directory_ = found.directory.get();
   uv_timer_start(
-      house_, [](uv_timer_t* timer) { static_cast<Voter*>(timer->data)->tick(); }, 1, kHouseMs);
+      setup_timer_, [](uv_timer_t* timer) { static_cast<Voter*>(timer->data)->tick(); }, 1,
+      kSetupIntervalMs);
   if (found.identity) {
     identity_ = *found.identity;
     const raft::Durable durable = std::move(found.durable);
@@ -254,7 +255,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
   return upcalls;
 }
 
-// ---- Events in, outputs carried out.
+// ---- Events and outputs.
 
 void Voter::request(group::Request request, Answer answer) {
   if (!group_ || !stopped_.empty()) {
@@ -301,7 +302,7 @@ void Voter::flush_forwards() {
   if (stopped_.empty()) port_->flush();
 }
 
-// What is called while an output is carried out may call back; it is then done in another turn.
+// Callbacks may call pump() again. A nested call only causes another turn of the loop below.
 void Voter::pump() {
   again_ = true;
   if (pumping_ || !group_ || !stopped_.empty()) return;
@@ -314,7 +315,7 @@ void Voter::pump() {
   pumping_ = false;
   if (!stopped_.empty()) return;
   port_->flush();
-  // A connection that ended in there has something to tell.
+  // flush() may have closed a connection, which can produce more output.
   if (again_) return pump();
   arm_timer();
 }
@@ -377,32 +378,31 @@ void Voter::stop_member(const std::string& why) {
   io::log_error("member stopped; the pools are served with what was agreed last", {{"why", why}});
   port_->close();
   uv_timer_stop(timer_);
-  uv_timer_stop(house_);
+  uv_timer_stop(setup_timer_);
   for (auto& [id, answer] : std::exchange(requests_, {})) answer(group::Unknown{});
   if (upcalls_.on_stopped) upcalls_.on_stopped(why);
 }
 
 void Voter::close() {
-  // What still comes, a worker's last report say, finds a member that takes no part: its timers
-  // are gone.
+  // Late calls, such as a worker's last report, must find a stopped member: the timers are gone.
   if (stopped_.empty()) stopped_ = "this proxy is ending";
   requests_.clear();
   upcalls_ = {};
   port_->close();
   if (disk_) disk_->stop();
   close_timer(timer_);
-  close_timer(house_);
+  close_timer(setup_timer_);
 }
 
-// ---- What somebody has to do.
+// ---- Founding and joining.
 
 void Voter::tick() {
   if (!stopped_.empty()) return;
   if (!group_ || !group_->configuration().contains(identity_.id)) join();
-  if (group_) keep_house();
+  if (group_) propose_setup();
 }
 
-/// The cluster's id goes to disk before anybody is told that this member has one.
+/// Returns false if the member had to stop. Stores the cluster's id before a handshake shows it.
 bool Voter::adopt_cluster() {
   if (!map_->cluster || map_->cluster == identity_.cluster) return true;
   if (identity_.cluster) {
@@ -419,11 +419,11 @@ bool Voter::adopt_cluster() {
   return true;
 }
 
-void Voter::keep_house() {
+void Voter::propose_setup() {
   if (!group_->leader()) return;
   const bool leads = group_->leader() == identity_.id;
   if (!map_->cluster) {
-    // Not before whoever may know a cluster of these founders has had a chance to say so.
+    // The leader first tries all founders, because a founder may know an existing cluster.
     if (leads && port_->has_tried_all()) propose("cluster", cluster::FoundCluster{random_nonce()});
     return;
   }
@@ -443,13 +443,13 @@ void Voter::propose(const std::string& what, const cluster::Change& change) {
     proposing_[what] = false;
     const auto* refused = std::get_if<group::Refused>(&outcome);
     if (refused != nullptr && refused->reason == group::Refused::Reason::kInvalid) {
-      say_once(what + ": " + refused->text);
+      warn_once(what + ": " + refused->text);
     }
   });
 }
 
-void Voter::say_once(const std::string& why) {
-  if (std::exchange(said_, why) != why) io::log_warn("not accepted", {{"why", why}});
+void Voter::warn_once(const std::string& why) {
+  if (std::exchange(last_warning_, why) != why) io::log_warn("not accepted", {{"why", why}});
 }
 
 void Voter::join() {
@@ -457,9 +457,9 @@ void Voter::join() {
   if (!group_) {
     return ask_next(Register{settings_.member, own_address_},
                     [this](const std::string& text, const std::string& problem) {
-                      if (!problem.empty()) return say_once(problem);
+                      if (!problem.empty()) return warn_once(problem);
                       auto registered = decode_registered(text);
-                      if (!registered) return say_once(registered.error());
+                      if (!registered) return warn_once(registered.error());
                       identity_ = registered.value();
                       const auto done = write_identity(*directory_, identity_);
                       if (!done)
@@ -469,8 +469,8 @@ void Voter::join() {
   }
   ask_next(Admit{identity_.id, own_address_, settings_.role == config::MemberRole::kVoter},
            [this](const std::string& text, const std::string& problem) {
-             if (!problem.empty()) return say_once(problem);
-             if (const auto why = decode_admitted(text)) say_once(*why);
+             if (!problem.empty()) return warn_once(problem);
+             if (const auto why = decode_admitted(text)) warn_once(*why);
            });
 }
 
@@ -485,7 +485,7 @@ void Voter::ask_next(const Question& question, std::function<void(std::string, s
       });
 }
 
-// ---- What others ask.
+// ---- Requests from peers.
 
 std::string Voter::objection_to(const peer::Hello& remote) const {
   if (raft::number(remote.member) == 0 || remote.cluster_id != peer::ClusterId{}) return {};
@@ -501,8 +501,7 @@ std::string Voter::objection_to(const peer::Hello& remote) const {
          "remove it from the cluster (quorate member remove), then let it join";
 }
 
-/// Founders that have lost their disks must not found a second cluster beside the one that knows
-/// them.
+/// Stops a founder that has lost its disk, so that it cannot found a second cluster.
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
   if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
   stop_member("member " + std::to_string(raft::number(by)) + ": " + why +
@@ -565,7 +564,7 @@ void Voter::answer_admit(const Admit& question, std::function<void(std::string)>
   });
 }
 
-// ---- What is told.
+// ---- Status.
 
 Standing Voter::standing() const {
   Standing standing;

@@ -1,14 +1,13 @@
-// Voter: a member that keeps the log, whether it votes or learns. Carries out what group::Group
-// wants done: orders to the disk thread, messages to the peer port, the map to the process.
+// Voter: a member with a Raft log, either voter or learner. Does the I/O for group::Group: sends
+// writes to the disk thread, messages to the peer port, and maps to the process.
 //
 //   sockets, disk, probes, requests ── on_…() ──► Group ── take_output() ──► pump()
 //
-// Besides, it does what somebody has to: the leader of a new group founds the cluster; every member
-// tells its name and address, and gives the cluster those of its pools that are not known yet; one
-// that is no member asks to become one (joining.h).
+// A timer does the setup. The leader of a new group founds the cluster. Every member announces its
+// name and address, and proposes its pools that the map lacks. A newcomer joins (joining.h).
 //
-// If the disk fails, or something was committed that this program does not know, the member stops:
-// its connections close, nothing is promised any more, and the process is told.
+// The member stops if the disk fails, or if a committed change is unknown to this version. A
+// stopped member closes its connections, acknowledges nothing more, and notifies the process.
 #pragma once
 
 #include <uv.h>
@@ -34,8 +33,8 @@ namespace quorate::member {
 
 class Voter final : public Membership {
  public:
-  /// Opens the data directory, and begins to take part. `descriptor` is bound to the peer port.
-  /// Errors: a sentence for the operator.
+  /// Returns the running member, or an error message for the operator. Opens the data directory.
+  /// `descriptor` must be bound to the peer port.
   static base::Result<std::unique_ptr<Voter>, std::string> open(
       uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
       const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
@@ -61,7 +60,7 @@ class Voter final : public Membership {
   void close() override;
 
  private:
-  struct Found {  // in the data directory
+  struct Found {  // the contents of the data directory
     std::unique_ptr<storage::Directory> directory;
     std::unique_ptr<storage::Storage> storage;
     raft::Durable durable;
@@ -71,8 +70,9 @@ class Voter final : public Membership {
   Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
         const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
         Upcalls upcalls);
-  static base::Result<Found, std::string> look_into(const config::ClusterSettings& settings);
-  static std::optional<std::string> found(const config::ClusterSettings& settings, Found& found);
+  static base::Result<Found, std::string> open_data_dir(const config::ClusterSettings& settings);
+  static std::optional<std::string> bootstrap(const config::ClusterSettings& settings,
+                                              Found& found);
 
   PeerPort::Upcalls port_upcalls();
   void begin(Found found);
@@ -82,16 +82,16 @@ class Voter final : public Membership {
   void arm_timer();
   void stop_member(const std::string& why);
 
-  // What somebody has to do.
+  // Founding and joining.
   void tick();
-  void keep_house();
+  void propose_setup();
   bool adopt_cluster();
   void propose(const std::string& what, const cluster::Change& change);
   void join();
   void ask_next(const Question& question, std::function<void(std::string, std::string)> done);
-  void say_once(const std::string& why);
+  void warn_once(const std::string& why);
 
-  // What others ask.
+  // Requests from peers.
   void answer_question(uint64_t link, const std::string& text,
                        std::function<void(std::string)> answer);
   void answer_register(const Register& question, std::function<void(std::string)> answer);
@@ -107,24 +107,24 @@ class Voter final : public Membership {
   Upcalls upcalls_;
   std::string own_address_;
   std::optional<PeerPort> port_;
-  std::optional<Found> waiting_;  ///< until the number is known
+  std::optional<Found> waiting_;  ///< held until the member number is known
   storage::Directory* directory_ = nullptr;
   std::optional<DiskThread> disk_;
   std::optional<group::Group> group_;
   Identity identity_;
-  std::map<raft::MemberId, std::string> named_;  ///< by what was on disk at the start
+  std::map<raft::MemberId, std::string> named_;  ///< names that were on disk at the start
   std::shared_ptr<const cluster::ClusterMap> map_;
   std::map<group::RequestId, Answer> requests_;
   uint64_t last_request_ = 0;
-  std::map<std::string, bool> proposing_;  ///< what keep_house() has under way
+  std::map<std::string, bool> proposing_;  ///< proposals of propose_setup() in progress
   bool asking_ = false;
-  size_t next_joined_ = 0;  ///< which of settings_.join to ask next
-  std::string said_;
+  size_t next_joined_ = 0;  ///< index of the next address in settings_.join
+  std::string last_warning_;
   std::string stopped_;
   bool pumping_ = false;
   bool again_ = false;
   uv_timer_t* timer_ = nullptr;  ///< the group's deadline
-  uv_timer_t* house_ = nullptr;
+  uv_timer_t* setup_timer_ = nullptr;
 };
 
 }  // namespace quorate::member

@@ -58,7 +58,7 @@ TEST_CASE("a group of one decides at once, and publishes only what was changed")
   REQUIRE(std::holds_alternative<group::Done>(*done));
   CHECK(std::get<group::Done>(*done).epoch == world.alone.map()->find_pool("p")->epoch);
   CHECK(world.published == before + 1);
-  // The last one stays: min_up is 1.
+  // The last backend stays: min_up is 1.
   const auto refused = world.ask(cluster::DrainBackend{world.find("127.0.0.1:2")->serial, false});
   CHECK(std::holds_alternative<group::Refused>(*refused));
   CHECK(world.published == before + 1);
@@ -78,16 +78,16 @@ TEST_CASE("a reload begins a changed pool anew, with a higher epoch, in the file
   world.alone.define(seeds_of(R"("127.0.0.1:1", "127.0.0.1:2")"));
   world.ask(cluster::DrainBackend{world.find("127.0.0.1:1")->serial, false});
   const auto epoch = world.alone.map()->find_pool("p")->epoch;
-  // The same file: what the operator did stays.
+  // An unchanged file keeps the operator's changes.
   world.alone.define(seeds_of(R"("127.0.0.1:1", "127.0.0.1:2")"));
   CHECK(world.find("127.0.0.1:1")->state == cluster::BackendState::kDraining);
-  // Another one: the file says who is there.
+  // A changed file replaces the backends.
   world.alone.define(seeds_of(R"("127.0.0.1:3", "127.0.0.1:1")"));
   CHECK(world.find("127.0.0.1:1")->state == cluster::BackendState::kUp);
   CHECK(world.find("127.0.0.1:2") == nullptr);
   CHECK(world.find("127.0.0.1:3")->serial < world.find("127.0.0.1:1")->serial);
   CHECK(world.alone.map()->find_pool("p")->epoch > epoch);
-  // A pool that is gone from the file is gone.
+  // A pool that is deleted from the file leaves the map.
   world.alone.define({});
   CHECK(world.alone.map()->pools.empty());
 }

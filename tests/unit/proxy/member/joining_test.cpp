@@ -61,7 +61,7 @@ TEST_CASE("who a data directory belongs to is known after the power failed") {
     disk.lose_power();
     REQUIRE(read_identity(disk).value());
     CHECK(read_identity(disk).value()->id == first.id);
-    // Interrupted anywhere, the second one is there whole, or the first one still is.
+    // After a crash at any point, the file holds the whole first or the whole second identity.
     disk.crash_after(seed % 6);
     const Identity second{raft::MemberId{4}, {1, 2}, "d"};
     const bool written = write_identity(disk, second).ok();

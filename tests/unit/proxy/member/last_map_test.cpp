@@ -28,7 +28,7 @@ cluster::ClusterMap map_of(std::initializer_list<std::string> pools) {
   return map;
 }
 
-/// A process's life: reads, keeps these maps, ends.
+/// One run of a process, which reads the file, saves maps and ends.
 struct Life {
   uv_loop_t loop{};
   std::optional<LastMap> last;
@@ -57,7 +57,7 @@ TEST_CASE("what was agreed last is read again, but for pools that keep replicas"
     Life first(place);
     CHECK(first.last->read() == nullptr);
     first.last->keep(std::make_shared<cluster::ClusterMap>(map_of({"p"})));
-    first.last->keep(agreed);  // the last one counts
+    first.last->keep(agreed);  // the last map is saved
   }
   Life second(place);
   const auto read = second.last->read();
