@@ -12,7 +12,7 @@ DescriptorNeed descriptors_needed(const config::Settings& settings, uint32_t wor
   for (const config::PoolSettings& pool : settings.pools) {
     const uint64_t backends = pool.backends.size();
     need.clients += pool.limits.max_clients;
-    // Both RESP versions, or text and binary; and the probe.
+    // A backend has connections for two protocol flavors, and one connection for the probe.
     need.others +=
         backends * (2ull * workers * (pool.limits.connections + pool.limits.side_connections) + 1);
     need.others += pool.listen.size() * workers;

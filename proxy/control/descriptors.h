@@ -1,4 +1,4 @@
-// How many file descriptors a configuration can come to need. Pure.
+// Computes the most file descriptors that a configuration can need. Pure.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,8 @@ namespace quorate::control {
 
 struct DescriptorNeed {
   uint64_t clients = 0;  ///< max_clients of all pools
-  uint64_t lent = 0;     ///< pinned connections: a client has one at most
-  uint64_t others = 0;   ///< all that is there without any client
+  uint64_t lent = 0;     ///< pinned connections, at most one for each client
+  uint64_t others = 0;   ///< descriptors that do not depend on clients
 
   uint64_t all() const { return clients + lent + others; }
 };

@@ -13,14 +13,14 @@ namespace {
 
 using wire::RespTree;
 
-/// Hints make rounds follow each other no faster than this; twice as slow after each that found
-/// nothing new, up to the second.
+/// Bounds of the pause between rounds that hints start. The pause doubles after each round that
+/// finds nothing new.
 constexpr std::chrono::milliseconds kShortest{50};
 constexpr std::chrono::milliseconds kLongest{400};
-/// So many rounds have to know of nothing but a lower epoch before it counts.
+/// A lower epoch is accepted after this many rounds without a better answer.
 constexpr uint32_t kOlderRounds = 5;
 constexpr int64_t kSlots = cluster::kRedisClusterSlots;
-/// A replica that has heard nothing for so long of a primary that is well is not read from.
+/// A replica gets no reads after it has been cut off from a healthy primary for this long.
 constexpr int64_t kSurelyBehindMs = 30'000;
 
 DiscoveryAnswer failed(std::string problem) {
@@ -43,7 +43,7 @@ std::string error_text(std::string_view reply) {
   return std::string(reply.substr(1, reply.find("\r\n") - 1));
 }
 
-/// The value behind "name:" in the lines of CLUSTER INFO.
+/// Returns the value after "name:" in the lines of CLUSTER INFO.
 std::string_view field(std::string_view text, std::string_view name) {
   while (!text.empty()) {
     const size_t end = text.find("\r\n");
@@ -57,7 +57,7 @@ std::string_view field(std::string_view text, std::string_view name) {
   return {};
 }
 
-/// The value behind `name` in a flat list of names and values.
+/// Returns the value after `name` in a flat list of names and values.
 std::string_view value_of(const RespTree& list, std::string_view name) {
   for (size_t i = 0; i + 1 < list.elements.size(); i += 2) {
     if (list.elements[i].text == name) return list.elements[i + 1].text;
@@ -65,13 +65,13 @@ std::string_view value_of(const RespTree& list, std::string_view name) {
   return {};
 }
 
-/// [host, port, id, …] of CLUSTER SLOTS; nothing if it does not say where it is.
+/// Returns the address in [host, port, id, …] of CLUSTER SLOTS, or nullopt if it is unknown.
 std::optional<ServerAddress> node_of(const RespTree& node, const ServerAddress& asked) {
   if (node.kind != RespTree::Kind::kArray || node.elements.size() < 2) return std::nullopt;
   const RespTree& host = node.elements[0];
   const int64_t port = node.elements[1].integer;
   if (port < 1 || port > UINT16_MAX || host.text == "?") return std::nullopt;
-  // No address: the one it was asked at.
+  // An empty host means the host that was queried.
   const bool same = host.kind == RespTree::Kind::kNil || host.text.empty();
   return ServerAddress{.host = same ? asked.host : std::string(host.text),
                        .port = static_cast<uint16_t>(port)};
@@ -101,8 +101,8 @@ std::vector<std::string_view> split(std::string_view text, char by) {
   return parts;
 }
 
-/// Of CLUSTER NODES: primaries that are there and have no slots, which CLUSTER SLOTS leaves out.
-/// They are called as the others are, by address or by name.
+/// Returns the live primaries without slots from CLUSTER NODES; CLUSTER SLOTS omits them. Uses host
+/// names if the `known` primaries do, and IP addresses otherwise.
 std::vector<ServerAddress> without_slots(std::string_view nodes, const ServerAddress& asked,
                                          const std::map<ServerAddress, FoundPrimary>& known) {
   const auto is_known = [&](std::string_view host) {
@@ -131,7 +131,7 @@ std::vector<ServerAddress> without_slots(std::string_view nodes, const ServerAdd
     const auto port = base::parse_integer<uint16_t>(where.substr(colon + 1));
     const bool is_there = has_flag(words[2], "master") && !has_flag(words[2], "fail") &&
                           !has_flag(words[2], "noaddr") && !has_flag(words[2], "handshake");
-    // "[93-<-id]" is a slot on its way there.
+    // "[93-<-id]" is a slot that the node is importing.
     const bool has_slots = std::any_of(words.begin() + 8, words.end(),
                                        [](std::string_view word) { return word[0] != '['; });
     if (port && *port != 0 && is_there && !has_slots) found.push_back({host, name, *port});
@@ -221,8 +221,8 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
     return has_flag(flags, "s_down") || has_flag(flags, "o_down") ||
            has_flag(flags, "disconnected");
   };
-  // Cut off from their primary: all of them, when that is down, of which the sentinels may not be
-  // sure yet.
+  // Replicas without a link to the primary are a fallback: all replicas lose their link when the
+  // primary dies, even before the sentinels agree on the failure.
   const bool is_alone = is_down(value_of(about.value(), "flags"));
   std::vector<ServerAddress> cut_off;
   for (const RespTree& one : list.value().elements) {
@@ -260,7 +260,7 @@ std::vector<ServerAddress> Discovery::begin_round(base::Instant now) {
 }
 
 void Discovery::hint(base::Instant now) {
-  // A round that is under way may have been asked before: then it is another one's turn.
+  // A round in progress may have started before the change, so a hint always causes a new round.
   if (now - began_ > 2 * kLongest) spacing_ = kShortest;
   next_round_ = std::min(next_round_, std::max(now, began_ + spacing_));
 }
@@ -283,7 +283,7 @@ bool Discovery::is_stranger(const DiscoveryAnswer& answer) const {
 bool Discovery::on_answer(const ServerAddress& asked, DiscoveryAnswer answer) {
   const auto found = asked_.find(asked);
   if (found == asked_.end() || found->second) return false;
-  // What is newer than all that is known need not wait for the others.
+  // An answer that is newer than the known state is adopted before the round ends.
   const bool news = answer.problem.empty() && answer.certain && !is_stranger(answer) &&
                     (answer.epoch > epoch_ || !certain_ || !found_);
   const bool changed = news && adopt(answer);

@@ -1,15 +1,15 @@
-// Discovery: which servers a pool has, as they say themselves: the nodes of a Redis Cluster and
-// their slots, or the primary that sentinels monitor and its replicas. Pure; the discoverer
-// (proxy/process) carries the questions out and the answers in.
+// Discovery: learns a pool's servers from the servers themselves: the nodes and slots of a Redis
+// Cluster, or the primary and replicas that sentinels monitor. Pure; proxy/process/discoverer.h
+// does the I/O.
 //
-//   begin_round() --> who is to be asked --> on_answer() of each --> found(), if it has changed
+//   begin_round() --> servers to query --> on_answer() for each --> found(), after a change
 //
-// They are asked once an interval, and soon after a hint (a command was redirected, a backend is
-// down). All are asked, not one: any of them may be cut off from the rest or behind. The answer of
-// the highest epoch counts, at once if it is higher than what is known; of answers of one epoch,
-// at the end of the round, the one that most give. A lower epoch counts only when several rounds
-// knew no better: then the cluster was made anew. A node that belongs to another cluster by now is
-// not heard while one of this one answers.
+// A round starts once per interval, and soon after a hint (a redirect, or a backend that is down).
+// A round queries all servers, because any one server may be cut off or out of date. An answer with
+// a higher epoch than the known epoch wins at once. Among answers of one epoch, the most frequent
+// wins at the end of the round. A lower epoch wins only after several rounds without a better
+// answer, which means that the cluster was rebuilt. A node that has joined another cluster is
+// ignored as long as a node of this cluster answers.
 #pragma once
 
 #include <compare>
@@ -45,32 +45,31 @@ struct SlotRange {
 struct FoundPrimary {
   ServerAddress address;
   std::vector<ServerAddress> replicas;
-  std::vector<SlotRange> slots;  ///< of a cluster; by sentinels: none, it has all keys
+  std::vector<SlotRange> slots;                           ///< empty with sentinels
   auto operator<=>(const FoundPrimary&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
-/// Ascending in all its lists, so that equal ones compare equal; but primaries that have no slots
-/// yet come last.
+/// All lists are sorted, so that equal results compare equal. Primaries without slots come last.
 struct FoundServers {
   std::vector<FoundPrimary> primaries;
   bool operator==(const FoundServers&) const = default;
 };
 
-/// What one of those that were asked said.
+/// The answer of one queried server.
 struct DiscoveryAnswer {
-  std::string problem;   ///< not empty: nothing that could be used, and why
-  bool certain = false;  ///< it is in touch with the others; else it serves until another one is
+  std::string problem;   ///< why the answer is unusable, or empty
+  bool certain = false;  ///< true if the server's cluster is healthy; other answers are a fallback
   uint64_t epoch = 0;
   FoundServers found;
-  /// Of a cluster: its nodes' ids. Two answers without a common one are of two clusters.
+  /// Node ids of a Redis Cluster. Two answers without a common id come from different clusters.
   std::set<std::string, std::less<>> ids;
 };
 
-/// The replies to CLUSTER INFO, SLOTS and NODES of the node at `asked`. NODES tells of primaries
-/// that have no slots yet; it may be an error.
+/// Parses the replies to CLUSTER INFO, SLOTS and NODES from the node at `asked`. `nodes` only adds
+/// the primaries without slots, and may be an error reply.
 DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
                              std::string_view slots, std::string_view nodes);
-/// The replies to SENTINEL GET-MASTER-ADDR-BY-NAME, MASTER and REPLICAS.
+/// Parses the replies to SENTINEL GET-MASTER-ADDR-BY-NAME, MASTER and REPLICAS.
 DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
                               std::string_view replicas);
 
@@ -78,23 +77,23 @@ class Discovery {
  public:
   struct Rules {
     std::vector<ServerAddress> seeds;
-    bool asks_found = false;  ///< those that were found are asked as well
+    bool asks_found = false;  ///< true if discovered servers are queried besides the seeds
     base::Duration interval{};
   };
   explicit Discovery(Rules rules) : rules_(std::move(rules)) {}
   void set_interval(base::Duration interval) { rules_.interval = interval; }
 
-  /// When begin_round() is due; kNever while a round is under way.
+  /// Returns when begin_round() is due, or kNever during a round.
   base::Instant next_round() const { return asked_.empty() ? next_round_ : base::kNever; }
-  /// Whom to ask: each is to be answered for by on_answer(), once.
+  /// Returns the servers to query. The caller must call on_answer() once for each server.
   std::vector<ServerAddress> begin_round(base::Instant now);
-  /// True: found() is another one now.
+  /// Returns true if found() has changed.
   bool on_answer(const ServerAddress& asked, DiscoveryAnswer answer);
-  /// Something is not where it was.
+  /// Makes the next round due early, because the servers may have changed.
   void hint(base::Instant now);
 
   const std::optional<FoundServers>& found() const { return found_; }
-  /// Why the last round found nothing; empty: it did.
+  /// Returns why the last round failed, or "".
   const std::string& problem() const { return problem_; }
 
  private:
@@ -109,9 +108,9 @@ class Discovery {
   base::Instant began_{};
   base::Instant next_round_{};
   std::map<ServerAddress, std::optional<DiscoveryAnswer>> asked_;
-  std::set<std::string, std::less<>> ids_;  // of the answer that found_ is from
+  std::set<std::string, std::less<>> ids_;  // node ids of the adopted answer
   uint32_t older_rounds_ = 0;
-  base::Duration spacing_{};  // of rounds that hints bring about
+  base::Duration spacing_{};  // pause between rounds that hints start
   std::string problem_;
 };
 

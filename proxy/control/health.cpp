@@ -6,10 +6,9 @@ namespace quorate::control {
 
 namespace {
 
-/// So many failed probes follow each other quickly, so that the end of a restart is seen at once.
+/// This many failed probes follow each other quickly, to notice the end of a restart at once.
 constexpr uint32_t kQuickProbes = 40;
-/// A backend that is silent from the start delays the proxy's readiness by this, not by
-/// busy_timeout.
+/// A backend that is silent from the start delays readiness this long, not for busy_timeout.
 constexpr base::Duration kFirstAnswerWait = std::chrono::seconds(1);
 
 }  // namespace
@@ -91,7 +90,7 @@ void Health::consider_ejecting(cluster::BackendId id, uint32_t failures) {
   const auto up = std::ranges::count_if(
       pool.backends, [this](cluster::BackendId other) { return !ejected_.contains(other); });
   if (static_cast<uint32_t>(up) <= pool.rules.min_up) return;
-  backend.answers = 0;  // it has to prove itself anew
+  backend.answers = 0;  // readmission needs a new run of answers
   ejected_.insert(id);
   changes_.push_back({id, true, failures});
 }

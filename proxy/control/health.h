@@ -1,9 +1,9 @@
-// Health: which backends are ejected. Results of probes go in, verdicts come out. Pure; one for the
-// process, on the control thread.
+// Health: decides from probe results which backends are ejected. Pure. The process has one
+// instance, on the control thread.
 //
-// A backend is ejected after `eject_after` probes in a row have failed (outage.h says which count),
-// unless fewer than `min_up` of its pool would be left. It is used again after `readmit_after`
-// probes in a row were answered. What workers see is no evidence: it only makes probes come sooner.
+// A backend is ejected after `eject_after` failed probes in a row (outage.h defines a failure),
+// unless fewer than `min_up` backends of its pool would be left. A backend is readmitted after
+// `readmit_after` answered probes in a row. Errors that workers see only make probes come sooner.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@
 namespace quorate::control {
 
 struct HealthRules {
-  uint32_t eject_after = 3;  ///< zero: never
+  uint32_t eject_after = 3;  ///< zero disables ejection
   uint32_t readmit_after = 2;
   uint32_t min_up = 1;
 };
@@ -26,30 +26,30 @@ struct HealthRules {
 struct HealthChange {
   cluster::BackendId backend;
   bool ejected;
-  uint32_t failures;  ///< in a row, that led to it
+  uint32_t failures;  ///< failed probes in a row before the ejection
   bool operator==(const HealthChange&) const = default;
 };
 
 class Health {
  public:
-  /// Who there is now. What is known of a backend that stays is kept.
+  /// Sets the pool's rules and backends. Backends that stay keep their state.
   void set_pool(cluster::PoolId pool, const HealthRules& rules,
                 const std::vector<cluster::BackendId>& backends);
 
   void on_probe(cluster::BackendId backend, bool answered);
-  /// A probe was neither answered nor has it failed; the backend is silent for `outage` by now.
+  /// Records an unanswered probe that is no failure yet. `outage` is the length of the silence.
   void on_undecided(cluster::BackendId backend, base::Duration outage);
 
   const std::set<cluster::BackendId>& ejected() const { return ejected_; }
   bool was_probed(cluster::BackendId backend) const;
-  bool answers(cluster::BackendId backend) const;  ///< the last probe was answered
-  bool fails(cluster::BackendId backend) const;    ///< the last probe has failed
+  bool answers(cluster::BackendId backend) const;  ///< true if the last probe was answered
+  bool fails(cluster::BackendId backend) const;    ///< true if the last probe failed
   /// Returns true if the next probe should not wait for its interval: the backend has just begun
   /// to fail, or to answer again.
   bool in_doubt(cluster::BackendId backend) const;
-  /// As many probes in a row were answered as it takes to be used again.
+  /// Returns true if the last `readmit_after` probes were answered.
   bool steady(cluster::BackendId backend) const;
-  /// The ejection was not carried out: the next failure asks for it again.
+  /// Takes back an ejection that the map refused. The next failure proposes the ejection again.
   void forget_ejection(cluster::BackendId backend) { ejected_.erase(backend); }
   std::vector<HealthChange> take_changes() { return std::exchange(changes_, {}); }
 

@@ -3,13 +3,78 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <functional>
+#include <span>
 
 namespace quorate::control {
 
 namespace {
 
-/// A label's value, escaped as the format asks.
+using link::BackendCounters;
+using link::PoolCounters;
+
+/// A counter of the workers as a metric. One row is enough to have a counter summed and written.
+template <class Counters>
+struct Figure {
+  std::string_view name = {};  ///< empty for another sample of the metric in the row above
+  std::string_view type = {};
+  std::string_view help = {};
+  uint64_t Counters::*counter = nullptr;
+  const char* label = "";  ///< appended to the labels of the pool or backend
+};
+
+constexpr Figure<PoolCounters> kPoolFigures[] = {
+    {"quorate_clients", "gauge", "Client connections.", &PoolCounters::clients},
+    {"quorate_blocked_clients", "gauge", "Client connections in a blocking command.",
+     &PoolCounters::blocked},
+    {"quorate_clients_accepted_total", "counter", "Client connections accepted.",
+     &PoolCounters::clients_accepted},
+    {"quorate_clients_refused_total", "counter", "Client connections above max_clients.",
+     &PoolCounters::clients_refused},
+    {"quorate_clients_cut_off_total", "counter",
+     "Client connections closed because too much was held for them.",
+     &PoolCounters::clients_cut_off},
+    {"quorate_commands_total", "counter", "Commands of clients.", &PoolCounters::commands},
+    {"quorate_own_errors_total", "counter", "Error replies made by the proxy itself.",
+     &PoolCounters::own_errors},
+    {"quorate_auth_failures_total", "counter", "Logins with a wrong user or password.",
+     &PoolCounters::auth_failures},
+    {"quorate_client_received_bytes_total", "counter", "Bytes from clients.",
+     &PoolCounters::bytes_in},
+    {"quorate_client_sent_bytes_total", "counter", "Bytes to clients.", &PoolCounters::bytes_out},
+};
+
+constexpr Figure<BackendCounters> kBackendFigures[] = {
+    {"quorate_backend_connections", "gauge", "Connections ready for requests.",
+     &BackendCounters::connected},
+    {"quorate_backend_in_flight", "gauge", "Requests without a reply, queued ones too.",
+     &BackendCounters::in_flight},
+    {"quorate_backend_requests_total", "counter", "Requests.", &BackendCounters::requests},
+    {"quorate_backend_replies_total", "counter", "Requests answered in time.",
+     &BackendCounters::replies},
+    {"quorate_backend_errors_total", "counter",
+     "Requests without a reply: unavailable (not executed), timeout (reads), unknown "
+     "(writes that may have been executed).",
+     &BackendCounters::unavailable, ",kind=\"unavailable\""},
+    {.counter = &BackendCounters::timed_out, .label = ",kind=\"timeout\""},
+    {.counter = &BackendCounters::unknown, .label = ",kind=\"unknown\""},
+    {"quorate_backend_retries_total", "counter", "Reads asked a second time.",
+     &BackendCounters::retried},
+    {"quorate_backend_request_bytes_total", "counter", "Bytes of requests.",
+     &BackendCounters::request_bytes},
+    {"quorate_backend_reply_bytes_total", "counter", "Bytes of replies.",
+     &BackendCounters::reply_bytes},
+    {"quorate_backend_connects_total", "counter", "Connections that became ready.",
+     &BackendCounters::connects},
+    {"quorate_backend_connect_failures_total", "counter",
+     "Connections refused, not made in time, or refused in the handshake.",
+     &BackendCounters::connect_failures},
+    {"quorate_backend_connections_lost_total", "counter", "Connections lost after they were ready.",
+     &BackendCounters::connections_lost},
+    {"quorate_backend_reply_mismatches_total", "counter",
+     "Times that replies did not match their requests.", &BackendCounters::reply_mismatches},
+};
+
+/// Returns `text` escaped as a Prometheus label value.
 std::string escaped(std::string_view text) {
   std::string out;
   for (const char c : text) {
@@ -25,12 +90,13 @@ std::string escaped(std::string_view text) {
 
 struct PoolSum {
   std::string labels;
-  link::PoolCounters counters;
+  PoolCounters counters;
   replicate::Counters replication;
+  uint64_t epoch = 0;
   uint32_t owned_slots = 0;
   uint32_t unowned_slots = 0;
   uint32_t slots_in_sync = 0;
-  const cluster::PoolMotion* motion = nullptr;  ///< of a replicated pool
+  const cluster::PoolMotion* motion = nullptr;  ///< only for a replicated pool
 };
 struct BackendSum {
   std::string labels;
@@ -38,40 +104,18 @@ struct BackendSum {
   bool damaged = false;
   bool ejected = false;
   bool down = false;
-  link::BackendCounters counters;
+  BackendCounters counters;
 };
 
-void add(link::PoolCounters& sum, const link::PoolCounters& more) {
-  sum.clients += more.clients;
-  sum.blocked += more.blocked;
-  sum.clients_accepted += more.clients_accepted;
-  sum.clients_refused += more.clients_refused;
-  sum.clients_cut_off += more.clients_cut_off;
-  sum.commands += more.commands;
-  sum.own_errors += more.own_errors;
-  sum.bytes_in += more.bytes_in;
-  sum.bytes_out += more.bytes_out;
-  sum.auth_failures += more.auth_failures;
+void add(PoolCounters& sum, const PoolCounters& more) {
+  for (const auto& figure : kPoolFigures) sum.*figure.counter += more.*figure.counter;
   for (size_t i = 0; i < sum.limits_reached.size(); ++i) {
     sum.limits_reached[i] += more.limits_reached[i];
   }
 }
 
-void add(link::BackendCounters& sum, const link::BackendCounters& more) {
-  sum.requests += more.requests;
-  sum.replies += more.replies;
-  sum.request_bytes += more.request_bytes;
-  sum.reply_bytes += more.reply_bytes;
-  sum.unavailable += more.unavailable;
-  sum.unknown += more.unknown;
-  sum.timed_out += more.timed_out;
-  sum.retried += more.retried;
-  sum.connects += more.connects;
-  sum.connect_failures += more.connect_failures;
-  sum.connections_lost += more.connections_lost;
-  sum.reply_mismatches += more.reply_mismatches;
-  sum.in_flight += more.in_flight;
-  sum.connected += more.connected;
+void add(BackendCounters& sum, const BackendCounters& more) {
+  for (const auto& figure : kBackendFigures) sum.*figure.counter += more.*figure.counter;
   for (size_t i = 0; i < sum.latency.buckets.size(); ++i) {
     sum.latency.buckets[i] += more.latency.buckets[i];
   }
@@ -151,7 +195,111 @@ void render_group(Page& page, const GroupReport& group) {
   gauge("quorate_group_epoch", "The last epoch that any pool was given.", group.epoch);
 }
 
-/// Of pools that keep replicas. Nothing if there are none.
+using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
+
+/// Returns nullptr if the pool is not replicated.
+const cluster::PoolMotion* find_motion(const Motions& motions, const relay::PoolPlan& pool) {
+  if (pool.replica_table == nullptr) return nullptr;
+  const auto found = motions.find(pool.replica_table->pool());
+  return found != motions.end() ? &found->second : nullptr;
+}
+
+std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
+                               const std::vector<WorkerReport>& reports, const Motions& motions) {
+  std::vector<PoolSum> pools(plan.pools.size());
+  for (size_t id = 0; id < pools.size(); ++id) {
+    if (plan.pools[id] == nullptr) continue;
+    pools[id].labels = fmt::format("pool=\"{}\"", escaped(plan.pools[id]->name));
+    pools[id].epoch = plan.pools[id]->epoch;
+    pools[id].motion = find_motion(motions, *plan.pools[id]);
+  }
+  for (const WorkerReport& report : reports) {
+    for (const auto& pool : report.pools) {
+      if (pool.id >= pools.size()) continue;
+      add(pools[pool.id].counters, pool.counters);
+      pools[pool.id].owned_slots += pool.owned_slots;
+      pools[pool.id].unowned_slots += pool.alarms.unowned_slots;
+      pools[pool.id].slots_in_sync += pool.sweep.slots_in_sync;
+      for (const ReplicationFigure& figure : kReplicationFigures) {
+        pools[pool.id].replication.*figure.counter += pool.replication.*figure.counter;
+      }
+    }
+  }
+  std::erase_if(pools, [](const PoolSum& pool) { return pool.labels.empty(); });
+  return pools;
+}
+
+std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
+                                     const std::vector<WorkerReport>& reports,
+                                     const Motions& motions) {
+  std::vector<BackendSum> backends(plan.backends.size());
+  for (size_t id = 0; id < backends.size(); ++id) {
+    const auto& backend = plan.backends[id];
+    if (backend == nullptr || backend->is_nobody()) continue;
+    const relay::PoolPlan& pool = *plan.pools[backend->pool];
+    backends[id].labels =
+        fmt::format("pool=\"{}\",backend=\"{}\"", escaped(pool.name), escaped(backend->label));
+    backends[id].ejected = backend->state == cluster::BackendState::kEjected;
+    backends[id].down = !reports.empty();
+    const cluster::PoolMotion* motion = find_motion(motions, pool);
+    if (motion == nullptr) continue;
+    backends[id].damaged = find_damage(reports, backend->serial) != nullptr;
+    const auto slots = motion->backends.find(backend->serial);
+    if (slots != motion->backends.end()) backends[id].slots = &slots->second;
+  }
+  for (const WorkerReport& report : reports) {
+    for (const auto& backend : report.backends) {
+      if (backend.id >= backends.size()) continue;
+      add(backends[backend.id].counters, backend.counters);
+      backends[backend.id].down = backends[backend.id].down && backend.down;
+    }
+  }
+  std::erase_if(backends, [](const BackendSum& backend) { return backend.labels.empty(); });
+  return backends;
+}
+
+template <class Counters, class Sum>
+void render_figures(Page& page, std::span<const Figure<Counters>> rows,
+                    const std::vector<Sum>& sums) {
+  while (!rows.empty()) {
+    size_t samples = 1;
+    while (samples < rows.size() && rows[samples].name.empty()) ++samples;
+    page.family(rows[0].name, rows[0].type, rows[0].help);
+    for (const Sum& sum : sums) {
+      for (const auto& row : rows.first(samples)) {
+        page.sample(sum.labels + row.label, sum.counters.*row.counter);
+      }
+    }
+    rows = rows.subspan(samples);
+  }
+}
+
+void render_pools(Page& page, const std::vector<PoolSum>& pools) {
+  render_figures<PoolCounters>(page, kPoolFigures, pools);
+  page.family("quorate_client_limits_reached_total", "counter",
+              "Clients that were closed or refused, by the configuration key of the limit.");
+  for (const PoolSum& pool : pools) {
+    for (size_t i = 0; i < link::kClientLimitKeys.size(); ++i) {
+      page.sample(fmt::format("{},limit=\"{}\"", pool.labels, link::kClientLimitKeys[i]),
+                  pool.counters.limits_reached[i]);
+    }
+  }
+  page.family("quorate_ring_epoch", "gauge", "Grows with every change of the pool's ring.");
+  for (const PoolSum& pool : pools) page.sample(pool.labels, pool.epoch);
+}
+
+void render_backends(Page& page, const std::vector<BackendSum>& backends) {
+  page.family("quorate_backend_up", "gauge", "1 if the backend's commands are sent to it.");
+  for (const BackendSum& one : backends) page.sample(one.labels, one.ejected || one.down ? 0 : 1);
+  page.family("quorate_backend_ejected", "gauge", "1 if the backend is ejected.");
+  for (const BackendSum& one : backends) page.sample(one.labels, one.ejected ? 1 : 0);
+  render_figures<BackendCounters>(page, kBackendFigures, backends);
+  page.family("quorate_backend_latency_seconds", "histogram",
+              "From a command's arrival to its reply.");
+  for (const BackendSum& one : backends) render_histogram(page, one.labels, one.counters.latency);
+}
+
+/// Writes nothing if no pool is replicated.
 void render_replication(Page& page, const std::vector<PoolSum>& pools,
                         const std::vector<BackendSum>& backends) {
   const auto is_replicated = [](const PoolSum& pool) { return pool.motion != nullptr; };
@@ -226,139 +374,13 @@ std::string render_metrics(const relay::ServingPlan& plan, const std::vector<Wor
                            const GroupReport& group,
                            const std::map<cluster::PoolSerial, cluster::PoolMotion>& motions,
                            const ProcessUsage& usage, std::string_view version) {
-  std::vector<PoolSum> pools(plan.pools.size());
-  std::vector<BackendSum> backends(plan.backends.size());
-  for (size_t id = 0; id < pools.size(); ++id) {
-    if (plan.pools[id] == nullptr) continue;
-    pools[id].labels = fmt::format("pool=\"{}\"", escaped(plan.pools[id]->name));
-    const auto& table = plan.pools[id]->replica_table;
-    if (table == nullptr) continue;
-    const auto motion = motions.find(table->pool());
-    if (motion != motions.end()) pools[id].motion = &motion->second;
-  }
-  for (size_t id = 0; id < backends.size(); ++id) {
-    const auto& backend = plan.backends[id];
-    if (backend == nullptr || backend->is_nobody()) continue;
-    backends[id].labels =
-        fmt::format("{},backend=\"{}\"", pools[backend->pool].labels, escaped(backend->label));
-    backends[id].ejected = backend->state == cluster::BackendState::kEjected;
-    backends[id].down = !reports.empty();
-    const cluster::PoolMotion* motion = pools[backend->pool].motion;
-    if (motion == nullptr) continue;
-    backends[id].damaged = find_damage(reports, backend->serial) != nullptr;
-    const auto slots = motion->backends.find(backend->serial);
-    if (slots != motion->backends.end()) backends[id].slots = &slots->second;
-  }
-  for (const WorkerReport& report : reports) {
-    for (const auto& pool : report.pools) {
-      if (pool.id >= pools.size()) continue;
-      add(pools[pool.id].counters, pool.counters);
-      pools[pool.id].owned_slots += pool.owned_slots;
-      pools[pool.id].unowned_slots += pool.alarms.unowned_slots;
-      pools[pool.id].slots_in_sync += pool.sweep.slots_in_sync;
-      for (const ReplicationFigure& figure : kReplicationFigures) {
-        pools[pool.id].replication.*figure.counter += pool.replication.*figure.counter;
-      }
-    }
-    for (const auto& backend : report.backends) {
-      if (backend.id >= backends.size()) continue;
-      add(backends[backend.id].counters, backend.counters);
-      backends[backend.id].down = backends[backend.id].down && backend.down;
-    }
-  }
-
+  const std::vector<PoolSum> pools = sum_pools(plan, reports, motions);
+  const std::vector<BackendSum> backends = sum_backends(plan, reports, motions);
   Page page;
   render_process(page, usage, version);
   render_group(page, group);
-  const auto per_pool = [&](std::string_view name, std::string_view type, std::string_view help,
-                            auto member) {
-    page.family(name, type, help);
-    for (const PoolSum& pool : pools) {
-      if (!pool.labels.empty()) page.sample(pool.labels, pool.counters.*member);
-    }
-  };
-  using Pool = link::PoolCounters;
-  per_pool("quorate_clients", "gauge", "Client connections.", &Pool::clients);
-  per_pool("quorate_blocked_clients", "gauge", "Client connections in a blocking command.",
-           &Pool::blocked);
-  per_pool("quorate_clients_accepted_total", "counter", "Client connections accepted.",
-           &Pool::clients_accepted);
-  per_pool("quorate_clients_refused_total", "counter", "Client connections above max_clients.",
-           &Pool::clients_refused);
-  per_pool("quorate_clients_cut_off_total", "counter",
-           "Client connections closed because too much was held for them.", &Pool::clients_cut_off);
-  per_pool("quorate_commands_total", "counter", "Commands of clients.", &Pool::commands);
-  per_pool("quorate_own_errors_total", "counter", "Error replies made by the proxy itself.",
-           &Pool::own_errors);
-  per_pool("quorate_auth_failures_total", "counter", "Logins with a wrong user or password.",
-           &Pool::auth_failures);
-  per_pool("quorate_client_received_bytes_total", "counter", "Bytes from clients.",
-           &Pool::bytes_in);
-  per_pool("quorate_client_sent_bytes_total", "counter", "Bytes to clients.", &Pool::bytes_out);
-  page.family("quorate_client_limits_reached_total", "counter",
-              "Clients that were closed or refused, by the configuration key of the limit.");
-  for (const PoolSum& pool : pools) {
-    for (size_t i = 0; i < link::kClientLimitKeys.size() && !pool.labels.empty(); ++i) {
-      page.sample(fmt::format("{},limit=\"{}\"", pool.labels, link::kClientLimitKeys[i]),
-                  pool.counters.limits_reached[i]);
-    }
-  }
-  page.family("quorate_ring_epoch", "gauge", "Grows with every change of the pool's ring.");
-  for (size_t id = 0; id < pools.size(); ++id) {
-    if (plan.pools[id] != nullptr) page.sample(pools[id].labels, plan.pools[id]->epoch);
-  }
-
-  const auto each_backend = [&backends](const std::function<void(const BackendSum&)>& visit) {
-    for (const BackendSum& backend : backends) {
-      if (!backend.labels.empty()) visit(backend);
-    }
-  };
-  const auto per_backend = [&](std::string_view name, std::string_view type, std::string_view help,
-                               auto member) {
-    page.family(name, type, help);
-    each_backend([&](const BackendSum& one) { page.sample(one.labels, one.counters.*member); });
-  };
-  using Backend = link::BackendCounters;
-  page.family("quorate_backend_up", "gauge", "1 if the backend's commands are sent to it.");
-  each_backend(
-      [&](const BackendSum& one) { page.sample(one.labels, one.ejected || one.down ? 0 : 1); });
-  page.family("quorate_backend_ejected", "gauge", "1 if the backend is ejected.");
-  each_backend([&](const BackendSum& one) { page.sample(one.labels, one.ejected ? 1 : 0); });
-  per_backend("quorate_backend_connections", "gauge", "Connections ready for requests.",
-              &Backend::connected);
-  per_backend("quorate_backend_in_flight", "gauge", "Requests without a reply, queued ones too.",
-              &Backend::in_flight);
-  per_backend("quorate_backend_requests_total", "counter", "Requests.", &Backend::requests);
-  per_backend("quorate_backend_replies_total", "counter", "Requests answered in time.",
-              &Backend::replies);
-  page.family("quorate_backend_errors_total", "counter",
-              "Requests without a reply: unavailable (not executed), timeout (reads), unknown "
-              "(writes that may have been executed).");
-  each_backend([&](const BackendSum& one) {
-    page.sample(one.labels + ",kind=\"unavailable\"", one.counters.unavailable);
-    page.sample(one.labels + ",kind=\"timeout\"", one.counters.timed_out);
-    page.sample(one.labels + ",kind=\"unknown\"", one.counters.unknown);
-  });
-  per_backend("quorate_backend_retries_total", "counter", "Reads asked a second time.",
-              &Backend::retried);
-  per_backend("quorate_backend_request_bytes_total", "counter", "Bytes of requests.",
-              &Backend::request_bytes);
-  per_backend("quorate_backend_reply_bytes_total", "counter", "Bytes of replies.",
-              &Backend::reply_bytes);
-  per_backend("quorate_backend_connects_total", "counter", "Connections that became ready.",
-              &Backend::connects);
-  per_backend("quorate_backend_connect_failures_total", "counter",
-              "Connections refused, not made in time, or refused in the handshake.",
-              &Backend::connect_failures);
-  per_backend("quorate_backend_connections_lost_total", "counter",
-              "Connections lost after they were ready.", &Backend::connections_lost);
-  per_backend("quorate_backend_reply_mismatches_total", "counter",
-              "Times that replies did not match their requests.", &Backend::reply_mismatches);
-  page.family("quorate_backend_latency_seconds", "histogram",
-              "From a command's arrival to its reply.");
-  each_backend(
-      [&](const BackendSum& one) { render_histogram(page, one.labels, one.counters.latency); });
-
+  render_pools(page, pools);
+  render_backends(page, backends);
   render_replication(page, pools, backends);
   page.family("quorate_worker_buffered_bytes", "gauge",
               "Held for clients that have not read, and for backends that have not answered.");

@@ -11,7 +11,7 @@
 
 namespace quorate::control {
 
-/// What the process as a whole uses; from */io.
+/// Resource usage of the whole process.
 struct ProcessUsage {
   double cpu_seconds = 0;
   double start_time_seconds = 0;
@@ -21,7 +21,7 @@ struct ProcessUsage {
   uint64_t max_descriptors = 0;
 };
 
-/// How the process stands to its group (proxy/member/membership.h).
+/// The state of this process in its group (proxy/member/membership.h).
 struct GroupReport {
   std::string role;
   bool leads = false;
@@ -30,12 +30,12 @@ struct GroupReport {
   uint64_t term = 0;
   uint64_t applied = 0;
   uint64_t behind = 0;
-  uint64_t epoch = 0;  ///< the last that any pool was given
+  uint64_t epoch = 0;  ///< the latest epoch of any pool
 };
 
-/// What a coordinator counts, by the names that people read.
+/// A counter of the coordinator, with its name in /metrics and on the status page.
 struct ReplicationFigure {
-  const char* name;  ///< of quorate_replication_…_total
+  const char* name;  ///< the middle part of quorate_replication_…_total
   const char* help;
   uint64_t replicate::Counters::*counter;
 };
@@ -87,11 +87,11 @@ inline constexpr ReplicationFigure kReplicationFigures[] = {
      &replicate::Counters::failed_ends},
 };
 
-/// Returns the counters of what the admin port and the peer port have refused, by reason.
+/// Returns the metrics of refusals on the admin port and the peer port, by reason.
 std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
                             const std::map<std::string_view, uint64_t>& peer);
 
-/// Which backends are ejected is the plan's; up means: neither ejected nor down on every worker.
+/// Returns all other metrics. A backend is up unless it is ejected, or down on every worker.
 std::string render_metrics(const relay::ServingPlan& plan, const std::vector<WorkerReport>& reports,
                            const GroupReport& group,
                            const std::map<cluster::PoolSerial, cluster::PoolMotion>& motions,

@@ -16,8 +16,8 @@ void Outage::on_progress(base::Instant now) {
 bool Outage::on_symptom(Symptom symptom, base::Instant began, base::Instant now,
                         OutageLimits limits) {
   if (since_ == base::kNever) since_ = began;
-  // The first probe after busy_timeout does not count: only its connection may be stuck. The next
-  // probe uses a new one.
+  // The first probe after busy_timeout does not count, because its connection alone may be stuck.
+  // The next probe uses a new connection.
   bool counts = failures_ > 0 || is_overdue_;
   is_overdue_ = is_overdue_ || length(now) >= limits.busy_timeout;
   switch (symptom) {

@@ -1,11 +1,11 @@
-// Outage: decides from which moment on the unanswered probes of one backend count as failures.
+// Outage: decides when the unanswered probes of one backend begin to count as failures.
 //
-// A backend is *dead* when connections to it are refused, reset or cannot be made, or when it
-// answers with an error. That counts after `grace`, so that one closed connection or a quick
-// restart does not. A backend is *silent* when it accepts connections and answers nothing, as a
-// server does during a long command. That counts after `busy_timeout`.
+// A backend is *dead* if connections are refused, reset or time out, or if it replies with an
+// error. A dead backend fails after `grace`, which tolerates one closed connection or a quick
+// restart. A backend is *silent* if it accepts connections but does not reply, as during a long
+// command. A silent backend fails after `busy_timeout`.
 //
-// Invariant: after one probe has counted, all count until one is answered. Pure; the Prober calls.
+// Invariant: after one failure, every probe fails until a reply arrives. Pure. Called by Prober.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 
 namespace quorate::control {
 
-/// Why a probe was not answered.
+/// The reason why a probe was not answered.
 enum class Symptom : uint8_t {
   kSilent,       ///< connected, but no answer yet, or -BUSY
   kUnreachable,  ///< no connection was made in time
@@ -28,16 +28,16 @@ struct OutageLimits {
 
 class Outage {
  public:
-  /// A probe was answered: the outage is over.
+  /// Ends the outage.
   void on_answer();
-  /// A part of the handshake was answered: the silence begins anew, unless it is too long already.
+  /// Restarts the silence timer after a handshake reply, unless busy_timeout has already passed.
   void on_progress(base::Instant now);
   /// Returns true if the probe that ran from `began` to `now` counts as a failure.
   bool on_symptom(Symptom symptom, base::Instant began, base::Instant now, OutageLimits limits);
 
-  /// Probes in a row that have counted.
+  /// Returns the number of failed probes in a row.
   uint64_t failures() const { return failures_; }
-  /// Zero if there is no outage.
+  /// Returns zero if there is no outage.
   base::Duration length(base::Instant now) const {
     return since_ == base::kNever ? base::Duration::zero() : now - since_;
   }

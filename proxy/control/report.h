@@ -1,4 +1,4 @@
-// WorkerReport: what one worker counted, copied for whoever asked.
+// WorkerReport: a copy of one worker's counters, for the control thread.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,7 @@ struct WorkerReport {
   struct Pool {
     cluster::PoolId id;
     link::PoolCounters counters;
-    replicate::Counters replication;  ///< of a pool that keeps replicas
+    replicate::Counters replication;  ///< only for a replicated pool
     replicate::Alarms alarms;
     uint32_t owned_slots = 0;
     replicate::SweepProgress sweep;
@@ -25,8 +25,8 @@ struct WorkerReport {
     cluster::BackendId id;
     bool down;
     link::BackendCounters counters;
-    std::string server_version;  ///< empty: not known yet
-    std::string last_refusal;    ///< why the last handshake was refused; empty: none was
+    std::string server_version;  ///< empty if unknown
+    std::string last_refusal;    ///< why the last handshake was refused, or empty
   };
 
   uint32_t worker = 0;
@@ -35,7 +35,7 @@ struct WorkerReport {
   size_t buffered_bytes = 0;  ///< replies not yet sent, requests not yet answered
 };
 
-/// Returns what a worker has found wrong with the backend's data; null if none has.
+/// Returns the damage that a worker has found in the backend's data, or nullptr.
 inline const replicate::ServerDamage* find_damage(const std::vector<WorkerReport>& reports,
                                                   cluster::BackendSerial backend) {
   for (const WorkerReport& report : reports) {

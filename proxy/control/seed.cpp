@@ -73,7 +73,7 @@ std::vector<std::string> differences(const config::Settings& settings,
     const std::string where = "pool " + pool.name + ": ";
     const cluster::Pool* agreed = map.find_pool(pool.name);
     if (pool.discovery != config::Discovery::kNone && agreed == nullptr)
-      continue;  // as it should be
+      continue;  // a pool with discovery does not belong in the map
     if (agreed == nullptr) {
       found.push_back(where + "is in the file only");
       continue;

@@ -1,6 +1,5 @@
-// Seed: what the configuration file says of a pool, in the words of the ClusterMap. A cluster is
-// given it once, when it does not know the pool; a proxy without one, at every start and reload.
-// Pure.
+// Seed: a pool of the configuration file, as a change of the ClusterMap. A cluster applies a seed
+// only if the pool is new. A proxy without a cluster applies it at every start and reload. Pure.
 #pragma once
 
 #include "consensus/cluster/cluster_change.h"
@@ -8,11 +7,11 @@
 
 namespace quorate::control {
 
-/// `cluster`: its probes are those of a cluster; a proxy without one judges by itself (health.h).
+/// Returns the pool's seed. The probe rules from `cluster` apply only in a cluster (see health.h).
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster);
 
-/// The file's pools that the map does not have, or has otherwise: a sentence each, for `status`.
+/// Returns one warning for each difference between the file's pools and the map.
 std::vector<std::string> differences(const config::Settings& settings,
                                      const cluster::ClusterMap& map);
 

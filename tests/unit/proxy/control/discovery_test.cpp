@@ -47,7 +47,7 @@ TEST_CASE("a node's answer: primaries with their slots and replicas") {
   const std::string slots = "*3\r\n" + range(0, 99, node("10.0.0.1", 1) + node("10.0.0.2", 2), 2) +
                             range(200, 299, node("10.0.0.1", 1), 1) +
                             range(100, 199, node("", 7), 1);
-  // One without slots yet, one that is gone, a replica, and one whose slots SLOTS tells.
+  // The nodes: a primary without slots, a failed node, a replica, and a primary that SLOTS lists.
   const std::string nodes = bulk(
       "a 10.0.0.9:3@13 master - 0 0 5 connected [93-<-b]\nb 10.0.0.8:3@13 master,fail - 0 0 5 x\n"
       "c 10.0.0.7:3@13 slave a 0 0 5 connected\nd 10.0.0.1:1@11 master - 0 0 5 connected 0-99\n");
@@ -92,7 +92,7 @@ TEST_CASE("a node of another cluster is not heard while one of this one answers"
   }
   discovery.begin_round(base::Instant{} + 10s);
   for (const char* name : {"a", "b", "c"}) discovery.on_answer({name, 1}, of(99, 2, "y"));
-  CHECK(port_of(discovery) == 2);  // nobody is left of the old one
+  CHECK(port_of(discovery) == 2);  // no node of the old cluster is left
 }
 
 TEST_CASE("what is no answer is a problem, and slots that there are not are left out") {
@@ -123,13 +123,13 @@ TEST_CASE("a sentinel's answer: the primary, and the replicas that are there") {
   CHECK(read.epoch == 3);
   CHECK(read.found.primaries.front().address == ServerAddress{"h", 1});
   CHECK(read.found.primaries.front().replicas == std::vector<ServerAddress>{{"h", 3}});
-  // In the middle of a failover MASTER tells the old one, and has the new one among its replicas.
+  // During a failover, MASTER names the old primary, and the new primary is listed as a replica.
   const auto later = read_sentinel(list({"h", "3"}), primary,
                                    "*2\r\n" + replica("3", "slave") + replica("4", "slave"));
   CHECK(later.found.primaries.front().address == ServerAddress{"h", 3});
   CHECK(later.found.primaries.front().replicas == std::vector<ServerAddress>{{"h", 4}});
-  // Without a primary nobody is linked to it, and they can be read all the same; but not for long
-  // if the primary is well.
+  // Replicas without a link still get reads if the primary is down. With a healthy primary, such
+  // replicas get reads only for a short time.
   const std::string alone = list({"ip", "h", "port", "5", "flags", "slave", "master-link-status",
                                   "err", "master-link-down-time", "900"});
   CHECK(
@@ -152,7 +152,7 @@ TEST_CASE("a higher epoch counts at once, an equal one when all have answered") 
   CHECK(port_of(discovery) == 1);
   CHECK_FALSE(discovery.on_answer({"b", 1}, answer(5, 2)));
   CHECK(port_of(discovery) == 1);
-  CHECK(discovery.on_answer({"c", 1}, answer(5, 2)));  // two of three say so
+  CHECK(discovery.on_answer({"c", 1}, answer(5, 2)));  // two of three answers agree
   CHECK(port_of(discovery) == 2);
   CHECK(discovery.next_round() == base::Instant{} + 1s);
 }
@@ -169,7 +169,7 @@ TEST_CASE("one that is behind, or cut off, does not count") {
     discovery.begin_round(base::Instant{} + round * 1s);
     for (const char* name : {"a", "b", "c"}) discovery.on_answer({name, 1}, answer(4, 2));
   }
-  CHECK(port_of(discovery) == 2);  // nobody knew better: the cluster was made anew
+  CHECK(port_of(discovery) == 2);  // no better answer came: the cluster was rebuilt
 }
 
 TEST_CASE("without anybody in touch what there is serves, and a silent round changes nothing") {

@@ -11,7 +11,7 @@ struct Patient {
   base::Instant now{};
 
   Patient() { outage.on_answer(); }
-  /// Returns true if a probe that takes so long counts as a failure.
+  /// Returns true if a probe of this duration counts as a failure.
   bool fails(Symptom symptom, int ms) {
     const base::Instant began = now;
     now += std::chrono::milliseconds(ms);
