@@ -7,17 +7,18 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/io/clock.h"
+#include "proxy/process/control_link.h"
 
 namespace quorate::process {
 
 namespace acceptor = redis::acceptor;
 
-// One conversation. Freed when its timer is closed.
+// One connection to one backend. Freed when its timer is closed.
 struct Admitter::Visit {
   Admitter* admitter;
   AdmitOrder order;
   uint64_t number;
-  link::Link link;  // for its handshake and its framing
+  link::Link link;  // used for the handshake and the framing
   io::Stream* stream = nullptr;
   uv_timer_t timer{};
   AdmitResult result;
@@ -87,17 +88,10 @@ void Admitter::on_dialed(cluster::BackendSerial backend, uint64_t number, io::St
   send(visit, {});
 }
 
-/// Of a handshake, what the link has; later, `bytes`.
+/// Writes the link's unsent bytes and the request `bytes`, which is empty during the handshake.
 void Admitter::send(Visit& visit, std::string_view bytes) {
-  if (!bytes.empty()) {
-    visit.link.requests().append(chunks_, bytes);
-    visit.link.push({.kind = link::PendingKind::kReceiver});
-  }
-  std::string unsent;
-  visit.link.visit_unsent([&unsent](const char* part, size_t size) {
-    unsent.append(part, size);
-    return true;
-  });
+  if (!bytes.empty()) queue_requests(visit.link, chunks_, bytes);
+  std::string unsent = unsent_bytes(visit.link);
   const uv_buf_t buffer = uv_buf_init(unsent.data(), static_cast<unsigned>(unsent.size()));
   const ssize_t written = visit.stream->is_writing() ? -1 : visit.stream->try_write(&buffer, 1);
   if (written < 0) return end(visit, "cannot write");
@@ -114,20 +108,16 @@ void Admitter::on_read(io::Stream& stream, const char* bytes, size_t count) {
   auto& visit = *static_cast<Visit*>(stream.owner);
   const cluster::BackendSerial serial = visit.order.backend->serial;
   const uint64_t number = visit.number;
-  link::Link& link = visit.link;
-  link.begin_bytes(link.carry.put_before(bytes), bytes + count);
-  link::ReplyPiece piece;
-  while (true) {
-    const auto result = link.next_piece(piece);
-    if (result == link::ReadResult::kMore) break;
-    if (result == link::ReadResult::kBroken || !piece.whole()) {
-      return end(visit, "does not speak RESP3");
-    }
+  const auto on_piece = [&](const link::ReplyPiece& piece) {
+    if (!piece.whole()) return AfterPiece::kInvalid;
     take(visit, piece.view());
     const auto still = visits_.find(serial);
-    if (still == visits_.end() || still->second->number != number) return;
+    const bool is_open = still != visits_.end() && still->second->number == number;
+    return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
+  };
+  if (!read_replies(visit.link, chunks_, {bytes, count}, on_piece)) {
+    end(visit, "does not speak RESP3");
   }
-  link.end_bytes(chunks_);
 }
 
 void Admitter::take_greeting(Visit& visit, std::string_view reply) {
@@ -139,7 +129,7 @@ void Admitter::take_greeting(Visit& visit, std::string_view reply) {
       verdict.refusal =
           "NOAUTH: the file has no password for this address; see backends and password_hosts";
     }
-    // Who it is may be told, though it cannot be used.
+    // The result names the server, if known, even though the server cannot be used.
     const bool known = !visit.result.who.run_id.empty();
     if (known) visit.result.objection = verdict.refusal;
     return end(visit, known ? std::string() : verdict.refusal);

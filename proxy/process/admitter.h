@@ -1,10 +1,10 @@
-// Admitter: goes to a backend of a replicated pool, asks the process there who it is, and makes it
-// an acceptor if that is wanted: one connection, a few questions, one answer.
+// Admitter: connects to a backend of a replicated pool, identifies the server process, and on
+// request makes the server an acceptor. Each order uses one connection and has one result.
 //
-//   dial ─► HELLO 3, INFO, scripts ─► its marker ─► (Admit: empties it, writes the new marker)
+//   dial ─► HELLO 3, INFO, scripts ─► read the marker ─► (Admit: delete all keys, write a marker)
 //
-// Who is to be asked, and what follows, the group decides (replicas.h); what it is told is true of
-// the process at the other end of that one connection. All on the control loop.
+// Admission gives the orders and acts on the results. A result describes the process at the other
+// end of that one connection. Runs on the control loop.
 #pragma once
 
 #include <uv.h>
@@ -27,18 +27,18 @@ struct AdmitOrder {
   std::shared_ptr<const relay::BackendPlan> backend;
   cluster::PoolSerial pool{};
   cluster::Nonce cluster;
-  std::string process;  ///< only this one is to be admitted (redis::Identity)
-  cluster::Nonce next;  ///< its marker from then on; none: only look
-  bool keeps = false;   ///< it is not emptied: what it has counts
+  std::string process;  ///< the only process that may be admitted (redis::Identity)
+  cluster::Nonce next;  ///< the marker to write; none for a read-only check
+  bool keeps = false;   ///< true if the server keeps its data
   base::Duration timeout{};
 };
 
 struct AdmitResult {
   cluster::BackendSerial backend{};
-  std::string failure;    ///< it could not be asked; then the rest is empty
-  std::string objection;  ///< why it cannot hold replicas; a sentence
+  std::string failure;    ///< why the check failed, or empty
+  std::string objection;  ///< why the server cannot hold replicas, or empty
   redis::Identity who;
-  std::string marker;  ///< hexadecimal, as its fence has it now; empty: it has none
+  std::string marker;  ///< the marker in the server's fence, in hexadecimal, or empty
   bool admitted = false;
 };
 
@@ -49,7 +49,7 @@ class Admitter : public io::Stream::Listener {
   Admitter(uv_loop_t* loop, io::ReadBuffer& buffer, OnResult on_result);
   ~Admitter() override;
 
-  /// Ends in one OnResult, later. False: that backend is being asked already.
+  /// Returns false if the backend has an order in progress. Otherwise calls OnResult once, later.
   bool ask(AdmitOrder order);
   bool is_asking(cluster::BackendSerial backend) const { return visits_.contains(backend); }
   void close();

@@ -9,12 +9,13 @@
 #include "proxy/config/login.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
+#include "proxy/process/control_link.h"
 
 namespace quorate::process {
 
 namespace {
 
-constexpr size_t kQuestions = 3;  // that send_questions() asks
+constexpr size_t kQuestions = 3;  // commands that send_questions() sends
 
 std::vector<control::ServerAddress> seeds_of(const config::PoolSettings& pool) {
   std::vector<control::ServerAddress> seeds;
@@ -31,8 +32,8 @@ struct Discoverer::Pool {
   config::PoolSettings settings;
   control::Discovery discovery;
   std::map<control::ServerAddress, Asker*> askers;
-  uv_timer_t* timer = new uv_timer_t{};  // freed when it is closed
-  std::string told;                      // the problem that the log knows
+  uv_timer_t* timer = new uv_timer_t{};  // freed by the close callback
+  std::string logged_problem;            // the problem that was logged last
 
   Pool(Discoverer& discoverer, const config::PoolSettings& from)
       : owner(&discoverer),
@@ -115,7 +116,7 @@ void Discoverer::schedule(Pool& pool) {
 }
 
 void Discoverer::begin_round(Pool& pool) {
-  if (pool.discovery.next_round() == base::kNever) return;  // one is under way
+  if (pool.discovery.next_round() == base::kNever) return;  // a round is in progress
   const auto asked = pool.discovery.begin_round(io::monotonic_now());
   forget_unasked(pool, asked);
   for (const control::ServerAddress& address : asked) ask(pool, address);
@@ -199,26 +200,21 @@ void Discoverer::send_questions(Asker& asker) {
     wire::append_command(bytes, {"CLUSTER", "NODES"});
   } else {
     const std::string& name = asker.pool->settings.sentinel_name;
-    // Who leads a failover tells the old one by MASTER until every replica has been turned over.
+    // During a failover, MASTER names the old primary until all replicas are reconfigured.
     wire::append_command(bytes, {"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name});
     wire::append_command(bytes, {"SENTINEL", "MASTER", name});
     wire::append_command(bytes, {"SENTINEL", "REPLICAS", name});
   }
-  asker.link.requests().append(chunks_, bytes);
-  for (size_t i = 0; i < kQuestions; ++i) asker.link.push({.kind = link::PendingKind::kReceiver});
+  queue_requests(asker.link, chunks_, bytes, kQuestions);
   send(asker);
 }
 
-/// False: it could not be, and the asker has failed.
+/// Returns false, and fails the asker, if the write fails.
 bool Discoverer::send(Asker& asker) {
-  std::string bytes;
-  asker.link.visit_unsent([&bytes](const char* part, size_t size) {
-    bytes.append(part, size);
-    return true;
-  });
+  std::string bytes = unsent_bytes(asker.link);
   const uv_buf_t buffer = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
   const ssize_t written = asker.stream->is_writing() ? 0 : asker.stream->try_write(&buffer, 1);
-  // A few bytes that a socket does not take are as bad as no answer.
+  // A socket that cannot take a few bytes counts as a failed server.
   if (written != static_cast<ssize_t>(bytes.size())) {
     fail(asker, "cannot write");
     return false;
@@ -229,22 +225,22 @@ bool Discoverer::send(Asker& asker) {
 
 void Discoverer::on_read(io::Stream& stream, const char* bytes, size_t count) {
   auto& asker = *static_cast<Asker*>(stream.owner);
-  link::Link& link = asker.link;
   const uint64_t number = asker.number;
-  link.begin_bytes(link.carry.put_before(bytes), bytes + count);
-  link::ReplyPiece piece;
-  while (true) {
-    const auto result = link.next_piece(piece);
-    if (result == link::ReadResult::kMore) break;
-    if (result == link::ReadResult::kBroken) return fail(asker, "does not speak RESP");
+  const auto on_piece = [&](const link::ReplyPiece& piece) {
     asker.partial.append(piece.bytes, piece.size);
-    if (asker.partial.size() > limits::kDiscoveryAnswerBytes) return fail(asker, "says too much");
-    if (!piece.last) continue;
+    if (asker.partial.size() > limits::kDiscoveryAnswerBytes) {
+      fail(asker, "says too much");
+      return AfterPiece::kClosed;
+    }
+    if (!piece.last) return AfterPiece::kReadOn;
     take(asker, std::exchange(asker.partial, {}));
-    // Who is asked may be another one by now, or not be asked any more.
-    if (!askers_.contains(number) || asker.stream != &stream) return;
+    // The reply may have closed the connection or removed the asker.
+    const bool is_open = askers_.contains(number) && asker.stream == &stream;
+    return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
+  };
+  if (!read_replies(asker.link, chunks_, {bytes, count}, on_piece)) {
+    fail(asker, "does not speak RESP");
   }
-  link.end_bytes(chunks_);
 }
 
 void Discoverer::take(Asker& asker, std::string reply) {
@@ -281,8 +277,8 @@ void Discoverer::finish(Asker& asker, control::DiscoveryAnswer answer) {
   Pool& pool = *asker.pool;
   const bool changed = pool.discovery.on_answer(asker.address, std::move(answer));
   const std::string& problem = pool.discovery.problem();
-  if (problem != pool.told) {
-    pool.told = problem;
+  if (problem != pool.logged_problem) {
+    pool.logged_problem = problem;
     if (problem.empty()) {
       io::log_info("servers found again", {{"pool", pool.settings.name}});
     } else {

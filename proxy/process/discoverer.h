@@ -1,6 +1,6 @@
-// Discoverer: carries out what control::Discovery decides, for each pool that finds its servers
-// itself: asks nodes or sentinels, on connections of its own that it keeps, all on the control
-// loop. A server that does not answer in time, or not as it should, is answered for by saying so.
+// Discoverer: does the I/O for control::Discovery in each pool with discovery. Queries the Redis
+// Cluster nodes or the sentinels over its own persistent connections, on the control loop. A
+// timeout or a bad reply is passed to Discovery as an answer with a problem.
 #pragma once
 
 #include <uv.h>
@@ -20,21 +20,21 @@ namespace quorate::process {
 
 class Discoverer : public io::Stream::Listener {
  public:
-  /// Called when what was found for the pool of that name has changed.
+  /// Called when the discovered servers of `pool` have changed.
   using OnFound = std::function<void(const std::string& pool)>;
 
   Discoverer(uv_loop_t* loop, io::ReadBuffer& buffer, OnFound on_found);
   ~Discoverer() override;
 
-  /// The pools that there are, at start; later only their times are taken.
+  /// Starts discovery for new pools. A known pool takes the new settings but keeps its seeds.
   void set_pools(const config::Settings& settings);
-  /// Something of the pool is not where it was.
+  /// Starts the next round early, because the pool's servers may have changed.
   void hint(const std::string& pool);
-  /// nullptr: the pool finds nothing by itself, or has not yet.
+  /// Returns nullptr if the pool has no discovery or no result yet.
   const control::FoundServers* found(const std::string& pool) const;
-  /// What every pool has found.
+  /// Returns the discovered servers by pool name.
   std::map<std::string, control::FoundServers> all_found() const;
-  /// Stops. The loop has to run until handles are closed.
+  /// The loop must keep running until the handles are closed.
   void close();
 
   void on_connected(io::Stream&, int) override {}

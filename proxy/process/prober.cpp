@@ -9,26 +9,26 @@
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
 #include "proxy/io/clock.h"
+#include "proxy/process/control_link.h"
 
 namespace quorate::process {
 
 namespace {
 
-/// So often in a row a server is asked who it is, if it never says.
+/// The prober stops asking for the run_id after this many unanswered requests in a row.
 constexpr uint32_t kAsksForIdentity = 3;
-/// From the beginning of one round to that of a hurried one.
+/// Time from the start of a round to the start of a hurried round.
 constexpr base::Duration kHurriedInterval = std::chrono::milliseconds(50);
-/// A connection may take so many rounds to be made, so that a slow name server is no outage for
-/// ever.
+/// Connecting may take this many rounds, so that a slow name server causes no permanent outage.
 constexpr int kRoundsToConnect = 5;
-/// The connection to a backend that has failed is replaced when it is silent for so long.
+/// The connection to a failed backend is replaced after this much silence.
 constexpr base::Duration kFailedSilence = std::chrono::seconds(1);
-/// After so many failed rounds without a successful knock, open connections are given up.
+/// Open connections are given up after this many failed rounds without a successful knock.
 constexpr uint64_t kFailuresUntilUnreachable = 2;
 
-/// Returns true if these first bytes of a connection say that the server has its maximum of
-/// clients. Such a server works. (memcached says it as text in the binary protocol, too.)
-bool says_it_is_full(std::string_view bytes) {
+/// Returns true if a connection's first bytes are the error for too many clients. Such a server is
+/// healthy. (memcached sends this error as text in the binary protocol, too.)
+bool is_client_limit_error(std::string_view bytes) {
   return bytes.starts_with("-ERR max number of clients") ||
          bytes.starts_with("ERROR Too many open connections");
 }
@@ -39,30 +39,30 @@ bool says_it_is_full(std::string_view bytes) {
 struct Prober::Probe {
   Prober* prober;
   ProbeTarget target;
-  // For their handshake and their framing. A memcached that wants a login takes it in one protocol
-  // only: if it does not, the other one is next.
+  // The links do the handshake and the framing. A memcached accepts a login in only one of its two
+  // protocols, so a failed handshake switches to the other link.
   link::Link first;
   link::Link binary;
   bool speaks_binary = false;
   io::Stream* stream = nullptr;
   uv_timer_t timer{};
-  uint64_t round = 0;  // grows; an answer to an earlier one finds it changed
+  uint64_t round = 0;  // round counter, to detect late results of earlier rounds
   bool in_round = false;
-  uint64_t order = 0;  // of this round
+  uint64_t order = 0;  // the order that started this round, or 0
   base::Instant began{};
   std::string server_version;
-  std::string run_id;  // of this connection
-  bool asks_who = false;
-  uint32_t unanswered = 0;  // how often in a row it did not say who it is
+  std::string run_id;  // the server process behind this connection
+  bool awaits_run_id = false;
+  uint32_t unanswered = 0;  // unanswered requests for the run_id in a row
 
   control::Outage outage;
-  bool has_missed = false;             // a round or a connection, since the last answer
-  base::Instant asked = base::kNever;  // when the question that is still open was sent
+  bool has_missed = false;             // a round or connection failed since the last reply
+  base::Instant asked = base::kNever;  // send time of the unanswered request
   enum class Knock : uint8_t { kNotTried, kTried, kAccepted } knock = Knock::kNotTried;
 
-  bool reconnects = false;  // in the next round
+  bool reconnects = false;  // true if the next round opens a new connection
   bool seeks_replacement = false;
-  std::string left_run_id;  // of the living process whose connection was given up for that
+  std::string former_run_id;  // the run_id before reconnecting, to detect a replacement
 
   Probe(Prober& owner, ProbeTarget to)
       : prober(&owner),
@@ -106,8 +106,8 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
     const auto existing = probes_.find(target.backend->id);
     if (existing != probes_.end()) {
       Probe& known = *existing->second;
-      // Another proxy has found another process there. Without a new connection the two would
-      // contradict each other for ever.
+      // Another proxy has found another process at this address. Without a new connection, the two
+      // proxies would contradict each other forever.
       const std::string& agreed = target.backend->run_id;
       if (agreed != known.target.backend->run_id && !agreed.starts_with(known.run_id)) {
         known.reconnects = true;
@@ -124,7 +124,7 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
     probe->timer.data = probe;
     kept[target.backend->id] = probe;
     if (target.interval == base::Duration::zero()) continue;
-    // The first round at once; later ones spread by their own first answer's time.
+    // The first round starts at once. Later rounds spread out, as each follows its own reply.
     schedule_round(*probe, base::Duration::zero());
   }
   for (auto& [id, probe] : probes_) {
@@ -178,7 +178,7 @@ void Prober::begin_round(Probe& probe) {
     return;
   }
   if (std::exchange(probe.reconnects, false)) {
-    if (probe.left_run_id.empty()) probe.left_run_id = probe.run_id;
+    if (probe.former_run_id.empty()) probe.former_run_id = probe.run_id;
     disconnect(probe);
   }
   probe.stream != nullptr ? ping(probe) : dial(probe);
@@ -193,21 +193,20 @@ void Prober::on_round_expired(Probe& probe) {
 
 void Prober::ping(Probe& probe) {
   probe.asked = io::monotonic_now();
-  probe.link().requests().append(chunks_,
-                                 probe.target.protocol == cluster::Protocol::kRedis
-                                     ? std::string(redis::kProbe)
-                                     : memcached::greeting(probe.link().flavor(), {}).bytes);
-  probe.link().push({.kind = link::PendingKind::kReceiver});
+  queue_requests(probe.link(), chunks_,
+                 probe.target.protocol == cluster::Protocol::kRedis
+                     ? std::string(redis::kProbe)
+                     : memcached::greeting(probe.link().flavor(), {}).bytes);
   send(probe);
 }
 
-/// Goes to the address of the open connection: the name may lead elsewhere by now, or be slow.
+/// Dials the IP address of the open connection: DNS may be slow, or may have changed.
 void Prober::knock(Probe& probe) {
   probe.knock = Probe::Knock::kTried;
   const relay::BackendPlan& backend = *probe.target.backend;
   const auto done = [this, id = backend.id, asked = probe.asked](io::Stream* stream,
                                                                  const std::string& why) {
-    // A lack of descriptors here says nothing about the server.
+    // A local lack of file descriptors is no evidence about the server.
     const bool may_live = stream != nullptr || why.ends_with(uv_strerror(UV_EMFILE));
     if (stream != nullptr) stream->close();
     const auto found = probes_.find(id);
@@ -257,15 +256,11 @@ void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream
 }
 
 void Prober::send(Probe& probe) {
-  std::string bytes;
-  probe.link().visit_unsent([&bytes](const char* part, size_t size) {
-    bytes.append(part, size);
-    return true;
-  });
+  std::string bytes = unsent_bytes(probe.link());
   const uv_buf_t buffer = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
   const ssize_t written = probe.stream->is_writing() ? 0 : probe.stream->try_write(&buffer, 1);
-  if (written < 0) return;  // closed by the server: reading brings its last words, then the end
-  // A few bytes that a socket does not take are as bad as no answer.
+  if (written < 0) return;  // closed by the server: on_read() and on_end() will follow
+  // A socket that cannot take a few bytes counts as a failed server.
   if (written != static_cast<ssize_t>(bytes.size())) return refuse(probe, "cannot write");
   probe.link().on_sent(chunks_, bytes.size());
 }
@@ -273,23 +268,20 @@ void Prober::send(Probe& probe) {
 void Prober::on_read(io::Stream& stream, const char* bytes, size_t count) {
   auto& probe = *static_cast<Probe*>(stream.owner);
   link::Link& link = probe.link();
-  if (link.state() == link::LinkState::kHandshake && says_it_is_full({bytes, count})) {
+  if (link.state() == link::LinkState::kHandshake && is_client_limit_error({bytes, count})) {
     disconnect(probe);
     return succeed(probe);
   }
   const uint64_t opening = link.opening();
-  link.begin_bytes(link.carry.put_before(bytes), bytes + count);
-  link::ReplyPiece piece;
-  while (true) {
-    const auto result = link.next_piece(piece);
-    if (result == link::ReadResult::kMore) break;
-    if (result == link::ReadResult::kBroken || !piece.whole()) {
-      return refuse(probe, "does not speak the pool's protocol");
-    }
+  const auto on_piece = [&](const link::ReplyPiece& piece) {
+    if (!piece.whole()) return AfterPiece::kInvalid;
     judge(probe, piece.view());
-    if (probe.stream != &stream || link.opening() != opening) return;
+    const bool is_open = probe.stream == &stream && link.opening() == opening;
+    return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
+  };
+  if (!read_replies(link, chunks_, {bytes, count}, on_piece)) {
+    refuse(probe, "does not speak the pool's protocol");
   }
-  link.end_bytes(chunks_);
 }
 
 void Prober::judge(Probe& probe, std::string_view reply) {
@@ -309,15 +301,15 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     link.become_ready();
     if (!redis) return succeed(probe);
     probe.outage.on_progress(io::monotonic_now());
-    // HELLO is answered while data is still loading; PING says whether commands are.
+    // Redis answers HELLO while it still loads data. Only PING shows that commands work.
     return ping(probe);
   }
   if (link.pendings().empty()) return refuse(probe, "an answer that was not asked for");
   link.pop();
-  if (std::exchange(probe.asks_who, false)) {  // asked before any PING that may wait, too
+  if (std::exchange(probe.awaits_run_id, false)) {  // INFO was sent before any pending PING
     return on_identity(probe, redis::read_identity(reply).run_id);
   }
-  // A user that may not say PING has got an answer all the same.
+  // NOPERM counts as healthy: the server replied, although the user may not run PING.
   if (redis && !reply.starts_with("+PONG") && !reply.starts_with("-NOPERM ")) {
     std::string error(reply.substr(0, reply.find("\r\n")));
     if (!error.starts_with("-BUSY ")) return refuse(probe, std::move(error));
@@ -325,16 +317,15 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     probe.knock = Probe::Knock::kNotTried;
     return miss(probe, control::Symptom::kSilent, std::move(error));
   }
-  if (redis && probe.run_id.empty()) ask_who(probe);
+  if (redis && probe.run_id.empty()) request_run_id(probe);
   succeed(probe);
 }
 
-/// No part of any round: whoever does not answer it, or closes, is none the worse for it.
-void Prober::ask_who(Probe& probe) {
+/// Requests the run_id. This request is not part of a round, so a missing reply is no failure.
+void Prober::request_run_id(Probe& probe) {
   if (probe.unanswered >= kAsksForIdentity) return;
-  probe.asks_who = true;
-  probe.link().requests().append(chunks_, "*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n");
-  probe.link().push({.kind = link::PendingKind::kReceiver});
+  probe.awaits_run_id = true;
+  queue_requests(probe.link(), chunks_, "*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n");
   send(probe);
 }
 
@@ -342,7 +333,7 @@ void Prober::on_identity(Probe& probe, std::string run_id) {
   probe.run_id = std::move(run_id);
   probe.unanswered = 0;
   if (probe.reconnects || !std::exchange(probe.seeks_replacement, false)) return;
-  const std::string left = std::exchange(probe.left_run_id, {});
+  const std::string left = std::exchange(probe.former_run_id, {});
   if (!left.empty() && !probe.run_id.empty() && left != probe.run_id) {
     on_news_(probe.target.backend->id, relay::BackendNews::kReplaced);
   }
@@ -359,12 +350,12 @@ void Prober::disconnect(Probe& probe) {
   probe.asked = base::kNever;
   probe.knock = Probe::Knock::kNotTried;
   probe.run_id.clear();
-  if (std::exchange(probe.asks_who, false)) ++probe.unanswered;
+  if (std::exchange(probe.awaits_run_id, false)) ++probe.unanswered;
 }
 
 void Prober::on_end(io::Stream& stream, int status) {
   auto& probe = *static_cast<Probe*>(stream.owner);
-  // Between two rounds: the next one connects anew, and finds out.
+  // A close between two rounds is no failure: the next round reconnects and decides.
   probe.has_missed = true;
   hurry(probe.target.backend->id);
   refuse(probe, status == UV_EOF ? "closed by the server" : uv_strerror(status));
@@ -390,7 +381,8 @@ void Prober::miss(Probe& probe, control::Symptom symptom, std::string why) {
   probe.has_missed = true;
   const base::Instant now = io::monotonic_now();
   const ProbeTarget& target = probe.target;
-  // A voter's failure is one of several that a majority must see. Alone, one may move keys.
+  // In a cluster, an ejection needs several failures seen by a majority. Without a cluster one
+  // failure may move keys, so the grace is longer.
   const base::Duration grace = target.timeout * (probe.order != 0 ? 1 : 2);
   const bool failed =
       probe.outage.on_symptom(symptom, probe.began, now, {grace, target.busy_timeout});
@@ -409,7 +401,7 @@ void Prober::miss(Probe& probe, control::Symptom symptom, std::string why) {
 
 void Prober::end_round(Probe& probe, std::string failure) {
   probe.in_round = false;
-  // A little jitter, so that many proxies do not ask at the same instant.
+  // Jitter keeps many proxies from probing at the same instant.
   const int64_t interval = probe.target.interval.count();
   uv_timer_stop(&probe.timer);
   if (interval > 0) {

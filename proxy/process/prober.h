@@ -1,11 +1,10 @@
-// Prober: asks every backend, over and over, whether it answers: PING or `version`, on a connection
-// of its own, all on the control loop. Outage decides whether a round without an answer has
-// failed, and Health what follows from that. Between two rounds a new connection to Redis is asked
-// which process is there (INFO's run_id).
+// Prober: the health check. Sends PING or `version` to every backend in rounds, over a separate
+// connection, on the control loop. Outage decides if a round without a reply is a failure, and
+// Health decides about ejection. A new connection to Redis also reads the run_id from INFO.
 //
-// An unanswered question stays on its connection over several rounds, as a busy server answers it
-// later. Meanwhile one more connection is made and closed (the *knock*): a busy server's host
-// accepts it, a host that is gone does not. One is enough, and more would fill the listen queue.
+// An unanswered request stays on its connection for several rounds, because a busy server replies
+// later. Meanwhile the prober opens and closes one more connection, the *knock*. The host of a busy
+// server accepts the knock; a dead host does not. More knocks would fill the listen queue.
 #pragma once
 
 #include <uv.h>
@@ -27,21 +26,21 @@ namespace quorate::process {
 
 struct ProbeResult {
   cluster::BackendId backend;
-  uint64_t order;  ///< what ask() was given; 0: nobody asked for this round
+  uint64_t order;  ///< the argument of ask(); 0 for a periodic round
   bool answered;
   bool undecided;              ///< not answered, but no failure yet: see control::Outage
-  std::string failure;         ///< why not
-  std::string server_version;  ///< empty: not told
-  std::string run_id;          ///< of the process that answered; empty: not told (or memcached)
-  base::Duration latency{};    ///< of the whole round
-  base::Duration outage{};     ///< for how long probes are not answered
+  std::string failure;         ///< why the probe got no valid reply
+  std::string server_version;  ///< empty if unknown
+  std::string run_id;          ///< empty if unknown, and for memcached
+  base::Duration latency{};    ///< duration of the whole round
+  base::Duration outage{};     ///< time since probes began to go unanswered
 };
 
 struct ProbeTarget {
   std::shared_ptr<const relay::BackendPlan> backend;
   cluster::Protocol protocol{};
-  base::Duration interval{};  ///< zero: only when asked to
-  base::Duration timeout{};   ///< of one round
+  base::Duration interval{};  ///< zero means that only ask() starts a round
+  base::Duration timeout{};   ///< time limit of one round
   base::Duration busy_timeout{};
 };
 
@@ -54,17 +53,17 @@ class Prober : public io::Stream::Listener {
          OnNews on_news);
   ~Prober() override;
 
-  /// Who is to be probed from now on. Connections to backends that stay are kept.
+  /// Sets the backends to probe. Backends that stay keep their connections.
   void set_targets(const std::vector<ProbeTarget>& targets);
-  /// Once, now; the result names `order`, which is not 0. A round that is under way ends
-  /// without an answer.
+  /// Starts one round now; its result carries `order`, which must not be 0. A round in progress
+  /// ends as unanswered.
   void ask(cluster::BackendId id, uint64_t order, base::Duration timeout);
   /// Begins the next round at once, but at most 20 times a second. Does nothing during a round, or
   /// for a backend without an interval.
   void hurry(cluster::BackendId id);
-  /// Resolves and connects again in the next round. Tells kReplaced if another process answers.
+  /// Resolves and reconnects in the next round. Reports kReplaced if another process answers.
   void look_for_replacement(cluster::BackendId id);
-  /// Stops. The loop has to run until handles are closed.
+  /// The loop must keep running until the handles are closed.
   void close();
 
   void on_connected(io::Stream&, int) override {}
@@ -83,7 +82,7 @@ class Prober : public io::Stream::Listener {
   void ping(Probe& probe);
   void send(Probe& probe);
   void judge(Probe& probe, std::string_view reply);
-  void ask_who(Probe& probe);
+  void request_run_id(Probe& probe);
   void on_identity(Probe& probe, std::string run_id);
   void disconnect(Probe& probe);
   void succeed(Probe& probe);
