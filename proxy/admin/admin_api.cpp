@@ -1,5 +1,7 @@
 #include "proxy/admin/admin_api.h"
 
+#include <algorithm>
+
 #include <nlohmann/json.hpp>
 
 #include "proxy/io/log.h"
@@ -9,89 +11,112 @@ namespace quorate::admin {
 namespace {
 
 constexpr std::string_view kJson = "application/json";
+constexpr std::string_view kPrometheus = "text/plain; version=0.0.4; charset=utf-8";
 
 HttpResponse text(int status, std::string body) {
   return {.status = status, .body = std::move(body)};
 }
 
-HttpResponse readyz(Operations& operations, bool verbose) {
-  const Readiness readiness = operations.readiness();
+HttpResponse json(int status, std::string body) {
+  return {.status = status, .content_type = std::string(kJson), .body = std::move(body)};
+}
+
+struct Call {
+  Pages& pages;
+  Commands& commands;
+  const HttpRequest& request;
+  Respond respond;
+
+  /// Returns a callback that sends its argument as a page of this content type.
+  std::function<void(std::string)> send_as(std::string_view type) const {
+    return [send = respond, type](std::string body) {
+      send({.content_type = std::string(type), .body = std::move(body)});
+    };
+  }
+};
+
+void readyz(const Call& call) {
+  const Readiness readiness = call.pages.readiness();
   std::string body;
-  if (verbose) {
+  if (call.request.query.find("verbose") != std::string::npos) {
     for (const std::string& line : readiness.lines) body.append(line).append("\n");
   }
   body.append(readiness.ready ? "ready\n" : "not ready\n");
-  return text(readiness.ready ? 200 : 503, std::move(body));
+  call.respond(text(readiness.ready ? 200 : 503, std::move(body)));
 }
 
-HttpResponse reload(Operations& operations) {
-  const ReloadOutcome outcome = operations.reload();
+void change(const Call& call) {
+  call.commands.change(call.request.body, [send = call.respond](int status, std::string body) {
+    send(json(status, std::move(body)));
+  });
+}
+
+void strays(const Call& call) {
+  const auto [status, body] = call.commands.strays(call.request.body);
+  call.respond(json(status, body));
+}
+
+void reload(const Call& call) {
+  const ReloadOutcome outcome = call.commands.reload();
   nlohmann::ordered_json body;
   body["ok"] = outcome.ok;
   body["changes"] = outcome.changes;
   body["diagnostics"] = outcome.diagnostics;
-  return {.status = outcome.ok ? 200 : 409,
-          .content_type = std::string(kJson),
-          .body = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
+  call.respond(json(outcome.ok ? 200 : 409,
+                    body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"));
 }
 
-HttpResponse unpause(Operations& operations, const std::string& pool) {
-  if (!operations.unpause(pool)) return text(404, "there is no pool \"" + pool + "\"\n");
-  return text(200,
-              pool.empty() ? "no pool is paused now\n" : "pool " + pool + " is not paused now\n");
+void unpause(const Call& call) {
+  const std::string& pool = call.request.body;
+  if (!call.commands.unpause(pool)) {
+    return call.respond(text(404, "there is no pool \"" + pool + "\"\n"));
+  }
+  call.respond(text(
+      200, pool.empty() ? "no pool is paused now\n" : "pool " + pool + " is not paused now\n"));
 }
+
+struct Route {
+  std::string_view method;
+  std::string_view path;
+  void (*handle)(const Call&);
+  bool is_polled = false;  ///< true for a POST that is too frequent for the log
+};
+
+constexpr Route kRoutes[] = {
+    {"GET", "/livez", [](const Call& call) { call.respond(text(200, "ok\n")); }},
+    {"GET", "/readyz", readyz},
+    {"GET", "/metrics", [](const Call& call) { call.pages.metrics(call.send_as(kPrometheus)); }},
+    {"GET", "/api/v1/status", [](const Call& call) { call.pages.status(call.send_as(kJson)); }},
+    {"GET", "/api/v1/members", [](const Call& call) { call.pages.members(call.send_as(kJson)); }},
+    {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
+    {"POST", "/api/v1/change", change},
+    {"POST", "/api/v1/strays", strays, true},
+    {"POST", "/api/v1/reload", reload},
+    {"POST", "/api/v1/unpause", unpause},
+};
 
 }  // namespace
 
-Handler make_admin_api(Operations& operations, Gate& gate, std::string token) {
-  return [&operations, &gate, token = std::move(token)](const HttpRequest& request,
-                                                        Respond respond) {
+Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, std::string token) {
+  return [&, token = std::move(token)](const HttpRequest& request, Respond respond) {
     if (!gate.accepts_host(request)) {
       return respond(
           text(403, "unknown Host: use the IP address, or add the name to admin.hosts\n"));
     }
-    const bool reads = request.method == "GET" || request.method == "HEAD";
-    if (request.path == "/api/v1/reload" || request.path == "/api/v1/change" ||
-        request.path == "/api/v1/unpause" || request.path == "/api/v1/strays") {
+    const Route* route = std::ranges::find(kRoutes, request.path, &Route::path);
+    const bool is_known = route != std::end(kRoutes);
+    if (is_known && route->method == "POST") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));
       if (!gate.accepts_token(request, token)) {
         return respond(text(401, "needs the token: Authorization: Bearer …\n"));
       }
-      if (request.path == "/api/v1/strays") {  // it is polled, and logs its deletions itself
-        const auto [code, json] = operations.strays(request.body);
-        return respond({.status = code, .content_type = std::string(kJson), .body = json});
+      if (!route->is_polled) {
+        io::log_info("admin request", {{"path", request.path}, {"body", request.body}});
       }
-      io::log_info("admin request", {{"path", request.path}, {"body", request.body}});
-      if (request.path == "/api/v1/reload") return respond(reload(operations));
-      if (request.path == "/api/v1/unpause") return respond(unpause(operations, request.body));
-      return operations.change(request.body, [respond](int status, std::string body) {
-        respond({.status = status, .content_type = std::string(kJson), .body = std::move(body)});
-      });
+    } else if (request.method != "GET" && request.method != "HEAD") {
+      return respond(text(405, "GET only\n"));
     }
-    if (!reads) return respond(text(405, "GET only\n"));
-    if (request.path == "/livez") return respond(text(200, "ok\n"));
-    if (request.path == "/readyz") {
-      return respond(readyz(operations, request.query.find("verbose") != std::string::npos));
-    }
-    if (request.path == "/metrics") {
-      return operations.metrics([respond](std::string body) {
-        respond(
-            {.content_type = "text/plain; version=0.0.4; charset=utf-8", .body = std::move(body)});
-      });
-    }
-    if (request.path == "/api/v1/members") {
-      return operations.members([respond](std::string body) {
-        respond({.content_type = std::string(kJson), .body = std::move(body)});
-      });
-    }
-    if (request.path == "/api/v1/ring") {
-      return respond({.content_type = std::string(kJson), .body = operations.ring()});
-    }
-    if (request.path == "/api/v1/status") {
-      return operations.status([respond](std::string body) {
-        respond({.content_type = std::string(kJson), .body = std::move(body)});
-      });
-    }
+    if (is_known) return route->handle({pages, commands, request, std::move(respond)});
     respond(text(404, "nothing here; try /livez /readyz?verbose /metrics /api/v1/status\n"));
   };
 }

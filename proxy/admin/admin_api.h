@@ -1,16 +1,16 @@
-// AdminApi: what the admin port answers.
+// The routes of the admin port. Every POST needs the token (token.h).
 //
-//   GET  /livez            the process runs
-//   GET  /readyz           it serves: 200, or 503; with ?verbose, why
+//   GET  /livez            200 while the process runs
+//   GET  /readyz           200 if the proxy is ready, else 503; ?verbose adds the reasons
 //   GET  /metrics          Prometheus text
 //   GET  /api/v1/status    pools and backends, as JSON
 //   GET  /api/v1/members   the group's members, as its leader sees them
-//   GET  /api/v1/ring      what every pool's ring is made of, and its epoch
-//   POST /api/v1/change    what an operator wants changed (process/operator_command.h); needs the
-//                          token; 503: no leader, 504: nobody knows whether it was done
-//   POST /api/v1/strays    counts or deletes strays (process/stray_job.h); needs the token
-//   POST /api/v1/reload    reads the configuration again; needs the token
-//   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names; needs the token
+//   GET  /api/v1/ring      the members and the epoch of every pool's ring
+//   POST /api/v1/change    runs an operator's command (process/operator_request.h);
+//                          503 means no leader, 504 an unknown outcome
+//   POST /api/v1/strays    counts or deletes strays (process/stray_job.h)
+//   POST /api/v1/reload    reloads the configuration
+//   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names
 #pragma once
 
 #include <functional>
@@ -30,28 +30,35 @@ struct Readiness {
 
 struct ReloadOutcome {
   bool ok = false;
-  std::vector<std::string> changes;  ///< one line each; empty: nothing changed
-  std::string diagnostics;           ///< warnings, or what is wrong with the file
+  std::vector<std::string> changes;  ///< one line for each change
+  std::string diagnostics;           ///< warnings and errors about the file
 };
 
-/// What the process behind the port can do. Called on the control thread.
-class Operations {
+/// The source of the GET routes. Called on the control thread.
+class Pages {
  public:
-  virtual ~Operations() = default;
+  virtual ~Pages() = default;
   virtual Readiness readiness() = 0;
   virtual void metrics(std::function<void(std::string)> answer) = 0;
   virtual void status(std::function<void(std::string json)> answer) = 0;
   virtual void members(std::function<void(std::string json)> answer) = 0;
   virtual std::string ring() = 0;
+};
+
+/// The target of the POST routes. Called on the control thread.
+class Commands {
+ public:
+  virtual ~Commands() = default;
   /// Returns the HTTP status and JSON.
   virtual std::pair<int, std::string> strays(const std::string& body) = 0;
   virtual void change(const std::string& body,
                       std::function<void(int status, std::string json)> answer) = 0;
   virtual ReloadOutcome reload() = 0;
-  /// Ends CLIENT PAUSE in the pool `name`; empty: in all. Returns false if there is no such pool.
+  /// Returns false if the pool is unknown. Ends CLIENT PAUSE in pool `name`, or in all pools for
+  /// "".
   virtual bool unpause(const std::string& name) = 0;
 };
 
-Handler make_admin_api(Operations& operations, Gate& gate, std::string token);
+Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, std::string token);
 
 }  // namespace quorate::admin

@@ -18,16 +18,16 @@ std::string_view without_port(std::string_view host) {
 }  // namespace
 
 bool Gate::is_open_page(const HttpRequest& request) const {
-  // Probes send any Host, and their answers show nothing of the pools.
+  // Health checkers send any Host, and these replies reveal nothing about the pools.
   if (request.path == "/livez" || (request.path == "/readyz" && request.query.empty())) return true;
-  // Prometheus may know a port on the network by any name, until the operator lists the names.
+  // Prometheus may use any name for a non-loopback port, until the operator sets admin.hosts.
   return request.path == "/metrics" && settings_.hosts.empty() &&
          !config::is_loopback(*settings_.listen);
 }
 
 bool Gate::accepts_host(const HttpRequest& request) {
   const auto header = request.headers.find("host");
-  if (header == request.headers.end()) return true;  // a browser always sends one
+  if (header == request.headers.end()) return true;  // a browser always sends Host
   const std::string_view host = without_port(header->second);
   if (is_open_page(request) || config::is_ip_address(host) ||
       config::matches_host({"localhost", settings_.listen->host}, host) ||

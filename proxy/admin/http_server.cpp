@@ -39,9 +39,9 @@ struct HttpServer::Connection {
   std::string url;
   std::string header_name;
   std::string header_value;
-  bool has_value = false;  // which may be empty
-  size_t received = 0;     // of the current request
-  bool complete = false;   // a request waits for its answer: nothing more is parsed
+  bool has_value = false;  // true also for an empty value
+  size_t received = 0;     // bytes of the current request
+  bool complete = false;   // parsing pauses while a request waits for its response
   bool keep_alive = false;
   std::string unparsed;
   std::string output;
@@ -151,8 +151,8 @@ void HttpServer::accept() {
   stream->want_reading(true);
 }
 
-/// The oldest connection that asks for nothing now makes way for a new one; or the oldest, which
-/// may not read what it is told.
+/// Closes the oldest idle connection. If no connection is idle, closes the oldest connection, whose
+/// client may have stopped reading.
 void HttpServer::make_room() {
   const auto idle = std::ranges::find_if(connections_, [](const auto& entry) {
     return !entry.second->complete && !entry.second->stream->is_writing();
@@ -181,7 +181,7 @@ void HttpServer::on_written(io::Stream& stream, size_t) {
   dispatch(connection);
 }
 
-// Parses up to the end of one request and hands it out; the next one waits for its answer.
+// Parses one request and calls the handler. The next request waits until the response is sent.
 void HttpServer::dispatch(Connection& connection) {
   if (connection.complete || connection.stream->is_writing() || connection.unparsed.empty()) return;
   const size_t parsed = http_parser_execute(&connection.parser, &Connection::callbacks(),

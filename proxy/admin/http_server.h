@@ -1,6 +1,6 @@
-// HttpServer: the admin port. HTTP/1.1 on the control loop, parsed by http-parser; a handler gets a
-// whole request and answers now or later. Small on purpose: no chunked bodies, no pipelining of
-// answers out of order, and bounds on everything a stranger could send.
+// HttpServer: the admin port. Serves HTTP/1.1 on the control loop, using http-parser. The handler
+// gets a whole request and responds now or later. The server is small on purpose: responses are
+// sent in order and never chunked, and all input has a size limit.
 #pragma once
 
 #include <uv.h>
@@ -31,7 +31,7 @@ struct HttpResponse {
   std::string body;
 };
 
-/// Answers one request; may be kept and called later, once. Dropped if the client has gone.
+/// Sends the response. May be called later, but only once. Does nothing if the client has gone.
 using Respond = std::function<void(HttpResponse)>;
 using Handler = std::function<void(const HttpRequest&, Respond)>;
 
@@ -42,7 +42,7 @@ class HttpServer : public io::Stream::Listener {
 
   /// Returns 0 or a libuv error.
   int listen(int descriptor);
-  /// The loop has to run until handles are closed.
+  /// The loop must keep running until the handles are closed.
   void close();
 
   void on_connected(io::Stream&, int) override {}

@@ -18,7 +18,7 @@ namespace {
 
 using base::Failure;
 
-/// What the environment names: systemd's RuntimeDirectory= of a service, or a login's.
+/// Returns the runtime directory of a systemd service or of a login session, or "".
 std::string from_environment() {
   if (const char* of_service = std::getenv("RUNTIME_DIRECTORY"); of_service != nullptr) {
     const std::string_view all = of_service;
@@ -37,8 +37,8 @@ std::string directory() {
 
 std::string why(const std::string& path) { return path + ": " + std::strerror(errno); }
 
-/// Nobody else may write there: in /tmp somebody may have been there first. Elsewhere root may use
-/// what is another user's.
+/// Returns true if no other user can write to the directory: an attacker may have created it in
+/// /tmp first. Outside /tmp, root may use another user's directory.
 bool is_private(const std::string& path) {
   struct stat status {};
   const bool may_be_anybodys = ::geteuid() == 0 && !path.starts_with("/tmp/");
@@ -48,7 +48,7 @@ bool is_private(const std::string& path) {
 
 std::string name_of(uint16_t port) { return "/admin-" + std::to_string(port) + ".token"; }
 
-/// A proxy that runs as a service has another environment than whoever logs in: the newest counts.
+/// Returns the path of the newest token. A service and a login session use different directories.
 std::string find_token(uint16_t port) {
   const std::string user = std::to_string(::geteuid());
   std::string newest = directory() + name_of(port);

@@ -1,5 +1,5 @@
-// The token that a change through the admin port needs: new for every process, in a file that only
-// its user can read, so that `quorate reload` works without any set-up and a web page cannot.
+// The token that authorizes changes through the admin port. Each process writes a new token to a
+// file that only its user can read. So `quorate reload` needs no setup, and a web page is refused.
 #pragma once
 
 #include <cstdint>
@@ -9,10 +9,9 @@
 
 namespace quorate::admin {
 
-/// Makes the token of the process that listens on `port`, and writes it. Errors: a sentence for the
-/// operator.
+/// Returns a new token for the admin port `port`, or an error message. Writes the token file.
 base::Result<std::string, std::string> create_token(uint16_t port);
-/// Of a proxy on this host, wherever it has left it.
+/// Returns the token of the local proxy with the admin port `port`, or an error message.
 base::Result<std::string, std::string> read_token(uint16_t port);
 void remove_token(uint16_t port);
 

@@ -18,18 +18,18 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr base::Duration kTimeout = 1s;
-/// Between two looks at a backend that holds replicas, and at one that does not yet.
+/// Time between two checks of a backend. The leader uses kSoon until the backend is admitted.
 constexpr base::Duration kPoll = 1s;
 constexpr base::Duration kSoon = 100ms;
 
-/// Slots count on what it has, though it is not admitted yet: ThawSlots said so. (Or they are new,
-/// and it has nothing.)
-bool is_to_keep(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+/// Returns true if the backend must keep its data when it is admitted. Slots rely on a backend that
+/// is not admitted after ThawSlots, and in a new pool (where the backend is empty).
+bool must_keep_data(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   return !backend.incarnation && cluster::holds_slots(map.pools.at(backend.pool), backend.serial);
 }
 
-/// For one that is to keep what it has. Two leaders choose the same, so that neither takes what the
-/// other one has admitted for something else, to be emptied.
+/// Returns the marker for a backend that keeps its data. Two leaders compute the same marker, so
+/// neither leader empties a backend that the other leader has admitted.
 cluster::Nonce marker_of(const cluster::Backend& backend) {
   const std::string who = std::to_string(number(backend.serial)) + ' ' + backend.run_id;
   return {cluster::hash_of(cluster::HashKind::kXxh3, who),
@@ -56,13 +56,14 @@ void Admission::on_tick(member::Membership& membership,
       continue;
     }
     Seen& seen = seen_[serial];
-    if (seen.proposing || now < seen.next_look) continue;
-    look(*map, backend, false);
+    if (seen.proposing || now < seen.next_check) continue;
+    check(*map, backend, false);
   }
 }
 
-/// With `admits`, to make it an acceptor.
-void Admission::look(const cluster::ClusterMap& map, const cluster::Backend& backend, bool admits) {
+/// Checks the backend. With `admits`, also writes a new marker, which makes the server an acceptor.
+void Admission::check(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                      bool admits) {
   const auto plan = std::ranges::find_if(plan_->backends, [&](const auto& one) {
     return one != nullptr && one->serial == backend.serial;
   });
@@ -70,9 +71,9 @@ void Admission::look(const cluster::ClusterMap& map, const cluster::Backend& bac
   Seen& seen = seen_[backend.serial];
   const bool is_urgent = !backend.incarnation && membership_->standing().leads;
   const base::Instant now = io::monotonic_now();
-  seen.next_look = now + (is_urgent ? kSoon : kPoll);
+  seen.next_check = now + (is_urgent ? kSoon : kPoll);
   if (admitter_.is_asking(backend.serial)) return;
-  const bool keeps = is_to_keep(map, backend);
+  const bool keeps = must_keep_data(map, backend);
   seen.asked = {.at = now, .expected = backend.incarnation, .next = {}, .keeps = keeps};
   if (admits) seen.asked.next = keeps ? marker_of(backend) : member::random_nonce();
   admitter_.ask({.backend = *plan,
@@ -109,18 +110,18 @@ void Admission::on_result(const AdmitResult& result) {
     objection = "is the same server as " + twin +
                 ", whose keys would be deleted: remove that one, or start this server again";
   } else if (objection.empty() && is_known && !holds && result.marker.empty() && who.keys != 0) {
-    // It would refuse to be admitted; but this way every voter knows why.
+    // The server would refuse admission anyway. This check lets every voter show the reason.
     objection = "its database is not empty: FLUSHALL there, if nobody needs it, and it is admitted";
   }
   const bool waits =
-      returned && !is_to_keep(*map, backend) && !is_safe(*map, backend, seen.returned_at);
-  // By then all others were asked again.
+      returned && !must_keep_data(*map, backend) && !may_empty(*map, backend, seen.returned_at);
+  // The warning waits until all other backends have been checked again.
   if (waits && objection.empty() && io::monotonic_now() > seen.returned_at + kPoll + kTimeout) {
     objection =
         "came back with what it had stored, and may have the only copy: it is emptied when a "
         "majority of the others answers; quorate pool recover goes on with what there is";
   }
-  say(backend, seen, objection);
+  log_objection(backend, seen, objection);
   if (!result.failure.empty() || !membership_->standing().leads) return;
   const bool follows = !who.role.empty() && who.role != "master";
   if ((who.evicted_keys != 0 || follows) && backend.incarnation && !is_other) {
@@ -133,19 +134,19 @@ void Admission::on_result(const AdmitResult& result) {
   }
   if (!objection.empty() || waits) return;
   if (!result.admitted) {
-    if (!holds) look(*map, backend, true);
-  } else if (seen.asked.keeps == is_to_keep(*map, backend)) {
+    if (!holds) check(*map, backend, true);
+  } else if (seen.asked.keeps == must_keep_data(*map, backend)) {
     propose(cluster::AdmitBackend{backend.serial, seen.asked.expected, seen.asked.next},
             backend.serial);
   } else if (!seen.asked.keeps) {
-    // It was emptied while slots were told to go on with what it had.
+    // The server was emptied just when a recovery decided to use its data.
     propose(cluster::DismissBackend{backend.serial, {}, true}, backend.serial);
   }
 }
 
-bool Admission::is_safe(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                        base::Instant since) const {
-  const bool leads = membership_->standing().leads;  // else only the map is known
+bool Admission::may_empty(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                          base::Instant since) const {
+  const bool leads = membership_->standing().leads;  // only the leader checks admitted backends
   const auto is_there = [&](const cluster::SlotMembers::Place& place) {
     if (place.backend == cluster::BackendSerial{} || place.backend == backend.serial) return false;
     if (!leads) return map.backends.at(place.backend).state != cluster::BackendState::kEjected;
@@ -173,8 +174,8 @@ std::vector<cluster::ThawSlots::Returned> Admission::returned(
   return backends;
 }
 
-/// Another backend, of any pool, that the same process answers for, and whose keys would be deleted
-/// if it were admitted here. Of two that hold nothing yet the first is admitted.
+/// Returns the name of another backend, of any pool, that is the same server process, or "".
+/// Admission would delete that backend's keys. If both are empty, the lower serial is admitted.
 std::string Admission::twin_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                                const std::string& run_id) {
   if (run_id.empty()) return {};
@@ -194,14 +195,15 @@ void Admission::propose(const cluster::Change& change, cluster::BackendSerial ba
   membership_->request(change, [this, backend](const group::Outcome& outcome) {
     Seen& seen = seen_[backend];
     seen.proposing = false;
-    seen.next_look = io::monotonic_now();
+    seen.next_check = io::monotonic_now();
     if (std::holds_alternative<group::Done>(outcome)) return;
     io::log_debug("admission not agreed on", {{"why", member::text_of(outcome)}});
-    seen.next_look += kSoon;
+    seen.next_check += kSoon;
   });
 }
 
-void Admission::say(const cluster::Backend& backend, Seen& seen, const std::string& objection) {
+void Admission::log_objection(const cluster::Backend& backend, Seen& seen,
+                              const std::string& objection) {
   if (std::exchange(seen.objection, objection) == objection || objection.empty()) return;
   io::log_warn(
       "backend holds no replicas",

@@ -1,20 +1,21 @@
-// Admission: which processes hold replicas. The leader looks at every backend of the replicated
-// pools, over and over, and proposes what follows from what it sees:
+// Admission: decides which server processes hold replicas. The leader polls every backend of the
+// replicated pools and proposes a change for each finding:
 //
-//   another process answers there        NoteIdentity: what the old one held does not count
-//   it is known, and has no incarnation  a new marker is written there, then AdmitBackend
-//   its marker is not its incarnation's  the same (FLUSHALL, or its AdmitBackend was lost)
-//   it came back with what it had stored it is emptied first, but not while it may have the only
-//                                        copy: while no majority of the others has all that it had
-//   it has evicted keys, or follows      DismissBackend: what it holds does not count any more
-//   it may not hold replicas             nothing, and the operator is told why
-//   it is another backend, too           the same: to admit it would delete the other one's keys
+//   another process answers           NoteIdentity: the old process's data no longer counts
+//   the backend has no incarnation    write a new marker, then AdmitBackend
+//   marker and incarnation differ     as above (after FLUSHALL, or a lost AdmitBackend)
+//   the server restarted with data    empty the server first, but only when a majority of the other
+//                                     replicas is intact: the server may have the only copy
+//   the server evicted keys, or       DismissBackend: the server's data no longer counts
+//     replicates another server
+//   the server is unfit for replicas  no change; the operator sees the reason
+//   two backends are one server       no change: admission would delete the other backend's keys
 //
-// A marker is written before the group is told of it: until then nobody asks that backend anything.
-// Two leaders at once do no harm: markers and changes both name what they expect to replace. Other
-// voters only look, and only where nothing is held, to be able to say why.
+// The marker is written before AdmitBackend is proposed; until then the backend gets no request.
+// Two leaders at once do no harm, because markers and changes name the value that they replace.
+// Other voters check only backends that are not admitted, and only to show the reason.
 //
-// On the control loop. Called by Process: on its ticks, and for what the status page says.
+// Runs on the control loop. Called by ReplicatedPools, and by the admin port.
 #pragma once
 
 #include <map>
@@ -32,45 +33,44 @@ class Admission {
  public:
   Admission(uv_loop_t* loop, io::ReadBuffer& buffer);
 
-  /// Looks where it is time to. `plan` is the one that counts now.
+  /// Checks the backends that are due. `plan` is the current plan.
   void on_tick(member::Membership& membership,
                const std::shared_ptr<const relay::ServingPlan>& plan, base::Instant now);
   void close() { admitter_.close(); }
 
-  /// Why this backend does not hold replicas, as this process has seen it last; empty: nothing is
-  /// known against it.
+  /// Returns why the backend cannot hold replicas, as of the last check, or "".
   std::string objection_to(cluster::BackendSerial backend) const;
-  /// Ascending: those that came back with what they had stored, and were not emptied.
+  /// Returns the backends that restarted with stored data and were not emptied, in ascending order.
   std::vector<cluster::ThawSlots::Returned> returned(const cluster::ClusterMap& map) const;
 
  private:
-  /// By the map that was known then.
+  /// A check, with the values that the map had when the check began.
   struct Asked {
     base::Instant at{};
     cluster::Nonce expected;
-    cluster::Nonce next;  ///< the marker that is to be written; none: it is only looked at
+    cluster::Nonce next;  ///< the marker to write; none for a read-only check
     bool keeps = false;
   };
   struct Seen {
-    base::Instant next_look{};
+    base::Instant next_check{};
     std::string objection;
-    Asked asked;  ///< last
+    Asked asked;  ///< the latest check
     bool proposing = false;
-    base::Instant held_at{};  ///< it was asked then, and had its incarnation; 0: not the last time
+    base::Instant held_at{};  ///< start of the latest check if the marker was right, else 0
     std::string returned_as;  ///< the process that had a fence and keys of a former incarnation
     base::Instant returned_at{};
   };
 
-  void look(const cluster::ClusterMap& map, const cluster::Backend& backend, bool admits);
+  void check(const cluster::ClusterMap& map, const cluster::Backend& backend, bool admits);
   static std::string twin_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                              const std::string& run_id);
   void on_result(const AdmitResult& result);
-  /// Whether others have what it had: a majority of each slot's members has said so after `since`,
-  /// as those that lost their power together are not back together.
-  bool is_safe(const cluster::ClusterMap& map, const cluster::Backend& backend,
-               base::Instant since) const;
+  /// Returns true if the backend may be emptied: a majority of each of its slots was found intact
+  /// after `since`. An older check does not count, because servers can lose power together.
+  bool may_empty(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                 base::Instant since) const;
   void propose(const cluster::Change& change, cluster::BackendSerial backend);
-  void say(const cluster::Backend& backend, Seen& seen, const std::string& objection);
+  void log_objection(const cluster::Backend& backend, Seen& seen, const std::string& objection);
 
   Admitter admitter_;
   member::Membership* membership_ = nullptr;

@@ -103,9 +103,9 @@ bool Forwarding::on_request(uint64_t way_back, std::string_view bytes, member::P
   forward->more = std::move(more);
   forward->way_back = way_back;
   forward->is_restricted = membership_ == nullptr || membership_->is_restricted(way_back);
-  // A made-up term would depose the owner of the slot. The servers tell it of a real one.
+  // A forged term would depose the slot's owner. The owner learns a real term from the servers.
   if (forward->is_restricted) forward->header.seen = {};
-  if (workers_.empty()) {  // what this process was before it started again is asked
+  if (workers_.empty()) {  // the request was meant for this proxy before its restart
     reply(forward->header, way_back, relay::Replication::not_delivered());
     return true;
   }

@@ -1,9 +1,9 @@
-// Forwarding: commands of replicated pools between the workers of this process and other processes
-// (relay/forward.h): between workers directly, to others over the members' connections.
+// Forwarding: carries commands of replicated pools (relay/forward.h) to a slot's owner. Commands go
+// directly to another worker, and over the peer connections to another process.
 //
-// A request that cannot be delivered is told to have certainly not been. An answer waits for room
-// on its way back, where requests are refused meanwhile; if there is no way back any more, whoever
-// asked has been told so. Nothing waits here.
+// A request that cannot be delivered fails as "certainly not executed". A reply waits for room on
+// its connection, and new requests on that connection are refused meanwhile. If the connection is
+// gone, the requester has already been notified of the loss. This class queues nothing for long.
 #pragma once
 
 #include <cstdint>
@@ -22,17 +22,17 @@ class Forwarding {
  public:
   using Workers = std::vector<std::unique_ptr<io::Worker>>;
 
-  /// `mailbox` is the control loop's. All outlive this.
+  /// `mailbox` belongs to the control loop. Both arguments must outlive this object.
   Forwarding(const Workers& workers, io::Mailbox& mailbox) : workers_(workers), mailbox_(mailbox) {}
-  /// The control loop's, from then on.
+  /// The membership is used on the control loop only.
   void set_membership(member::Membership* membership) { membership_ = membership; }
 
-  /// On a worker's thread.
+  /// Workers call these two methods on their own threads.
   void deliver(std::vector<relay::Forward> forwards);
   void deliver_notices(std::vector<relay::Notice> notices);
 
-  // On the control loop: what comes from other members. False: it cannot be. It waits for
-  // deliver_incoming(), so that a worker is woken once for all that came together.
+  // Input from other members, on the control loop. on_request() and on_reply() return false for an
+  // invalid message. Messages wait for deliver_incoming(), so that a batch wakes a worker once.
   bool on_request(uint64_t way_back, std::string_view bytes, member::Pieces more);
   bool on_reply(std::string_view bytes, member::Pieces more);
   void deliver_incoming();
@@ -48,7 +48,7 @@ class Forwarding {
   io::Mailbox& mailbox_;
   member::Membership* membership_ = nullptr;
   std::vector<std::vector<relay::Forward>> incoming_;  ///< by worker
-  std::string encoded_;                                ///< kept for its memory
+  std::string encoded_;                                ///< scratch buffer
 };
 
 }  // namespace quorate::process

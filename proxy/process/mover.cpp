@@ -12,11 +12,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A map that has not changed is looked at again after so long: backends come and go besides.
-constexpr base::Duration kLook = 500ms;
+/// Time between two checks of an unchanged map: the health of backends changes without the map.
+constexpr base::Duration kRecheckInterval = 500ms;
 constexpr base::Duration kAfterRefusal = 100ms;
-/// Between two lines of the log that say how far it is.
-constexpr base::Duration kLine = 5s;
+/// Time between two progress lines in the log.
+constexpr base::Duration kProgressInterval = 5s;
 
 }  // namespace
 
@@ -30,7 +30,7 @@ void Mover::on_tick(member::Membership& membership, uint32_t moving_slots, const
   }
   std::erase_if(pools_, [&](const auto& one) { return !map->pools.contains(one.first); });
   for (const auto& [serial, pool] : map->pools) {
-    if (pool.rules.versioned()) look(membership, *map, pool, moving_slots, answers, now);
+    if (pool.rules.versioned()) begin_moves(membership, *map, pool, moving_slots, answers, now);
   }
 }
 
@@ -43,7 +43,7 @@ void Mover::end_moves(member::Membership& membership, const cluster::ClusterMap&
   std::erase_if(copied_, [&](const auto& one) { return !map.pools.contains(one.first); });
   for (auto& [serial, copied] : copied_) {
     const cluster::Pool& pool = map.pools.at(serial);
-    // A move that has ended is over, whatever became of what was proposed.
+    // Forget moves that have ended in the map, whatever the outcome of the proposal was.
     std::erase_if(copied.slots, [&](const auto& one) {
       const cluster::SlotRun& run = cluster::run_of(pool, one.first);
       return run.phase != cluster::SlotPhase::kJoint || run.configuration != one.second;
@@ -66,14 +66,14 @@ void Mover::end_moves(member::Membership& membership, const cluster::ClusterMap&
   }
 }
 
-void Mover::look(member::Membership& membership, const cluster::ClusterMap& map,
-                 const cluster::Pool& pool, uint32_t moving_slots, const Answers& answers,
-                 base::Instant now) {
+void Mover::begin_moves(member::Membership& membership, const cluster::ClusterMap& map,
+                        const cluster::Pool& pool, uint32_t moving_slots, const Answers& answers,
+                        base::Instant now) {
   Pool& state = pools_[pool.serial];
   if (state.is_proposing) return;
-  if (now < state.next_look && state.looked_at == map.index) return;
-  state.next_look = now + kLook;
-  state.looked_at = map.index;
+  if (now < state.next_check && state.checked_index == map.index) return;
+  state.next_check = now + kRecheckInterval;
+  state.checked_index = map.index;
   for (cluster::Change& change : reconfiguration_.next(map, pool, moving_slots, answers)) {
     state.is_proposing = state.has_moved = true;
     membership.request(std::move(change), [this, serial = pool.serial](const group::Outcome& end) {
@@ -81,17 +81,18 @@ void Mover::look(member::Membership& membership, const cluster::ClusterMap& map,
       if (found == pools_.end()) return;
       found->second.is_proposing = false;
       if (std::holds_alternative<group::Done>(end)) return;
-      found->second.next_look = io::monotonic_now() + kAfterRefusal;
+      found->second.next_check = io::monotonic_now() + kAfterRefusal;
       io::log_debug("slots do not begin to move", {{"why", member::text_of(end)}});
     });
   }
-  tell(map, pool, now);
+  log_progress(map, pool, now);
 }
 
-void Mover::tell(const cluster::ClusterMap& map, const cluster::Pool& pool, base::Instant now) {
+void Mover::log_progress(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                         base::Instant now) {
   Pool& state = pools_[pool.serial];
   if (!state.has_moved || now < state.next_line) return;
-  state.next_line = now + kLine;
+  state.next_line = now + kProgressInterval;
   const cluster::SlotCounts slots = reconfiguration_.motion_of(map, pool).slots;
   state.has_moved = slots.moving + slots.waiting > 0 || state.is_proposing;
   if (slots.frozen > 0) {

@@ -1,12 +1,11 @@
-// Mover: has slots of replicated pools moved to where they belong. While this process leads, it
-// proposes what is to begin, as consensus/cluster/reconfiguration.h says from the map; whoever owns
-// a slot, leader or not, has the end of its move proposed when its keys are copied.
+// Mover: moves slots of replicated pools to the backends where they belong. The leader proposes the
+// start of a move (consensus/cluster/reconfiguration.h). The slot's owner, leader or not, proposes
+// the end of the move when the keys are copied.
 //
-// Of each pool one change of each kind is under way at a time. What was proposed in vain is
-// proposed again until the map has it. A leader that is lost is missed by nobody: all it knew is in
-// the map.
+// Each pool has at most one proposal of each kind in progress. A failed proposal is retried until
+// the map has the change. A new leader needs no handover, because the map holds all state.
 //
-// On the control loop. Called by Process, on its ticks.
+// Runs on the control loop. Called by ReplicatedPools and Wishes.
 #pragma once
 
 #include <map>
@@ -21,15 +20,15 @@ class Mover {
  public:
   using Answers = cluster::Reconfiguration::Answers;
 
-  /// `moving_slots`: of each pool at once, at most.
+  /// `moving_slots` limits the slots of one pool that move at the same time.
   void on_tick(member::Membership& membership, uint32_t moving_slots, const Answers& answers,
                base::Instant now);
-  /// A coordinator of this process has copied the slot's keys to its new members, while it was
-  /// kJoint under this configuration. To ask again is harmless.
+  /// Records that a local coordinator has copied the slot's keys to the new members, while the slot
+  /// was kJoint under `configuration`. A repeated call is harmless.
   void end_move(cluster::PoolSerial pool, uint16_t slot, uint32_t configuration);
 
  private:
-  /// Of a pool: slots that this process has copied, and under which configuration.
+  /// The slots of one pool that this process has copied, each with its configuration.
   struct Copied {
     std::map<uint16_t, uint32_t> slots;
     bool is_proposing = false;
@@ -37,17 +36,17 @@ class Mover {
   };
   struct Pool {
     bool is_proposing = false;
-    bool has_moved = false;  ///< something has, since it was last said that all is in its place
-    base::Instant next_look{};
+    bool has_moved = false;  ///< true from a proposal until the log reports the end of all moves
+    base::Instant next_check{};
     base::Instant next_line{};
-    cluster::Index looked_at = 0;  ///< index of the map
+    cluster::Index checked_index = 0;  ///< index of the map
   };
 
-  void look(member::Membership& membership, const cluster::ClusterMap& map,
-            const cluster::Pool& pool, uint32_t moving_slots, const Answers& answers,
-            base::Instant now);
+  void begin_moves(member::Membership& membership, const cluster::ClusterMap& map,
+                   const cluster::Pool& pool, uint32_t moving_slots, const Answers& answers,
+                   base::Instant now);
   void end_moves(member::Membership& membership, const cluster::ClusterMap& map, base::Instant now);
-  void tell(const cluster::ClusterMap& map, const cluster::Pool& pool, base::Instant now);
+  void log_progress(const cluster::ClusterMap& map, const cluster::Pool& pool, base::Instant now);
 
   cluster::Reconfiguration reconfiguration_;
   std::map<cluster::PoolSerial, Pool> pools_;

@@ -1,41 +1,39 @@
-// What an operator asks through the admin port, turned into a request to the group.
+// Plans an operator's command: resolves its names in the map and lists the requests to the group.
 //
-//   {"do":"backend eject","pool":"cache","name":"a","force":false,"dry_run":true}
+//   JSON ──► parse ──────────────► plan ──────► describe ────────► carry out
+//            operator_request.h    this file    consequences.h     operator_steps.h
 //
-// Names become numbers by the map at hand; the group judges the rest again when it is applied.
+// The map may be out of date, so the group validates each step again. Pure.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "consensus/base/result.h"
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/group/output.h"
+#include "proxy/process/operator_request.h"
 
 namespace quorate::process {
 
 struct OperatorCommand {
-  std::string text;                       ///< one line: what will be done
-  std::vector<std::string> consequences;  ///< one line each, for the plan that is shown first
+  std::string text;                       ///< the change in one line
+  std::vector<std::string> consequences;  ///< lines that the operator sees before confirming
   bool dry_run = false;
-  std::vector<group::Request> steps;  ///< in this order, each after the one before is done
-  /// The replicated pool whose slots begin to move when this is done; empty: none do.
-  std::string moves_slots_of;
-  std::string then;  ///< the command to be asked for when they have moved, as JSON; empty: none
-  std::string pool;  ///< of the backend that the command is about; empty: it is about none
+  std::vector<group::Request> steps;  ///< each step starts when the step before is done
+  std::string moves_slots_of;         ///< the replicated pool whose slots will move, or empty
+  std::string then;  ///< JSON of the command to send after the slots have moved, or empty
+  std::string pool;  ///< the backend's pool; empty if the command names no backend
 };
 
-/// Errors: a sentence for the operator. `returned`: Admission::returned().
+/// Returns the plan, or an error message for the operator. `returned` is Admission::returned().
+base::Result<OperatorCommand, std::string> plan_operator_command(
+    const OperatorRequest& request, const cluster::ClusterMap& map,
+    const std::vector<cluster::ThawSlots::Returned>& returned);
+
+/// Parses `json` and returns the result of plan_operator_command().
 base::Result<OperatorCommand, std::string> parse_operator_command(
     const std::string& json, const cluster::ClusterMap& map,
     const std::vector<cluster::ThawSlots::Returned>& returned = {});
-
-/// Whether a command is about members, or about what a cluster alone has agreed on.
-bool needs_cluster(const std::string& json);
-
-/// Which share of a pool's keys another map sends to another backend, 0 to 1; by sampling.
-double moved_share(const cluster::ClusterMap& before, const cluster::ClusterMap& after,
-                   cluster::PoolSerial pool);
 
 }  // namespace quorate::process

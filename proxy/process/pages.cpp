@@ -10,7 +10,7 @@
 #include "proxy/control/metrics.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
-#include "proxy/process/replica_alarms.h"
+#include "proxy/process/slot_alarms.h"
 
 namespace quorate::process {
 
@@ -73,7 +73,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
       if (const auto* damage = control::find_damage(page.reports, plan.serial)) {
         json["damage"] = damage_text(*damage);
       }
-      if (const std::string failure = page.replicas.failure_at(plan.serial); !failure.empty()) {
+      if (const std::string failure = page.copies.failure_at(plan.serial); !failure.empty()) {
         json["copy_failure"] = failure;
       }
       const auto objection = page.objections.find(plan.serial);
@@ -102,13 +102,13 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
   return json;
 }
 
-/// Of a replicated pool: how it stands in the group, and what this proxy does for it.
+/// Returns the agreed state of a replicated pool, and this proxy's counters for the pool.
 Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster::PoolId id) {
   const cluster::PoolMotion& motion = page.motions.at(pool.serial);
   Json json;
   json["consistency"] = to_string(pool.rules.consistency);
   json["replicas"] = pool.rules.replicas;
-  json["warnings"] = page.replicas.warnings(page.map, pool);
+  json["warnings"] = page.copies.warnings(page.map, pool);
   json["slots"] = {{"total", cluster::kSlots},      {"in_place", motion.slots.in_place},
                    {"moving", motion.slots.moving}, {"waiting", motion.slots.waiting},
                    {"held", motion.slots.held},     {"frozen", motion.slots.frozen},
@@ -146,8 +146,8 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
   return json;
 }
 
-/// What `quorate pool set` changes. Who decides alone goes by failed requests, not by probes of
-/// voters.
+/// Returns the rules that `quorate pool set` changes. The voters' probe rules are left out for a
+/// proxy without a cluster.
 Json rules_json(const cluster::PoolRules& rules, bool alone) {
   Json json = {{"consistency", to_string(rules.consistency)},
                {"replicas", rules.replicas},
@@ -225,7 +225,7 @@ std::string StatusPage::json() const {
 
 namespace {
 
-/// Of a pool with replicas: who holds which slots, and the proxy that owns them.
+/// Returns the backends and the owning proxy of each run of slots in a replicated pool.
 Json slots_json(const cluster::ClusterMap& map, const cluster::Pool& pool) {
   const auto names_of = [&](const cluster::SlotMembers& members) {
     Json names = Json::array();

@@ -1,4 +1,4 @@
-// What the admin port shows, as JSON: the status, the rings, the end of a change. Pure.
+// Formats the pages of the admin port: the status, the rings, the outcome of a change. Pure.
 #pragma once
 
 #include <map>
@@ -10,8 +10,8 @@
 #include "proxy/control/health.h"
 #include "proxy/control/report.h"
 #include "proxy/member/membership.h"
+#include "proxy/process/copy_watch.h"
 #include "proxy/process/operator_command.h"
-#include "proxy/process/replica_watch.h"
 #include "proxy/relay/process_facts.h"
 #include "proxy/relay/serving_plan.h"
 
@@ -24,28 +24,28 @@ struct StatusPage {
   const cluster::ClusterMap& map;
   member::Standing standing;
   const control::Health& health;
-  const ReplicaWatch& replicas;
+  const CopyWatch& copies;
   const std::vector<control::WorkerReport>& reports;
-  std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< of replicated pools
-  std::map<cluster::BackendSerial, std::string> objections;    ///< why they hold no replicas
+  std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< replicated pools only
+  std::map<cluster::BackendSerial, std::string> objections;    ///< reasons against admission
   std::map<cluster::PoolId, std::vector<std::string>> listen;
-  std::vector<std::string> differences;  ///< between the file and what was agreed on
+  std::vector<std::string> differences;  ///< differences between the file and the map
 
   std::string json() const;
 };
 
-/// Everything that it takes to place a key as this proxy does.
+/// Returns all data that is needed to place a key as this proxy does.
 std::string ring_json(const cluster::ClusterMap& map);
 
 /// `outcome`: "done" "planned" "invalid" "rejected" "no_leader" "busy" "unknown".
 std::string outcome_json(const OperatorCommand& command, const std::string& outcome,
                          const std::string& text);
-/// Status and body for how a command ended.
+/// Returns the HTTP status and body for the outcome of a command.
 std::pair<int, std::string> page_of(const OperatorCommand& command, const group::Outcome& outcome);
 
-/// A line of /readyz?verbose. `known`: something was ever agreed on.
+/// Returns the cluster's line of /readyz?verbose. `known` is true if this proxy has an agreed map.
 std::string cluster_line(const member::Standing& standing, bool known);
-/// Another one, of a replicated pool.
+/// Returns a replicated pool's line of /readyz?verbose.
 std::string slots_line(const std::string& pool, const cluster::PoolMotion& motion);
 
 }  // namespace quorate::process

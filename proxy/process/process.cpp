@@ -7,11 +7,13 @@
 #include <csignal>
 #include <cstring>
 #include <iostream>
-#include <thread>
+#include <utility>
 
 #include <nlohmann/json.hpp>
 
 #include "proxy/admin/token.h"
+#include "proxy/config/diff.h"
+#include "proxy/config/reload.h"
 #include "proxy/control/descriptors.h"
 #include "proxy/control/seed.h"
 #include "proxy/exit_code.h"
@@ -19,6 +21,7 @@
 #include "proxy/member/observer.h"
 #include "proxy/member/random.h"
 #include "proxy/member/voter.h"
+#include "proxy/process/pages.h"
 #include "proxy/process/process_usage.h"
 #include "proxy/process/ready_file.h"
 #include "proxy/version.h"
@@ -27,18 +30,18 @@ namespace quorate::process {
 
 namespace {
 
-/// What takes longer is taken over by others, as if this process had died.
+/// Time limit for handing slots over. Other proxies then take the rest as if this process had died.
 constexpr uint64_t kHandOverMs = 2000;
-/// Who has not heard yet that slots have other owners still sends commands for them, and is told.
+/// The process stays reachable this long after giving slots away: proxies with an old map still
+/// forward commands here and must learn the new owner.
 constexpr uint64_t kLingerMs = 300;
-
-uint64_t random_seed() { return member::random_number(); }
 
 std::string random_hex(size_t digits) {
   std::string text;
   while (text.size() < digits) {
     char part[17];
-    std::snprintf(part, sizeof part, "%016llx", static_cast<unsigned long long>(random_seed()));
+    std::snprintf(part, sizeof part, "%016llx",
+                  static_cast<unsigned long long>(member::random_number()));
     text.append(part);
   }
   text.resize(digits);
@@ -60,9 +63,66 @@ std::string os_name() {
   return std::string(name.sysname) + " " + name.release + " " + name.machine;
 }
 
+void check_descriptor_limit(const config::Settings& settings, uint32_t workers) {
+  const uint64_t limit = raise_descriptor_limit();
+  const control::DescriptorNeed need = control::descriptors_needed(settings, workers);
+  if (need.all() <= limit) return;
+  io::log_warn("fewer file descriptors than max_clients and pinned_connections need",
+               {{"limit", limit},
+                {"needed", need.all()},
+                {"of_these_pinned", need.lent},
+                {"clients_possible", limit > need.others ? limit - need.others : 0},
+                {"hint",
+                 "raise it with ulimit -n or LimitNOFILE=, or lower max_clients or "
+                 "pinned_connections"}});
+}
+
+std::vector<cluster::DefinePool> pool_seeds(const config::Settings& settings) {
+  std::vector<cluster::DefinePool> seeds;
+  for (const config::PoolSettings& pool : settings.pools) {
+    if (pool.discovery != config::Discovery::kNone) continue;  // each proxy runs its own discovery
+    seeds.push_back(control::seed_of(pool, settings.cluster));
+  }
+  return seeds;
+}
+
+uint64_t connected_clients(const relay::ProcessFacts& facts) {
+  uint64_t clients = 0;
+  for (const auto& count : facts.pool_clients) clients += count.load(std::memory_order_relaxed);
+  return clients;
+}
+
+void log_limits_reached(const std::vector<relay::LimitReport>& reports) {
+  for (const relay::LimitReport& one : reports) {
+    io::log_warn(
+        "client reached a limit",
+        {{"pool", one.pool}, {"client", one.client}, {"limit", one.limit}, {"effect", one.effect}});
+  }
+}
+
+/// Adds a warning to the command for each server that will get no password after the change.
+void warn_of_passwords(OperatorCommand& command, const config::Settings& settings,
+                       cluster::ClusterMap map) {
+  for (const group::Request& step : command.steps) {
+    const auto* change = std::get_if<cluster::Change>(&step);
+    if (change == nullptr || !cluster::apply(map, map.index + 1, *change)) return;
+  }
+  for (std::string& warning : control::withheld_passwords(settings, map)) {
+    command.consequences.push_back(std::move(warning));
+  }
+}
+
 }  // namespace
 
-Process::Process(RunOptions options) : options_(std::move(options)) {
+Process::Process(RunOptions options)
+    : options_(std::move(options)),
+      discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
+      evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_),
+      replicated_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
+      pages_({phase_, settings_, facts_, topology_, evidence_.health(), discoverer_,
+              replicated_.admission(), replicated_.copy_watch(), replicated_.slot_alarms(),
+              admin_gate_},
+             queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
   uv_timer_init(&loop_, &usage_timer_);
@@ -79,13 +139,13 @@ Process::~Process() {
 
 int Process::run() {
   std::signal(SIGPIPE, SIG_IGN);
-  std::signal(SIGXFSZ, SIG_IGN);  // a file that may not grow is an error of that file, not the end
+  std::signal(SIGXFSZ, SIG_IGN);  // a file size limit must fail the write, not end the process
   ignore_unused_signals();
   const bool loaded = load_configuration();
-  // Before a port is open or the ready file is written: a signal may follow either at once.
+  // The handlers come first: a signal may arrive as soon as a port or the ready file exists.
   if (loaded) start_signals();
   const bool started = loaded && bind_addresses() && bind_admin() && bind_peer_port() &&
-                       start_membership() && start_workers() && say_ready();
+                       start_membership() && start_workers() && report_ready();
   if (started) {
     announce();
   } else {
@@ -95,9 +155,9 @@ int Process::run() {
   return exit_code_;
 }
 
-// --- start ---
+// ---- Start.
 
-/// Whoever typed the command looks at the terminal, wherever the log goes.
+/// Returns false. Logs the error, and also prints it on the terminal if the log goes to a file.
 bool Process::cannot_start(std::string_view event, std::initializer_list<io::LogField> fields) {
   io::log_error(event, fields);
   if (!settings_.log.file.empty()) {
@@ -134,27 +194,13 @@ bool Process::load_configuration() {
   facts_.workers = worker_count_;
   facts_.started = io::wall_now();
   facts_.resident_bytes = read_process_usage().resident_bytes;
-  check_descriptor_limit();
+  check_descriptor_limit(settings_, worker_count_);
   return true;
 }
 
-void Process::check_descriptor_limit() {
-  const uint64_t limit = raise_descriptor_limit();
-  const control::DescriptorNeed need = control::descriptors_needed(settings_, worker_count_);
-  if (need.all() <= limit) return;
-  io::log_warn("fewer file descriptors than max_clients and pinned_connections need",
-               {{"limit", limit},
-                {"needed", need.all()},
-                {"of_these_pinned", need.lent},
-                {"clients_possible", limit > need.others ? limit - need.others : 0},
-                {"hint",
-                 "raise it with ulimit -n or LimitNOFILE=, or lower max_clients or "
-                 "pinned_connections"}});
-}
-
 bool Process::bind_addresses() {
-  map_ = std::make_shared<const cluster::ClusterMap>();
-  plan_ = builder_.build(settings_, *map_);
+  topology_.build_plan(settings_, {}, {});
+  const auto& pools = topology_.plan().pools;
   for (const config::PoolSettings& pool : settings_.pools) {
     for (const config::ListenAddress& address : pool.listen) {
       auto socket = io::ListeningSocket::bind({.host = address.host,
@@ -169,7 +215,8 @@ bool Process::bind_addresses() {
       config::ListenAddress real = address;
       if (!real.is_unix()) real.port = socket.value().port();
       cluster::PoolId id = 0;
-      while (plan_->pools[id] == nullptr || plan_->pools[id]->name != pool.name) ++id;
+      while (pools[id] == nullptr || pools[id]->name != pool.name) ++id;
+      pages_.add_listen_address(id, real.text());
       bound_.push_back({.pool = pool.name,
                         .text = real.text(),
                         .socket = std::move(socket).value(),
@@ -195,11 +242,12 @@ bool Process::bind_admin() {
   if (created.ok()) {
     token = created.value();
   } else {
-    // Without it nothing can be changed through the port; all else works.
+    // Without a token file, the admin port still serves its pages but accepts no change.
     io::log_warn("no token for the admin port", {{"why", created.error()}});
     token = random_hex(48);
   }
-  admin_.emplace(&loop_, buffer_, admin::make_admin_api(*this, admin_gate_, std::move(token)));
+  admin_.emplace(&loop_, buffer_,
+                 admin::make_admin_api(pages_, *this, admin_gate_, std::move(token)));
   const int status = admin_->listen(admin_socket_->take(0));
   if (status == 0) return true;
   return cannot_start("cannot listen", {{"address", address.text()}, {"why", uv_strerror(status)}});
@@ -219,15 +267,6 @@ bool Process::bind_peer_port() {
                       {{"hint", "[cluster] listen: members find each other there"}});
 }
 
-std::vector<cluster::DefinePool> Process::seeds() const {
-  std::vector<cluster::DefinePool> seeds;
-  for (const config::PoolSettings& pool : settings_.pools) {
-    if (pool.discovery != config::Discovery::kNone) continue;  // each proxy finds them for itself
-    seeds.push_back(control::seed_of(pool, settings_.cluster));
-  }
-  return seeds;
-}
-
 bool Process::start_membership() {
   if (settings_.cluster.grouped()) {
     timekeeper_ = std::make_unique<member::Timekeeper>(
@@ -236,11 +275,12 @@ bool Process::start_membership() {
   const member::Upcalls upcalls{
       .on_map =
           [this](std::shared_ptr<const cluster::ClusterMap> map) { on_agreed(std::move(map)); },
-      .on_probe_order = [this](const group::ProbeOrder& order) { on_probe_order(order); },
+      .on_probe_order = [this](const group::ProbeOrder& order) { evidence_.on_probe_order(order); },
       .on_forward =
           [this](uint64_t way_back, std::string_view bytes, member::Pieces more) {
             const bool is_trusted = !membership_->is_restricted(way_back);
-            if (is_trusted && replica_watch_.take_note(bytes, *map_)) return true;
+            if (is_trusted && replicated_.copy_watch().take_note(bytes, topology_.map()))
+              return true;
             return forwarding_.on_request(way_back, bytes, std::move(more));
           },
       .on_forward_reply =
@@ -249,13 +289,9 @@ bool Process::start_membership() {
           },
       .after_forwards = [this] { forwarding_.deliver_incoming(); },
       .on_member_lost = [this](raft::MemberId member) { forwarding_.on_member_lost(member); },
-      .on_stopped = [this](const std::string&) { tell_facts(); },
+      .on_stopped = [this](const std::string&) { publish_facts(); },
       .timekeeper = timekeeper_.get()};
-  prober_.emplace(
-      &loop_, buffer_, random_seed(), [this](const ProbeResult& result) { on_probe(result); },
-      [this](cluster::BackendId id, relay::BackendNews news) { tell_workers(id, news); });
-  discoverer_.emplace(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); });
-  discoverer_->set_pools(settings_);
+  discoverer_.set_pools(settings_);
   if (!settings_.cluster.data_dir.empty()) {
     last_map_.emplace(&loop_, settings_.cluster.data_dir);
     if (auto map = last_map_->read()) on_map(std::move(map));
@@ -263,50 +299,49 @@ bool Process::start_membership() {
   if (!settings_.cluster.grouped()) {
     auto alone = std::make_unique<member::Alone>(member::random_nonce(), upcalls);
     alone_ = alone.get();
-    membership_ = std::move(alone);
-    alone_->define(seeds());
+    set_membership(std::move(alone));
+    alone_->define(pool_seeds(settings_));
   } else if (settings_.cluster.role == config::MemberRole::kObserver) {
-    membership_ = std::make_unique<member::Observer>(&loop_, buffer_, settings_.cluster, upcalls);
+    set_membership(std::make_unique<member::Observer>(&loop_, buffer_, settings_.cluster, upcalls));
   } else {
-    auto voter = member::Voter::open(&loop_, buffer_, mailbox_, settings_.cluster, seeds(),
-                                     peer_socket_->take(0), upcalls);
+    auto voter = member::Voter::open(&loop_, buffer_, mailbox_, settings_.cluster,
+                                     pool_seeds(settings_), peer_socket_->take(0), upcalls);
     if (!voter.ok()) {
       return cannot_start("cannot take part in the cluster", {{"why", voter.error()}});
     }
-    membership_ = std::move(voter).value();
+    set_membership(std::move(voter).value());
   }
-  forwarding_.set_membership(membership_.get());
-  if (std::ranges::any_of(settings_.pools, &config::PoolSettings::versioned)) {
-    admission_.emplace(&loop_, buffer_);
-  }
-  tell_facts();
+  publish_facts();
   return true;
+}
+
+void Process::set_membership(std::unique_ptr<member::Membership> membership) {
+  membership_ = std::move(membership);
+  forwarding_.set_membership(membership_.get());
+  evidence_.set_membership(*membership_);
+  replicated_.set_membership(*membership_);
+  pages_.set_membership(*membership_, timekeeper_.get());
+  operator_steps_.emplace(&loop_, phase_, *membership_);
 }
 
 bool Process::start_workers() {
   const io::Worker::Upcalls upcalls{
       .on_link_events =
           [this](uint32_t worker, std::vector<relay::LinkEvent> events) {
-            mailbox_.post(
-                [this, worker, events = std::move(events)] { on_link_events(worker, events); });
+            mailbox_.post([this, worker, events = std::move(events)] {
+              evidence_.on_link_events(worker, events);
+            });
           },
       .on_limit_reports =
           [this](std::vector<relay::LimitReport> reports) {
-            mailbox_.post([all = std::move(reports)] {
-              for (const relay::LimitReport& one : all) {
-                io::log_warn("client reached a limit", {{"pool", one.pool},
-                                                        {"client", one.client},
-                                                        {"limit", one.limit},
-                                                        {"effect", one.effect}});
-              }
-            });
+            mailbox_.post([all = std::move(reports)] { log_limits_reached(all); });
           },
       .on_drained = [this](uint32_t) { mailbox_.post([this] { on_worker_drained(); }); },
       .on_handed_over = [this](uint32_t) { mailbox_.post([this] { on_handed_over(); }); },
       .on_gathering =
           [this](uint32_t worker, relay::Gathering gathering) {
             mailbox_.post([this, worker, gathering = std::move(gathering)] {
-              ask_all_workers(worker, gathering);
+              queries_.ask_for_client(worker, gathering, topology_.plan());
             });
           },
       .on_forwards =
@@ -319,10 +354,13 @@ bool Process::start_workers() {
           },
       .on_wishes =
           [this](std::vector<relay::PoolWish> wishes) {
-            mailbox_.post([this, wishes = std::move(wishes)] { on_wishes(wishes); });
+            mailbox_.post([this, wishes = std::move(wishes)] {
+              replicated_.wishes().add(wishes, io::monotonic_now());
+            });
           }};
   for (uint32_t number = 0; number < worker_count_; ++number) {
-    workers_.push_back(std::make_unique<io::Worker>(number, random_seed(), facts_, upcalls));
+    workers_.push_back(
+        std::make_unique<io::Worker>(number, member::random_number(), facts_, upcalls));
     for (Bound& bound : bound_) {
       const int status = workers_.back()->listen(bound.socket.take(number), bound.socket.is_tcp(),
                                                  bound.id, bound.backlog, bound.text);
@@ -330,8 +368,8 @@ bool Process::start_workers() {
       return cannot_start("cannot listen", {{"address", bound.text}, {"why", uv_strerror(status)}});
     }
   }
-  update_targets();
-  for (auto& worker : workers_) worker->start(plan_);
+  evidence_.update_targets();
+  for (auto& worker : workers_) worker->start(topology_.shared_plan());
   uv_timer_start(
       &usage_timer_,
       [](uv_timer_t* timer) {
@@ -361,7 +399,7 @@ void Process::start_signals() {
   }
 }
 
-bool Process::say_ready() {
+bool Process::report_ready() {
   if (options_.ready_file.empty()) return true;
   nlohmann::ordered_json ready;
   ready["pid"] = ::getpid();
@@ -383,7 +421,145 @@ void Process::announce() {
                 {"admin", admin_socket_ ? std::to_string(admin_socket_->port()) : "none"}});
 }
 
-// --- end ---
+// ---- The map and the plan.
+
+void Process::on_agreed(std::shared_ptr<const cluster::ClusterMap> map) {
+  if (last_map_ && !last_map_->is_news(*map)) return;
+  if (last_map_) last_map_->keep(map);
+  on_map(std::move(map));
+}
+
+void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
+  if (topology_.set_map(std::move(map)) && phase_ != Phase::kStopping) publish_plan();
+}
+
+void Process::on_found(const std::string& name) {
+  if (phase_ == Phase::kStopping) return;
+  std::string text;
+  for (const control::FoundPrimary& primary : discoverer_.found(name)->primaries) {
+    text += (text.empty() ? "" : " ") + primary.address.text();
+    for (const control::ServerAddress& replica : primary.replicas) text += "<" + replica.text();
+  }
+  io::log_info("servers found", {{"pool", name}, {"servers", text}});
+  publish_plan();
+}
+
+void Process::publish_plan() {
+  const auto session = membership_ != nullptr ? membership_->session() : cluster::SessionId{};
+  topology_.build_plan(settings_, discoverer_.all_found(), session);
+  stray_job_.on_plan(topology_.plan());
+  for (auto& worker : workers_) worker->adopt(topology_.shared_plan());
+  evidence_.update_targets();
+}
+
+void Process::on_tick() {
+  publish_facts();
+  for (const auto& report : facts_.login_failures.take_reports(io::monotonic_now())) {
+    io::log_warn("authentication failed", {{"pool", report.pool},
+                                           {"times", report.count},
+                                           {"last_client", report.client},
+                                           {"last_user", report.user}});
+  }
+  if (timekeeper_ != nullptr) {
+    // The map of a new cluster may not have all founders yet.
+    const size_t members =
+        std::max(topology_.map().members.size(), settings_.cluster.bootstrap.size());
+    timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
+  }
+  replicated_.on_tick();
+}
+
+/// Shares the state of the group with the workers.
+void Process::publish_facts() {
+  if (membership_ == nullptr) return;
+  const member::Standing now = topology_.standing(*membership_);
+  const relay::GroupFacts facts{.role = now.role,
+                                .member = now.member,
+                                .cluster = now.cluster,
+                                .leader = now.leader,
+                                .term = now.term,
+                                .applied = now.applied,
+                                .behind = now.behind.value_or(0),
+                                .in_touch = now.in_touch};
+  facts_.in_touch = now.in_touch;
+  if (facts != *facts_.group.load()) {
+    facts_.group.store(std::make_shared<const relay::GroupFacts>(facts));
+  }
+}
+
+// ---- Commands of the admin port.
+
+bool Process::unpause(const std::string& name) {
+  bool is_known = false;
+  for (const auto& pool : topology_.plan().pools) {
+    if (pool == nullptr || (!name.empty() && pool->name != name)) continue;
+    is_known = true;
+    queries_.unpause(pool->id);
+  }
+  return is_known;
+}
+
+std::pair<int, std::string> Process::strays(const std::string& body) {
+  return stray_job_.answer(
+      body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(),
+             topology_.standing(*membership_).in_touch});
+}
+
+void Process::change(const std::string& body, std::function<void(int, std::string)> answer) {
+  if (alone_ != nullptr && needs_cluster(body)) {
+    return answer(409, outcome_json({}, "invalid",
+                                    "this proxy is in no cluster: its file says what its pools "
+                                    "are, and quorate reload reads it again"));
+  }
+  auto parsed = parse_operator_command(body, topology_.map(),
+                                       replicated_.admission().returned(topology_.map()));
+  if (!parsed.ok()) return answer(409, outcome_json({}, "invalid", parsed.error()));
+  OperatorCommand& command = parsed.value();
+  warn_of_passwords(command, settings_, topology_.map());
+  operator_steps_->carry_out(std::move(command), std::move(answer));
+}
+
+admin::ReloadOutcome Process::reload() {
+  admin::ReloadOutcome outcome;
+  auto loaded = config::load_file(options_.config_file, config::process_environment());
+  if (!loaded.ok()) {
+    outcome.diagnostics = config::render(loaded.error(), config::Colour::kNever);
+    for (const config::Diagnostic& one : loaded.error()) {
+      io::log_error("configuration", {{"line", one.line}, {"problem", one.message}});
+    }
+    io::log_error("reload refused, the old configuration stays",
+                  {{"file", options_.config_file}, {"errors", loaded.error().size()}});
+    return outcome;
+  }
+  outcome.ok = true;
+  outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
+  const config::Settings& wanted = loaded.value().settings;
+  for (const config::Change& change : config::diff(settings_, wanted)) {
+    // In a cluster the agreed backends and rules apply, not the file. A warning follows below.
+    if (change.moves_keys && alone_ == nullptr) continue;
+    outcome.changes.push_back(config::render(change));
+    io::log_info("reload", {{"change", config::render(change)}});
+  }
+  const config::LogSettings old_log = settings_.log;
+  settings_ = config::live_settings(settings_, wanted);
+  if (!(settings_.log == old_log) && !io::open_log(settings_.log)) {
+    io::log_error("cannot open log file", {{"file", settings_.log.file}});
+    settings_.log = old_log;
+  }
+  discoverer_.set_pools(settings_);
+  if (alone_ != nullptr) alone_->define(pool_seeds(settings_));
+  if (alone_ != nullptr || topology_.map().cluster) {
+    for (const std::string& difference : control::differences(settings_, topology_.map())) {
+      outcome.diagnostics += "warning: " + difference + "\n";
+    }
+  }
+  publish_plan();
+  evidence_.on_reload();
+  io::log_info("reloaded", {{"changes", outcome.changes.size()}});
+  return outcome;
+}
+
+// ---- Shutdown.
 
 void Process::on_signal(int number) {
   if (number == SIGHUP) {
@@ -396,20 +572,14 @@ void Process::on_signal(int number) {
   begin_drain();
 }
 
-uint64_t Process::connected_clients() const {
-  uint64_t clients = 0;
-  for (const auto& count : facts_.pool_clients) clients += count.load(std::memory_order_relaxed);
-  return clients;
-}
-
-/// Slots go to another proxy before clients do, so that no command has to wait for a takeover.
+/// Hands the slots over before the clients leave, so that no command waits for a takeover.
 void Process::begin_drain() {
   phase_ = Phase::kDraining;
-  io::log_info("draining", {{"clients", connected_clients()}});
-  const bool others = std::ranges::any_of(map_->sessions, [this](const auto& entry) {
-    return entry.second.coordinator && entry.first != plan_->session;
+  io::log_info("draining", {{"clients", connected_clients(facts_)}});
+  const bool others = std::ranges::any_of(topology_.map().sessions, [this](const auto& entry) {
+    return entry.second.coordinator && entry.first != topology_.plan().session;
   });
-  if (!keeps_replicas(*map_) || !others) return drain_workers();
+  if (!topology_.has_replicas() || !others) return drain_workers();
   for (auto& worker : workers_) worker->hand_over();
   uv_timer_start(
       &drain_timer_, [](uv_timer_t* timer) { static_cast<Process*>(timer->data)->drain_workers(); },
@@ -441,14 +611,15 @@ void Process::stop(std::string_view why) {
   if (phase_ == Phase::kStopping) return;
   const bool serving = !workers_.empty();
   phase_ = Phase::kStopping;
-  if (serving) io::log_info("stopping", {{"why", why}, {"clients_cut_off", connected_clients()}});
+  if (serving)
+    io::log_info("stopping", {{"why", why}, {"clients_cut_off", connected_clients(facts_)}});
   for (auto& worker : workers_) worker->stop();
   for (auto& worker : workers_) worker->join();
   if (membership_) membership_->close();
   if (last_map_) last_map_->close();
-  if (prober_) prober_->close();
-  if (admission_) admission_->close();
-  if (discoverer_) discoverer_->close();
+  evidence_.close();
+  replicated_.close();
+  discoverer_.close();
   if (admin_) admin_->close();
   if (admin_socket_) admin::remove_token(admin_socket_->port());
   for (uv_signal_t& signal : signals_) uv_close(reinterpret_cast<uv_handle_t*>(&signal), nullptr);

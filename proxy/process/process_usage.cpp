@@ -18,7 +18,7 @@ uint64_t count_descriptors() {
   const std::unique_ptr<DIR, int (*)(DIR*)> folder(::opendir("/proc/self/fd"), &::closedir);
   uint64_t count = 0;
   while (folder != nullptr && ::readdir(folder.get()) != nullptr) ++count;
-  return count > 3 ? count - 3 : 0;  // ".", ".." and the folder's own
+  return count > 3 ? count - 3 : 0;  // without ".", ".." and the folder's own descriptor
 }
 
 }  // namespace

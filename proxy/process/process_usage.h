@@ -1,4 +1,4 @@
-// What the process uses, as the kernel tells it. Control thread.
+// Reads the resource usage of the process from the kernel. Called on the control thread.
 #pragma once
 
 #include "proxy/control/metrics.h"
@@ -7,7 +7,7 @@ namespace quorate::process {
 
 control::ProcessUsage read_process_usage();
 
-/// Raises the limit of open files to what is allowed. Returns the limit then in effect.
+/// Returns the limit of open files, after raising it to the hard limit.
 uint64_t raise_descriptor_limit();
 
 }  // namespace quorate::process

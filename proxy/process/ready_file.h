@@ -1,4 +1,4 @@
-// The file that says that a program is ready: whoever waits for it finds it whole.
+// The ready file signals that a program has started. A reader never sees a partial file.
 #pragma once
 
 #include <string>
@@ -6,7 +6,7 @@
 
 namespace quorate::process {
 
-/// Written beside `path` and renamed into place. Why that was not possible; "" when it was.
+/// Returns an error message, or "" on success. Writes a temporary file and renames it to `path`.
 std::string write_ready_file(const std::string& path, std::string_view text);
 
 }  // namespace quorate::process

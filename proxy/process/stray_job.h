@@ -1,11 +1,11 @@
 // StrayJob: POST /api/v1/strays. Runs one sweep for strays at a time, on a thread of its own.
 //
-//   {"pool":"cache","drop":false}                 begins a sweep; the answer has its "id"
-//   {"change":{"do":"backend add",…},"drop":false}  the same for the pool of this change, which is
-//                                                 not made. Counts a million keys at most
-//   {"id":7}                                      "done", and then the counts of the "servers"
+//   {"pool":"cache","drop":false}     starts a sweep; the reply has the sweep's "id"
+//   {"change":{"do":"backend add",…}} starts a sweep that previews this change without making it,
+//                                     and counts at most a million keys
+//   {"id":7}                          polls: returns "done", and then the counts of the "servers"
 //
-// A sweep ends early when its pool's ring changes, and when nobody has asked about it for 10 s.
+// A sweep ends early if its pool's ring changes, or if no poll arrives for 10 s.
 // Called on the control thread only.
 #pragma once
 
@@ -29,12 +29,12 @@ class StrayJob {
     const cluster::ClusterMap& map;
     const control::PlanBuilder& builder;
     StrayFinder::Plan plan;
-    bool in_touch;  ///< with its group; otherwise its ring may be an old one
+    bool in_touch;  ///< false if the group is unreachable, so that the ring may be outdated
   };
   using Answer = std::pair<int, std::string>;  ///< HTTP status and JSON
 
   Answer answer(const std::string& text, const Context& context);
-  /// Ends the sweep if its pool has another ring now. Call it before workers get the plan.
+  /// Ends the sweep if its pool's ring has changed. REQUIRES: no worker has `plan` yet.
   void on_plan(const relay::ServingPlan& plan);
 
  private:

@@ -22,7 +22,7 @@ namespace {
 using cli::ServerConnection;
 
 constexpr size_t kKeysAtOnce = 500;
-/// Keys of a memcached that are kept to be deleted. For more, the server is listed again.
+/// Limit of memcached keys that are buffered for deletion. More strays need another listing.
 constexpr size_t kMostKeptStrays = 250'000;
 
 /// Returns the numbers of the lines "db3:keys=…" in the reply to INFO keyspace.
@@ -118,7 +118,7 @@ class ServerSweep {
       const auto tree = wire::parse_resp_tree(reply);
       if (!tree.ok() || tree.value().elements.size() != 2) return fail(server, "SCAN", reply);
       cursor = tree.value().elements[0].text;
-      listed_ += kKeysAtOnce;  // also if it told none: a bad server's cursor may never end
+      listed_ += kKeysAtOnce;  // even for an empty page: a bad server's cursor may never end
       std::vector<std::string_view> words = {"UNLINK"};
       for (const wire::RespTree& key : tree.value().elements[1].elements) {
         if (finder_.count(key.text, result_.counts)) words.push_back(key.text);
@@ -134,7 +134,7 @@ class ServerSweep {
     } while (cursor != "0" && goes_on());
   }
 
-  // Nothing is deleted during a dump: the crawler may hold an item's lock while it waits for us.
+  // Deletion waits for the end of the dump: a blocked crawler may hold an item's lock.
   void sweep_memcached() {
     std::vector<std::string> strays;
     do {
@@ -182,7 +182,7 @@ class ServerSweep {
 
   void remove(std::span<const std::string> keys) {
     ServerConnection server = connect();
-    std::string refusal;  // of one key; the others are deleted all the same
+    std::string refusal;  // the last error; the remaining keys are still deleted
     while (!keys.empty() && server.ok() && goes_on()) {
       const size_t count = std::min(keys.size(), kKeysAtOnce);
       std::string commands;

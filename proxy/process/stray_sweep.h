@@ -1,7 +1,7 @@
-// Lists the keys of one server, counts its strays (strays.h), and deletes them if that is ordered.
+// Lists the keys of one server, counts its strays (strays.h), and optionally deletes them.
 //
-// It blocks, on connections of its own, so it runs on no event loop. Redis is asked by SCAN and
-// UNLINK, one command at a time; memcached by "lru_crawler metadump" and "delete".
+// A sweep blocks on its own connections, so it must not run on an event loop. Redis gets SCAN and
+// UNLINK, one command at a time; memcached gets "lru_crawler metadump" and "delete".
 #pragma once
 
 #include <cstdint>
@@ -16,8 +16,8 @@ namespace quorate::process {
 struct SweepOrder {
   cluster::Protocol protocol{};
   bool deletes = false;
-  uint64_t most_keys = UINT64_MAX;  ///< the sweep ends after about this many
-  base::Duration timeout{};         ///< of each answer
+  uint64_t most_keys = UINT64_MAX;  ///< the sweep ends after about this many keys
+  base::Duration timeout{};         ///< time limit of each reply
   /// Returns why the sweep must end now, or an empty text. Called before each deletion, too.
   std::function<std::string()> interruption;
 };
@@ -25,8 +25,8 @@ struct SweepOrder {
 struct SweptServer {
   std::string label;
   StrayCount counts;
-  bool is_partial = false;  ///< it has more keys than `most_keys`
-  std::string problem;      ///< why the sweep failed; `counts` says how far it came
+  bool is_partial = false;  ///< true if the server has more keys than `most_keys`
+  std::string problem;      ///< why the sweep failed; `counts` is then incomplete
 };
 
 SweptServer sweep_strays(const StrayFinder& finder, const SweepOrder& order);

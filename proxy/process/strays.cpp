@@ -43,7 +43,7 @@ StrayFinder::StrayFinder(std::shared_ptr<const relay::BackendPlan> backend, cons
       objection_ = "pool " + now->pools[other->pool]->name + " uses it, too";
     }
   }
-  // Of a pool that only other proxies serve, the database is not known here.
+  // The database number is unknown for a pool that only other proxies serve.
   for (const auto& [serial, other] : map.backends) {
     if (served.contains(serial) || other.state == cluster::BackendState::kRemoved) continue;
     if (other.rules.address != address_) continue;

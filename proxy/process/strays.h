@@ -22,13 +22,13 @@ namespace quorate::process {
 /// The keys that were seen on one server.
 struct StrayCount {
   uint64_t keys = 0;
-  uint64_t strays = 0;     ///< not its own now
-  uint64_t returning = 0;  ///< strays that are its own after the change
-  uint64_t leaving = 0;    ///< its own now, strays after the change
+  uint64_t strays = 0;     ///< keys that the server does not own now
+  uint64_t returning = 0;  ///< strays that the server owns after the change
+  uint64_t leaving = 0;    ///< keys that become strays through the change
   uint64_t deleted = 0;
 };
 
-/// One server of a pool, with the ring as it is now and as a change would make it.
+/// Finds the strays on one server, for the current ring and for the ring after a change.
 class StrayFinder {
  public:
   using Plan = std::shared_ptr<const relay::ServingPlan>;
@@ -41,16 +41,16 @@ class StrayFinder {
                                           const cluster::ClusterMap& map);
 
   const relay::BackendPlan& server() const { return *server_; }
-  /// Returns why a key that looks like a stray may be in use on this server; empty if none can be.
-  /// `run_id` is the server's own, or empty.
+  /// Returns why an apparent stray may still be in use on this server, or "" if a sweep is safe.
+  /// `run_id` is the server's run_id, or empty.
   std::string objection(std::string_view run_id) const;
   /// Returns true if the pool's clients reach this Redis database, and no other backend names it.
   bool covers(uint32_t database) const;
-  /// Adds the key to `counts`. Returns true if it is a stray now.
+  /// Returns true if the key is a stray now. Adds the key to `counts`.
   bool count(std::string_view key, StrayCount& counts) const;
 
  private:
-  /// A ring, and for each of its members whether that is this server.
+  /// A ring, with a flag for each member that is this server.
   struct Share {
     std::shared_ptr<const relay::PoolPlan> pool;
     std::vector<bool> is_own;

@@ -1,5 +1,4 @@
-// What a process does with commands that others forward to it while it has no workers: it was
-// another process when they learned of it, or it ends.
+// Forwarded commands that arrive while the process has no workers: during a restart or a shutdown.
 #include "proxy/process/forwarding.h"
 
 #include <doctest/doctest.h>
@@ -46,7 +45,7 @@ TEST_CASE("what is forwarded to a process without workers is told to be certainl
   REQUIRE(reply);
   CHECK(reply->header == forward.header);
   CHECK(reply->bytes == relay::Replication::not_delivered());
-  CHECK_FALSE(forwarding.on_reply(bytes, {}));  // nobody here can have asked
+  CHECK_FALSE(forwarding.on_reply(bytes, {}));  // no worker can have sent the request
 }
 
 }  // namespace

@@ -180,7 +180,7 @@ TEST_CASE("what holds replicas is drained, and removed when it holds nothing") {
   CHECK(command.value().moves_slots_of == "s");
   const std::string then = command.value().then;
   CHECK(command.value().consequences.back().starts_with("copies "));
-  // Asked again on the way, it is only waited for.
+  // A repeated command during the move only waits.
   REQUIRE(cluster::apply(map, map.index + 1, cluster::Change(drain)).ok());
   command = parse_operator_command(then, map);
   REQUIRE(command.ok());

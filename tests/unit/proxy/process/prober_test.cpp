@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// A prober and the one server that it asks when it is told to.
+/// A prober, and one server that is probed on demand.
 struct Scene {
   cli::testing::TemporaryFolder folder;
   cli::testing::RealServer redis = cli::testing::start_redis(folder, "redis", {});

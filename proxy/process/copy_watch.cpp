@@ -1,4 +1,4 @@
-#include "proxy/process/replica_watch.h"
+#include "proxy/process/copy_watch.h"
 
 #include <algorithm>
 #include <chrono>
@@ -13,11 +13,11 @@ namespace quorate::process {
 namespace {
 
 constexpr base::Duration kReportPause = std::chrono::seconds(1);
-/// A failure that nobody has repeated during so many reports is over.
+/// A failure is cleared after this many reports that do not repeat it.
 constexpr uint32_t kFailureReports = 3;
 constexpr base::Duration kFailureLogPause = std::chrono::minutes(1);
 constexpr size_t kVersionBytes = 32;
-/// A note is the header, the backend's serial, and a text of at most so many bytes.
+/// Limit of a note's text. A note consists of the header, the backend's serial and the text.
 constexpr size_t kNoteTextBytes = 2048;
 constexpr size_t kNoteTextOffset = relay::kForwardHeaderBytes + sizeof(uint32_t);
 
@@ -29,15 +29,15 @@ std::string note_of(cluster::BackendSerial backend, const std::string& failure) 
 
 }  // namespace
 
-bool ReplicaWatch::wants_reports(base::Instant now) {
+bool CopyWatch::wants_reports(base::Instant now) {
   if (now < next_reports_) return false;
   next_reports_ = base::kNever;
   return true;
 }
 
-ReplicaWatch::News ReplicaWatch::on_reports(const std::vector<control::WorkerReport>& reports,
-                                            const relay::ServingPlan& plan,
-                                            const cluster::ClusterMap& map, base::Instant now) {
+CopyWatch::News CopyWatch::on_reports(const std::vector<control::WorkerReport>& reports,
+                                      const relay::ServingPlan& plan,
+                                      const cluster::ClusterMap& map, base::Instant now) {
   next_reports_ = now + kReportPause;
   News news;
   std::map<cluster::BackendSerial, std::string> failures;
@@ -69,10 +69,9 @@ ReplicaWatch::News ReplicaWatch::on_reports(const std::vector<control::WorkerRep
   return news;
 }
 
-void ReplicaWatch::read_versions(const control::WorkerReport& report,
-                                 const relay::ServingPlan& plan) {
+void CopyWatch::read_versions(const control::WorkerReport& report, const relay::ServingPlan& plan) {
   for (const control::WorkerReport::Backend& backend : report.backends) {
-    // A worker without a connection may remember the process before a restart.
+    // A worker without a connection may still have the version from before a restart.
     if (backend.counters.connected == 0 || backend.server_version.empty()) continue;
     if (backend.id >= plan.backends.size() || plan.backends[backend.id] == nullptr) continue;
     servers_[plan.backends[backend.id]->serial].version =
@@ -80,8 +79,8 @@ void ReplicaWatch::read_versions(const control::WorkerReport& report,
   }
 }
 
-void ReplicaWatch::read_losses(uint32_t worker, const control::WorkerReport::Pool& pool,
-                               const std::string& name, News& news) {
+void CopyWatch::read_losses(uint32_t worker, const control::WorkerReport::Pool& pool,
+                            const std::string& name, News& news) {
   const uint64_t total = pool.replication.lost_keys;
   const uint64_t logged = std::exchange(logged_losses_[{worker, pool.id}], total);
   if (total <= logged) return;
@@ -92,7 +91,7 @@ void ReplicaWatch::read_losses(uint32_t worker, const control::WorkerReport::Poo
                          .unnamed = total - logged - named});
 }
 
-bool ReplicaWatch::take_note(std::string_view bytes, const cluster::ClusterMap& map) {
+bool CopyWatch::take_note(std::string_view bytes, const cluster::ClusterMap& map) {
   if (bytes.size() < kNoteTextOffset) return false;
   if (bytes.find_first_not_of('\0') < relay::kForwardHeaderBytes) return false;
   const cluster::BackendSerial backend{base::load_u32(bytes.data() + relay::kForwardHeaderBytes)};
@@ -102,13 +101,13 @@ bool ReplicaWatch::take_note(std::string_view bytes, const cluster::ClusterMap& 
   return true;
 }
 
-std::string ReplicaWatch::failure_at(cluster::BackendSerial backend) const {
+std::string CopyWatch::failure_at(cluster::BackendSerial backend) const {
   const auto found = servers_.find(backend);
   return found == servers_.end() ? std::string() : found->second.failure;
 }
 
-std::vector<std::string> ReplicaWatch::warnings(const cluster::ClusterMap& map,
-                                                const cluster::Pool& pool) const {
+std::vector<std::string> CopyWatch::warnings(const cluster::ClusterMap& map,
+                                             const cluster::Pool& pool) const {
   const std::string prefix = "pool " + pool.rules.name + ": ";
   std::vector<std::string> lines;
   std::set<std::string_view> versions;

@@ -1,4 +1,4 @@
-#include "proxy/process/replica_alarms.h"
+#include "proxy/process/slot_alarms.h"
 
 #include <fmt/format.h>
 
@@ -11,7 +11,7 @@ namespace quorate::process {
 namespace {
 
 constexpr base::Duration kAlarmInterval = std::chrono::seconds(1);
-/// Every takeover leaves slots without an owner for a moment. Only what lasts is logged.
+/// Every takeover leaves slots without an owner for a moment. The warning waits this many reports.
 constexpr uint32_t kReportsBeforeWarning = 5;
 
 }  // namespace
@@ -20,15 +20,14 @@ std::string damage_text(const replicate::ServerDamage& damage) {
   return fmt::format("slot {}: {}", damage.slot, damage.what);
 }
 
-bool ReplicaAlarms::wants_reports(base::Instant now) {
+bool SlotAlarms::wants_reports(base::Instant now) {
   if (now < next_reports_) return false;
   next_reports_ = base::kNever;
   return true;
 }
 
-void ReplicaAlarms::on_reports(const relay::ServingPlan& plan,
-                               const std::vector<control::WorkerReport>& reports,
-                               base::Instant now) {
+void SlotAlarms::on_reports(const relay::ServingPlan& plan,
+                            const std::vector<control::WorkerReport>& reports, base::Instant now) {
   next_reports_ = now + kAlarmInterval;
   lines_.clear();
   const auto damaged_before = std::exchange(damaged_, {});
@@ -48,7 +47,7 @@ void ReplicaAlarms::on_reports(const relay::ServingPlan& plan,
   }
 }
 
-void ReplicaAlarms::note_unowned(const relay::PoolPlan& pool, uint32_t slots) {
+void SlotAlarms::note_unowned(const relay::PoolPlan& pool, uint32_t slots) {
   uint32_t& in_a_row = unowned_reports_[pool.id];
   if (slots == 0) {
     if (std::exchange(in_a_row, 0) < kReportsBeforeWarning) return;
@@ -60,8 +59,8 @@ void ReplicaAlarms::note_unowned(const relay::PoolPlan& pool, uint32_t slots) {
   io::log_warn("slots have no owner", {{"pool", pool.name}, {"slots", uint64_t{slots}}});
 }
 
-void ReplicaAlarms::note_damage(const relay::PoolPlan& pool, const replicate::ServerDamage& damage,
-                                bool is_new) {
+void SlotAlarms::note_damage(const relay::PoolPlan& pool, const replicate::ServerDamage& damage,
+                             bool is_new) {
   const cluster::ReplicaBackend* backend = pool.replica_table->find_backend(damage.backend);
   if (backend == nullptr || !damaged_.insert(damage.backend).second) return;
   lines_.push_back(fmt::format("[!]pool {}: backend {} has damaged data ({})", pool.name,

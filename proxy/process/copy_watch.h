@@ -1,11 +1,12 @@
-// ReplicaWatch: what the operator is told about the servers of replicated pools: versions that
-// differ, copies that fail, keys that were lost. It reads the workers' reports once a second.
+// CopyWatch: reports problems with copying keys between replicas: failed copies, lost keys, and
+// servers of different versions. Reads the workers' reports once a second. SlotAlarms reports
+// problems of whole slots.
 //
-// Only the owner of a slot sees a copy fail. It sends a note to the other members for as long as
-// the failure lasts, so that each of them can tell it. A note travels as a forward whose header is
-// all zeros, and is not answered. Notes decide nothing.
+// Only the owner of a slot sees a copy fail. While the failure lasts, the owner sends notes to the
+// other members, so that every proxy can show the failure. A note travels as a forward whose header
+// is all zeros. A note gets no reply and changes no decision.
 //
-// Bounds: one version and one failure for each backend of the map. Pure. Called by Process.
+// Bounds: one version and one failure for each backend of the map. Pure. Called by ReplicatedPools.
 #pragma once
 
 #include <cstdint>
@@ -22,12 +23,12 @@
 
 namespace quorate::process {
 
-class ReplicaWatch {
+class CopyWatch {
  public:
   struct Loss {
     std::string pool;
     std::vector<std::string> keys;  ///< printable
-    uint64_t unnamed = 0;           ///< further keys: there were too many at once
+    uint64_t unnamed = 0;           ///< number of lost keys that did not fit into `keys`
   };
   struct News {
     std::vector<cluster::BackendSerial> failing;  ///< to be logged; each at most once a minute
@@ -35,7 +36,7 @@ class ReplicaWatch {
     std::vector<std::string> notes;               ///< to be forwarded to every other member
   };
 
-  /// Returns true if the workers are to be asked now; then false until on_reports().
+  /// Returns true if reports are due, and then false until on_reports().
   bool wants_reports(base::Instant now);
   News on_reports(const std::vector<control::WorkerReport>& reports, const relay::ServingPlan& plan,
                   const cluster::ClusterMap& map, base::Instant now);
@@ -52,7 +53,7 @@ class ReplicaWatch {
   struct Server {
     std::string version;
     std::string failure;
-    uint32_t reports_left = 0;  ///< until `failure` is over, unless it is repeated
+    uint32_t reports_left = 0;  ///< reports until `failure` is cleared, unless repeated
     base::Instant next_log{};
   };
 

@@ -1,8 +1,8 @@
-// ReplicaAlarms: what the workers have found wrong in replicated pools: slots without an owner, and
-// servers with damaged data. Writes log lines when that changes, and keeps the lines of /readyz,
-// which cannot wait for the workers.
+// SlotAlarms: reports slots of replicated pools that have no owner, or damaged data on a server.
+// Logs each change and keeps the lines for /readyz, which cannot wait for the workers. The alarms
+// are local to this proxy; CopyWatch reports problems with the copies of single keys.
 //
-// On the control loop. Process gives it the workers' reports about once a second.
+// Runs on the control loop. ReplicatedPools passes in the workers' reports about once a second.
 #pragma once
 
 #include <map>
@@ -19,13 +19,13 @@ namespace quorate::process {
 /// Returns "slot 12: …".
 std::string damage_text(const replicate::ServerDamage& damage);
 
-class ReplicaAlarms {
+class SlotAlarms {
  public:
-  /// Returns true if it is time to gather reports; then not again before on_reports().
+  /// Returns true if reports are due, and then false until on_reports().
   bool wants_reports(base::Instant now);
   void on_reports(const relay::ServingPlan& plan, const std::vector<control::WorkerReport>& reports,
                   base::Instant now);
-  /// Lines for /readyz?verbose; none if all is well.
+  /// Returns the lines for /readyz?verbose, one for each alarm.
   const std::vector<std::string>& lines() const { return lines_; }
 
  private:
@@ -34,7 +34,7 @@ class ReplicaAlarms {
 
   base::Instant next_reports_{};
   std::vector<std::string> lines_;
-  std::map<cluster::PoolId, uint32_t> unowned_reports_;  // in a row
+  std::map<cluster::PoolId, uint32_t> unowned_reports_;  // reports in a row with unowned slots
   std::set<cluster::BackendSerial> damaged_;
 };
 

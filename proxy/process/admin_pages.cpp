@@ -1,0 +1,143 @@
+#include "proxy/process/admin_pages.h"
+
+#include <utility>
+
+#include "proxy/control/metrics.h"
+#include "proxy/control/seed.h"
+#include "proxy/member/joining.h"
+#include "proxy/process/pages.h"
+#include "proxy/process/process_usage.h"
+#include "proxy/version.h"
+
+namespace quorate::process {
+
+void AdminPages::set_membership(member::Membership& membership,
+                                const member::Timekeeper* timekeeper) {
+  membership_ = &membership;
+  timekeeper_ = timekeeper;
+  is_alone_ = !from_.settings.cluster.grouped();
+}
+
+void AdminPages::add_listen_address(cluster::PoolId pool, std::string address) {
+  listen_addresses_[pool].push_back(std::move(address));
+}
+
+admin::Readiness AdminPages::readiness() {
+  admin::Readiness result{.ready = from_.phase == Phase::kServing, .lines = {}};
+  if (!result.ready) result.lines.emplace_back("[-]draining");
+  if (!is_alone_) {
+    const bool known = static_cast<bool>(from_.topology.map().cluster);
+    result.ready = result.ready && known;
+    result.lines.push_back(cluster_line(standing(), known));
+  }
+  const auto all_motions = motions();
+  for (const auto& pool : from_.topology.plan().pools) {
+    if (pool != nullptr && !check_pool(*pool, all_motions, result.lines)) result.ready = false;
+  }
+  for (const std::string& line : from_.slot_alarms.lines()) result.lines.push_back(line);
+  return result;
+}
+
+/// Returns true if the pool is ready. Appends the pool's lines of /readyz?verbose.
+bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
+                            std::vector<std::string>& lines) const {
+  if (pool.follows_servers && from_.discoverer.found(pool.name) == nullptr) {
+    lines.push_back("[-]pool " + pool.name + ": its servers are not found yet");
+    return false;
+  }
+  const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
+  if (!pool.follows_servers && agreed == nullptr) {
+    lines.push_back("[-]pool " + pool.name +
+                    (standing().in_touch ? ": the cluster does not know it yet"
+                                         : ": not served before the cluster is in reach"));
+    return false;
+  }
+  size_t count = 0;
+  size_t tried = 0;
+  size_t answering = 0;
+  for (const auto& backend : from_.topology.plan().backends) {
+    if (backend == nullptr || backend->pool != pool.id || backend->is_nobody()) continue;
+    ++count;
+    tried += from_.health.was_probed(backend->id) ? 1 : 0;
+    answering += from_.health.answers(backend->id) ? 1 : 0;
+  }
+  const bool ready = tried == count;
+  lines.push_back((ready ? "[+]pool " : "[-]pool ") + pool.name + ": " + std::to_string(answering) +
+                  " of " + std::to_string(count) + " backends answer");
+  if (agreed == nullptr) return ready;  // a pool with discovery
+  const auto motion = all_motions.find(agreed->serial);
+  if (motion == all_motions.end()) return ready;
+  for (const std::string& warning : from_.copy_watch.warnings(from_.topology.map(), *agreed)) {
+    lines.push_back("[!]" + warning);
+  }
+  lines.push_back(slots_line(pool.name, motion->second));
+  // No slot is served before the first backends are admitted. A later loss of some slots leaves the
+  // proxy ready, because no other proxy could serve these slots either.
+  return ready && motion->second.unserved < cluster::kSlots;
+}
+
+/// Returns the state of the slots of each replicated pool.
+AdminPages::Motions AdminPages::motions() {
+  Motions all;
+  for (const auto& [serial, pool] : from_.topology.map().pools) {
+    if (pool.rules.versioned())
+      all[serial] = reconfiguration_.motion_of(from_.topology.map(), pool);
+  }
+  return all;
+}
+
+void AdminPages::metrics(std::function<void(std::string)> answer) {
+  queries_.gather_reports(
+      [this, answer = std::move(answer)](const std::vector<control::WorkerReport>& reports) {
+        control::ProcessUsage usage = read_process_usage();
+        usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
+        if (timekeeper_ != nullptr) usage.clock_skew_seconds = timekeeper_->skew_seconds();
+        const member::Standing now = standing();
+        const control::GroupReport group{.role = now.role,
+                                         .leads = now.leads,
+                                         .in_touch = now.in_touch,
+                                         .stopped = !now.stopped.empty(),
+                                         .term = now.term,
+                                         .applied = now.applied,
+                                         .behind = now.behind.value_or(0),
+                                         .epoch = from_.topology.map().epoch};
+        answer(control::render_metrics(from_.topology.plan(), reports, group, motions(), usage,
+                                       kVersion) +
+               control::render_refusals(from_.gate.refusals().counts(), membership_->refusals()));
+      });
+}
+
+void AdminPages::status(std::function<void(std::string)> answer) {
+  queries_.gather_reports(
+      [this, answer = std::move(answer)](const std::vector<control::WorkerReport>& reports) {
+        StatusPage page{.facts = from_.facts,
+                        .phase = from_.phase == Phase::kServing ? "serving" : "draining",
+                        .plan = from_.topology.plan(),
+                        .map = from_.topology.map(),
+                        .standing = standing(),
+                        .health = from_.health,
+                        .copies = from_.copy_watch,
+                        .reports = reports,
+                        .motions = motions(),
+                        .objections = {},
+                        .listen = listen_addresses_,
+                        .differences = {}};
+        for (const auto& [serial, backend] : from_.topology.map().backends) {
+          page.objections[serial] = from_.admission.objection_to(serial);
+        }
+        if (is_alone_ || from_.topology.map().cluster) {
+          page.differences = control::differences(from_.settings, from_.topology.map());
+        }
+        answer(page.json());
+      });
+}
+
+void AdminPages::members(std::function<void(std::string)> answer) {
+  membership_->list_members([answer = std::move(answer)](const member::MemberTable& table) {
+    answer(member::encode_table(table) + "\n");
+  });
+}
+
+std::string AdminPages::ring() { return ring_json(from_.topology.map()); }
+
+}  // namespace quorate::process

@@ -1,0 +1,65 @@
+// AdminPages: collects the state of the process for the admin port's GET requests. Changes nothing.
+// The formats are in pages.h and control/metrics.h.
+//
+// Runs on the control loop. Called by the admin API.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "consensus/cluster/reconfiguration.h"
+#include "proxy/admin/admin_api.h"
+#include "proxy/member/timekeeper.h"
+#include "proxy/process/discoverer.h"
+#include "proxy/process/replicated_pools.h"
+
+namespace quorate::process {
+
+class AdminPages final : public admin::Pages {
+ public:
+  /// The parts of the process that the pages show. All must outlive the pages.
+  struct Sources {
+    const Phase& phase;
+    const config::Settings& settings;
+    const relay::ProcessFacts& facts;
+    const Topology& topology;
+    const control::Health& health;
+    const Discoverer& discoverer;
+    const Admission& admission;
+    const CopyWatch& copy_watch;
+    const SlotAlarms& slot_alarms;
+    const admin::Gate& gate;
+  };
+
+  AdminPages(const Sources& sources, WorkerQueries& queries) : from_(sources), queries_(queries) {}
+
+  /// `timekeeper` is nullptr without a cluster. REQUIRES: the loop has not run yet.
+  void set_membership(member::Membership& membership, const member::Timekeeper* timekeeper);
+  void add_listen_address(cluster::PoolId pool, std::string address);
+
+  admin::Readiness readiness() override;
+  void metrics(std::function<void(std::string)> answer) override;
+  void status(std::function<void(std::string)> answer) override;
+  void members(std::function<void(std::string)> answer) override;
+  std::string ring() override;
+
+ private:
+  using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
+
+  bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
+                  std::vector<std::string>& lines) const;
+  Motions motions();
+  member::Standing standing() const { return from_.topology.standing(*membership_); }
+
+  const Sources from_;
+  WorkerQueries& queries_;
+  member::Membership* membership_ = nullptr;
+  const member::Timekeeper* timekeeper_ = nullptr;
+  bool is_alone_ = false;  ///< true if the membership has no cluster
+  std::map<cluster::PoolId, std::vector<std::string>> listen_addresses_;
+  cluster::Reconfiguration reconfiguration_;
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,274 @@
+#include "proxy/process/evidence.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "proxy/config/address.h"
+#include "proxy/io/clock.h"
+#include "proxy/io/log.h"
+#include "proxy/member/group_log.h"
+#include "proxy/member/random.h"
+
+namespace quorate::process {
+
+namespace {
+
+/// Marks the id of a backend whose pool is not in this proxy's file. No plan uses this bit.
+constexpr cluster::BackendId kForeignBackend = 0x8000'0000;
+
+/// Health ejects only without a cluster: in a cluster the voters decide.
+control::HealthRules health_rules(const config::PoolSettings& pool, bool alone) {
+  // Discovered servers are never ejected: Redis Cluster or Sentinel does their failover.
+  const bool judges = alone && pool.discovery == config::Discovery::kNone;
+  return {.eject_after = judges ? pool.eject_after : 0,
+          .readmit_after = pool.readmit_after,
+          .min_up = pool.min_up};
+}
+
+std::string_view why(const relay::LinkEvent& event) {
+  switch (event.loss) {
+    case relay::LinkLoss::kRefused: return "cannot connect";
+    case relay::LinkLoss::kGreeting: return event.refusal;
+    case relay::LinkLoss::kTimedOut: return "connect timed out";
+    case relay::LinkLoss::kClosed: return "closed";
+    case relay::LinkLoss::kStuck: return "no answer in time";
+    case relay::LinkLoss::kProtocol: return "protocol broken";
+    case relay::LinkLoss::kUnwanted: return "not needed any more";
+  }
+  return "?";
+}
+
+}  // namespace
+
+Evidence::Evidence(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                   const config::Settings& settings, const Topology& topology,
+                   const Workers& workers, Discoverer& discoverer)
+    : phase_(phase),
+      settings_(settings),
+      topology_(topology),
+      workers_(workers),
+      discoverer_(discoverer),
+      prober_(
+          loop, buffer, member::random_number(),
+          [this](const ProbeResult& result) { on_probe(result); },
+          [this](cluster::BackendId id, relay::BackendNews news) { notify_workers(id, news); }) {}
+
+void Evidence::set_membership(member::Membership& membership) {
+  membership_ = &membership;
+  is_alone_ = !settings_.cluster.grouped();
+}
+
+void Evidence::update_targets() {
+  const bool ordered = membership_ != nullptr && membership_->orders_probes();
+  std::vector<ProbeTarget> targets;
+  for (const config::PoolSettings& pool : settings_.pools) {
+    for (const auto& plan : topology_.plan().pools) {
+      if (plan == nullptr || plan->name != pool.name) continue;
+      std::vector<cluster::BackendId> backends;
+      for (const auto& backend : topology_.plan().backends) {
+        if (backend == nullptr || backend->pool != plan->id || backend->is_nobody()) continue;
+        backends.push_back(backend->id);
+        targets.push_back({.backend = backend,
+                           .protocol = pool.protocol,
+                           .interval = ordered && pool.discovery == config::Discovery::kNone
+                                           ? base::Duration::zero()
+                                           : pool.probe_interval,
+                           .timeout = pool.probe_timeout,
+                           .busy_timeout = pool.limits.busy_timeout});
+      }
+      health_.set_pool(plan->id, health_rules(pool, is_alone_), backends);
+    }
+  }
+  if (ordered) add_foreign_targets(targets);
+  prober_.set_targets(targets);
+}
+
+/// A voter checks every backend, also in pools that it does not serve. The voter has no password
+/// for such a backend, so NOAUTH counts as a healthy reply.
+void Evidence::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
+  for (const auto& [serial, agreed] : topology_.map().backends) {
+    const cluster::Pool& pool = topology_.map().pools.at(agreed.pool);
+    if (topology_.backend_of(serial) || agreed.state == cluster::BackendState::kRemoved) continue;
+    auto backend = std::make_shared<relay::BackendPlan>();
+    backend->id = kForeignBackend | cluster::number(serial);
+    backend->serial = serial;
+    backend->label = agreed.rules.address;
+    if (const auto address = config::parse_address(agreed.rules.address); address.ok()) {
+      backend->host = address.value().host;
+      backend->port = address.value().port;
+      backend->path = address.value().path;
+    }
+    targets.push_back({.backend = std::move(backend),
+                       .protocol = pool.rules.protocol,
+                       .interval = base::Duration::zero(),
+                       .timeout = base::Duration::zero(),
+                       .busy_timeout = config::PoolSettings().limits.busy_timeout});
+  }
+}
+
+/// Returns serial 0 if the plan no longer has the backend.
+cluster::BackendSerial Evidence::serial_of(cluster::BackendId id) const {
+  if (id >= kForeignBackend) return cluster::BackendSerial{id & ~kForeignBackend};
+  const relay::BackendPlan* backend = topology_.find_backend(id);
+  return backend != nullptr ? backend->serial : cluster::BackendSerial{};
+}
+
+void Evidence::on_probe_order(const group::ProbeOrder& order) {
+  const auto known = topology_.backend_of(order.backend);
+  const cluster::BackendId id = known ? *known : kForeignBackend | cluster::number(order.backend);
+  // The result must arrive before the deadline, even if the result is "undecided".
+  prober_.ask(id, order.probe, (order.deadline - io::monotonic_now()) * 4 / 5);
+}
+
+/// Returns the run_id to report, or "" in a replicated pool, where Admission reports it.
+std::string Evidence::run_id_for_map(const ProbeResult& result) const {
+  const auto agreed = topology_.map().backends.find(serial_of(result.backend));
+  const bool admitted = agreed == topology_.map().backends.end() ||
+                        topology_.map().pools.at(agreed->second.pool).rules.versioned();
+  return admitted ? std::string() : result.run_id;
+}
+
+/// Records a new run_id in the map. In a cluster, the leader does this.
+void Evidence::note_identity(const ProbeResult& result) {
+  const auto agreed = topology_.map().backends.find(serial_of(result.backend));
+  if (result.run_id.empty() || agreed == topology_.map().backends.end()) return;
+  if (agreed->second.run_id == result.run_id) return;
+  const cluster::NoteIdentity change{agreed->first, agreed->second.run_id, result.run_id};
+  membership_->request(cluster::Change(change), [](const group::Outcome&) {});
+}
+
+void Evidence::on_probe(const ProbeResult& result) {
+  if (result.order != 0) {
+    const bool refused_only =
+        result.backend >= kForeignBackend && result.failure.find("NOAUTH") != std::string::npos;
+    membership_->on_probe({.probe = result.order,
+                           .answered = result.answered || refused_only,
+                           .undecided = result.undecided && !refused_only,
+                           .latency = result.latency,
+                           .run_id = run_id_for_map(result),
+                           .failure = result.failure});
+  }
+  if (result.undecided) {
+    health_.on_undecided(result.backend, result.outage);
+    return probe_soon(result.backend);
+  }
+  if (result.backend >= kForeignBackend) return;
+  if (is_alone_) note_identity(result);
+  const bool failed_before = health_.fails(result.backend);
+  health_.on_probe(result.backend, result.answered);
+  if (!result.answered && !failed_before) {
+    io::log_warn("probe failed", {{"pool", topology_.pool_of(result.backend)},
+                                  {"backend", topology_.label_of(result.backend)},
+                                  {"why", result.failure}});
+  } else if (result.answered && failed_before) {
+    io::log_info("probe answered", {{"pool", topology_.pool_of(result.backend)},
+                                    {"backend", topology_.label_of(result.backend)}});
+  }
+  apply_health();
+  if (health_.in_doubt(result.backend)) probe_soon(result.backend);
+}
+
+void Evidence::probe_soon(cluster::BackendId id) {
+  if (phase_ == Phase::kStopping) return;
+  prober_.hurry(id);
+  if (membership_ != nullptr && membership_->orders_probes())
+    membership_->on_traffic(serial_of(id), 1);
+}
+
+void Evidence::notify_workers(cluster::BackendId id, relay::BackendNews news) {
+  if (phase_ == Phase::kStopping || id >= kForeignBackend) return;
+  if (news == relay::BackendNews::kReplaced) {
+    io::log_info("backend is another server now",
+                 {{"pool", topology_.pool_of(id)}, {"backend", topology_.label_of(id)}});
+  }
+  for (auto& worker : workers_) worker->take_backend_news(id, news);
+}
+
+void Evidence::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events) {
+  if (phase_ == Phase::kStopping) return;  // the membership is closed
+  for (const relay::LinkEvent& event : events) {
+    const std::string label = topology_.label_of(event.backend);
+    const std::string pool = topology_.pool_of(event.backend);
+    switch (event.kind) {
+      case relay::LinkEvent::Kind::kMismatch:
+        io::log_warn("replies out of step", {{"pool", pool},
+                                             {"backend", label},
+                                             {"why", event.mismatch},
+                                             {"clients_closed", event.closed_clients},
+                                             {"worker", worker}});
+        continue;  // a mismatch is no evidence about the backend's health
+      case relay::LinkEvent::Kind::kDown:
+        io::log_warn("backend down",
+                     {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
+        break;
+      case relay::LinkEvent::Kind::kUp:
+        io::log_info("backend up", {{"pool", pool}, {"backend", label}, {"worker", worker}});
+        break;
+      case relay::LinkEvent::Kind::kLost:
+        io::log_info("connection lost",
+                     {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
+        break;
+      case relay::LinkEvent::Kind::kReadonly:
+        io::log_warn("backend is read-only, connecting again",
+                     {{"pool", pool}, {"backend", label}});
+        notify_workers(event.backend, relay::BackendNews::kReadonly);
+        prober_.look_for_replacement(event.backend);
+        break;
+      case relay::LinkEvent::Kind::kLate:
+      case relay::LinkEvent::Kind::kFailed:
+      case relay::LinkEvent::Kind::kMoved: break;
+    }
+    const relay::BackendPlan* backend = topology_.find_backend(event.backend);
+    const bool follows =
+        backend != nullptr && topology_.plan().pools[backend->pool]->follows_servers;
+    if (event.kind != relay::LinkEvent::Kind::kMoved) prober_.hurry(event.backend);
+    if (event.kind == relay::LinkEvent::Kind::kUp) continue;
+    if (follows) {
+      if (event.kind != relay::LinkEvent::Kind::kLate) discoverer_.hint(pool);
+    } else if (const auto serial = serial_of(event.backend); serial != cluster::BackendSerial{}) {
+      membership_->on_traffic(serial, std::max(event.failures_in_a_row, 1U));
+    }
+  }
+}
+
+void Evidence::on_reload() {
+  // A redefined pool starts with all backends up, so the ejections must be repeated.
+  for (const cluster::BackendId id : std::set(health_.ejected())) eject(id);
+  apply_health();
+}
+
+/// Without a cluster, proposes Health's verdicts to the map. The map may refuse an ejection because
+/// of min_up or a zone.
+void Evidence::apply_health() {
+  const auto changes = health_.take_changes();
+  if (!is_alone_ || phase_ == Phase::kStopping) return;
+  for (const control::HealthChange& change : changes) {
+    change.ejected ? eject(change.backend) : readmit(change.backend);
+  }
+  std::vector<cluster::BackendId> joined;
+  for (const auto& backend : topology_.plan().backends) {
+    const bool joins = backend != nullptr && backend->state == cluster::BackendState::kJoining;
+    if (joins && health_.steady(backend->id)) joined.push_back(backend->id);
+  }
+  for (const cluster::BackendId id : joined) readmit(id);
+}
+
+void Evidence::eject(cluster::BackendId id) {
+  const cluster::EjectBackend change{
+      topology_.plan().backends[id]->serial, cluster::Cause::kEvidence, false, {raft::MemberId{1}}};
+  membership_->request(cluster::Change(change), [this, id](const group::Outcome& outcome) {
+    if (std::holds_alternative<group::Done>(outcome)) return;
+    health_.forget_ejection(id);
+    io::log_debug("backend not ejected",
+                  {{"backend", topology_.label_of(id)}, {"why", member::text_of(outcome)}});
+  });
+}
+
+void Evidence::readmit(cluster::BackendId id) {
+  const cluster::ReadyBackend change{
+      topology_.plan().backends[id]->serial, cluster::Cause::kEvidence, {raft::MemberId{1}}};
+  membership_->request(cluster::Change(change), [](const group::Outcome&) {});
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,68 @@
+// Evidence: runs the health checks of the backends and passes on the results.
+//
+//   Prober ── results ─────► Evidence ──► in a cluster: Membership, where the voters decide
+//   workers ── link events ─►          └─► alone: Health decides; Evidence ejects or readmits
+//
+// A link event never ejects a backend; the event only makes the next probe come sooner. An ejection
+// is a change of the map, so it reaches the workers with the next plan (Process::on_map).
+//
+// Runs on the control loop. Called by Process.
+#pragma once
+
+#include <uv.h>
+
+#include <string>
+#include <vector>
+
+#include "proxy/control/health.h"
+#include "proxy/process/discoverer.h"
+#include "proxy/process/phase.h"
+#include "proxy/process/prober.h"
+#include "proxy/process/topology.h"
+#include "proxy/process/worker_queries.h"
+
+namespace quorate::process {
+
+class Evidence {
+ public:
+  /// All arguments must outlive this object.
+  Evidence(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+           const config::Settings& settings, const Topology& topology, const Workers& workers,
+           Discoverer& discoverer);
+
+  /// REQUIRES: the loop has not run yet.
+  void set_membership(member::Membership& membership);
+  /// Probes the backends of the current plan from now on.
+  void update_targets();
+  /// Makes the map agree with Health again, after a reload has redefined pools.
+  void on_reload();
+  void on_probe_order(const group::ProbeOrder& order);
+  void on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events);
+  void close() { prober_.close(); }
+
+  const control::Health& health() const { return health_; }
+
+ private:
+  void add_foreign_targets(std::vector<ProbeTarget>& targets) const;
+  cluster::BackendSerial serial_of(cluster::BackendId id) const;
+  void on_probe(const ProbeResult& result);
+  std::string run_id_for_map(const ProbeResult& result) const;
+  void note_identity(const ProbeResult& result);
+  void probe_soon(cluster::BackendId id);
+  void notify_workers(cluster::BackendId id, relay::BackendNews news);
+  void apply_health();
+  void eject(cluster::BackendId id);
+  void readmit(cluster::BackendId id);
+
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const Workers& workers_;
+  Discoverer& discoverer_;
+  member::Membership* membership_ = nullptr;
+  bool is_alone_ = false;  ///< true if the membership has no cluster
+  control::Health health_;
+  Prober prober_;
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,39 @@
+// OperatorRequest: the body of POST /api/v1/change, parsed but not yet checked against the map.
+//
+//   {"do":"backend eject","pool":"cache","name":"a","force":false,"dry_run":true}
+//
+// A field that is missing or has the wrong type keeps its default. Pure.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace quorate::process {
+
+struct OperatorRequest {
+  std::string action;  ///< the field "do", such as "backend eject"
+  std::string pool;
+  std::string name;  ///< name of the backend or member
+  std::string address;
+  std::string new_name;
+  std::string zone;
+  std::string on_eject;
+  std::vector<std::string> without;         ///< backends that "pool recover" gives up
+  std::map<std::string, uint64_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
+  bool spare = false;
+  bool force = false;
+  bool dry_run = false;
+
+  uint64_t number_or(const std::string& key, uint64_t fallback) const;
+};
+
+/// Returns nullopt if `json` is not a JSON object.
+std::optional<OperatorRequest> parse_operator_request(const std::string& json);
+
+/// Returns true if the request changes members or pools, which only a cluster can do.
+bool needs_cluster(const std::string& json);
+
+}  // namespace quorate::process

@@ -1,0 +1,85 @@
+#include "proxy/process/replicated_pools.h"
+
+#include <algorithm>
+
+#include "proxy/io/clock.h"
+#include "proxy/io/log.h"
+
+namespace quorate::process {
+
+namespace {
+
+void log_loss(const CopyWatch::Loss& loss) {
+  for (const std::string& key : loss.keys) {
+    io::log_warn("key lost: no server has a whole copy of its newest value",
+                 {{"pool", loss.pool}, {"key", key}});
+  }
+  if (loss.unnamed == 0) return;
+  io::log_warn("more keys lost than can be named", {{"pool", loss.pool}, {"keys", loss.unnamed}});
+}
+
+}  // namespace
+
+ReplicatedPools::ReplicatedPools(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                                 const config::Settings& settings, const Topology& topology,
+                                 const control::Health& health, WorkerQueries& queries)
+    : phase_(phase),
+      settings_(settings),
+      topology_(topology),
+      health_(health),
+      queries_(queries),
+      admission_(loop, buffer) {}
+
+void ReplicatedPools::set_membership(member::Membership& membership) {
+  membership_ = &membership;
+  serves_replicas_ = std::ranges::any_of(settings_.pools, &config::PoolSettings::versioned);
+}
+
+void ReplicatedPools::on_tick() {
+  if (phase_ != Phase::kStopping) wishes_.propose_due(*membership_, io::monotonic_now());
+  if (phase_ != Phase::kServing) return;
+  watch_copies(io::monotonic_now());
+  if (!serves_replicas_) return;
+  const base::Instant now = io::monotonic_now();
+  admit_and_move(now);
+  if (slot_alarms_.wants_reports(now)) {
+    queries_.gather_reports([this](const std::vector<control::WorkerReport>& reports) {
+      slot_alarms_.on_reports(topology_.plan(), reports, io::monotonic_now());
+    });
+  }
+}
+
+void ReplicatedPools::admit_and_move(base::Instant now) {
+  admission_.on_tick(*membership_, topology_.shared_plan(), now);
+  const auto answers = [this](cluster::BackendSerial serial) {
+    const auto id = topology_.backend_of(serial);
+    return !id || health_.answers(*id);
+  };
+  mover_.on_tick(*membership_, settings_.cluster.moving_slots, answers, now);
+}
+
+void ReplicatedPools::watch_copies(base::Instant now) {
+  if (!topology_.has_replicas() || !copy_watch_.wants_reports(now)) return;
+  queries_.gather_reports([this](const std::vector<control::WorkerReport>& reports) {
+    if (phase_ == Phase::kStopping) return;
+    const auto news =
+        copy_watch_.on_reports(reports, topology_.plan(), topology_.map(), io::monotonic_now());
+    for (const CopyWatch::Loss& loss : news.losses) log_loss(loss);
+    for (const cluster::BackendSerial serial : news.failing) {
+      const cluster::Backend& backend = topology_.map().backends.at(serial);
+      io::log_warn("copies fail", {{"pool", topology_.map().pools.at(backend.pool).rules.name},
+                                   {"backend", backend.rules.address},
+                                   {"why", copy_watch_.failure_at(serial)}});
+    }
+    if (news.notes.empty()) return;
+    for (const auto& [id, session] : topology_.map().sessions) {
+      if (id == topology_.plan().session || raft::number(session.member) == 0) continue;
+      for (const std::string& note : news.notes) {
+        membership_->forward_to_member(session.member, note, {});
+      }
+    }
+    membership_->flush_forwards();
+  });
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,61 @@
+// ReplicatedPools: drives the control thread's periodic work for pools with replicas.
+//
+//   Wishes      proposes the changes that the coordinators need
+//   Admission   decides which servers may hold replicas
+//   Mover       moves slots to the backends where they belong
+//   CopyWatch   reports failed copies and lost keys
+//   SlotAlarms  reports slots without an owner, and damaged data
+//
+// Runs on the control loop. Process calls on_tick() ten times a second.
+#pragma once
+
+#include <uv.h>
+
+#include "proxy/control/health.h"
+#include "proxy/process/admission.h"
+#include "proxy/process/copy_watch.h"
+#include "proxy/process/mover.h"
+#include "proxy/process/phase.h"
+#include "proxy/process/slot_alarms.h"
+#include "proxy/process/topology.h"
+#include "proxy/process/wishes.h"
+#include "proxy/process/worker_queries.h"
+
+namespace quorate::process {
+
+class ReplicatedPools {
+ public:
+  /// All arguments must outlive this object.
+  ReplicatedPools(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                  const config::Settings& settings, const Topology& topology,
+                  const control::Health& health, WorkerQueries& queries);
+
+  /// REQUIRES: the loop has not run yet.
+  void set_membership(member::Membership& membership);
+  void on_tick();
+  void close() { admission_.close(); }
+
+  Wishes& wishes() { return wishes_; }
+  const Admission& admission() const { return admission_; }
+  CopyWatch& copy_watch() { return copy_watch_; }
+  const SlotAlarms& slot_alarms() const { return slot_alarms_; }
+
+ private:
+  void watch_copies(base::Instant now);
+  void admit_and_move(base::Instant now);
+
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const control::Health& health_;
+  WorkerQueries& queries_;
+  member::Membership* membership_ = nullptr;
+  bool serves_replicas_ = false;  ///< true if this proxy's own file has a replicated pool
+  Admission admission_;
+  Mover mover_;
+  Wishes wishes_{topology_, mover_};
+  CopyWatch copy_watch_;
+  SlotAlarms slot_alarms_;
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,40 @@
+// Wishes: turns the coordinators' wishes (another owner or configuration for a slot, the end of a
+// move, the end of this session) into requests to the group.
+//
+// A wish about a slot's owner or configuration waits for a second first. Most such wishes follow
+// the death of a proxy, and the end of its session fulfils them all with one change.
+//
+// Bounds: one wish for each slot. Runs on the control loop. Called by ReplicatedPools.
+#pragma once
+
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "proxy/process/mover.h"
+#include "proxy/process/topology.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::process {
+
+class Wishes {
+ public:
+  Wishes(const Topology& topology, Mover& mover) : topology_(topology), mover_(mover) {}
+
+  void add(const std::vector<relay::PoolWish>& wishes, base::Instant now);
+  /// Proposes the wishes that have waited long enough and that the map does not fulfil yet.
+  void propose_due(member::Membership& membership, base::Instant now);
+
+ private:
+  struct Waiting {
+    replicate::Output::Wish wish;
+    base::Instant since{};
+  };
+
+  const Topology& topology_;
+  Mover& mover_;
+  std::map<std::pair<cluster::PoolSerial, uint16_t>, Waiting> waiting_;  ///< by pool and slot
+  bool ends_session_ = false;  ///< true if a coordinator wants to give all slots away
+};
+
+}  // namespace quorate::process

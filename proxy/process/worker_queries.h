@@ -1,0 +1,35 @@
+// WorkerQueries: sends a query to every worker and collects the replies on the control loop.
+//
+//   control loop ── query ──► each worker's thread ── reply ──► mailbox ──► all replies together
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "proxy/io/worker.h"
+
+namespace quorate::process {
+
+using Workers = std::vector<std::unique_ptr<io::Worker>>;
+
+class WorkerQueries {
+ public:
+  /// `mailbox` belongs to the control loop. Both arguments must outlive this object.
+  WorkerQueries(const Workers& workers, io::Mailbox& mailbox)
+      : workers_(workers), mailbox_(mailbox) {}
+
+  /// Calls `answer` later, with one report from each worker.
+  void gather_reports(std::function<void(std::vector<control::WorkerReport>)> answer);
+  /// Runs a client's command, such as CLIENT LIST, on all workers. Worker `asker` gets the replies.
+  void ask_for_client(uint32_t asker, const relay::Gathering& gathering,
+                      const relay::ServingPlan& plan);
+  /// Ends CLIENT PAUSE in the pool, without waiting for the workers.
+  void unpause(cluster::PoolId pool);
+
+ private:
+  const Workers& workers_;
+  io::Mailbox& mailbox_;
+};
+
+}  // namespace quorate::process
