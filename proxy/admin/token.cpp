@@ -71,10 +71,10 @@ std::string find_token(uint16_t port) {
 base::Result<std::string, std::string> create_token(uint16_t port) {
   const std::string folder = directory();
   if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return Failure{why(folder)};
-  if (!is_private(folder)) return Failure{folder + ": not a directory of this user alone"};
+  if (!is_private(folder)) return Failure{folder + ": not a private directory of this user"};
   std::array<unsigned char, 24> random{};
   if (RAND_bytes(random.data(), static_cast<int>(random.size())) != 1) {
-    return Failure{std::string("no random bytes to be had")};
+    return Failure{std::string("cannot get random bytes")};
   }
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string token;
@@ -100,7 +100,7 @@ base::Result<std::string, std::string> read_token(uint16_t port) {
   std::array<char, 128> bytes{};
   const ssize_t size = ::read(fd, bytes.data(), bytes.size());
   ::close(fd);
-  if (size <= 0) return Failure{path + ": no token in it"};
+  if (size <= 0) return Failure{path + ": the file has no token"};
   return std::string(bytes.data(), static_cast<size_t>(size));
 }
 

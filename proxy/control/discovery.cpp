@@ -36,7 +36,7 @@ DiscoveryAnswer bounded(DiscoveryAnswer answer) {
   size_t servers = 0;
   for (const FoundPrimary& primary : answer.found.primaries) servers += 1 + primary.replicas.size();
   if (servers <= kMostServers) return answer;
-  return failed("an answer with more than " + std::to_string(kMostServers) + " servers");
+  return failed("the reply has more than " + std::to_string(kMostServers) + " servers");
 }
 
 std::string error_text(std::string_view reply) {
@@ -155,7 +155,7 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
   const auto text = wire::parse_resp_tree(info);
   const auto tree = wire::parse_resp_tree(slots);
   if (!text.ok() || !tree.ok() || tree.value().kind != RespTree::Kind::kArray) {
-    return failed("an answer that is none to CLUSTER SLOTS");
+    return failed("invalid reply to CLUSTER SLOTS");
   }
   DiscoveryAnswer answer;
   answer.certain = field(text.value().text, "cluster_state") == "ok";
@@ -174,7 +174,7 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
     }
     if (first < 0 || last < first || last >= kSlots || !address) continue;
     slot_count += last - first + 1;
-    if (slot_count > kSlots) return failed("an answer with more slots than a cluster has");
+    if (slot_count > kSlots) return failed("the reply has more slots than a cluster has");
     FoundPrimary& primary = primaries[*address];
     primary.address = *address;
     primary.slots.push_back({static_cast<uint16_t>(first), static_cast<uint16_t>(last)});
@@ -183,7 +183,7 @@ DiscoveryAnswer read_cluster(const ServerAddress& asked, std::string_view info,
       if (replica) primary.replicas.push_back(*replica);
     }
   }
-  if (primaries.empty()) return failed("a node that knows of no slots");
+  if (primaries.empty()) return failed("the node reports no slots");
   for (auto& [address, primary] : primaries) {
     std::ranges::sort(primary.slots);
     std::ranges::sort(primary.replicas);
@@ -207,11 +207,11 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
   const auto now = wire::parse_resp_tree(where);
   const auto about = wire::parse_resp_tree(primary);
   const auto list = wire::parse_resp_tree(replicas);
-  if (!now.ok() || !about.ok() || !list.ok()) return failed("an answer that is none of a sentinel");
+  if (!now.ok() || !about.ok() || !list.ok()) return failed("invalid reply to SENTINEL");
   const auto& words = now.value().elements;
   const auto address =
       words.size() == 2 ? address_in(words[0].text, words[1].text) : std::optional<ServerAddress>();
-  if (!address) return failed("an answer that names no primary");
+  if (!address) return failed("the reply names no primary");
   DiscoveryAnswer answer;
   answer.certain = true;
   answer.epoch = base::parse_integer<uint64_t>(value_of(about.value(), "config-epoch")).value_or(0);

@@ -28,12 +28,13 @@ constexpr Figure<PoolCounters> kPoolFigures[] = {
      &PoolCounters::blocked},
     {"quorate_clients_accepted_total", "counter", "Client connections accepted.",
      &PoolCounters::clients_accepted},
-    {"quorate_clients_refused_total", "counter", "Client connections above max_clients.",
-     &PoolCounters::clients_refused},
+    {"quorate_clients_refused_total", "counter",
+     "Client connections refused because of max_clients.", &PoolCounters::clients_refused},
     {"quorate_clients_cut_off_total", "counter",
-     "Client connections closed because too much was held for them.",
+     "Client connections closed because their buffers exceeded a limit.",
      &PoolCounters::clients_cut_off},
-    {"quorate_commands_total", "counter", "Commands of clients.", &PoolCounters::commands},
+    {"quorate_commands_total", "counter", "Commands received from clients.",
+     &PoolCounters::commands},
     {"quorate_own_errors_total", "counter", "Error replies made by the proxy itself.",
      &PoolCounters::own_errors},
     {"quorate_auth_failures_total", "counter", "Logins with a wrong user or password.",
@@ -46,9 +47,10 @@ constexpr Figure<PoolCounters> kPoolFigures[] = {
 constexpr Figure<BackendCounters> kBackendFigures[] = {
     {"quorate_backend_connections", "gauge", "Connections ready for requests.",
      &BackendCounters::connected},
-    {"quorate_backend_in_flight", "gauge", "Requests without a reply, queued ones too.",
+    {"quorate_backend_in_flight", "gauge", "Sent or queued requests that wait for a reply.",
      &BackendCounters::in_flight},
-    {"quorate_backend_requests_total", "counter", "Requests.", &BackendCounters::requests},
+    {"quorate_backend_requests_total", "counter", "Requests sent or queued.",
+     &BackendCounters::requests},
     {"quorate_backend_replies_total", "counter", "Requests answered in time.",
      &BackendCounters::replies},
     {"quorate_backend_errors_total", "counter",
@@ -57,7 +59,7 @@ constexpr Figure<BackendCounters> kBackendFigures[] = {
      &BackendCounters::unavailable, ",kind=\"unavailable\""},
     {.counter = &BackendCounters::timed_out, .label = ",kind=\"timeout\""},
     {.counter = &BackendCounters::unknown, .label = ",kind=\"unknown\""},
-    {"quorate_backend_retries_total", "counter", "Reads asked a second time.",
+    {"quorate_backend_retries_total", "counter", "Reads that were retried.",
      &BackendCounters::retried},
     {"quorate_backend_request_bytes_total", "counter", "Bytes of requests.",
      &BackendCounters::request_bytes},
@@ -183,16 +185,16 @@ void render_group(Page& page, const GroupReport& group) {
     page.family(name, "gauge", help);
     page.sample({}, value);
   };
-  gauge("quorate_raft_term", "The election's number.", group.term);
+  gauge("quorate_raft_term", "Current Raft term.", group.term);
   gauge("quorate_raft_is_leader", "1 if this member leads.", group.leads ? 1 : 0);
-  gauge("quorate_group_in_touch", "1 if a leader, or the voter that is followed, answers.",
+  gauge("quorate_group_in_touch", "1 if the leader, or the followed voter, responds.",
         group.in_touch ? 1 : 0);
-  gauge("quorate_member_stopped", "1 if the member had to stop; the pools are served on.",
+  gauge("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
         group.stopped ? 1 : 0);
-  gauge("quorate_group_applied_index", "The last change that was applied.", group.applied);
-  gauge("quorate_group_behind_entries", "Changes that are known to be committed and not applied.",
+  gauge("quorate_group_applied_index", "Index of the last applied log entry.", group.applied);
+  gauge("quorate_group_behind_entries", "Committed log entries that are not applied yet.",
         group.behind);
-  gauge("quorate_group_epoch", "The last epoch that any pool was given.", group.epoch);
+  gauge("quorate_group_epoch", "Latest epoch of any pool.", group.epoch);
 }
 
 using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
@@ -284,18 +286,19 @@ void render_pools(Page& page, const std::vector<PoolSum>& pools) {
                   pool.counters.limits_reached[i]);
     }
   }
-  page.family("quorate_ring_epoch", "gauge", "Grows with every change of the pool's ring.");
+  page.family("quorate_ring_epoch", "gauge",
+              "Version of the pool's ring; grows with every change.");
   for (const PoolSum& pool : pools) page.sample(pool.labels, pool.epoch);
 }
 
 void render_backends(Page& page, const std::vector<BackendSum>& backends) {
-  page.family("quorate_backend_up", "gauge", "1 if the backend's commands are sent to it.");
+  page.family("quorate_backend_up", "gauge", "1 if the backend is neither ejected nor down.");
   for (const BackendSum& one : backends) page.sample(one.labels, one.ejected || one.down ? 0 : 1);
   page.family("quorate_backend_ejected", "gauge", "1 if the backend is ejected.");
   for (const BackendSum& one : backends) page.sample(one.labels, one.ejected ? 1 : 0);
   render_figures<BackendCounters>(page, kBackendFigures, backends);
   page.family("quorate_backend_latency_seconds", "histogram",
-              "From a command's arrival to its reply.");
+              "Time from a command's arrival to its reply.");
   for (const BackendSum& one : backends) render_histogram(page, one.labels, one.counters.latency);
 }
 
@@ -312,8 +315,7 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
     }
   };
   each("quorate_replication_slots", "gauge",
-       "Slots of the pool, as the group has them, by what is to happen to them.",
-       [&](const PoolSum& pool) {
+       "Slots of the pool, by their state in the cluster map.", [&](const PoolSum& pool) {
          const cluster::SlotCounts& slots = pool.motion->slots;
          page.sample(pool.labels + ",state=\"in_place\"", slots.in_place);
          page.sample(pool.labels + ",state=\"moving\"", slots.moving);
@@ -322,30 +324,29 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
          page.sample(pool.labels + ",state=\"frozen\"", slots.frozen);
        });
   each("quorate_replication_unserved_slots", "gauge",
-       "Slots without an owner, or without a majority that is there.",
+       "Slots without an owner, or without a majority of live replicas.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.motion->unserved); });
   each("quorate_replication_owned_slots", "gauge", "Slots that this proxy owns.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.owned_slots); });
   each("quorate_replication_unowned_slots", "gauge",
        "Slots that this proxy should own and does not, or for which the group has no owner.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.unowned_slots); });
-  each(
-      "quorate_replication_slots_in_sync", "gauge",
-      "Of the slots that this proxy owns, those of which the last sweep saw everything everywhere.",
-      [&](const PoolSum& pool) { page.sample(pool.labels, pool.slots_in_sync); });
+  each("quorate_replication_slots_in_sync", "gauge",
+       "Slots of this proxy whose replicas were all in sync at the last sweep.",
+       [&](const PoolSum& pool) { page.sample(pool.labels, pool.slots_in_sync); });
   for (const ReplicationFigure& figure : kReplicationFigures) {
     const std::string name = fmt::format("quorate_replication_{}_total", figure.name);
     each(name, "counter", figure.help,
          [&](const PoolSum& pool) { page.sample(pool.labels, pool.replication.*figure.counter); });
   }
   page.family("quorate_backend_damaged", "gauge",
-              "1 if the backend has lately given an answer that no correct replica can give.");
+              "1 if the backend recently sent a reply that shows damaged data.");
   for (const BackendSum& backend : backends) {
     if (backend.slots != nullptr) page.sample(backend.labels, backend.damaged ? 1 : 0);
   }
   page.family("quorate_backend_slots", "gauge",
-              "Slots of a replicated pool that the backend holds, that are on their way to it, and "
-              "that belong to it.");
+              "Slots of a replicated pool that the backend holds (held), is receiving (arriving), "
+              "or should hold (wanted).");
   for (const BackendSum& backend : backends) {
     if (backend.slots == nullptr) continue;
     page.sample(backend.labels + ",kind=\"held\"", backend.slots->held);
@@ -366,7 +367,7 @@ std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
     }
   };
   family("quorate_admin_refused_total", "Requests with a wrong token or a foreign Host.", admin);
-  family("quorate_peer_refused_total", "Connections and orders of peers that were refused.", peer);
+  family("quorate_peer_refused_total", "Refused connections and requests of peers.", peer);
   return page.take();
 }
 
@@ -383,7 +384,7 @@ std::string render_metrics(const relay::ServingPlan& plan, const std::vector<Wor
   render_backends(page, backends);
   render_replication(page, pools, backends);
   page.family("quorate_worker_buffered_bytes", "gauge",
-              "Held for clients that have not read, and for backends that have not answered.");
+              "Buffered bytes of unsent replies and unanswered requests.");
   for (const WorkerReport& report : reports) {
     page.sample(fmt::format("worker=\"{}\"", report.worker), report.buffered_bytes);
   }

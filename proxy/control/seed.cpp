@@ -75,19 +75,22 @@ std::vector<std::string> differences(const config::Settings& settings,
     if (pool.discovery != config::Discovery::kNone && agreed == nullptr)
       continue;  // a pool with discovery does not belong in the map
     if (agreed == nullptr) {
-      found.push_back(where + "is in the file only");
+      found.push_back(where + "the configuration file has this pool, but the cluster does not");
       continue;
     }
     const cluster::DefinePool seed = seed_of(pool, settings.cluster);
     if (agreed->rules != seed.rules) {
-      found.push_back(where + "its rules are others than those in the file");
+      found.push_back(where + "the cluster's rules differ from the configuration file");
     }
     for (const cluster::BackendRules& rules : seed.backends) {
       const cluster::Backend* backend = map.find_backend(agreed->serial, rules.name);
       if (backend == nullptr) {
-        found.push_back(where + "backend " + rules.name + " is in the file only");
+        found.push_back(
+            where + "the configuration file lists backend " + rules.name +
+            ", which the cluster does not have; delete that line, or run quorate backend add");
       } else if (!(backend->rules == rules)) {
-        found.push_back(where + "backend " + rules.name + " is another than in the file");
+        found.push_back(where + "backend " + rules.name +
+                        " has other settings in the cluster than in the configuration file");
       }
     }
     for (const auto& [serial, backend] : map.backends) {
@@ -96,7 +99,8 @@ std::vector<std::string> differences(const config::Settings& settings,
       }
       if (std::ranges::find(seed.backends, backend.rules.name, &cluster::BackendRules::name) ==
           seed.backends.end()) {
-        found.push_back(where + "backend " + backend.rules.name + " is not in the file");
+        found.push_back(where + "backend " + backend.rules.name +
+                        " is in the cluster, but not in the configuration file");
       }
     }
   }

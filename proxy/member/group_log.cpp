@@ -55,7 +55,7 @@ std::string text_of(const group::Outcome& outcome) {
     return refused->text.empty() ? std::string(to_string(refused->reason)) : refused->text;
   }
   if (std::holds_alternative<group::Unknown>(outcome)) {
-    return "it is not known whether it was done: no answer in time";
+    return "timeout: it is not known whether the change was made";
   }
   return "done";
 }

@@ -14,7 +14,7 @@ constexpr int kFormatVersion = 1;
 
 base::Failure<storage::Error> malformed() {
   return base::Failure{storage::Error{storage::ErrorKind::kCorrupt, std::string(kIdentityFile), 0,
-                                      "does not say who this member is"}};
+                                      "is not a valid identity file"}};
 }
 
 }  // namespace

@@ -69,10 +69,10 @@ std::string last_map_file(const cluster::ClusterMap& map) {
 
 base::Result<cluster::ClusterMap, std::string> parse_last_map(std::string_view file) {
   const size_t end = file.find('\n');
-  if (end == std::string_view::npos) return base::Failure{std::string("it is cut off")};
+  if (end == std::string_view::npos) return base::Failure{std::string("the file is truncated")};
   const std::string_view bytes = file.substr(end + 1);
   if (file.substr(0, end + 1) != head_of(bytes)) {
-    return base::Failure{std::string("it is damaged, or of another version")};
+    return base::Failure{std::string("the file is damaged, or from another version")};
   }
   auto map = cluster::decode_map(bytes);
   if (!map) return base::Failure{std::string(to_string(map.error()))};
@@ -103,7 +103,7 @@ std::shared_ptr<const cluster::ClusterMap> LastMap::read() {
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   auto parsed = parse_last_map(text);
   if (!parsed.ok()) {
-    io::log_warn("what was agreed last cannot be read", {{"file", file_}, {"why", parsed.error()}});
+    io::log_warn("cannot read the saved cluster map", {{"file", file_}, {"why", parsed.error()}});
     return nullptr;
   }
   kept_ = std::make_shared<const cluster::ClusterMap>(std::move(parsed).value());
@@ -153,7 +153,7 @@ void LastMap::end_write(const std::string& problem) {
   writing_ = false;
   if (!problem.empty()) kept_ = nullptr;
   if (std::exchange(logged_problem_, problem) != problem && !problem.empty()) {
-    io::log_warn("what was agreed last cannot be kept", {{"file", file_}, {"why", problem}});
+    io::log_warn("cannot save the cluster map", {{"file", file_}, {"why", problem}});
   }
   if (pending_ == nullptr) return;
   if (timer_ == nullptr) return begin_write();

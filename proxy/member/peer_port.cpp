@@ -281,7 +281,7 @@ PeerPort::Taken PeerPort::take_frames(uint64_t id) {
         frame->kind == peer::FrameKind::kAskTime || frame->kind == peer::FrameKind::kTime;
     if (!is_time) (is_forward ? taken.forwards : taken.others) = true;
     if (!dispatch(*link, *frame)) {
-      if (Link* still = find(id)) expel(*still, "message", "sent what cannot be");
+      if (Link* still = find(id)) expel(*still, "message", "sent an invalid message");
       break;
     }
   }

@@ -62,7 +62,8 @@ void Timekeeper::on_tick(size_t members) {
   const double jump = static_cast<double>(offset_us - offset_us_.exchange(offset_us)) / 1e6;
   if (std::abs(jump) > kWarnedSkewSeconds) {
     io::log_warn(
-        "the cluster's time has jumped: keys of quorum pools expire sooner or later by as much",
+        "the cluster's time has jumped: the expiry of keys in quorum pools shifts by the same "
+        "amount",
         {{"seconds", std::to_string(jump)}});
   }
   const double skew = skew_seconds();

@@ -122,8 +122,9 @@ base::Result<Voter::Found, std::string> Voter::open_data_dir(
   auto opened = storage::Storage::open(*found.directory);
   if (!opened) return base::Failure{storage::to_string(opened.error())};
   for (const storage::TornTail& torn : opened.value().torn_tails) {
-    io::log_warn("the end of the log was cut: a write was interrupted, nothing promised is lost",
-                 {{"file", torn.file}, {"offset", torn.offset}, {"bytes", torn.bytes}});
+    io::log_warn(
+        "the end of the log was cut: a write was interrupted; no acknowledged entry is lost",
+        {{"file", torn.file}, {"offset", torn.offset}, {"bytes", torn.bytes}});
   }
   found.storage = std::move(opened.value().storage);
   found.durable = std::move(opened.value().durable);
@@ -139,13 +140,13 @@ std::optional<std::string> Voter::bootstrap(const config::ClusterSettings& setti
   const bool blank = is_blank(found.durable);
   if (found.identity && blank && founder) {
     return settings.data_dir +
-           ": says who this member is, but its log is gone. Remove the member "
+           ": the identity file exists, but the log is gone. Remove the member "
            "from the cluster, empty the folder and join again";
   }
   if (found.identity) return std::nullopt;
   if (!founder) {
     if (blank) return std::nullopt;  // join() will request a member number
-    return settings.data_dir + ": a log, but no file \"member\" that says whose it is";
+    return settings.data_dir + ": a log exists, but the identity file \"member\" is missing";
   }
   if (blank) {
     const raft::Persist order = raft::founding(founders_of(settings));
@@ -375,7 +376,7 @@ void Voter::arm_timer() {
 void Voter::stop_member(const std::string& why) {
   if (!stopped_.empty()) return;
   stopped_ = why;
-  io::log_error("member stopped; the pools are served with what was agreed last", {{"why", why}});
+  io::log_error("member stopped; the pools are served with the last agreed map", {{"why", why}});
   port_->close();
   uv_timer_stop(timer_);
   uv_timer_stop(setup_timer_);
@@ -449,7 +450,8 @@ void Voter::propose(const std::string& what, const cluster::Change& change) {
 }
 
 void Voter::warn_once(const std::string& why) {
-  if (std::exchange(last_warning_, why) != why) io::log_warn("not accepted", {{"why", why}});
+  if (std::exchange(last_warning_, why) != why)
+    io::log_warn("cluster request failed", {{"why", why}});
 }
 
 void Voter::join() {
@@ -504,8 +506,9 @@ std::string Voter::objection_to(const peer::Hello& remote) const {
 /// Stops a founder that has lost its disk, so that it cannot found a second cluster.
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
   if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
-  stop_member("member " + std::to_string(raft::number(by)) + ": " + why +
-              ". Nothing is founded here: empty data_dir, and put `join` in place of `bootstrap`");
+  stop_member(
+      "member " + std::to_string(raft::number(by)) + ": " + why +
+      ". This proxy founds no new cluster: empty data_dir, and put `join` in place of `bootstrap`");
 }
 
 void Voter::answer_question(uint64_t link, const std::string& text,

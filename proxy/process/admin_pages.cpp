@@ -42,14 +42,14 @@ admin::Readiness AdminPages::readiness() {
 bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
                             std::vector<std::string>& lines) const {
   if (pool.follows_servers && from_.discoverer.found(pool.name) == nullptr) {
-    lines.push_back("[-]pool " + pool.name + ": its servers are not found yet");
+    lines.push_back("[-]pool " + pool.name + ": discovery has not found its servers yet");
     return false;
   }
   const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
   if (!pool.follows_servers && agreed == nullptr) {
     lines.push_back("[-]pool " + pool.name +
-                    (standing().in_touch ? ": the cluster does not know it yet"
-                                         : ": not served before the cluster is in reach"));
+                    (standing().in_touch ? ": not defined in the cluster yet"
+                                         : ": not served until the cluster is reachable"));
     return false;
   }
   size_t count = 0;

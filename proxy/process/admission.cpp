@@ -108,18 +108,18 @@ void Admission::on_result(const AdmitResult& result) {
   std::string objection = !result.failure.empty() ? result.failure : result.objection;
   if (result.failure.empty() && !twin.empty()) {
     objection = "is the same server as " + twin +
-                ", whose keys would be deleted: remove that one, or start this server again";
+                ", whose keys would be deleted: remove that backend, or restart this server";
   } else if (objection.empty() && is_known && !holds && result.marker.empty() && who.keys != 0) {
     // The server would refuse admission anyway. This check lets every voter show the reason.
-    objection = "its database is not empty: FLUSHALL there, if nobody needs it, and it is admitted";
+    objection = "its database is not empty: run FLUSHALL on the server if the data is not needed";
   }
   const bool waits =
       returned && !must_keep_data(*map, backend) && !may_empty(*map, backend, seen.returned_at);
   // The warning waits until all other backends have been checked again.
   if (waits && objection.empty() && io::monotonic_now() > seen.returned_at + kPoll + kTimeout) {
     objection =
-        "came back with what it had stored, and may have the only copy: it is emptied when a "
-        "majority of the others answers; quorate pool recover goes on with what there is";
+        "restarted with stored data and may have the only copy: the resync starts when a majority "
+        "of the other replicas answers; see `quorate pool recover`";
   }
   log_objection(backend, seen, objection);
   if (!result.failure.empty() || !membership_->standing().leads) return;
@@ -197,7 +197,7 @@ void Admission::propose(const cluster::Change& change, cluster::BackendSerial ba
     seen.proposing = false;
     seen.next_check = io::monotonic_now();
     if (std::holds_alternative<group::Done>(outcome)) return;
-    io::log_debug("admission not agreed on", {{"why", member::text_of(outcome)}});
+    io::log_debug("admission proposal failed", {{"why", member::text_of(outcome)}});
     seen.next_check += kSoon;
   });
 }

@@ -145,7 +145,7 @@ void Admitter::take_greeting(Visit& visit, std::string_view reply) {
 void Admitter::take(Visit& visit, std::string_view reply) {
   link::Link& link = visit.link;
   if (link.state() == link::LinkState::kHandshake) return take_greeting(visit, reply);
-  if (link.pendings().empty()) return end(visit, "an answer that was not asked for");
+  if (link.pendings().empty()) return end(visit, "unexpected reply");
   link.pop();
   if (!visit.knows_marker) {
     visit.knows_marker = true;

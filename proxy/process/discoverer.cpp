@@ -229,7 +229,7 @@ void Discoverer::on_read(io::Stream& stream, const char* bytes, size_t count) {
   const auto on_piece = [&](const link::ReplyPiece& piece) {
     asker.partial.append(piece.bytes, piece.size);
     if (asker.partial.size() > limits::kDiscoveryAnswerBytes) {
-      fail(asker, "says too much");
+      fail(asker, "the reply is too large");
       return AfterPiece::kClosed;
     }
     if (!piece.last) return AfterPiece::kReadOn;
@@ -253,7 +253,7 @@ void Discoverer::take(Asker& asker, std::string reply) {
     link.become_ready();
     return send_questions(asker);
   }
-  if (link.pendings().empty()) return fail(asker, "an answer that was not asked for");
+  if (link.pendings().empty()) return fail(asker, "unexpected reply");
   link.pop();
   asker.replies.push_back(std::move(reply));
   if (asker.replies.size() < kQuestions) return;
@@ -280,9 +280,9 @@ void Discoverer::finish(Asker& asker, control::DiscoveryAnswer answer) {
   if (problem != pool.logged_problem) {
     pool.logged_problem = problem;
     if (problem.empty()) {
-      io::log_info("servers found again", {{"pool", pool.settings.name}});
+      io::log_info("discovery works again", {{"pool", pool.settings.name}});
     } else {
-      io::log_warn("servers cannot be asked", {{"pool", pool.settings.name}, {"why", problem}});
+      io::log_warn("discovery failed", {{"pool", pool.settings.name}, {"why", problem}});
     }
   }
   schedule(pool);

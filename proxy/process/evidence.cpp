@@ -33,7 +33,7 @@ std::string_view why(const relay::LinkEvent& event) {
     case relay::LinkLoss::kTimedOut: return "connect timed out";
     case relay::LinkLoss::kClosed: return "closed";
     case relay::LinkLoss::kStuck: return "no answer in time";
-    case relay::LinkLoss::kProtocol: return "protocol broken";
+    case relay::LinkLoss::kProtocol: return "protocol error";
     case relay::LinkLoss::kUnwanted: return "not needed any more";
   }
   return "?";
@@ -179,7 +179,7 @@ void Evidence::probe_soon(cluster::BackendId id) {
 void Evidence::notify_workers(cluster::BackendId id, relay::BackendNews news) {
   if (phase_ == Phase::kStopping || id >= kForeignBackend) return;
   if (news == relay::BackendNews::kReplaced) {
-    io::log_info("backend is another server now",
+    io::log_info("backend replaced by another server",
                  {{"pool", topology_.pool_of(id)}, {"backend", topology_.label_of(id)}});
   }
   for (auto& worker : workers_) worker->take_backend_news(id, news);

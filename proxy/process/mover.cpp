@@ -54,15 +54,15 @@ void Mover::end_moves(member::Membership& membership, const cluster::ClusterMap&
       if (end.slots.size() < cluster::kMaxSlotsInMove) end.slots.push_back({slot, configuration});
     }
     copied.is_proposing = true;
-    membership.request(cluster::Change(std::move(end)),
-                       [this, serial = serial](const group::Outcome& outcome) {
-                         const auto found = copied_.find(serial);
-                         if (found == copied_.end()) return;
-                         found->second.is_proposing = false;
-                         if (std::holds_alternative<group::Done>(outcome)) return;
-                         found->second.not_before = io::monotonic_now() + kAfterRefusal;
-                         io::log_debug("moves do not end", {{"why", member::text_of(outcome)}});
-                       });
+    membership.request(
+        cluster::Change(std::move(end)), [this, serial = serial](const group::Outcome& outcome) {
+          const auto found = copied_.find(serial);
+          if (found == copied_.end()) return;
+          found->second.is_proposing = false;
+          if (std::holds_alternative<group::Done>(outcome)) return;
+          found->second.not_before = io::monotonic_now() + kAfterRefusal;
+          io::log_debug("cannot end slot moves", {{"why", member::text_of(outcome)}});
+        });
   }
 }
 
@@ -82,7 +82,7 @@ void Mover::begin_moves(member::Membership& membership, const cluster::ClusterMa
       found->second.is_proposing = false;
       if (std::holds_alternative<group::Done>(end)) return;
       found->second.next_check = io::monotonic_now() + kAfterRefusal;
-      io::log_debug("slots do not begin to move", {{"why", member::text_of(end)}});
+      io::log_debug("cannot begin slot moves", {{"why", member::text_of(end)}});
     });
   }
   log_progress(map, pool, now);
@@ -96,8 +96,9 @@ void Mover::log_progress(const cluster::ClusterMap& map, const cluster::Pool& po
   const cluster::SlotCounts slots = reconfiguration_.motion_of(map, pool).slots;
   state.has_moved = slots.moving + slots.waiting > 0 || state.is_proposing;
   if (slots.frozen > 0) {
-    io::log_warn("slots have lost the majority of their servers, and with it what is certain",
-                 {{"pool", pool.rules.name}, {"frozen", slots.frozen}});
+    io::log_warn(
+        "slots lost a majority of their copies and refuse commands; see `quorate pool recover`",
+        {{"pool", pool.rules.name}, {"frozen", slots.frozen}});
   }
   io::log_info(state.has_moved ? "slots move" : "slots have moved", {{"pool", pool.rules.name},
                                                                      {"in_place", slots.in_place},

@@ -49,7 +49,7 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
   if (found.size() == 1) return found.front();
   if (found.empty()) return Failure{"there is no backend \"" + name + "\""};
   return Failure{"\"" + name + "\" is " + std::to_string(found.size()) +
-                 " backends: say which pool, and the name it has there"};
+                 " backends: give --pool and the backend's name in that pool"};
 }
 
 OrMessage<const cluster::Member*> member_named(const cluster::ClusterMap& map,
@@ -134,12 +134,12 @@ class Planner {
     remove_when_empty(backend);
     if (backend.state != cluster::BackendState::kDraining) {
       std::string problem = add_step(cluster::DrainBackend{backend.serial, force});
-      command_.text += ", and remove it when it holds nothing";
+      command_.text += ", and remove it when its slots have moved";
       return problem;
     }
     const cluster::Pool& pool = map_.pools.at(backend.pool);
     command_.text =
-        "remove " + pool.rules.name + "/" + backend.rules.name + " when it holds nothing";
+        "remove " + pool.rules.name + "/" + backend.rules.name + " when its slots have moved";
     command_.moves_slots_of = pool.rules.name;
     return {};
   }
@@ -154,7 +154,7 @@ class Planner {
     rules->address = address.text();
     if (!request_.new_name.empty()) rules->name = request_.new_name;
     command_.consequences.push_back("its name on the ring is " + rules->name +
-                                    ": the file has to say so, too");
+                                    ": use this name in the configuration file, too");
     std::string problem = add_step(definition);
     command_.text = fmt::format("{}/{} is at {} instead of {}", pool.rules.name, rules->name,
                                 rules->address, old.rules.address);
@@ -235,8 +235,8 @@ class Planner {
         return returned.backend == serial;
       });
       command_.consequences.push_back(gone.value()->rules.name +
-                                      " is given up, with all it had: stop it first, or a proxy "
-                                      "that hears nothing of this may go on with it");
+                                      " is given up with all its data: stop the server first, or a "
+                                      "proxy that is cut off may keep using it");
       const cluster::Change dismissal =
           cluster::DismissBackend{gone.value()->serial, gone.value()->incarnation, true};
       if (cluster::objection_to(after, dismissal)) continue;  // the backend held no replicas
@@ -285,18 +285,18 @@ class Planner {
                           cluster::OnEject::kSpare};
       const auto* const wanted =
           std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
-      if (wanted == known.end()) return "on_eject is \"keep\", \"rehash\" or \"spare\"";
+      if (wanted == known.end()) return "on_eject must be \"keep\", \"rehash\" or \"spare\"";
       rules.on_eject = *wanted;
     }
     const auto regular =
         std::ranges::count(definition.backends, false, &cluster::BackendRules::spare);
     if (rules.min_up != pool.value()->rules.min_up &&
         rules.min_up > static_cast<uint64_t>(regular)) {
-      return fmt::format("min_up: {} of {} backends", rules.min_up, regular);
+      return fmt::format("min_up is {}, but the pool has {} backends", rules.min_up, regular);
     }
     const std::string differences = describe_rule_changes(pool.value()->rules, rules);
     if (differences.empty()) {
-      command_.text = "pool " + rules.name + " is so already";
+      command_.text = "pool " + rules.name + " already has these settings";
       return {};
     }
     std::string problem = add_step(definition);
@@ -321,8 +321,8 @@ class Planner {
     rules.spare = request_.spare;
     command_.consequences.emplace_back(
         pool.value()->rules.versioned()
-            ? "it has to be empty; its slots move to it, and then it is ready"
-            : "it joins the ring when it has answered steadily");
+            ? "the server must be empty; the backend is ready when its slots have moved to it"
+            : "the backend joins the ring when it passes its health checks");
     const cluster::AddBackend add{pool.value()->serial, rules};
     if (command_.dry_run && !rules.spare) note_keys_of_new_backend(add);
     return add_step(add);
@@ -349,7 +349,7 @@ class Planner {
     if (verb == "add") {
       const auto address = config::parse_address(request_.address);
       if (!address.ok()) return address.error();
-      command_.consequences.push_back("start it with [cluster] member = \"" + request_.name +
+      command_.consequences.push_back("start the proxy with [cluster] member = \"" + request_.name +
                                       "\" and join = [\"…\"]; it votes once it has caught up");
       return add_step(cluster::AddMember{request_.name, address.value().text()});
     }
@@ -384,7 +384,8 @@ class Planner {
           fmt::format("{} voters are left; {} of them have to agree from then on", voters - 1,
                       (voters - 1) / 2 + 1));
       command_.consequences.emplace_back(
-          "its number is never used again: to come back, it joins with an empty data_dir");
+          "the member's number is never reused: to come back, the proxy must join with an empty "
+          "data_dir");
     }
     if (member.role != cluster::MemberRole::kObserver) {
       command_.steps.emplace_back(raft::Change{raft::Remove{member.id}});
@@ -432,7 +433,7 @@ base::Result<OperatorCommand, std::string> parse_operator_command(
     const std::string& json, const cluster::ClusterMap& map,
     const std::vector<cluster::ThawSlots::Returned>& returned) {
   const auto request = parse_operator_request(json);
-  if (!request) return Failure{std::string("the body is no JSON object")};
+  if (!request) return Failure{std::string("the body is not a JSON object")};
   return plan_operator_command(*request, map, returned);
 }
 

@@ -321,21 +321,21 @@ std::string cluster_line(const member::Standing& standing, bool known) {
   const std::string who = "cluster " + standing.cluster + ": ";
   std::string at = fmt::format("applied {}", standing.applied);
   if (standing.term != 0) at = fmt::format("term {}, ", standing.term) + at;
-  if (standing.behind) at += fmt::format(", trails by {}", *standing.behind);
+  if (standing.behind) at += fmt::format(", lag {}", *standing.behind);
   const std::string problem = standing.problem.empty() ? "" : " (" + standing.problem + ")";
   if (!known && !standing.stopped.empty()) {
     return "[-]" + who + "this member has stopped (" + standing.stopped + "); no pool is served";
   }
-  if (!known) return "[-]" + who + "nothing is known yet, no pool is served" + problem;
+  if (!known) return "[-]" + who + "no cluster map yet, no pool is served" + problem;
   if (!standing.stopped.empty()) {
     return "[!]" + who + "this member has stopped (" + standing.stopped +
-           "); serving with what was agreed last, " + at;
+           "); serving with the last agreed map, " + at;
   }
   if (standing.role == "removed") {
-    return "[-]" + who + "this member was removed, and hears no more of changes: stop it";
+    return "[-]" + who + "this member was removed and receives no more changes: stop this proxy";
   }
   if (!standing.in_touch) {
-    return "[!]" + who + "out of touch; serving with what was agreed last, " + at + problem;
+    return "[!]" + who + "out of touch; serving with the last agreed map, " + at + problem;
   }
   const std::string leader = standing.leads                ? "leads"
                              : standing.role == "observer" ? "follows " + standing.voter

@@ -304,7 +304,7 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     // Redis answers HELLO while it still loads data. Only PING shows that commands work.
     return ping(probe);
   }
-  if (link.pendings().empty()) return refuse(probe, "an answer that was not asked for");
+  if (link.pendings().empty()) return refuse(probe, "unexpected reply");
   link.pop();
   if (std::exchange(probe.awaits_run_id, false)) {  // INFO was sent before any pending PING
     return on_identity(probe, redis::read_identity(reply).run_id);

@@ -234,7 +234,7 @@ bool Process::bind_admin() {
       {.host = address.host, .port = address.port, .path = {}, .text = address.text()}, 1);
   if (!socket.ok()) {
     return cannot_start(socket.error(),
-                        {{"hint", "two proxies on one host need two admin.listen"}});
+                        {{"hint", "each proxy on a host needs its own admin.listen"}});
   }
   admin_socket_.emplace(std::move(socket).value());
   std::string token;
@@ -263,8 +263,7 @@ bool Process::bind_peer_port() {
     peer_socket_.emplace(std::move(socket).value());
     return true;
   }
-  return cannot_start(socket.error(),
-                      {{"hint", "[cluster] listen: members find each other there"}});
+  return cannot_start(socket.error(), {{"hint", "this is the peer port; see [cluster] listen"}});
 }
 
 bool Process::start_membership() {
@@ -507,9 +506,11 @@ std::pair<int, std::string> Process::strays(const std::string& body) {
 
 void Process::change(const std::string& body, std::function<void(int, std::string)> answer) {
   if (alone_ != nullptr && needs_cluster(body)) {
-    return answer(409, outcome_json({}, "invalid",
-                                    "this proxy is in no cluster: its file says what its pools "
-                                    "are, and quorate reload reads it again"));
+    return answer(
+        409,
+        outcome_json(
+            {}, "invalid",
+            "this proxy is in no cluster: edit its configuration file and run quorate reload"));
   }
   auto parsed = parse_operator_command(body, topology_.map(),
                                        replicated_.admission().returned(topology_.map()));

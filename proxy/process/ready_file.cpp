@@ -14,7 +14,7 @@ std::string write_ready_file(const std::string& path, std::string_view text) {
   file << text;
   file.close();
   if (!file.fail() && std::rename(temporary.c_str(), path.c_str()) == 0) return {};
-  return errno != 0 ? std::strerror(errno) : "it cannot be written";
+  return errno != 0 ? std::strerror(errno) : "the write failed";
 }
 
 }  // namespace quorate::process

@@ -15,7 +15,7 @@ void log_loss(const CopyWatch::Loss& loss) {
                  {{"pool", loss.pool}, {"key", key}});
   }
   if (loss.unnamed == 0) return;
-  io::log_warn("more keys lost than can be named", {{"pool", loss.pool}, {"keys", loss.unnamed}});
+  io::log_warn("more keys lost, too many to list", {{"pool", loss.pool}, {"keys", loss.unnamed}});
 }
 
 }  // namespace

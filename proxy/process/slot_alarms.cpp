@@ -71,7 +71,7 @@ void SlotAlarms::note_damage(const relay::PoolPlan& pool, const replicate::Serve
                 {"backend", backend->name},
                 {"address", backend->address},
                 {"why", damage_text(damage)},
-                {"advice", "restart it while all others are up: it is then filled again"}});
+                {"advice", "restart this server while all others are up; a resync follows"}});
 }
 
 }  // namespace quorate::process

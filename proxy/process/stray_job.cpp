@@ -54,12 +54,11 @@ const relay::PoolPlan* served_pool(const relay::ServingPlan& plan, const std::st
 
 StrayJob::Answer StrayJob::answer(const std::string& text, const Context& context) {
   auto body = io::parse_untrusted_json<nlohmann::json>(text);
-  if (!body.is_object()) return stray_refusal("invalid", "the body is no JSON object");
+  if (!body.is_object()) return stray_refusal("invalid", "the body is not a JSON object");
   if (body.contains("id")) {
     if (deletes_ && !context.in_touch) is_outdated_ = true;
-    return id_ != 0 && body["id"] == id_
-               ? progress()
-               : stray_refusal("gone", "this sweep is not known any more");
+    return id_ != 0 && body["id"] == id_ ? progress()
+                                         : stray_refusal("gone", "this sweep no longer exists");
   }
   std::string name = body["pool"].is_string() ? body["pool"].get<std::string>() : "";
   OperatorCommand command;
@@ -83,7 +82,7 @@ StrayJob::Answer StrayJob::answer(const std::string& text, const Context& contex
   deletes_ = body["drop"] == true;
   if (deletes_ && !context.in_touch) {
     return stray_refusal("no_leader",
-                         "this proxy is out of touch with its group: its ring may be an old one");
+                         "this proxy is out of touch with its group: its ring may be outdated");
   }
   const auto after = command.steps.empty()
                          ? context.plan

@@ -104,8 +104,8 @@ class Commands(ClusterTest):
     def test_how_failures_are_judged_is_changed_for_all(self):
         words = ["pool", "set", "--probe-interval", "50ms", "--probe-failures", "3", "--min-up", "2"]
         plan = self.ok(self.observer.cli(*words, "--dry-run"))
-        self.assertIn("probe_interval_ms 50 instead of 200, probe_failures 3 instead of 2, min_up 2",
-                      plan)
+        self.assertIn("probe_interval_ms from 200 to 50, probe_failures from 2 to 3, "
+                      "min_up from 1 to 2", plan)
         self.assertEqual(self.observer.cli("pool", "set", "--probe-interval", "50").returncode, 2)
         refused = self.observer.cli("pool", "set", "--probe-failures", "1", "--yes")
         self.assertEqual(refused.returncode, 1)
@@ -167,7 +167,7 @@ class Commands(ClusterTest):
         other.proxy.wait_until_ready()
         said = other.cli("status")
         self.assertEqual(said.returncode, 0)
-        self.assertIn("pool p: its rules are others than those in the file", said.stderr)
+        self.assertIn("pool p: the cluster's rules differ from the configuration file", said.stderr)
         self.assertEqual(self.observer.cli("status").stderr, "")
 
 

@@ -277,7 +277,7 @@ class Observers(ClusterTest):
             self.assertEqual(one.state(servers[1].address), "ejected")
             status, text = one.get("/readyz?verbose")
             self.assertEqual(status, 200)
-            self.assertIn("out of touch; serving with what was agreed last", text)
+            self.assertIn("out of touch; serving with the last agreed map", text)
             self.assertEqual(one.proxy.metric("quorate_group_in_touch"), 0)
         # When a majority is there again, they go on from there, and never back.
         epochs = []

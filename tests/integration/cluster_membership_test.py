@@ -70,7 +70,7 @@ class Founding(ClusterTest):
         self.assertEqual(alone.cli("status").returncode, 5)
         status, text = alone.get("/readyz?verbose")
         self.assertEqual(status, 200)
-        self.assertIn("out of touch; serving with what was agreed last", text)
+        self.assertIn("out of touch; serving with the last agreed map", text)
         self.assertEqual(alone.proxy.metric("quorate_group_in_touch"), 0)
         # Two are enough again.
         members[1].start()
@@ -201,7 +201,7 @@ class Replacing(ClusterTest):
         behind.start()
         blank.start()
         wait_until(lambda: "has lost its disk" in behind.proxy.log(), "it to notice")
-        wait_until(lambda: "Nothing is founded here" in blank.proxy.log(), "the other to be told")
+        wait_until(lambda: "founds no new cluster" in blank.proxy.log(), "the other to be told")
         self.assertFalse(behind.standing()["in_touch"])
         keeper.start()
         self.leader([behind, keeper])
@@ -223,7 +223,7 @@ class Replacing(ClusterTest):
             status, text = one.get("/readyz?verbose")
             self.assertEqual(status, 503)
             self.assertIn("has lost its disk", text)
-            self.assertIn("Nothing is founded here", text)
+            self.assertIn("founds no new cluster", text)
             self.assertEqual(one.epoch(), 0)
 
     def test_one_member_goes_on_alone_after_the_majority_is_lost(self):

@@ -298,7 +298,7 @@ class Cluster(harness.Test):
     def test_bad_answers_are_told_and_nobody_waits_for_ever(self):
         server = self.redis()
         proxy = self.quorate({"p": {"discovery": "cluster", "backends": [server.address]}}, ready=False)
-        wait_until(lambda: "servers cannot be asked" in proxy.log(), "the log to say so")
+        wait_until(lambda: "discovery failed" in proxy.log(), "the log to say so")
         self.assertIn("cluster support disabled", proxy.log())
         with Resp(proxy.address()) as client:
             self.assertTrue(client.ask("GET", "k").startswith(b"ERR backend"))

@@ -165,7 +165,7 @@ class Replicated(QuorumTest):
         with connect(self.only.admin) as admin:
             admin.sendall(f"POST /api/v1/change HTTP/1.0\r\nHost: {self.only.admin}\r\n"
                           f"Authorization: Bearer {token}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
-            self.assertIn(b"no JSON object", admin.makefile("rb").read())
+            self.assertIn(b"not a JSON object", admin.makefile("rb").read())
 
 
 if __name__ == "__main__":

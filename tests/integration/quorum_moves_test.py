@@ -214,7 +214,7 @@ class Moves(MovesTest):
                        "the slots to be frozen", 30)
             self.assertTrue(client.ask("GET", keys[0]).startswith(b"CLUSTERDOWN"))
             # Not before it is known that these have nothing.
-            wait_until(lambda: "4096 of 4096 slots go on with what is left" in
+            wait_until(lambda: "4096 of 4096 slots: acknowledged writes that no remaining copy" in
                        members[1].cli("pool", "recover", "--dry-run").stdout, "the plan")
             self.ok(members[1].cli("pool", "recover", "--yes"))
             wait_until(serves, "the pool to serve")

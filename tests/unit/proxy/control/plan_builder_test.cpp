@@ -223,14 +223,17 @@ TEST_CASE("differences between the file and the map are said, and only they") {
   change(map, cluster::DrainBackend{serial_of(map, "a"), true});
   change(map, cluster::RemoveBackend{serial_of(map, "a")});
   CHECK(differences(settings, map) ==
-        std::vector<std::string>{"pool p: 127.0.0.1:4 is sent no password: add it to backends or "
-                                 "password_hosts in the file of each proxy, and reload",
-                                 "pool p: backend a is in the file only",
-                                 "pool p: backend d is not in the file"});
+        std::vector<std::string>{
+            "pool p: 127.0.0.1:4 is sent no password: add it to backends or "
+            "password_hosts in the file of each proxy, and reload",
+            "pool p: the configuration file lists backend a, which the cluster does not have; "
+            "delete that line, or run quorate backend add",
+            "pool p: backend d is in the cluster, but not in the configuration file"});
   CHECK(differences(file("keep"), map).at(1) ==
-        "pool p: its rules are others than those in the file");
+        "pool p: the cluster's rules differ from the configuration file");
   CHECK(differences(settings, cluster::ClusterMap()) ==
-        std::vector<std::string>{"pool p: is in the file only"});
+        std::vector<std::string>{
+            "pool p: the configuration file has this pool, but the cluster does not"});
 }
 
 }  // namespace quorate::control

@@ -65,8 +65,8 @@ TEST_CASE("a pool's rules are changed by name, and what is not named stays") {
       R"({"do":"pool set","pool":"q","probe_interval_ms":50,"min_up":2,"on_eject":"keep"})", map);
   REQUIRE(command.ok());
   CHECK(command.value().text ==
-        "pool q: probe_interval_ms 50 instead of 200, min_up 2 instead of 1, on_eject keep "
-        "instead of rehash");
+        "pool q: change probe_interval_ms from 200 to 50, min_up from 1 to 2, on_eject from rehash "
+        "to keep");
   cluster::PoolRules wanted = map.find_pool("q")->rules;
   wanted.detection.interval_ms = 50;
   wanted.min_up = 2;
@@ -110,7 +110,7 @@ TEST_CASE("what a pool lost is told before it goes on without") {
   CHECK(change_of<cluster::DismissBackend>(command.value(), 1).backend ==
         map.find_backend(pool, "z")->serial);
   CHECK(change_of<cluster::ThawSlots>(command.value(), 2).pool == pool);
-  CHECK(command.value().consequences.back().starts_with("4096 of 4096 slots go on with"));
+  CHECK(command.value().consequences.back().starts_with("4096 of 4096 slots: acknowledged"));
   CHECK(refusal(R"({"do":"pool recover","pool":"q"})").find("no replicas") != std::string::npos);
 }
 
@@ -207,7 +207,7 @@ TEST_CASE("weights and replicas of a pool that is there") {
   const auto map = replicated_pool();
   auto command = parse_operator_command(R"({"do":"backend weight","name":"b","weight":3})", map);
   REQUIRE(command.ok());
-  CHECK(command.value().text == "weigh s/b 3 instead of 1");
+  CHECK(command.value().text == "change the weight of s/b from 1 to 3");
   CHECK(change_of<cluster::DefinePool>(command.value()).backends[1].weight == 3);
   CHECK(command.value().moves_slots_of == "s");
   command = parse_operator_command(R"({"do":"pool replicas","pool":"s","replicas":5})", map);
