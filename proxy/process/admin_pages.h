@@ -13,7 +13,7 @@
 #include "proxy/admin/admin_api.h"
 #include "proxy/member/timekeeper.h"
 #include "proxy/process/discoverer.h"
-#include "proxy/process/replicated_pools.h"
+#include "proxy/process/replica_upkeep.h"
 
 namespace quorate::process {
 

@@ -15,7 +15,7 @@
 // Two leaders at once do no harm, because markers and changes name the value that they replace.
 // Other voters check only backends that are not admitted, and only to show the reason.
 //
-// Runs on the control loop. Called by ReplicatedPools, and by the admin port.
+// Runs on the control loop. Called by ReplicaUpkeep, and by the admin port.
 #pragma once
 
 #include <map>

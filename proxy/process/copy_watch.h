@@ -6,7 +6,7 @@
 // other members, so that every proxy can show the failure. A note travels as a forward whose header
 // is all zeros. A note gets no reply and changes no decision.
 //
-// Bounds: one version and one failure for each backend of the map. Pure. Called by ReplicatedPools.
+// Bounds: one version and one failure for each backend of the map. Pure. Called by ReplicaUpkeep.
 #pragma once
 
 #include <cstdint>

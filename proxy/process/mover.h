@@ -5,7 +5,7 @@
 // Each pool has at most one proposal of each kind in progress. A failed proposal is retried until
 // the map has the change. A new leader needs no handover, because the map holds all state.
 //
-// Runs on the control loop. Called by ReplicatedPools and Wishes.
+// Runs on the control loop. Called by ReplicaUpkeep and Wishes.
 #pragma once
 
 #include <map>

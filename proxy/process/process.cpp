@@ -118,10 +118,9 @@ Process::Process(RunOptions options)
     : options_(std::move(options)),
       discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
       evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_),
-      replicated_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
+      upkeep_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
       pages_({phase_, settings_, facts_, topology_, evidence_.health(), discoverer_,
-              replicated_.admission(), replicated_.copy_watch(), replicated_.slot_alarms(),
-              admin_gate_},
+              upkeep_.admission(), upkeep_.copy_watch(), upkeep_.slot_alarms(), admin_gate_},
              queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
@@ -278,8 +277,7 @@ bool Process::start_membership() {
       .on_forward =
           [this](uint64_t way_back, std::string_view bytes, member::Pieces more) {
             const bool is_trusted = !membership_->is_restricted(way_back);
-            if (is_trusted && replicated_.copy_watch().take_note(bytes, topology_.map()))
-              return true;
+            if (is_trusted && upkeep_.copy_watch().take_note(bytes, topology_.map())) return true;
             return forwarding_.on_request(way_back, bytes, std::move(more));
           },
       .on_forward_reply =
@@ -318,7 +316,7 @@ void Process::set_membership(std::unique_ptr<member::Membership> membership) {
   membership_ = std::move(membership);
   forwarding_.set_membership(membership_.get());
   evidence_.set_membership(*membership_);
-  replicated_.set_membership(*membership_);
+  upkeep_.set_membership(*membership_);
   pages_.set_membership(*membership_, timekeeper_.get());
   operator_steps_.emplace(&loop_, phase_, *membership_);
 }
@@ -354,7 +352,7 @@ bool Process::start_workers() {
       .on_wishes =
           [this](std::vector<relay::PoolWish> wishes) {
             mailbox_.post([this, wishes = std::move(wishes)] {
-              replicated_.wishes().add(wishes, io::monotonic_now());
+              upkeep_.wishes().add(wishes, io::monotonic_now());
             });
           }};
   for (uint32_t number = 0; number < worker_count_; ++number) {
@@ -465,7 +463,7 @@ void Process::on_tick() {
         std::max(topology_.map().members.size(), settings_.cluster.bootstrap.size());
     timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
   }
-  replicated_.on_tick();
+  upkeep_.on_tick();
 }
 
 /// Shares the state of the group with the workers.
@@ -512,8 +510,8 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
             {}, "invalid",
             "this proxy is in no cluster: edit its configuration file and run quorate reload"));
   }
-  auto parsed = parse_operator_command(body, topology_.map(),
-                                       replicated_.admission().returned(topology_.map()));
+  auto parsed =
+      parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));
   if (!parsed.ok()) return answer(409, outcome_json({}, "invalid", parsed.error()));
   OperatorCommand& command = parsed.value();
   warn_of_passwords(command, settings_, topology_.map());
@@ -619,7 +617,7 @@ void Process::stop(std::string_view why) {
   if (membership_) membership_->close();
   if (last_map_) last_map_->close();
   evidence_.close();
-  replicated_.close();
+  upkeep_.close();
   discoverer_.close();
   if (admin_) admin_->close();
   if (admin_socket_) admin::remove_token(admin_socket_->port());

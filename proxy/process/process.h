@@ -3,7 +3,7 @@
 //   Membership ── map ──► Topology ── plan ──► workers
 //       ▲ ▲ ▲                                   │ │
 //       │ │ └── Evidence ◄────── link events ───┘ │
-//       │ └──── ReplicatedPools ◄────── wishes ───┘
+//       │ └──── ReplicaUpkeep ◄──────── wishes ───┘
 //       └────── OperatorSteps ◄── admin port ──► AdminPages
 //
 //   SIGTERM, SIGINT   drain: stop accepting, finish accepted commands, exit 0; sent twice: stop now
@@ -32,7 +32,7 @@
 #include "proxy/process/evidence.h"
 #include "proxy/process/forwarding.h"
 #include "proxy/process/operator_steps.h"
-#include "proxy/process/replicated_pools.h"
+#include "proxy/process/replica_upkeep.h"
 #include "proxy/process/stray_job.h"
 #include "proxy/process/topology.h"
 #include "proxy/process/worker_queries.h"
@@ -131,7 +131,7 @@ class Process final : private admin::Commands {
   Forwarding forwarding_{workers_, mailbox_};
   Discoverer discoverer_;
   Evidence evidence_;
-  ReplicatedPools replicated_;
+  ReplicaUpkeep upkeep_;
 
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;

@@ -2,7 +2,7 @@
 // Logs each change and keeps the lines for /readyz, which cannot wait for the workers. The alarms
 // are local to this proxy; CopyWatch reports problems with the copies of single keys.
 //
-// Runs on the control loop. ReplicatedPools passes in the workers' reports about once a second.
+// Runs on the control loop. ReplicaUpkeep passes in the workers' reports about once a second.
 #pragma once
 
 #include <map>

@@ -4,7 +4,7 @@
 // A wish about a slot's owner or configuration waits for a second first. Most such wishes follow
 // the death of a proxy, and the end of its session fulfils them all with one change.
 //
-// Bounds: one wish for each slot. Runs on the control loop. Called by ReplicatedPools.
+// Bounds: one wish for each slot. Runs on the control loop. Called by ReplicaUpkeep.
 #pragma once
 
 #include <map>

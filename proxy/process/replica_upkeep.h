@@ -1,4 +1,4 @@
-// ReplicatedPools: drives the control thread's periodic work for pools with replicas.
+// ReplicaUpkeep: drives the control thread's periodic work for pools with replicas.
 //
 //   Wishes      proposes the changes that the coordinators need
 //   Admission   decides which servers may hold replicas
@@ -23,12 +23,12 @@
 
 namespace quorate::process {
 
-class ReplicatedPools {
+class ReplicaUpkeep {
  public:
   /// All arguments must outlive this object.
-  ReplicatedPools(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
-                  const config::Settings& settings, const Topology& topology,
-                  const control::Health& health, WorkerQueries& queries);
+  ReplicaUpkeep(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                const config::Settings& settings, const Topology& topology,
+                const control::Health& health, WorkerQueries& queries);
 
   /// REQUIRES: the loop has not run yet.
   void set_membership(member::Membership& membership);

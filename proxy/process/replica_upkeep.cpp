@@ -1,4 +1,4 @@
-#include "proxy/process/replicated_pools.h"
+#include "proxy/process/replica_upkeep.h"
 
 #include <algorithm>
 
@@ -20,9 +20,9 @@ void log_loss(const CopyWatch::Loss& loss) {
 
 }  // namespace
 
-ReplicatedPools::ReplicatedPools(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
-                                 const config::Settings& settings, const Topology& topology,
-                                 const control::Health& health, WorkerQueries& queries)
+ReplicaUpkeep::ReplicaUpkeep(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                             const config::Settings& settings, const Topology& topology,
+                             const control::Health& health, WorkerQueries& queries)
     : phase_(phase),
       settings_(settings),
       topology_(topology),
@@ -30,12 +30,12 @@ ReplicatedPools::ReplicatedPools(uv_loop_t* loop, io::ReadBuffer& buffer, const 
       queries_(queries),
       admission_(loop, buffer) {}
 
-void ReplicatedPools::set_membership(member::Membership& membership) {
+void ReplicaUpkeep::set_membership(member::Membership& membership) {
   membership_ = &membership;
   serves_replicas_ = std::ranges::any_of(settings_.pools, &config::PoolSettings::versioned);
 }
 
-void ReplicatedPools::on_tick() {
+void ReplicaUpkeep::on_tick() {
   if (phase_ != Phase::kStopping) wishes_.propose_due(*membership_, io::monotonic_now());
   if (phase_ != Phase::kServing) return;
   watch_copies(io::monotonic_now());
@@ -49,7 +49,7 @@ void ReplicatedPools::on_tick() {
   }
 }
 
-void ReplicatedPools::admit_and_move(base::Instant now) {
+void ReplicaUpkeep::admit_and_move(base::Instant now) {
   admission_.on_tick(*membership_, topology_.shared_plan(), now);
   const auto answers = [this](cluster::BackendSerial serial) {
     const auto id = topology_.backend_of(serial);
@@ -58,7 +58,7 @@ void ReplicatedPools::admit_and_move(base::Instant now) {
   mover_.on_tick(*membership_, settings_.cluster.moving_slots, answers, now);
 }
 
-void ReplicatedPools::watch_copies(base::Instant now) {
+void ReplicaUpkeep::watch_copies(base::Instant now) {
   if (!topology_.has_replicas() || !copy_watch_.wants_reports(now)) return;
   queries_.gather_reports([this](const std::vector<control::WorkerReport>& reports) {
     if (phase_ == Phase::kStopping) return;
