@@ -197,14 +197,14 @@ void Worker::answer(session::ClientQuestion question,
                     std::function<void(session::ClientAnswer)> then) {
   mailbox_.post([this, question = std::move(question), then = std::move(then)] {
     session::ClientAnswer own;
-    relay_.handle(now(), [&] { own = redis_.answer(question); });
+    relay_.handle(now(), [&] { own = redis_.client_questions().answer(question); });
     then(std::move(own));
   });
 }
 
 void Worker::gathered(relay::Gathering gathering, std::vector<session::ClientAnswer> answers) {
   mailbox_.post([this, gathering = std::move(gathering), answers = std::move(answers)] {
-    relay_.handle(now(), [&] { redis_.on_gathered(gathering, answers); });
+    relay_.handle(now(), [&] { redis_.client_questions().on_gathered(gathering, answers); });
   });
 }
 

@@ -23,7 +23,7 @@
 #include "proxy/io/mailbox.h"
 #include "proxy/memcached/binary_dialect.h"
 #include "proxy/memcached/text_dialect.h"
-#include "proxy/redis/redis_dialect.h"
+#include "proxy/redis/dialect.h"
 #include "proxy/relay/forward.h"
 #include "proxy/relay/notice.h"
 #include "proxy/relay/relay.h"

@@ -12,15 +12,14 @@
 namespace quorate::relay {
 
 using wire::RedisCommand;
-using Milliseconds = std::chrono::milliseconds;
 
 namespace {
 
 constexpr int64_t kLongestMs = int64_t{100} * 365 * 24 * 3600 * 1000;
-// Beyond it a server's clock overflows: it refuses.
+// A server refuses a longer timeout, because its clock would overflow.
 constexpr double kTooLongMs = 9.2e18;
 
-/// Where a command says how long it waits, and in which unit. 0: nobody knows.
+/// The position and unit of a command's timeout argument. Index 0 means that no position is known.
 struct TimeoutPlace {
   size_t index = 0;
   bool in_milliseconds = false;
@@ -47,7 +46,7 @@ TimeoutPlace timeout_place(RedisCommand command, std::span<const std::string_vie
   }
 }
 
-/// Nothing: it is no number.
+/// Returns nothing if `word` is not a number.
 std::optional<double> seconds_of(std::string_view word) {
   if (word.empty() || std::isspace(static_cast<unsigned char>(word.front())) != 0) {
     return std::nullopt;
@@ -84,7 +83,7 @@ std::string_view timeout_error(RedisCommand command, std::span<const std::string
     return is_number ? "ERR timeout is negative" : "ERR timeout is not an integer or out of range";
   }
   const bool is_number =
-      seconds_of(arguments[place.index]).has_value();  // one too large is negative
+      seconds_of(arguments[place.index]).has_value();  // a server calls a huge timeout negative
   return is_number ? "ERR timeout is negative" : "ERR timeout is not a float or out of range";
 }
 

@@ -1,5 +1,4 @@
-// What blocking commands of Redis say: how long they wait, and what one is told that got nothing.
-// Pure.
+// The timeouts of blocking Redis commands, and their replies when they end without data.
 #pragma once
 
 #include <chrono>
@@ -12,14 +11,19 @@
 
 namespace quorate::relay {
 
-/// How long a command waits; zero: for ever. Nothing: it does not say so in a way a server accepts.
+using Milliseconds = std::chrono::milliseconds;
+
+/// The margin for a server's late timeout. By default a server checks timeouts ten times a second.
+inline constexpr Milliseconds kServerLateness{1000};
+
+/// Returns the command's timeout: zero for no limit, or nothing if a server would refuse it.
 std::optional<std::chrono::milliseconds> timeout_of(wire::RedisCommand command,
                                                     std::span<const std::string_view> arguments);
-/// What a server says to a command that timeout_of() says nothing of, without '-'.
+/// Returns a server's error for a timeout that timeout_of() rejects, without the leading "-".
 std::string_view timeout_error(wire::RedisCommand command,
                                std::span<const std::string_view> arguments);
 
-/// What a blocking command says that got nothing in its time.
+/// Returns the reply of a blocking command that has timed out.
 std::string_view nothing_of(wire::RedisCommand command, bool resp3);
 
 inline constexpr std::string_view kUnblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";

@@ -56,7 +56,7 @@ constexpr auto kSums = std::to_array<std::string_view>({
     "active_defrag_hits",
     "active_defrag_misses",
 });
-/// True of all if of any.
+/// The fields for which the highest value of all servers counts.
 constexpr auto kMaxima = std::to_array<std::string_view>({
     "loading",
     "async_loading",
@@ -89,7 +89,8 @@ std::string human(uint64_t bytes) {
   return text;
 }
 
-/// "keys=3,expires=1,avg_ttl=9" of two servers: counts are added, averages are of both alike.
+/// Returns the merge of two values like "keys=3,expires=1,avg_ttl=9". Counts are added, and two
+/// averages get equal weight.
 std::string merged_fields(std::string_view one, std::string_view other) {
   std::string merged;
   while (!one.empty()) {
@@ -104,7 +105,7 @@ std::string merged_fields(std::string_view one, std::string_view other) {
     const size_t equals = a.find('=');
     if (!merged.empty()) merged.push_back(',');
     const auto number_of = [](std::string_view text) {
-      return base::parse_integer<int64_t>(text).value_or(-1);  // none of these figures is negative
+      return base::parse_integer<int64_t>(text).value_or(-1);  // no valid figure is negative
     };
     const std::string_view label = equals == std::string_view::npos ? a : a.substr(0, equals + 1);
     const int64_t first = number_of(a.substr(label.size()));
@@ -123,7 +124,7 @@ std::string merged_fields(std::string_view one, std::string_view other) {
 /// Adds another server's value of the line `name` to `ours`.
 void merge_value(std::string_view name, bool has_fields, std::string_view theirs,
                  std::string& ours) {
-  // No figures are this long, and a server could repeat the name to have the text read each time.
+  // No real value is this long. A server could repeat the name to make the proxy parse it often.
   constexpr size_t kLongestFigures = 256;
   if (ours.size() > kLongestFigures) return;
   if (has_fields) {

@@ -1,5 +1,5 @@
-// InfoText: the text of INFO, as sections of "name:value" lines, and how those of several servers
-// become one: what counts data is added up, what describes a server is the first one's.
+// InfoText: the text of INFO, as sections of "name:value" lines. A merge of several servers' texts
+// adds up the data counters, and keeps the first server's other fields.
 #pragma once
 
 #include <span>
@@ -12,19 +12,19 @@ namespace quorate::relay {
 
 class InfoText {
  public:
-  /// Lines that are none are left out.
+  /// Skips malformed lines.
   static InfoText parse(std::string_view text);
 
   /// Adds the figures in the INFO texts of other servers. Takes n log n steps for n lines.
   void merge(std::span<const std::string_view> others);
-  /// Replaces the value of a line, wherever it stands; no line, no change.
+  /// Replaces the value of a line in any section. Does nothing if the line is missing.
   void set(std::string_view name, std::string_view value);
-  /// The same; without such a line it is added to the section, if that is there.
+  /// Replaces the value of a line, or adds the line to `section` if that section exists.
   void put(std::string_view section, std::string_view name, std::string_view value);
   void remove(std::string_view name);
-  /// The value of a line; nullptr: there is none.
+  /// Returns the value of a line, or nullptr if the line is missing.
   std::string* find(std::string_view name);
-  /// Lines "name0", "name1" …
+  /// Removes the lines "name0", "name1" and so on.
   void remove_numbered(std::string_view name);
   std::string render() const;
 

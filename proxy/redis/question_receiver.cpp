@@ -14,6 +14,14 @@ void QuestionReceiver::ask(const Session& session, link::Link& link, std::string
                          .opcode = opcode});
 }
 
+bool QuestionReceiver::ask_any_backend(const Session& session, std::string_view bytes) {
+  link::Backend& backend = core_.backends.any(core_.pools[session.pool], session);
+  link::Link* link = core_.links.for_question(backend);
+  if (link == nullptr) return false;
+  ask(session, *link, bytes, link->database());
+  return true;
+}
+
 void QuestionReceiver::on_reply(link::Link& link, link::Pending& question,
                                 const link::ReplyPiece& piece) {
   if (!piece.last) return;

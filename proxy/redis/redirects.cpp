@@ -4,7 +4,8 @@
 #include <utility>
 
 #include "backends/redis/redirection.h"
-#include "proxy/redis/redis_dialect.h"
+#include "backends/wire/key_walk.h"
+#include "consensus/cluster/placement.h"
 
 namespace quorate::relay {
 
@@ -18,7 +19,20 @@ constexpr std::string_view kMovedAway =
 constexpr std::chrono::milliseconds kMoveReportInterval{50};
 
 bool is_watch(const link::Pending& pending) {
-  return pending.kind == link::PendingKind::kClient && pending.opcode == RedisDialect::kWatching;
+  return pending.kind == link::PendingKind::kClient && pending.opcode == Transactions::kWatching;
+}
+
+/// Returns true if `reply`, which looks like a redirection, may be a script's own error.
+bool may_be_from_script(std::string_view request, std::string_view reply) {
+  wire::Request framed;
+  if (!frame_again(request, framed) || framed.is_inline) return true;
+  const auto lookup = wire::look_up_command(framed.arguments);
+  if (lookup.error != wire::CommandError::kNone) return false;
+  if (!lookup.spec->categories.has(wire::AclCategory::kScripting)) return false;
+  const wire::KeyWalk keys(*lookup.spec, framed.arguments);
+  std::optional<uint16_t> slot;
+  if (!keys.empty()) slot = cluster::redis_cluster_slot(framed.arguments[keys.front()]);
+  return !redis::is_servers_word(reply, slot);
 }
 
 }  // namespace
@@ -35,7 +49,7 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
   if (is_kept) {
     std::string request;
     relay_.requests.copy_front(link, pending, request);
-    if (RedisDialect::may_be_of_script(request, error.view())) return false;
+    if (may_be_from_script(request, error.view())) return false;
   }
   // The other redirections do not mean that the slot has a new owner.
   if (to.kind == Kind::kMoved || to.kind == Kind::kPrimary ||
@@ -52,7 +66,7 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
       return true;
     }
     Session* watcher = is_watch(pending) ? relay_.clients.find_live(pending.owner) : nullptr;
-    if (watcher != nullptr) dialect_.on_watch_refused(*watcher, pending.slot);
+    if (watcher != nullptr) transactions_.on_watch_refused(*watcher, pending.slot);
     return false;
   }
   Session* session = relay_.joins.session_of(pending);
@@ -86,8 +100,8 @@ void Redirects::refuse_on_pin(link::Link& link, const link::Pending& pending) {
   relay_.delivery.deliver(
       link, {.bytes = kMovedAway.data(), .size = kMovedAway.size(), .first = true, .last = true});
   if (session == nullptr || pending.kind != link::PendingKind::kClient) return;
-  const bool is_over = is_watch(pending) && dialect_.on_watch_refused(*session, pending.slot);
-  if (!is_over) dialect_.on_pin_moved(*session);
+  const bool is_over = is_watch(pending) && transactions_.on_watch_refused(*session, pending.slot);
+  if (!is_over) transactions_.on_pin_moved(*session);
 }
 
 }  // namespace quorate::relay

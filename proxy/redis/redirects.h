@@ -13,15 +13,14 @@
 // the right server when the client tries again.
 #pragma once
 
+#include "proxy/redis/transactions.h"
 #include "proxy/relay/core.h"
 
 namespace quorate::relay {
 
-class RedisDialect;
-
 class Redirects {
  public:
-  Redirects(Core& relay, RedisDialect& dialect) : relay_(relay), dialect_(dialect) {}
+  Redirects(Core& relay, Transactions& transactions) : relay_(relay), transactions_(transactions) {}
 
   /// Returns true if `error` was a redirection and the link's oldest request is finished.
   bool follow(link::Link& link, const link::ReplyPiece& error);
@@ -31,7 +30,7 @@ class Redirects {
   void refuse_on_pin(link::Link& link, const link::Pending& pending);
 
   Core& relay_;
-  RedisDialect& dialect_;
+  Transactions& transactions_;
   base::Instant last_report_{};
 };
 

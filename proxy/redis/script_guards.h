@@ -23,7 +23,7 @@ class ScriptGuards {
   }
 
  private:
-  static constexpr size_t kMostUsers = 1024;  // each reload makes all users anew
+  static constexpr size_t kMostUsers = 1024;  // each reload creates new user objects
 
   std::map<std::shared_ptr<const wire::AclUser>, std::string> guards_;
 };

@@ -261,8 +261,8 @@ void RelayLoop::flush() {
   gatherings.swap(core_.turn.gatherings);
   for (const auto& gathering : gatherings) {
     session::ClientAnswer answer;
-    relay_.handle(now_, [&] { answer = redis_.answer(gathering.question); });
-    relay_.handle(now_, [&] { redis_.on_gathered(gathering, {answer}); });
+    relay_.handle(now_, [&] { answer = redis_.client_questions().answer(gathering.question); });
+    relay_.handle(now_, [&] { redis_.client_questions().on_gathered(gathering, {answer}); });
   }
   if (!gatherings.empty()) flush();
 }

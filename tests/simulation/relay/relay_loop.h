@@ -17,7 +17,7 @@
 
 #include "proxy/memcached/binary_dialect.h"
 #include "proxy/memcached/text_dialect.h"
-#include "proxy/redis/redis_dialect.h"
+#include "proxy/redis/dialect.h"
 #include "proxy/relay/relay.h"
 
 namespace quorate::simulation {

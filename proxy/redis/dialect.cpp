@@ -1,0 +1,202 @@
+#include "proxy/redis/dialect.h"
+
+#include <functional>
+#include <utility>
+
+#include "backends/redis/handshake.h"
+#include "backends/wire/key_walk.h"
+#include "backends/wire/known_forms.h"
+#include "backends/wire/resp_write.h"
+#include "backends/wire/route_class.h"
+#include "proxy/redis/versioned_links.h"
+
+namespace quorate::relay {
+
+using wire::CommandFlag;
+using wire::CommandSpec;
+
+RedisDialect::RedisDialect(Core& relay)
+    : relay_(relay),
+      replication_(relay, std::bind_front(&VersionedBlocking::on_tried, &versioned_blocking_)),
+      rounds_(relay, std::bind_front(&BlockingSteps::on_reply, &steps_)) {}
+
+[[gnu::always_inline]] inline Progress RedisDialect::dispatch(Session& session,
+                                                              std::string_view raw) {
+  const auto lookup = wire::look_up_command(request_.arguments);
+  const bool is_ordinary = lookup.error == wire::CommandError::kNone && !session.any_detour() &&
+                           !relay_.pauses.any() && raw.size() <= limits::kReadBytes;
+  if (is_ordinary) [[likely]] {
+    const CommandSpec& spec = *lookup.spec;
+    const uint8_t key = wire::lone_key_of(spec.id);
+    const wire::CommandForm form = wire::form_of(spec.id, request_.arguments);
+    if (key != 0 && form.is_known) [[likely]] {
+      link::Backend& backend =
+          relay_.backends.for_only_key(relay_.pools[session.pool], request_.arguments[key]);
+      link::Link* link = backend.plain_link(session.flavor, session.id.place);
+      if (link != nullptr && link->has_room() && link->database() == session.database) [[likely]] {
+        session.last_command = static_cast<uint16_t>(spec.id);
+        relay_.requests.forward(session, *link, raw.data(), raw.size(),
+                                {.is_write = !spec.flags.has(CommandFlag::kReadonly),
+                                 .detail = session.database,
+                                 .wrong_types = form.wrong_types});
+        return kDone;
+      }
+    }
+  }
+  return dispatch_with_care(session, lookup, raw);
+}
+
+[[gnu::always_inline]] inline void RedisDialect::drop_answers(const Session& session) {
+  failed_.end_command(session);
+  scripts_.end_command(session);
+  paused_writes_.end_command(session);
+  learned_.end_command(session);
+  keyed_.end_command(session);
+  tracking_.end_command(session);
+  exec_replies_.end_command(session);
+}
+
+size_t RedisDialect::step(Session& session, const char* begin, const char* end) {
+  static constexpr wire::RequestLimits kUnauthenticated{.count = limits::kUnauthenticatedCount,
+                                                        .bulk = limits::kUnauthenticatedBulk,
+                                                        .authenticated = false};
+  const wire::RequestLimits& limits =
+      session.authenticated ? relay_.pools[session.pool].request_limits : kUnauthenticated;
+  switch (wire::frame_request(begin, end, limits, request_)) {
+    case wire::RequestStatus::kComplete:
+      if (request_.is_inline) [[unlikely]]
+        return consumed(session, dispatch_inline(session)) ? request_.size : 0;
+      return consumed(session, dispatch(session, {begin, request_.size})) ? request_.size : 0;
+    case wire::RequestStatus::kNothing: return request_.size;
+    case wire::RequestStatus::kIncomplete: return 0;
+    case wire::RequestStatus::kLarge:
+      // Wait for the command's name, unless the name is too long for any command.
+      if (request_.arguments.empty() &&
+          static_cast<size_t>(end - begin) <= limits::kLearnedNameBytes) {
+        return 0;
+      }
+      return consumed(session, large_.begin(session, request_, {begin, request_.size}))
+                 ? request_.size
+                 : 0;
+    case wire::RequestStatus::kError: refuse_framing(session, request_.error); break;
+  }
+  return static_cast<size_t>(end - begin);
+}
+
+Dialect::LargePart RedisDialect::feed_large(Session& session, const char* begin, const char* end) {
+  const auto progress = std::get<wire::RequestScanner>(session.large->scanner).feed(begin, end);
+  LargePart part{.consumed = progress.consumed,
+                 .passed_on = progress.consumed,
+                 .done = progress.done,
+                 .broken = !progress.error.empty()};
+  if (part.broken) {
+    text_.assign("-ERR Protocol error: ").append(progress.error).append("\r\n");
+    part.error = text_;
+  }
+  return part;
+}
+
+bool RedisDialect::step_held(Session& session) {
+  auto large = std::move(session.large);  // a finished command must not stay in the session
+  const std::string& bytes = large->held;
+  const wire::RequestLimits limits{.count = limits::kMultibulkCount,
+                                   .bulk = static_cast<int64_t>(limits::kBulkBytes)};
+  const auto status =
+      wire::frame_request(bytes.data(), bytes.data() + bytes.size(), limits, request_);
+  ASSERT(status == wire::RequestStatus::kComplete);
+  if (consumed(session, dispatch(session, bytes))) return true;
+  session.large = std::move(large);
+  return false;
+}
+
+void RedisDialect::refuse_held(Session& session) {
+  abort_transaction(session);
+  replies_.send_error(session, "ERR command is larger than max_split, and has to be held or split");
+}
+
+void RedisDialect::next_step(Session& session) {
+  if (session.blocked->pops.empty()) return steps_.next(session);
+  versioned_blocking_.try_to_pop(session);
+}
+
+void RedisDialect::forget(Session& session) {
+  drop_answers(session);
+  if (session.subscriber != nullptr) subscriptions_.forget(session);
+}
+
+bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pending& pending,
+                          std::string_view reply) {
+  if (pending.is_blocking) return unblocker_.close_if_unblocked(session, pending, reply);
+  return scripts_.retry(session, link, pending, reply);
+}
+
+link::Greeting RedisDialect::greeting(const link::Link& link,
+                                      const link::Credentials& credentials) {
+  return is_versioned(relay_, link) ? Replication::greeting(credentials)
+                                    : redis::greeting(link.flavor(), credentials);
+}
+
+link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::string_view reply) {
+  if (!is_versioned(relay_, link)) return redis::judge_greeting_reply(link.flavor(), reply);
+  return replication_.judge_greeting(relay_.backends.plan_of(link.backend()), link, reply);
+}
+
+Pick RedisDialect::pick_tracked(Session& session, link::Backend& backend, link::Link*& link) {
+  const auto verdict = invalidations_.pick(session, backend, link);
+  if (verdict == Invalidations::Verdict::kReady) return Pick::kLink;
+  return verdict == Invalidations::Verdict::kWait ? Pick::kWait : Pick::kUnavailable;
+}
+
+std::optional<std::string> RedisDialect::first_key_of(std::string_view request) const {
+  wire::Request framed;
+  if (!frame_again(request, framed)) return std::nullopt;
+  const auto lookup = wire::look_up_command(framed.arguments);
+  if (lookup.error != wire::CommandError::kNone) return std::nullopt;
+  const wire::KeyWalk keys(*lookup.spec, framed.arguments);
+  if (keys.empty()) return std::nullopt;
+  return std::string(framed.arguments[keys.front()]);
+}
+
+[[gnu::noinline]] Progress RedisDialect::dispatch_with_care(Session& session,
+                                                            const wire::CommandLookup& lookup,
+                                                            std::string_view raw) {
+  const Progress progress =
+      lookup.error == wire::CommandError::kNone
+          ? dispatcher_.dispatch({session, *lookup.spec, request_.arguments, raw})
+          : dispatcher_.dispatch_unlisted(session, lookup, request_.arguments, raw);
+  if (!progress.is_done()) return progress;
+  drop_answers(session);
+  if (session.tracking != nullptr) [[unlikely]]
+    tracking_.end_tracked_command(session, lookup.spec);
+  return kDone;
+}
+
+[[gnu::noinline]] Progress RedisDialect::dispatch_inline(Session& session) {
+  encoded_.clear();
+  wire::append_command(encoded_, request_.arguments);
+  const size_t inline_size = request_.size;
+  const auto status =
+      wire::frame_request(encoded_.data(), encoded_.data() + encoded_.size(), {}, request_);
+  ASSERT(status == wire::RequestStatus::kComplete);
+  const Progress progress = dispatch(session, encoded_);
+  request_.size = inline_size;
+  return progress;
+}
+
+bool RedisDialect::consumed(Session& session, Progress progress) {
+  if (progress.is_done()) return true;
+  if (progress.wait() == Wait::kPaused) {
+    relay_.pauses.hold(session);
+  } else {
+    session.wait = progress.wait();
+  }
+  return false;
+}
+
+void RedisDialect::refuse_framing(Session& session, std::string_view error) {
+  text_.assign("-ERR Protocol error: ").append(error).append("\r\n");
+  relay_.output.reply_own_error(session, text_);
+  session.closing = true;
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,204 @@
+// RedisDialect: the Dialect of Redis pools. It frames a client's bytes, sends the most common
+// commands itself, and passes every other command and event to the class of its command family.
+//
+//   bytes --> frame --+--> one key, ordinary session: straight to the backend's main link
+//                     +--> Dispatcher (may it run now?) --> Router --> family
+//
+// A family calls only the families that its constructor takes. The members below are in that order.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "backends/wire/resp_request.h"
+#include "proxy/redis/admin_commands.h"
+#include "proxy/redis/blocking.h"
+#include "proxy/redis/blocking_steps.h"
+#include "proxy/redis/broadcasts.h"
+#include "proxy/redis/client_commands.h"
+#include "proxy/redis/client_questions.h"
+#include "proxy/redis/cluster_emulation.h"
+#include "proxy/redis/command.h"
+#include "proxy/redis/connection_commands.h"
+#include "proxy/redis/databases.h"
+#include "proxy/redis/dispatcher.h"
+#include "proxy/redis/errors.h"
+#include "proxy/redis/exec_replies.h"
+#include "proxy/redis/failed_questions.h"
+#include "proxy/redis/forwarder.h"
+#include "proxy/redis/guarded_scripts.h"
+#include "proxy/redis/info_command.h"
+#include "proxy/redis/invalidations.h"
+#include "proxy/redis/joined_replies.h"
+#include "proxy/redis/keyed_commands.h"
+#include "proxy/redis/large_commands.h"
+#include "proxy/redis/learned_commands.h"
+#include "proxy/redis/local_commands.h"
+#include "proxy/redis/monitors.h"
+#include "proxy/redis/own_replies.h"
+#include "proxy/redis/paused_writes.h"
+#include "proxy/redis/pubsub.h"
+#include "proxy/redis/quorate_command.h"
+#include "proxy/redis/redirects.h"
+#include "proxy/redis/replica_reads.h"
+#include "proxy/redis/replication.h"
+#include "proxy/redis/rounds.h"
+#include "proxy/redis/router.h"
+#include "proxy/redis/scans.h"
+#include "proxy/redis/script_guards.h"
+#include "proxy/redis/scripts.h"
+#include "proxy/redis/split_commands.h"
+#include "proxy/redis/subscriptions.h"
+#include "proxy/redis/tracking_commands.h"
+#include "proxy/redis/transactions.h"
+#include "proxy/redis/unblocker.h"
+#include "proxy/redis/users.h"
+#include "proxy/redis/versioned_blocking.h"
+#include "proxy/redis/versioned_commands.h"
+#include "proxy/redis/versioned_router.h"
+#include "proxy/redis/versioned_scripts.h"
+#include "proxy/redis/versioned_transactions.h"
+#include "proxy/relay/core.h"
+
+namespace quorate::relay {
+
+class RedisDialect final : public Dialect {
+ public:
+  explicit RedisDialect(Core& relay);
+
+  size_t step(Session& session, const char* begin, const char* end) override;
+  LargePart feed_large(Session& session, const char* begin, const char* end) override;
+  bool step_held(Session& session) override;
+  void refuse_held(Session& session) override;
+  void next_step(Session& session) override;
+
+  void begin(Session& session) override { users_.begin(session); }
+  bool renew_user(Session& session) override { return users_.renew(session); }
+  void forget(Session& session) override;
+
+  bool repeat(Session& session, link::Link& link, const link::Pending& pending,
+              std::string_view reply) override;
+  void append_end(std::string& out, const link::Backend& backend, const link::Pending&,
+                  RequestEnd end) override {
+    append_no_reply(out, backend, end);
+  }
+  void render_join(const Session& session, const Join& join, base::ByteChain& out) override {
+    joined_.render(session, join, out);
+  }
+
+  link::Greeting greeting(const link::Link& link, const link::Credentials& credentials) override;
+  link::GreetingVerdict judge_greeting(const link::Link& link, std::string_view reply) override;
+  Pick pick_tracked(Session& session, link::Backend& backend, link::Link*& link) override;
+  void on_pin_lost(Session& session) override { Transactions::on_pin_lost(session); }
+
+  void stop_waiting(Session& session) override { unblocker_.stop_waiting(session); }
+  void unblock_for_shutdown(Session& session) override { unblocker_.unblock(session, true); }
+
+  bool redirect(link::Link& link, const link::ReplyPiece& error) override {
+    return redirects_.follow(link, error);
+  }
+  std::optional<std::string> first_key_of(std::string_view request) const override;
+  base::Instant blocking_deadline(std::string_view request) const override {
+    return blocking_.deadline_of(request);
+  }
+
+  // The parts that take messages from other workers and proxies.
+  Replication& replication() { return replication_; }
+  Invalidations& invalidations() { return invalidations_; }
+  ClientQuestions& client_questions() { return client_questions_; }
+
+ private:
+  /// Dispatches request_. Most commands have one key at a fixed position and an ordinary session:
+  /// this function is their whole path.
+  Progress dispatch(Session& session, std::string_view raw);
+  Progress dispatch_with_care(Session& session, const wire::CommandLookup& lookup,
+                              std::string_view raw);
+  /// Encodes an inline command as an array and dispatches that, so that the families see only
+  /// arrays.
+  Progress dispatch_inline(Session& session);
+  /// Returns true if the command is done. Otherwise makes the session wait.
+  bool consumed(Session& session, Progress progress);
+  /// Drops the answers that the session's command has waited for, so that the next command does not
+  /// use them.
+  void drop_answers(const Session& session);
+  void refuse_framing(Session& session, std::string_view error);
+
+  Core& relay_;
+  wire::Request request_;  // the command that is being dispatched
+  std::string encoded_;    // an inline command as an array
+  std::string text_;       // scratch buffer
+
+  // Events reach these four receivers in this order.
+  Replication replication_;
+  Subscriptions subscriptions_{relay_};
+  Invalidations invalidations_{relay_};
+  Monitors monitors_{relay_};
+
+  // Shared by the families.
+  Rounds rounds_;
+  ScriptGuards guards_;
+  FailedQuestions failed_;
+  OwnReplies replies_{relay_, failed_};
+  Databases databases_{relay_, invalidations_, failed_, replies_};
+  Forwarder forwarder_{relay_, replies_, databases_};
+  Users users_{relay_, subscriptions_, replies_};
+
+  // Scripts and data commands.
+  Scripts scripts_{relay_, guards_, failed_, replies_, forwarder_};
+  GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
+  PausedWrites paused_writes_{relay_, failed_};
+  LearnedCommands learned_{relay_, failed_, replies_};
+  KeyedCommands keyed_{relay_, failed_, replies_, forwarder_, scripts_};
+  ReplicaReads replica_reads_{relay_, replies_, forwarder_};
+  SplitCommands split_{relay_, databases_, forwarder_};
+  Broadcasts broadcasts_{relay_, replies_, databases_, scripts_};
+  AdminCommands admin_{relay_, replies_, forwarder_, broadcasts_};
+  Scans scans_{relay_, replies_, databases_, forwarder_};
+
+  // Connections, blocking and transactions.
+  InfoCommand info_{relay_, replies_};
+  PubSub pubsub_{relay_, subscriptions_, replies_, databases_, forwarder_};
+  TrackingCommands tracking_{relay_, invalidations_, monitors_, replies_};
+  BlockingSteps steps_{relay_, rounds_, forwarder_};
+  Unblocker unblocker_{relay_, rounds_};
+  Blocking blocking_{relay_,     invalidations_, rounds_, replies_,
+                     databases_, forwarder_,     steps_,  unblocker_};
+  ClientQuestions client_questions_{relay_, tracking_, unblocker_};
+  ClientCommands client_{relay_, replies_, users_, tracking_, client_questions_};
+  ConnectionCommands connection_{relay_,    subscriptions_, invalidations_,
+                                 monitors_, replies_,       users_};
+  ClusterEmulation cluster_{relay_, replies_};
+  QuorateCommand quorate_{relay_, replies_};
+  LocalCommands local_{relay_, replication_, replies_, databases_,  forwarder_, users_,
+                       info_,  pubsub_,      client_,  connection_, cluster_};
+  ExecReplies exec_replies_{relay_, local_};
+  Transactions transactions_{relay_,   invalidations_, replies_, forwarder_,
+                             scripts_, paused_writes_, local_,   exec_replies_};
+
+  // Versioned pools.
+  VersionedCommands versioned_{relay_, replication_, replies_};
+  VersionedTransactions versioned_transactions_{relay_, replication_, replies_, paused_writes_};
+  VersionedScripts versioned_scripts_{relay_, replication_, replies_, scripts_, versioned_};
+  VersionedBlocking versioned_blocking_{relay_, replication_, rounds_, replies_};
+
+  // Entry points for replies and commands.
+  Redirects redirects_{relay_, transactions_};
+  JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
+  LargeCommands large_{relay_, replies_, databases_, users_};
+  Router router_{relay_, replies_, forwarder_, scripts_,  keyed_,    split_, broadcasts_,
+                 admin_, scans_,   pubsub_,    tracking_, blocking_, local_, transactions_};
+  VersionedRouter versioned_router_{relay_,
+                                    replies_,
+                                    versioned_,
+                                    versioned_transactions_,
+                                    versioned_scripts_,
+                                    versioned_blocking_,
+                                    router_};
+  Dispatcher dispatcher_{relay_,         replies_,         databases_,       forwarder_,
+                         users_,         guarded_scripts_, paused_writes_,   learned_,
+                         replica_reads_, pubsub_,          client_,          quorate_,
+                         transactions_,  router_,          versioned_router_};
+};
+
+}  // namespace quorate::relay

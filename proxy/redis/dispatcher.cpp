@@ -1,0 +1,102 @@
+#include "proxy/redis/dispatcher.h"
+
+#include "backends/wire/command_error.h"
+#include "backends/wire/route_class.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/errors.h"
+
+namespace quorate::relay {
+
+using wire::CommandFlag;
+using wire::CommandSpec;
+using wire::RedisCommand;
+
+Progress Dispatcher::dispatch(const Command& command) {
+  Session& session = command.session;
+  if (session.restricted) [[unlikely]] {
+    if (!session.authenticated && !command.spec.flags.has(CommandFlag::kNoAuth)) {
+      return replies_.refuse(session, "NOAUTH Authentication required.");
+    }
+    if (session.in_subscriber_mode()) {
+      if (const Stop stop = pubsub_.check_subscriber_mode(command)) return *stop;
+    }
+    if (const Stop stop = check_user(command)) return *stop;
+  }
+  if (session.user == nullptr && users_.needs_named_user(command)) [[unlikely]] {
+    return replies_.refuse_and_abort(session, no_permission(command.spec));
+  }
+  if (guarded_scripts_.applies(command)) return dispatch_with_guard(command);
+  return dispatch_permitted(command);
+}
+
+Progress Dispatcher::dispatch_unlisted(Session& session, const wire::CommandLookup& lookup,
+                                       Arguments arguments, std::string_view raw) {
+  if (session.authenticated && lookup.error == wire::CommandError::kUnknownCommand) {
+    return dispatch_new_name(session, arguments, raw);
+  }
+  transactions_.on_refused(session, lookup.spec);
+  if (session.authenticated && lookup.error == wire::CommandError::kUnknownSubcommand &&
+      lookup.spec->id == RedisCommand::kClient) {
+    return client_.run({session, *lookup.spec, arguments, raw});
+  }
+  text_.clear();
+  wire::append_command_error(text_, lookup, arguments);
+  relay_.output.reply_own_error(session, text_);
+  return kDone;
+}
+
+Progress Dispatcher::dispatch_new_name(Session& session, Arguments arguments,
+                                       std::string_view raw) {
+  if (base::equal_ignoring_case(arguments.front(), "QUORATE")) {
+    return quorate_.run(session, arguments);
+  }
+  // These words start lines of an HTTP request, which an attacker can make a browser send. Like a
+  // server, the proxy closes the connection without a reply.
+  if (base::equal_ignoring_case(arguments.front(), "POST") ||
+      base::equal_ignoring_case(arguments.front(), "HOST:")) {
+    session.closing = true;
+    return kDone;
+  }
+  const CommandSpec* spec = nullptr;
+  if (const Stop stop = learned_.resolve(session, arguments, spec)) return *stop;
+  const Command command{session, *spec, arguments, raw};
+  if (const Stop stop = check_user(command)) return *stop;
+  if (guarded_scripts_.applies(command)) return dispatch_with_guard(command);
+  return in_multi(session) ? transactions_.enqueue(command) : router_.route(command);
+}
+
+Stop Dispatcher::check_user(const Command& command) {
+  Session& session = command.session;
+  if (session.user == nullptr) return std::nullopt;
+  const auto error = Users::violation(command);
+  if (!error) return std::nullopt;
+  transactions_.on_refused(session, &command.spec);
+  return replies_.refuse(session, *error);
+}
+
+Progress Dispatcher::dispatch_with_guard(const Command& command) {
+  return guarded_scripts_.run(
+      command, [this](const Command& guarded) { return dispatch_permitted(guarded); });
+}
+
+Progress Dispatcher::dispatch_permitted(const Command& command) {
+  Session& session = command.session;
+  session.last_command = static_cast<uint16_t>(command.spec.id);
+  if (relay_.pauses.holds_writes(session.pool)) [[unlikely]] {
+    if (const Stop stop = paused_writes_.check(command)) return *stop;
+  }
+  if (session.versioned()) return versioned_router_.route(command);
+  if (session.reads_replicas && replica_reads_.applies(command)) {
+    return replica_reads_.send(command);
+  }
+  if (const Stop stop = databases_.check_target(command)) return *stop;
+  if (in_multi(session)) [[unlikely]]
+    return transactions_.run(command);
+  const uint8_t key = wire::lone_key_of(command.spec.id);
+  if (key == 0) return router_.route(command);
+  link::Backend& backend =
+      relay_.backends.for_key(relay_.pools[session.pool], command.arguments[key]);
+  return forwarder_.send(command, backend);
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,85 @@
+// Dispatcher: the checks of every command that misses the fast path of RedisDialect, in their
+// order:
+//
+//   name and arity --> login --> subscriber mode --> ACL --> script guard --> CLIENT PAUSE
+//     --> versioned pool, replica read or open transaction --> Router
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "proxy/redis/client_commands.h"
+#include "proxy/redis/command.h"
+#include "proxy/redis/databases.h"
+#include "proxy/redis/forwarder.h"
+#include "proxy/redis/guarded_scripts.h"
+#include "proxy/redis/learned_commands.h"
+#include "proxy/redis/own_replies.h"
+#include "proxy/redis/paused_writes.h"
+#include "proxy/redis/pubsub.h"
+#include "proxy/redis/quorate_command.h"
+#include "proxy/redis/replica_reads.h"
+#include "proxy/redis/router.h"
+#include "proxy/redis/transactions.h"
+#include "proxy/redis/users.h"
+#include "proxy/redis/versioned_router.h"
+#include "proxy/relay/core.h"
+
+namespace quorate::relay {
+
+class Dispatcher {
+ public:
+  Dispatcher(Core& relay, OwnReplies& replies, Databases& databases, Forwarder& forwarder,
+             Users& users, GuardedScripts& guarded_scripts, PausedWrites& paused_writes,
+             LearnedCommands& learned, ReplicaReads& replica_reads, PubSub& pubsub,
+             ClientCommands& client, QuorateCommand& quorate, Transactions& transactions,
+             Router& router, VersionedRouter& versioned_router)
+      : relay_(relay),
+        replies_(replies),
+        databases_(databases),
+        forwarder_(forwarder),
+        users_(users),
+        guarded_scripts_(guarded_scripts),
+        paused_writes_(paused_writes),
+        learned_(learned),
+        replica_reads_(replica_reads),
+        pubsub_(pubsub),
+        client_(client),
+        quorate_(quorate),
+        transactions_(transactions),
+        router_(router),
+        versioned_router_(versioned_router) {}
+
+  /// Dispatches a command that the built-in table has, with the right arity.
+  Progress dispatch(const Command& command);
+  /// Dispatches a command whose lookup in the built-in table has failed.
+  Progress dispatch_unlisted(Session& session, const wire::CommandLookup& lookup,
+                             Arguments arguments, std::string_view raw);
+
+ private:
+  Progress dispatch_new_name(Session& session, Arguments arguments, std::string_view raw);
+  /// Returns nothing if the rules of the session's user allow the command. Otherwise refuses the
+  /// command.
+  Stop check_user(const Command& command);
+  Progress dispatch_with_guard(const Command& command);
+  Progress dispatch_permitted(const Command& command);
+
+  Core& relay_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  Forwarder& forwarder_;
+  Users& users_;
+  GuardedScripts& guarded_scripts_;
+  PausedWrites& paused_writes_;
+  LearnedCommands& learned_;
+  ReplicaReads& replica_reads_;
+  PubSub& pubsub_;
+  ClientCommands& client_;
+  QuorateCommand& quorate_;
+  Transactions& transactions_;
+  Router& router_;
+  VersionedRouter& versioned_router_;
+  std::string text_;  // scratch buffer
+};
+
+}  // namespace quorate::relay

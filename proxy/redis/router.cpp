@@ -1,0 +1,83 @@
+#include "proxy/redis/router.h"
+
+#include <string>
+
+#include "backends/wire/route_class.h"
+#include "proxy/redis/backend_queries.h"
+
+namespace quorate::relay {
+
+using session::TopicKind;
+using wire::CommandFlag;
+using wire::CommandSpec;
+using wire::RedisCommand;
+using wire::RouteClass;
+
+Progress Router::route(const Command& command) {
+  Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  PoolRuntime& pool = relay_.pools[session.pool];
+  const wire::Route route = wire::route_of(spec, command.arguments);
+  switch (route.to) {
+    case RouteClass::kByKey: return keyed_.send(command);
+    case RouteClass::kByChannel: return pubsub_.publish(command);
+    case RouteClass::kSplitGet:
+    case RouteClass::kSplitCount: return split_.send(command, route, 1);
+    case RouteClass::kSplitSet:
+      if (command.arguments.size() % 2 == 0) return replies_.refuse_arity(session, spec);
+      return split_.send(command, route, 2);
+    case RouteClass::kByCursor: return scans_.send(command);
+    case RouteClass::kAnyBackend: {
+      link::Backend& any = relay_.backends.any(pool, session);
+      // FUNCTION STATS asks about the running function, so it must not queue behind that function.
+      if (spec.id == RedisCommand::kFunctionStats && seems_busy(relay_, session, any) &&
+          relay_.links.keep_side_ready(session, any)) {
+        return forwarder_.send_on(command, any, Use::kLarge);
+      }
+      return forwarder_.send(command, any);
+    }
+    case RouteClass::kLocal:
+      // Only one list is built at a time, because max_client_output counts only a finished list.
+      if (spec.id == RedisCommand::kClientList && session.slots.in_flight() != 0) {
+        return Wait::kAnswered;
+      }
+      return local_.run(command);
+    case RouteClass::kAllBackends:
+      if (const Progress sent = broadcasts_.send(command, route.join); !sent.is_done()) return sent;
+      if (spec.container == RedisCommand::kScript) scripts_.update_shelf(command);
+      if (spec.id == RedisCommand::kConfigResetstat) relay_.facts.reset_statistics();
+      return kDone;
+    case RouteClass::kConnectionBound: return route_connection_bound(command);
+    case RouteClass::kAdminDenied: return admin_.send(command);
+  }
+  return kDone;
+}
+
+Progress Router::route_connection_bound(const Command& command) {
+  const CommandSpec& spec = command.spec;
+  switch (spec.id) {
+    case RedisCommand::kMulti:
+    case RedisCommand::kExec:
+    case RedisCommand::kDiscard:
+    case RedisCommand::kWatch:
+    case RedisCommand::kUnwatch: return transactions_.run(command);
+    case RedisCommand::kSubscribe: return pubsub_.subscribe(command, TopicKind::kChannel);
+    case RedisCommand::kPsubscribe: return pubsub_.subscribe(command, TopicKind::kPattern);
+    case RedisCommand::kSsubscribe: return pubsub_.subscribe(command, TopicKind::kShard);
+    case RedisCommand::kUnsubscribe: return pubsub_.unsubscribe(command, TopicKind::kChannel);
+    case RedisCommand::kPunsubscribe: return pubsub_.unsubscribe(command, TopicKind::kPattern);
+    case RedisCommand::kSunsubscribe: return pubsub_.unsubscribe(command, TopicKind::kShard);
+    case RedisCommand::kWait: return blocking_.wait_for_replicas(command);
+    case RedisCommand::kClientTracking: return tracking_.client_tracking(command);
+    case RedisCommand::kClientCaching: return tracking_.client_caching(command);
+    case RedisCommand::kMonitor: return tracking_.monitor(command);
+    default: break;
+  }
+  if (spec.flags.has(CommandFlag::kBlocking)) return blocking_.block(command);
+  return replies_.refuse(command.session,
+                         "ERR '" + std::string(spec.name) +
+                             "' needs a backend connection of its own, which quorate "
+                             "does not lend for it");
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,66 @@
+// Router: passes a command to its family, by the command's wire::RouteClass. Dispatcher has already
+// checked that the command may run now.
+#pragma once
+
+#include "proxy/redis/admin_commands.h"
+#include "proxy/redis/blocking.h"
+#include "proxy/redis/broadcasts.h"
+#include "proxy/redis/command.h"
+#include "proxy/redis/forwarder.h"
+#include "proxy/redis/keyed_commands.h"
+#include "proxy/redis/local_commands.h"
+#include "proxy/redis/own_replies.h"
+#include "proxy/redis/pubsub.h"
+#include "proxy/redis/scans.h"
+#include "proxy/redis/scripts.h"
+#include "proxy/redis/split_commands.h"
+#include "proxy/redis/tracking_commands.h"
+#include "proxy/redis/transactions.h"
+#include "proxy/relay/core.h"
+
+namespace quorate::relay {
+
+class Router {
+ public:
+  Router(Core& relay, OwnReplies& replies, Forwarder& forwarder, Scripts& scripts,
+         KeyedCommands& keyed, SplitCommands& split, Broadcasts& broadcasts, AdminCommands& admin,
+         Scans& scans, PubSub& pubsub, TrackingCommands& tracking, Blocking& blocking,
+         LocalCommands& local, Transactions& transactions)
+      : relay_(relay),
+        replies_(replies),
+        forwarder_(forwarder),
+        scripts_(scripts),
+        keyed_(keyed),
+        split_(split),
+        broadcasts_(broadcasts),
+        admin_(admin),
+        scans_(scans),
+        pubsub_(pubsub),
+        tracking_(tracking),
+        blocking_(blocking),
+        local_(local),
+        transactions_(transactions) {}
+
+  Progress route(const Command& command);
+
+ private:
+  /// Routes a command that keeps state on its backend connection.
+  Progress route_connection_bound(const Command& command);
+
+  Core& relay_;
+  OwnReplies& replies_;
+  Forwarder& forwarder_;
+  Scripts& scripts_;
+  KeyedCommands& keyed_;
+  SplitCommands& split_;
+  Broadcasts& broadcasts_;
+  AdminCommands& admin_;
+  Scans& scans_;
+  PubSub& pubsub_;
+  TrackingCommands& tracking_;
+  Blocking& blocking_;
+  LocalCommands& local_;
+  Transactions& transactions_;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,41 @@
+// Unblocker: ends a blocking command early: for CLIENT UNBLOCK, at shutdown, or when its client has
+// ended its input. A command that blocks on a server is ended there, by CLIENT UNBLOCK on another
+// link.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "proxy/redis/question_receiver.h"
+#include "proxy/redis/rounds.h"
+#include "proxy/relay/core.h"
+
+namespace quorate::relay {
+
+class Unblocker final : public QuestionReceiver {
+ public:
+  Unblocker(Core& relay, Rounds& rounds)
+      : QuestionReceiver(relay), relay_(relay), rounds_(rounds) {}
+
+  /// Ends the session's blocking command as CLIENT UNBLOCK does. REQUIRES: Wait::kBlocked.
+  void unblock(Session& session, bool with_error);
+  /// Handles a client that has ended its input. An element may already be on its way, so the first
+  /// round is finished, or the server is asked to unblock. If the command gets nothing, the session
+  /// is closed and its later commands are dropped. REQUIRES: Wait::kBlocked.
+  void stop_waiting(Session& session);
+  /// Returns true and closes the session if `reply` shows that stop_waiting() ended the command.
+  bool close_if_unblocked(Session& session, const link::Pending& pending, std::string_view reply);
+
+ private:
+  void ask_to_unblock(Session& session, link::Link& link, bool with_error);
+  void on_answer(Session* session, link::Link& link, const link::Pending& question,
+                 std::string_view answer) override;
+  void on_no_answer(Session& session, link::Backend& backend,
+                    const link::Pending& question) override;
+
+  Core& relay_;
+  Rounds& rounds_;
+  std::string text_;  // scratch buffer
+};
+
+}  // namespace quorate::relay
