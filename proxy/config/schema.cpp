@@ -4,7 +4,6 @@
 #include <array>
 
 #include "backends/wire/acl.h"
-#include "consensus/base/text.h"
 #include "proxy/config/host_pattern.h"
 
 namespace quorate::config {
@@ -100,10 +99,7 @@ constexpr std::array<Key<A>, 2> kAdminKeys{{
 }};
 
 std::string member_name(std::string_view text) {
-  constexpr size_t kLongest = 64;
-  const bool plain =
-      std::ranges::all_of(text, [](char c) { return base::is_name_character(c) || c == '.'; });
-  if (text.size() <= kLongest && plain) return {};
+  if (text.empty() || is_member_name(text)) return {};
   return "is at most 64 of A-Z a-z 0-9 \"_\" \"-\" \".\"";
 }
 

@@ -1,5 +1,8 @@
 #include "proxy/config/settings.h"
 
+#include <algorithm>
+
+#include "consensus/base/text.h"
 #include "consensus/cluster/ring_name.h"
 
 namespace quorate::config {
@@ -8,6 +11,12 @@ std::string Address::text() const {
   if (is_unix()) return "unix:" + path;
   const bool v6 = host.find(':') != std::string::npos;
   return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
+}
+
+bool is_member_name(std::string_view name) {
+  constexpr size_t kLongest = 64;
+  return !name.empty() && name.size() <= kLongest &&
+         std::ranges::all_of(name, [](char c) { return base::is_name_character(c) || c == '.'; });
 }
 
 std::optional<Address> ClusterSettings::own_address() const {

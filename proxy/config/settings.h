@@ -152,6 +152,9 @@ struct AdminSettings {
   bool operator==(const AdminSettings&) const = default;
 };
 
+/// Returns true for 1 to 64 characters from [A-Za-z0-9_.-].
+bool is_member_name(std::string_view name);
+
 /// One of the initial members of a cluster.
 struct Founder {
   std::string name{};

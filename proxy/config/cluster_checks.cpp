@@ -1,0 +1,162 @@
+#include "proxy/config/cluster_checks.h"
+
+#include <algorithm>
+#include <string>
+
+#include "consensus/raft/configuration.h"
+#include "proxy/config/address.h"
+#include "proxy/config/text_of.h"
+
+namespace quorate::config {
+namespace {
+
+constexpr size_t kShortestSecret = 16;
+
+void check_election_times(const ClusterSettings& cluster, const TableFindings& table) {
+  if (!table.sound({"heartbeat_interval", "election_timeout"})) return;
+  if (cluster.election_timeout >= 3 * cluster.heartbeat_interval) return;
+  table.error(table.is_set("election_timeout") ? "election_timeout" : "heartbeat_interval",
+              "election_timeout (" + text_of(cluster.election_timeout) +
+                  ") is shorter than three heartbeat_interval (" +
+                  text_of(cluster.heartbeat_interval) +
+                  "): one that is late would start an election");
+}
+
+// Without `member` the proxy would run alone, although the other members expect it.
+void check_alone(const ClusterSettings& cluster, const TableFindings& table) {
+  for (const std::string_view key : {"listen", "data_dir", "bootstrap", "join"}) {
+    const bool empty = (key == "listen" && !cluster.listen) ||
+                       (key == "data_dir" && cluster.data_dir.empty()) ||
+                       (key == "bootstrap" && cluster.bootstrap.empty()) ||
+                       (key == "join" && cluster.join.empty());
+    if (empty || !table.sound({key})) continue;
+    return table.error(key,
+                       std::string(key) + ": [cluster] has no \"member\": the name of this proxy");
+  }
+}
+
+void check_role(const ClusterSettings& cluster, const TableFindings& table) {
+  if (!table.sound({"bootstrap", "join", "role"})) return;
+  const bool founds = !cluster.bootstrap.empty();
+  const bool joins = !cluster.join.empty();
+  if (founds && joins) {
+    table.error("join",
+                "join: a member either founds the cluster (bootstrap) or joins it, not both");
+  } else if (!founds && !joins) {
+    table.error(
+        "member",
+        "[cluster] has neither \"bootstrap\", to found a cluster, nor \"join\", to find one");
+  }
+  const bool observer = cluster.role == MemberRole::kObserver;
+  if (founds && cluster.role != MemberRole::kVoter) {
+    table.error("role", "role: those that found a cluster are its voters");
+  }
+  for (const std::string_view key : {"session", "session_expiry"}) {
+    const bool differs =
+        key == "session" ? !cluster.session : cluster.session_expiry != Duration::zero();
+    if (observer || !differs || !table.sound({key})) continue;
+    table.error(key, std::string(key) + ": a " + std::string(choice_text(cluster.role)) +
+                         " always has a session; that it is optional is for observers");
+  }
+  if (!observer && cluster.data_dir.empty() && table.sound({"data_dir"})) {
+    table.error("member", "[cluster] has no \"data_dir\": a " +
+                              std::string(choice_text(cluster.role)) +
+                              " keeps what it promised on disk");
+  }
+  if (!observer && !cluster.listen && table.sound({"listen"})) {
+    table.error("member", "[cluster] has no \"listen\": other members have to reach a " +
+                              std::string(choice_text(cluster.role)));
+  }
+}
+
+void check_founders(const ClusterSettings& cluster, const TableFindings& table) {
+  if (cluster.bootstrap.empty() || !table.sound({"bootstrap"})) return;
+  const auto& founders = cluster.bootstrap;
+  for (size_t i = 0; i < founders.size(); ++i) {
+    const std::string entry = "bootstrap." + std::to_string(i);
+    if (!is_member_name(founders[i].name)) {
+      table.error(entry,
+                  "bootstrap: a member's name is at most 64 of A-Z a-z 0-9 \"_\" \"-\" "
+                  "\".\"");
+    }
+    for (size_t k = 0; k < i; ++k) {
+      if (founders[k].name == founders[i].name) {
+        table.error(entry, "bootstrap: two members are named " + toml_string(founders[i].name));
+      } else if (founders[k].address == founders[i].address) {
+        table.error(entry, "bootstrap: two members have the address " + founders[i].address.text());
+      }
+    }
+  }
+  if (std::ranges::find(founders, cluster.member, &Founder::name) == founders.end()) {
+    table.error("bootstrap", "bootstrap: this member, " + toml_string(cluster.member) +
+                                 ", is not among those that found the cluster");
+  }
+  if (founders.size() > raft::kMaxVoters) {
+    table.error("bootstrap", "bootstrap: at most " + std::to_string(raft::kMaxVoters) + " voters");
+  } else if (founders.size() % 2 == 0) {
+    table.warning("bootstrap", "bootstrap: " + std::to_string(founders.size()) +
+                                   " voters survive no more failures than " +
+                                   std::to_string(founders.size() - 1) + " do");
+  }
+}
+
+void check_port(const ClusterSettings& cluster, const TableFindings& table) {
+  if (!table.sound({"listen", "advertise", "bootstrap"}) || !cluster.listen) return;
+  const Address own = *cluster.own_address();
+  if (own.host == "0.0.0.0" || own.host == "::") {
+    table.error(table.is_set("advertise") ? "advertise" : "listen",
+                own.text() + " is no address that others can connect to: set \"advertise\"");
+  } else if (own.port == 0) {
+    table.error("listen", "listen: others have to know the port; 0 is none");
+  }
+}
+
+void check_observer_secret(const ClusterSettings& cluster, const TableFindings& table) {
+  if (!table.sound({"secret", "observer_secret", "role"})) return;
+  if (cluster.observer_secret.empty()) return;
+  const bool observer = cluster.role == MemberRole::kObserver;
+  if (cluster.observer_secret == cluster.secret) {
+    table.error("observer_secret", "observer_secret: must differ from \"secret\"");
+  } else if (!observer && cluster.secret.empty()) {
+    table.error("observer_secret", "observer_secret: a " + std::string(choice_text(cluster.role)) +
+                                       " needs \"secret\" too");
+  } else if (observer && !cluster.secret.empty()) {
+    table.warning("secret",
+                  "secret: gives this observer every right; remove it to use \"observer_secret\"");
+  } else if (cluster.observer_secret.size() < kShortestSecret) {
+    table.warning("observer_secret", "observer_secret: shorter than 16 bytes can be guessed");
+  }
+}
+
+void check_secret(const ClusterSettings& cluster, const TableFindings& table) {
+  if (!table.sound({"secret", "listen"})) return;
+  if (cluster.secret.empty()) {
+    if (!cluster.listen || is_loopback(*cluster.listen)) return;
+    table.error("listen",
+                "listen: without a \"secret\" members find each other on loopback only: anyone "
+                "who can connect could change the cluster");
+  } else if (cluster.secret.size() < kShortestSecret) {
+    table.warning("secret",
+                  "secret: shorter than 16 bytes can be guessed from what an "
+                  "impostor is told");
+  }
+}
+
+}  // namespace
+
+void check_cluster(const ClusterSettings& cluster, const TableFindings& table) {
+  check_election_times(cluster, table);
+  if (table.sound({"probe_failures"}) && cluster.probe_failures == 1) {
+    table.error("probe_failures",
+                "probe_failures: must be at least 2, so that one slow reply ejects no backend");
+  }
+  if (!table.sound({"member"})) return;
+  if (!cluster.grouped()) return check_alone(cluster, table);
+  check_role(cluster, table);
+  check_founders(cluster, table);
+  check_port(cluster, table);
+  check_secret(cluster, table);
+  check_observer_secret(cluster, table);
+}
+
+}  // namespace quorate::config

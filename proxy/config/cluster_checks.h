@@ -1,0 +1,11 @@
+// The cross-checks of [cluster]: election times, role, initial members, peer port and secrets.
+#pragma once
+
+#include "proxy/config/settings.h"
+#include "proxy/config/table_findings.h"
+
+namespace quorate::config {
+
+void check_cluster(const ClusterSettings& cluster, const TableFindings& table);
+
+}  // namespace quorate::config

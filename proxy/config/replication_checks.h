@@ -1,0 +1,13 @@
+// The cross-checks of a pool's `consistency`. The guarantees of a replicated pool depend on every
+// condition here, so all findings are errors.
+#pragma once
+
+#include "proxy/config/settings.h"
+#include "proxy/config/table_findings.h"
+
+namespace quorate::config {
+
+/// `is_alone` is true if the file certainly makes this proxy no member of a cluster.
+void check_replication(const PoolSettings& pool, const TableFindings& table, bool is_alone);
+
+}  // namespace quorate::config
