@@ -52,7 +52,7 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
     const auto token = admin::read_token(address.value().port);
     if (!token.ok()) {
       err << "quorate: no token for " << admin
-          << " (is it running, as this user?): " << token.error() << "\n";
+          << " (is the proxy running as this user?): " << token.error() << "\n";
       return answer;
     }
     request += "Authorization: Bearer " + token.value() + "\r\n";
@@ -65,7 +65,7 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
     BlockingSocket socket = std::move(connected).value();
     // The token belongs to the proxy that has this port on this host.
     problem = with_token && !socket.ends_on_this_host()
-                  ? "is on another host: give this command there"
+                  ? "is on another host; run this command on that host"
                   : exchange(socket, request, answer);
   }
   if (!problem.empty()) {

@@ -102,11 +102,10 @@ void write_replication(const Json& status, OutputForm form, std::ostream& out) {
 int quorum_of(const Json& status, std::ostream& err) {
   const Json& cluster = status.at("cluster");
   if (at(cluster, "role") == "alone" || cluster.value("in_touch", false)) return kExitOk;
-  err << (at(cluster, "role") == "removed"
-              ? "quorate: this member was removed from its group, and hears no more of it: stop "
-                "it\n"
-              : "quorate: out of touch with its group (no leader answers): this is what was agreed "
-                "last\n");
+  err << (at(cluster, "role") == "removed" ? "quorate: this member was removed from its group and "
+                                             "gets no more updates; stop this proxy\n"
+                                           : "quorate: no leader answers (quorum lost, or this "
+                                             "proxy is cut off); showing the last known state\n");
   return kExitNoQuorum;
 }
 
@@ -164,6 +163,22 @@ void show_plan(const Json& plan, std::ostream& out) {
   for (const Json& line : plan.at("consequences")) out << "  - " << shown(line) << "\n";
 }
 
+/// Returns kExitOk if the operator confirms the plan.
+int confirm(const ChangeOptions& options, std::istream& in, std::ostream& err) {
+  if (!options.interactive) {
+    err << "quorate: nothing was changed; --yes does it without asking\n";
+    return kExitUsage;
+  }
+  err << "do it? [y/N] " << std::flush;
+  std::string reply;
+  std::getline(in, reply);
+  if (reply != "y" && reply != "yes") {
+    err << "nothing was changed\n";
+    return kExitFailed;
+  }
+  return kExitOk;
+}
+
 }  // namespace
 
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -177,7 +192,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
     out << status.dump(2) << "\n";
     return quorum_of(status, err);
   }
-  Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "TRAILS-BY", "EPOCH"});
+  Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "LAG", "EPOCH"});
   table.add({at(cluster, "name"), at(cluster, "member"), at(cluster, "role"),
              cluster.value("leads", false) ? "this one" : at(cluster, "leader"),
              at(cluster, "term"), at(cluster, "applied"), at(cluster, "behind"),
@@ -259,7 +274,7 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
     err << "quorate: no leader answers\n";
     return kExitNoQuorum;
   }
-  Table table({"NAME", "ID", "ADDR", "STATE", "TERM", "APPLIED", "TRAILS-BY", "LAST-CONTACT"});
+  Table table({"NAME", "ID", "ADDR", "STATE", "TERM", "APPLIED", "LAG", "LAST-CONTACT"});
   for (const Json& row : rows) {
     const Json& contact = row.at("last_contact");
     table.add({at(row, "name"), at(row, "id"), at(row, "address"), at(row, "state"),
@@ -289,17 +304,7 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
     }
     show_plan(answered, options.dry_run ? out : err);
     if (options.dry_run) return kExitOk;
-    if (!options.interactive) {
-      err << "quorate: nothing was changed; --yes does it without asking\n";
-      return kExitUsage;
-    }
-    err << "do it? [y/N] " << std::flush;
-    std::string reply;
-    std::getline(in, reply);
-    if (reply != "y" && reply != "yes") {
-      err << "nothing was changed\n";
-      return kExitFailed;
-    }
+    if (const int refusal = confirm(options, in, err); refusal != kExitOk) return refusal;
   } else if (!options.drop_strays) {
     for (const std::string& line : strays()) err << "warning: " << line << "\n";
   }
@@ -321,7 +326,7 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
     if (options.drop_strays) return drop_strays_after(options, answered, err);
     if (!options.wait || !answered.contains("moves_slots_of")) {
       if (answered.contains("then")) {
-        err << "once its slots have moved, say: quorate backend remove "
+        err << "when the slots have moved, run: quorate backend remove "
             << at(answered.at("then"), "name") << "\n";
       }
       return kExitOk;

@@ -32,7 +32,7 @@ namespace {
 
 constexpr const char* kFooter =
     "Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 no quorum.\n"
-    "Configuration: conf/quorate.toml names every key, its unit and its default.";
+    "Configuration: conf/quorate.toml lists every key, its unit and its default.";
 
 bool is_terminal(int descriptor) { return ::isatty(descriptor) != 0; }
 
@@ -47,25 +47,23 @@ OutputForm output_form(const std::string& wanted) {
 
 void add_output_option(CLI::App& command, std::string& form) {
   command
-      .add_option("-o,--output", form, "json; without it a table on a terminal, plain lines else")
+      .add_option("-o,--output", form, "print JSON (default: a table, or plain lines in a pipe)")
       ->check(CLI::IsMember({"json"}));
 }
 
 void add_admin_option(CLI::App& command, std::string& admin) {
-  command
-      .add_option("--admin", admin,
-                  "the admin address of any proxy of the cluster; for changes, of one on this host")
+  command.add_option("--admin", admin, "admin address of a proxy (on this host, for changes)")
       ->capture_default_str();
 }
 
 void add_ring_commands(CLI::App& app, RingOptions& options, std::string& form, int& result) {
-  auto* ring = app.add_subcommand("ring", "where keys live");
+  auto* ring = app.add_subcommand("ring", "show which backends hold which keys");
   ring->require_subcommand(1);
   const auto add = [&](const char* name, const char* what, auto run) {
     auto* command = ring->add_subcommand(name, what);
     if (std::string_view(name) != "diff") {
       command->add_option("-c,--config", options.source.config_file,
-                          "of a configuration file, asking nobody; else of a running proxy");
+                          "read the ring from this file, not from a running proxy");
     }
     command->add_option("-p,--pool", options.source.pool, "only this pool");
     add_admin_option(*command, options.source.admin);
@@ -76,11 +74,11 @@ void add_ring_commands(CLI::App& app, RingOptions& options, std::string& form, i
     });
     return command;
   };
-  add("where", "the backend of a key, and why", run_ring_where)
+  add("where", "show the hash and the backend of a key", run_ring_where)
       ->add_option("key", options.keys, "one or more keys")
       ->required();
-  add("show", "every place on the ring, who answers for it, its share of the keys", run_ring_show);
-  add("diff", "which keys would move, from the ring there is to that of a file", run_ring_diff)
+  add("show", "list the backends on the ring and their shares of the keys", run_ring_show);
+  add("diff", "show the share of keys that a new configuration would move", run_ring_diff)
       ->add_option("file", options.other_file, "the configuration to compare with")
       ->required();
 }
@@ -90,13 +88,13 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
                      ChangeOptions& options, int& result) {
   auto* command = noun.add_subcommand(verb, what);
   add_admin_option(*command, options.admin);
-  command->add_flag("--dry-run", options.dry_run, "show what would be done, and stop");
-  command->add_flag("-y,--yes", options.yes, "do not ask");
+  command->add_flag("--dry-run", options.dry_run, "show the plan and change nothing");
+  command->add_flag("-y,--yes", options.yes, "do not ask for confirmation");
   command->add_flag_callback(
       "--no-wait", [&options] { options.wait = false; },
-      "of a replicated pool: return at once; what is to move, moves all the same");
+      "do not wait; data keeps moving in the background (replicated pools)");
   const auto json = std::make_shared<std::string>();
-  command->add_option("-o,--output", *json, "json: what was answered, a line for each step")
+  command->add_option("-o,--output", *json, "print one line of JSON for each step")
       ->check(CLI::IsMember({"json"}));
   const std::string words = noun.get_name() + " " + verb;
   command->callback([&options, &result, command, words, dangerous, json] {
@@ -112,33 +110,37 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
 }
 
 void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result) {
-  auto* add = add_change(backend, "add", "a backend that joins the ring once it answers steadily",
-                         false, change, result);
+  auto* add =
+      add_change(backend, "add", "add a backend; it joins the ring once it passes health checks",
+                 false, change, result);
   add->add_option("address", change.address, "host:port or unix:/path")->required();
   add->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
-  add->add_option("--name", change.name, "what the ring hashes; else the address");
-  add->add_option("--weight", change.weight, "its share of the keys")->capture_default_str();
-  add->add_option("--zone", change.zone, "a rack, a data centre");
-  add->add_flag("--spare", change.spare, "takes part only in an ejected one's place");
+  add->add_option("--name", change.name, "name on the ring (default: the address)");
+  add->add_option("--weight", change.weight, "relative to the other backends, 1 to 1000")
+      ->capture_default_str();
+  add->add_option("--zone", change.zone, "failure zone, such as a rack or a data centre");
+  add->add_flag("--spare", change.spare, "use the backend only in place of an ejected backend");
   const auto named = [&](const char* verb, const char* what, bool dangerous, bool forcible) {
     auto* command = add_change(backend, verb, what, dangerous, change, result);
-    command->add_option("name", change.name, "its name on the ring, or its address")->required();
-    command->add_option("-p,--pool", change.pool, "its pool, if the name is not enough");
-    if (forcible) command->add_flag("--force", change.force, "even below the pool's min_up");
+    command->add_option("name", change.name, "the backend's name or address")->required();
+    command->add_option("-p,--pool", change.pool, "the pool; needed if the name is ambiguous");
+    if (forcible)
+      command->add_flag("--force", change.force,
+                        "proceed even if fewer than min_up backends would be left");
     return command;
   };
-  named("remove", "take it off the ring for good", true, true);
-  named("drain", "take it off the ring; it may come back (ready)", true, true);
-  named("eject", "as if it had failed; it stays away until it is called (ready)", true, true);
-  named("ready", "use it now", false, false);
-  auto* replace = named("replace", "another server takes its place, and it goes", true, true);
-  replace->add_option("address", change.address, "of the new one: host:port or unix:/path")
+  named("remove", "remove a backend permanently", true, true);
+  named("drain", "take a backend off the ring, until `backend ready`", true, true);
+  named("eject", "take a backend out as if it had failed, until `backend ready`", true, true);
+  named("ready", "put a drained or ejected backend back into service", false, false);
+  auto* replace = named("replace", "replace a backend with another server", true, true);
+  replace->add_option("address", change.address, "the new server: host:port or unix:/path")
       ->required();
   replace->add_option("--name", change.new_name,
-                      "what the ring hashes for it; else the old one's name, or with\n"
-                      "replicas the address");
-  named("weight", "its share of the keys, from now on", true, false)
-      ->add_option("weight", change.weight, "beside the weights of the others")
+                      "new name on the ring (default: the old name;\n"
+                      "in a replicated pool, the new address)");
+  named("weight", "change a backend's share of the keys", true, false)
+      ->add_option("weight", change.weight, "relative to the other backends, 1 to 1000")
       ->required();
 }
 
@@ -146,14 +148,14 @@ void add_strays_command(CLI::App& backend, ChangeOptions& change, std::string& f
   for (const char* verb : {"add", "remove", "drain", "ready", "replace", "weight"}) {
     backend.get_subcommand(verb)->add_flag(
         "--drop-strays", change.drop_strays,
-        "without replicas: before and after the change, delete all keys\n"
-        "that lie on a server which does not own them (all of a new one)");
+        "before and after the change, delete keys from servers that do not\n"
+        "own them; this empties a new server (pools without replicas)");
   }
-  auto* strays = backend.add_subcommand(
-      "strays", "count the keys that lie on a server which does not own them");
+  auto* strays =
+      backend.add_subcommand("strays", "count keys left on servers that do not own them");
   strays->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   strays->add_flag("--drop,--drop-strays", change.drop_strays,
-                   "delete them, so that their old values cannot come back");
+                   "delete these keys, so that their old values cannot come back");
   add_admin_option(*strays, change.admin);
   add_output_option(*strays, form);
   strays->callback([&] {
@@ -164,17 +166,17 @@ void add_strays_command(CLI::App& backend, ChangeOptions& change, std::string& f
 
 void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   auto* replicas =
-      add_change(pool, "replicas", "how many backends keep each key of it", true, change, result);
+      add_change(pool, "replicas", "change the number of copies of each key", true, change, result);
   replicas->add_option("replicas", change.replicas, "3 or 5")->required();
   replicas->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
-  auto* recover = add_change(pool, "recover",
-                             "go on with what is left, where a majority of the replicas is lost",
-                             true, change, result);
+  auto* recover =
+      add_change(pool, "recover", "recover slots that lost their quorum from the remaining copies",
+                 true, change, result);
   recover->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   recover->add_option("--without", change.without,
-                      "backends that are gone for good, with all they had");
+                      "backends that are lost permanently, with their data");
   auto* set =
-      add_change(pool, "set", "how it judges that a backend has failed", true, change, result);
+      add_change(pool, "set", "change a pool's health checks and failover", true, change, result);
   set->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   const auto time = [&](const char* option, const char* key, const char* what) {
     set->add_option_function<std::string>(
@@ -191,29 +193,34 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
     set->add_option_function<unsigned>(
         option, [&change, key](unsigned value) { change.figures[key] = value; }, what);
   };
-  time("--probe-interval", "probe_interval_ms", "between two probes of a voter: \"200ms\"");
-  time("--probe-timeout", "probe_timeout_ms", "for one to connect: \"250ms\"");
+  time("--probe-interval", "probe_interval_ms",
+       "time between two health checks of each voter, such as 200ms");
+  time("--probe-timeout", "probe_timeout_ms", "connect timeout of a health check, such as 250ms");
   figure("--probe-failures", "probe_failures",
-         "so many in a row, seen by a majority, eject a backend; 0: never");
-  figure("--readmit-after", "readmit_after", "so many answers in a row bring it back");
-  figure("--min-up", "min_up", "no ejection leaves fewer");
-  set->add_option("--on-eject", change.on_eject, "keep, rehash or spare")
+         "eject a backend when a majority of voters sees\n"
+         "this many failed checks in a row (0: never)");
+  figure("--readmit-after", "readmit_after",
+         "readmit a backend after this many passed checks in a row");
+  figure("--min-up", "min_up", "never eject if fewer backends than this would be left");
+  set->add_option("--on-eject", change.on_eject,
+                  "the keys of an ejected backend get errors (keep), move along\n"
+                  "the ring (rehash), or move to a spare backend (spare)")
       ->check(CLI::IsMember({"keep", "rehash", "spare"}));
 }
 
 void add_member_commands(CLI::App& member, ChangeOptions& change, int& result) {
-  auto* add = add_change(member, "add", "give a new member its number before it joins", false,
-                         change, result);
-  add->add_option("name", change.name, "its name")->required();
-  add->add_option("address", change.address, "of its peer port")->required();
+  auto* add =
+      add_change(member, "add", "register a new member before it joins", false, change, result);
+  add->add_option("name", change.name, "the new member's name")->required();
+  add->add_option("address", change.address, "the member's peer address, host:port")->required();
   const auto named = [&](const char* verb, const char* what, bool dangerous) {
     add_change(member, verb, what, dangerous, change, result)
-        ->add_option("name", change.name, "its name, or its number")
+        ->add_option("name", change.name, "the member's name or ID")
         ->required();
   };
-  named("promote", "let a learner that has caught up vote", false);
-  named("remove", "out of the group for good; a dead one, too", true);
-  named("transfer-leader", "let another voter lead", false);
+  named("promote", "turn a learner that has caught up into a voter", false);
+  named("remove", "remove a member permanently, even if it is down", true);
+  named("transfer-leader", "make another voter the leader", false);
 }
 
 void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions& change,
@@ -227,29 +234,29 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
       result = run(options, std::cout, std::cerr);
     });
   };
-  add_list(app, "status", "a proxy, its group and its pools", run_status);
-  auto* member = app.add_subcommand("member", "who takes part in the group");
+  add_list(app, "status", "show the state of a proxy, its cluster and its pools", run_status);
+  auto* member = app.add_subcommand("member", "list and change the members of the cluster");
   member->require_subcommand(1);
-  add_list(*member, "list", "every member, as the leader sees it", run_member_list);
+  add_list(*member, "list", "list the members as the leader sees them", run_member_list);
   add_member_commands(*member, change, result);
-  auto* backend = app.add_subcommand("backend", "the servers behind the pools");
+  auto* backend = app.add_subcommand("backend", "list and change the servers behind the pools");
   backend->require_subcommand(1);
-  add_list(*backend, "list", "every backend, and what is agreed of it", run_backend_list);
+  add_list(*backend, "list", "list the backends and their states", run_backend_list);
   add_backend_commands(*backend, change, result);
   add_strays_command(*backend, change, form, result);
-  auto* pool = app.add_subcommand("pool", "what the pools are");
+  auto* pool = app.add_subcommand("pool", "list, change and recover pools");
   pool->require_subcommand(1);
-  add_list(*pool, "list", "every pool, and what is agreed of it", run_pool_list);
+  add_list(*pool, "list", "list the pools and their settings", run_pool_list);
   add_pool_commands(*pool, change, result);
 }
 
 void add_recover_command(CLI::App& member, RecoverOptions& options, int& result) {
-  auto* recover = member.add_subcommand(
-      "recover",
-      "after a lost majority or an absurd term: go on with what one stopped member knows");
-  recover->add_option("-c,--config", options.config_file, "that member's configuration")
+  auto* recover = member.add_subcommand("recover",
+                                        "rebuild the cluster from one stopped member\n"
+                                        "(after quorum loss or a corrupt Raft term)");
+  recover->add_option("-c,--config", options.config_file, "the stopped member's configuration")
       ->required();
-  recover->add_flag("--force", options.force, "without it, only says what would be done");
+  recover->add_flag("--force", options.force, "recover now; without this flag, only show the plan");
   recover->callback([&] { result = run_recover(options, std::cout, std::cerr); });
 }
 
@@ -261,10 +268,41 @@ void add_unpause_command(CLI::App& pool, UnpauseOptions& options, int& result) {
 }
 
 void add_voter_key_command(CLI::App& member, std::string& file, int& result) {
-  auto* key =
-      member.add_subcommand("voter-key", "print the public key by which observers know the voters");
+  auto* key = member.add_subcommand("voter-key",
+                                    "print the public key with which observers verify the voters");
   key->add_option("-c,--config", file, "a voter's configuration")->required();
   key->callback([&] { result = run_voter_key(file, std::cout, std::cerr); });
+}
+
+void add_playground_command(CLI::App& app, PlaygroundOptions& options, int& result) {
+  auto* playground =
+      app.add_subcommand("playground", "try quorate: start local servers with a proxy in front");
+  playground->add_option("--ready-file", options.ready_file,
+                         "write the pids and addresses here as JSON once everything is ready");
+  playground->add_flag("--json", options.json, "print the addresses as JSON");
+  playground->callback([&] { result = run_playground(options, std::cout, std::cerr); });
+}
+
+void add_check_command(CLI::App& app, CheckOptions& options, int& result) {
+  auto* check = app.add_subcommand("check", "validate a configuration and list every error");
+  check->add_option("file", options.file, "the configuration file (TOML)")->required();
+  check->add_flag("--print", options.print, "print the configuration with every default filled in");
+  check->add_flag("--online", options.online, "also connect to every backend and check it");
+  check->callback([&] {
+    options.table = is_terminal(STDOUT_FILENO);
+    options.colour = error_colour();
+    result = run_check(options, std::cout, std::cerr);
+  });
+}
+
+void add_import_command(CLI::App& app, std::string& file, int& result) {
+  auto* import = app.add_subcommand("import", "convert another program's configuration");
+  import->require_subcommand(1);
+  auto* twemproxy = import->add_subcommand(
+      "twemproxy", "print a nutcracker.yml as TOML; every key stays on its server");
+  twemproxy->add_option("file", file, "nutcracker.yml")->required();
+  twemproxy->callback(
+      [&] { result = run_import_twemproxy(file, error_colour(), std::cout, std::cerr); });
 }
 
 /// Returns the message for a mistyped command ("quorate statsu"), with the nearest known command.
@@ -295,31 +333,19 @@ int run_command_line(int argc, char** argv) {
   int result = kExitOk;
 
   process::RunOptions run_options;
-  auto* run = app.add_subcommand("run", "serve the pools of a configuration");
-  run->add_option("-c,--config", run_options.config_file, "the configuration, TOML")->required();
+  auto* run = app.add_subcommand("run", "start a proxy");
+  run->add_option("-c,--config", run_options.config_file, "the configuration file (TOML)")
+      ->required();
   run->add_option("--ready-file", run_options.ready_file,
-                  "written (JSON: pid and addresses) once clients are accepted");
+                  "write the pid and addresses here as JSON once clients are accepted");
   run->callback([&] { result = process::Process(run_options).run(); });
 
   PlaygroundOptions playground_options;
   playground_options.program = argv[0];
-  auto* playground = app.add_subcommand(
-      "playground", "real servers on this machine behind a proxy, to try it out");
-  playground->add_option("--ready-file", playground_options.ready_file,
-                         "written (JSON: pids and addresses) once everything answers");
-  playground->add_flag("--json", playground_options.json, "print the addresses as JSON");
-  playground->callback([&] { result = run_playground(playground_options, std::cout, std::cerr); });
+  add_playground_command(app, playground_options, result);
 
   CheckOptions check_options;
-  auto* check = app.add_subcommand("check", "is a configuration right? Every error at once");
-  check->add_option("file", check_options.file, "the configuration, TOML")->required();
-  check->add_flag("--print", check_options.print, "write it back with every default filled in");
-  check->add_flag("--online", check_options.online, "connect to every backend, too");
-  check->callback([&] {
-    check_options.table = is_terminal(STDOUT_FILENO);
-    check_options.colour = error_colour();
-    result = run_check(check_options, std::cout, std::cerr);
-  });
+  add_check_command(app, check_options, result);
 
   std::string form;
   RingOptions ring_options;
@@ -335,21 +361,15 @@ int run_command_line(int argc, char** argv) {
   add_voter_key_command(*app.get_subcommand("member"), voter_file, result);
 
   ReloadOptions reload_options;
-  auto* reload =
-      app.add_subcommand("reload", "tell a running proxy to read its configuration again");
-  reload->add_option("--admin", reload_options.admin, "its admin address")->capture_default_str();
+  auto* reload = app.add_subcommand("reload", "make a running proxy read its configuration again");
+  reload->add_option("--admin", reload_options.admin, "the proxy's admin address")
+      ->capture_default_str();
   reload->callback([&] { result = run_reload(reload_options, std::cout, std::cerr); });
 
-  auto* import = app.add_subcommand("import", "another program's configuration, as quorate's");
-  import->require_subcommand(1);
   std::string twemproxy_file;
-  auto* twemproxy =
-      import->add_subcommand("twemproxy", "nutcracker.yml: the same keys on the same servers");
-  twemproxy->add_option("file", twemproxy_file, "nutcracker.yml")->required();
-  twemproxy->callback(
-      [&] { result = run_import_twemproxy(twemproxy_file, error_colour(), std::cout, std::cerr); });
+  add_import_command(app, twemproxy_file, result);
 
-  auto* version = app.add_subcommand("version", "which quorate this is");
+  auto* version = app.add_subcommand("version", "print the version");
   version->callback([] { std::cout << "quorate " << kVersion << "\n"; });
 
   try {

@@ -45,7 +45,7 @@ void print_objections(const Json& pool, std::set<std::string>& printed, std::ost
     const std::string why = backend.value("objection", "");
     if (why.empty()) continue;
     const std::string line =
-        fmt::format("{} cannot be given keys: {}", backend.value("address", ""), why);
+        fmt::format("{} cannot receive keys: {}", backend.value("address", ""), why);
     if (printed.insert(line).second) err << "\n" << line << "\n";
   }
 }
@@ -111,12 +111,12 @@ int follow_moves(const FollowOptions& options, std::ostream& err) {
     if (!progress.is_done() && (options.all || !progress.rests())) continue;
     if (options.terminal) err << "\n";
     if (!progress.is_done()) {
-      err << progress.held() << " slots have fewer replicas until there are backends for them\n";
+      err << progress.held() << " slots have fewer replicas until more backends are available\n";
     }
     return kExitOk;
   }
-  err << "quorate: " << options.admin << " does not say any more how far pool " << options.pool
-      << " is; it moves all the same\n";
+  err << "quorate: " << options.admin << " no longer reports the progress of pool " << options.pool
+      << "; data keeps moving in the background\n";
   return kExitUnreachable;
 }
 

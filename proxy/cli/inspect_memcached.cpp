@@ -55,7 +55,7 @@ Inspection inspect_binary(BlockingSocket& socket, const config::BackendSettings&
   if (!login.problem.empty()) {
     inspection.problem = "SASL: " + login.problem;
   } else if (login.status == Status::kUnknownCommand) {
-    inspection.problem = "SASL: is not enabled there";
+    inspection.problem = "SASL: not enabled on this server";
   } else if (login.status == Status::kAuthError) {
     inspection.problem = "SASL: user or password refused";
   } else if (login.status != Status::kOk) {

@@ -93,7 +93,7 @@ class Playground {
   int wait() {
     while (asked_to_stop == 0) {
       if (!children_.back().runs()) {
-        fail("the proxy ended by itself; its log said:");
+        fail("the proxy exited unexpectedly; its log:");
         err_ << std::ifstream(folder_.path() + "/quorate.log").rdbuf();
         return kExitFailed;
       }
@@ -175,7 +175,7 @@ class Playground {
     const auto until = std::chrono::steady_clock::now() + kStartPatience;
     while (!std::filesystem::exists(ready) || !ask_ready()) {
       if (!children_.back().runs() || std::chrono::steady_clock::now() > until) {
-        fail("the proxy did not get ready; its log said:");
+        fail("the proxy did not become ready; its log:");
         err_ << std::ifstream(folder_.path() + "/quorate.log").rdbuf();
         return false;
       }
@@ -271,7 +271,7 @@ bool Playground::show() {
   std::string get;
   wire::append_command(set, {"SET", "greeting", "hello"});
   wire::append_command(get, {"GET", "greeting"});
-  out_ << "A command through each:\n";
+  out_ << "Sample commands through the proxy:\n";
   const bool shown =
       converse(redis_port_, "SET greeting hello", set, 1) &&
       converse(redis_port_, "GET greeting", get, 2) &&
@@ -289,7 +289,7 @@ bool Playground::show() {
        << "  " << options_.program << " ring where greeting --config " << config_file_ << "\n"
        << "  kill -9 " << redis_.front().pid << "        # one redis-server: only its keys fail\n"
        << "  curl -s http://127.0.0.1:" << admin << "/api/v1/status\n\n"
-       << "Ctrl-C ends everything.\n";
+       << "Ctrl-C stops the proxy and the servers.\n";
   out_.flush();
   return true;
 }

@@ -24,7 +24,7 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
   for (const config::PoolSettings& pool : loaded.value().settings.pools) {
     if (pool.discovery != config::Discovery::kNone) {
       err << "pool " << pool.name
-          << " finds its servers itself; a running proxy tells where a key is: QUORATE ROUTE key\n";
+          << " uses discovery; to locate a key, send a running proxy: QUORATE ROUTE key\n";
       continue;
     }
     PoolRing ring;
@@ -97,7 +97,7 @@ std::vector<PoolRing> rings_of_proxy(const std::string& admin, int& exit_code, s
   try {
     for (const auto& pool : answer.body.at("pools")) rings.push_back(ring_of(pool));
   } catch (const nlohmann::json::exception&) {
-    err << "quorate: " << admin << " answered " << answer.status << ", which is not understood\n";
+    err << "quorate: " << admin << " answered " << answer.status << " with an unexpected body\n";
     exit_code = kExitFailed;
     return {};
   }

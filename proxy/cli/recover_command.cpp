@@ -21,8 +21,8 @@ void print_report(const member::RecoveryReport& report, std::ostream& out) {
     out << "reset    the absurd term to " << report.next_term << "\n";
   }
   out << "begin    generation " << report.generation << ", every number and epoch raised\n"
-      << "may lose what the removed members acknowledged and this one never received\n"
-      << "may do   what this one received and nobody acknowledged\n"
+      << "may lose changes that the removed members acknowledged but this member never received\n"
+      << "may keep changes that this member received but that were never acknowledged\n"
       << "first    make sure that the removed members never run again: empty their data_dir\n";
 }
 
@@ -37,7 +37,7 @@ int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& 
   const config::ClusterSettings& cluster = loaded.value().settings.cluster;
   const auto address = cluster.own_address();
   if (!cluster.grouped() || cluster.data_dir.empty() || !address) {
-    err << "quorate: " << options.config_file << " is not a voter's\n";
+    err << "quorate: " << options.config_file << " is not a voter's configuration\n";
     return kExitConfiguration;
   }
   auto directory = storage::open_directory(cluster.data_dir);

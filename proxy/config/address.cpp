@@ -78,7 +78,7 @@ Parsed parse_unix(std::string_view text, std::string_view path) {
   const bool control = std::any_of(path.begin(), path.end(), [](char c) {
     return static_cast<unsigned char>(c) < 0x20 || c == 0x7F;
   });
-  if (control) return Failure{std::string("a path cannot hold control characters")};
+  if (control) return Failure{std::string("a path cannot contain control characters")};
   return Address{"", 0, std::string(path)};
 }
 
@@ -119,7 +119,7 @@ Parsed parse_tcp(std::string_view text, std::string_view host, std::string_view 
 Parsed parse_address(std::string_view text) {
   if (text.empty()) return Failure{std::string("an address cannot be empty")};
   if (text.find('\0') != std::string_view::npos) {
-    return Failure{std::string("an address cannot hold a NUL byte")};
+    return Failure{std::string("an address cannot contain a NUL byte")};
   }
   constexpr std::string_view kUnix = "unix:";
   if (text.starts_with(kUnix)) return parse_unix(text, text.substr(kUnix.size()));
@@ -130,7 +130,7 @@ Parsed parse_address(std::string_view text) {
     if (close == std::string_view::npos) return Failure{quote(text) + ": \"]\" is missing"};
     const std::string_view host = text.substr(1, close - 1);
     if (!binary(AF_INET6, without_zone(host))) {
-      return Failure{quote(text) + ": what stands in brackets is not an IPv6 address"};
+      return Failure{quote(text) + ": the text in brackets is not an IPv6 address"};
     }
     const std::string_view rest = text.substr(close + 1);
     if (!rest.starts_with(':') || rest.size() == 1) {

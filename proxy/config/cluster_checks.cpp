@@ -17,9 +17,9 @@ void check_election_times(const ClusterSettings& cluster, const TableFindings& t
   if (cluster.election_timeout >= 3 * cluster.heartbeat_interval) return;
   table.error(table.is_set("election_timeout") ? "election_timeout" : "heartbeat_interval",
               "election_timeout (" + text_of(cluster.election_timeout) +
-                  ") is shorter than three heartbeat_interval (" +
+                  ") is shorter than three times heartbeat_interval (" +
                   text_of(cluster.heartbeat_interval) +
-                  "): one that is late would start an election");
+                  "): one late heartbeat would start an election");
 }
 
 // Without `member` the proxy would run alone, although the other members expect it.
@@ -31,7 +31,7 @@ void check_alone(const ClusterSettings& cluster, const TableFindings& table) {
                        (key == "join" && cluster.join.empty());
     if (empty || !table.sound({key})) continue;
     return table.error(key,
-                       std::string(key) + ": [cluster] has no \"member\": the name of this proxy");
+                       std::string(key) + ": [cluster] needs \"member\", the name of this proxy");
   }
 }
 
@@ -40,28 +40,26 @@ void check_role(const ClusterSettings& cluster, const TableFindings& table) {
   const bool founds = !cluster.bootstrap.empty();
   const bool joins = !cluster.join.empty();
   if (founds && joins) {
-    table.error("join",
-                "join: a member either founds the cluster (bootstrap) or joins it, not both");
+    table.error("join", "join: set either \"bootstrap\" or \"join\", not both");
   } else if (!founds && !joins) {
-    table.error(
-        "member",
-        "[cluster] has neither \"bootstrap\", to found a cluster, nor \"join\", to find one");
+    table.error("member",
+                "[cluster] needs \"bootstrap\" to create a cluster, or \"join\" to join one");
   }
   const bool observer = cluster.role == MemberRole::kObserver;
   if (founds && cluster.role != MemberRole::kVoter) {
-    table.error("role", "role: those that found a cluster are its voters");
+    table.error("role", "role: a member with \"bootstrap\" must be a voter");
   }
   for (const std::string_view key : {"session", "session_expiry"}) {
     const bool differs =
         key == "session" ? !cluster.session : cluster.session_expiry != Duration::zero();
     if (observer || !differs || !table.sound({key})) continue;
     table.error(key, std::string(key) + ": a " + std::string(choice_text(cluster.role)) +
-                         " always has a session; that it is optional is for observers");
+                         " always has a session; this key is for observers only");
   }
   if (!observer && cluster.data_dir.empty() && table.sound({"data_dir"})) {
     table.error("member", "[cluster] has no \"data_dir\": a " +
                               std::string(choice_text(cluster.role)) +
-                              " keeps what it promised on disk");
+                              " stores the Raft log on disk");
   }
   if (!observer && !cluster.listen && table.sound({"listen"})) {
     table.error("member", "[cluster] has no \"listen\": other members have to reach a " +
@@ -76,8 +74,8 @@ void check_founders(const ClusterSettings& cluster, const TableFindings& table) 
     const std::string entry = "bootstrap." + std::to_string(i);
     if (!is_member_name(founders[i].name)) {
       table.error(entry,
-                  "bootstrap: a member's name is at most 64 of A-Z a-z 0-9 \"_\" \"-\" "
-                  "\".\"");
+                  "bootstrap: a member's name must be at most 64 characters from A-Z a-z 0-9 \"_\" "
+                  "\"-\" \".\"");
     }
     for (size_t k = 0; k < i; ++k) {
       if (founders[k].name == founders[i].name) {
@@ -88,8 +86,8 @@ void check_founders(const ClusterSettings& cluster, const TableFindings& table) 
     }
   }
   if (std::ranges::find(founders, cluster.member, &Founder::name) == founders.end()) {
-    table.error("bootstrap", "bootstrap: this member, " + toml_string(cluster.member) +
-                                 ", is not among those that found the cluster");
+    table.error("bootstrap",
+                "bootstrap: this member, " + toml_string(cluster.member) + ", is not in the list");
   }
   if (founders.size() > raft::kMaxVoters) {
     table.error("bootstrap", "bootstrap: at most " + std::to_string(raft::kMaxVoters) + " voters");
@@ -104,10 +102,11 @@ void check_port(const ClusterSettings& cluster, const TableFindings& table) {
   if (!table.sound({"listen", "advertise", "bootstrap"}) || !cluster.listen) return;
   const Address own = *cluster.own_address();
   if (own.host == "0.0.0.0" || own.host == "::") {
-    table.error(table.is_set("advertise") ? "advertise" : "listen",
-                own.text() + " is no address that others can connect to: set \"advertise\"");
+    table.error(
+        table.is_set("advertise") ? "advertise" : "listen",
+        own.text() + " is a wildcard, which other members cannot connect to: set \"advertise\"");
   } else if (own.port == 0) {
-    table.error("listen", "listen: others have to know the port; 0 is none");
+    table.error("listen", "listen: other members need a fixed port, not 0");
   }
 }
 
@@ -124,7 +123,8 @@ void check_observer_secret(const ClusterSettings& cluster, const TableFindings& 
     table.warning("secret",
                   "secret: gives this observer every right; remove it to use \"observer_secret\"");
   } else if (cluster.observer_secret.size() < kShortestSecret) {
-    table.warning("observer_secret", "observer_secret: shorter than 16 bytes can be guessed");
+    table.warning("observer_secret",
+                  "observer_secret: a secret shorter than 16 bytes can be guessed");
   }
 }
 
@@ -133,12 +133,11 @@ void check_secret(const ClusterSettings& cluster, const TableFindings& table) {
   if (cluster.secret.empty()) {
     if (!cluster.listen || is_loopback(*cluster.listen)) return;
     table.error("listen",
-                "listen: without a \"secret\" members find each other on loopback only: anyone "
-                "who can connect could change the cluster");
+                "listen: an address other than loopback needs a \"secret\"; without it, anyone who "
+                "can connect could change the cluster");
   } else if (cluster.secret.size() < kShortestSecret) {
     table.warning("secret",
-                  "secret: shorter than 16 bytes can be guessed from what an "
-                  "impostor is told");
+                  "secret: a secret shorter than 16 bytes can be guessed from a handshake");
   }
 }
 

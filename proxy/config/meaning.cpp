@@ -91,8 +91,8 @@ void check_shared_servers(const Settings& settings, const Places& places, Findin
         if (!is_shared || !places.is_sound(path)) continue;
         findings.error(places.of(path + ".address", path),
                        "[pool." + other.name +
-                           "] uses this server, too: replicas need one of their own, and whatever "
-                           "else is there is deleted");
+                           "] uses this server, too: a replicated pool needs its own servers, and "
+                           "deletes all other data on them");
       }
     }
   }

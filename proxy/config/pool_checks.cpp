@@ -34,7 +34,7 @@ void check_pool_times(const PoolSettings& pool, const TableFindings& table) {
                     shown_duration(pool, "probe_interval", pool.probe_interval) + ")");
   }
   if (table.sound({"keepalive"}) && pool.limits.keepalive % 1s != 0s) {
-    table.error("keepalive", "keepalive: the kernel takes whole seconds");
+    table.error("keepalive", "keepalive: must be a whole number of seconds");
   }
   if (table.sound({"connect_timeout", "request_timeout"}) && pool.limits.request_timeout > 0s &&
       pool.limits.connect_timeout > pool.limits.request_timeout) {
@@ -43,7 +43,7 @@ void check_pool_times(const PoolSettings& pool, const TableFindings& table) {
                       shown_duration(pool, "connect_timeout", pool.limits.connect_timeout) +
                       ") is longer than request_timeout (" +
                       shown_duration(pool, "request_timeout", pool.limits.request_timeout) +
-                      "): commands give up before the connection does");
+                      "): commands time out while the connection is still being made");
   }
 }
 
@@ -55,14 +55,13 @@ void check_discovery(const PoolSettings& pool, const TableFindings& table) {
   const bool sentinel = pool.discovery == Discovery::kSentinel;
   if (sentinel && pool.sentinel_name.empty()) {
     table.error("discovery",
-                "discovery: sentinels have to be asked for a primary by name: set "
-                "\"sentinel_name\"");
+                "discovery: \"sentinel\" needs \"sentinel_name\", the name of the primary");
   }
   if (none && pool.reads == Reads::kReplica) {
-    table.error("reads", "reads: which servers are replicas is not known without \"discovery\"");
+    table.error("reads", "reads: \"replica\" needs \"discovery\" to find the replicas");
   }
   if (!pool.sentinel_user.empty() && pool.sentinel_password.empty()) {
-    table.error("sentinel_user", "sentinel_user: has no \"sentinel_password\"");
+    table.error("sentinel_user", "sentinel_user: needs a \"sentinel_password\"");
   }
   const auto unused = [&](std::string_view key, std::string_view why) {
     if (table.is_set(key)) {
@@ -75,12 +74,11 @@ void check_discovery(const PoolSettings& pool, const TableFindings& table) {
   if (none) return;
   for (size_t i = 0; i < pool.backends.size(); ++i) {
     if (!pool.backends[i].address.is_unix()) continue;
-    table.backend(i).error("address",
-                           "discovery: servers are asked over TCP, not through a unix socket");
+    table.backend(i).error("address", "discovery: needs TCP addresses, not a unix socket");
   }
   const PoolSettings defaults = default_pool(pool.protocol, Distribution::kRing);
   const auto ignored = [&](std::string_view key, bool differs) {
-    if (differs) unused(key, "discovery finds the servers, and who has which key");
+    if (differs) unused(key, "with discovery, the servers decide placement and failover");
   };
   ignored("hash", pool.hash != defaults.hash);
   ignored("distribution", pool.distribution != defaults.distribution);
@@ -103,16 +101,15 @@ void check_weights(const PoolSettings& pool, const TableFindings& table) {
     all_fit = false;
     table.backend(i).error(
         "weight", "weight: " + std::to_string(weight) + " is above " + std::to_string(heaviest) +
-                      ", the most with distribution " + toml_of(pool.distribution));
+                      ", the maximum for distribution " + toml_of(pool.distribution));
   }
   if (!all_fit || !table.sound({"points"})) return;
   if (pool.distribution == Distribution::kRing &&
       weights * pool.points > cluster::Ring::kMaxPoints) {
     table.error(table.first_set("points", "backends"),
-                "points: " + std::to_string(pool.points) + " for each of " +
-                    std::to_string(weights) + " weights is " +
-                    std::to_string(weights * pool.points) + " points; a ring has at most " +
-                    std::to_string(cluster::Ring::kMaxPoints));
+                "points: " + std::to_string(pool.points) + " times a total weight of " +
+                    std::to_string(weights) + " is " + std::to_string(weights * pool.points) +
+                    " points; a ring has at most " + std::to_string(cluster::Ring::kMaxPoints));
   }
 }
 
@@ -129,8 +126,8 @@ void check_placement(const PoolSettings& pool, const TableFindings& table) {
   }
   if (pool.backends.size() > 1 && pool.distribution == Distribution::kRandom) {
     table.warning("distribution",
-                  "distribution \"random\" ignores the key: what one command writes, the next "
-                  "may ask another backend for");
+                  "distribution \"random\" ignores the key: a read may go to a different backend "
+                  "than the write");
   }
   check_weights(pool, table);
 }
@@ -140,15 +137,15 @@ void check_spares(const PoolSettings& pool, const TableFindings& table) {
   const bool has_spare = spare != pool.backends.end();
   if (has_spare && std::ranges::all_of(pool.backends, &BackendSettings::spare)) {
     table.error("backends",
-                "backends: all of them are spare; a spare only takes the "
-                "place of one that is not");
+                "backends: all are spares; the pool needs at least one regular backend");
   } else if (has_spare && pool.on_eject != OnEject::kSpare) {
     const auto index = static_cast<size_t>(spare - pool.backends.begin());
     table.backend(index).warning("spare",
                                  "spare has no effect: on_eject is " + toml_of(pool.on_eject));
   } else if (!has_spare && pool.on_eject == OnEject::kSpare) {
-    table.warning("on_eject",
-                  "on_eject \"spare\": no backend has spare = true, so it is as \"keep\"");
+    table.warning(
+        "on_eject",
+        "on_eject \"spare\": no backend has spare = true, so the pool behaves as with \"keep\"");
   }
 }
 
@@ -156,13 +153,14 @@ void check_ejection(const PoolSettings& pool, const TableFindings& table) {
   if (!table.sound({"min_up", "on_eject", "eject_after", "backends", "readmit_after"})) return;
   const auto regular = std::ranges::count(pool.backends, false, &BackendSettings::spare);
   if (table.is_set("min_up") && pool.min_up > static_cast<uint64_t>(regular)) {
-    table.error("min_up", "min_up: " + std::to_string(pool.min_up) + " of " +
-                              std::to_string(regular) + " backends cannot be up");
+    table.error("min_up", "min_up is " + std::to_string(pool.min_up) + ", but the pool has " +
+                              std::to_string(regular) + (regular == 1 ? " backend" : " backends") +
+                              (regular < std::ssize(pool.backends) ? ", not counting spares" : ""));
   }
   check_spares(pool, table);
   if (pool.min_up == 0 && pool.on_eject != OnEject::kKeep) {
     table.error("min_up", "min_up: 0 with on_eject " + toml_of(pool.on_eject) +
-                              " could leave no backend to move keys to; at least 1");
+                              " could leave no backend to move keys to; use at least 1");
   }
   if (pool.eject_after > 0) return;
   const PoolSettings defaults;
@@ -193,7 +191,7 @@ void check_names(const PoolSettings& pool, const TableFindings& table) {
     message += std::to_string(table.backend(found->second).line());
     // A repeated server is a duplicate line. Two different servers need different names.
     const bool twice = first.address == second.address && first.db == second.db;
-    if (!twice) message += "; the ring needs a \"name\" of its own for each";
+    if (!twice) message += "; give each backend its own \"name\"";
     table.backend(i).error("name", message);
   }
 }
@@ -208,7 +206,7 @@ void check_addresses(const PoolSettings& pool, const TableFindings& table) {
     if (own != pool.listen.end()) {
       table.backend(i).error(
           "address",
-          "[" + table.path() + "] listens on this address itself: commands would go round");
+          "[" + table.path() + "] listens on this address itself: commands would loop forever");
     }
     const auto earlier = pool.backends.begin() + static_cast<std::ptrdiff_t>(i);
     const auto twin = std::find_if(pool.backends.begin(), earlier, [&](const auto& backend) {
@@ -226,7 +224,7 @@ void check_credentials(const PoolSettings& pool, const TableFindings& table, siz
   const BackendSettings& one = pool.backends[index];
   if (!table.backend(index).sound({"user", "password"})) return;
   if (!one.user.empty() && one.password.empty()) {
-    table.backend(index).error("user", "user: has no \"password\" to go with it");
+    table.backend(index).error("user", "user: needs a \"password\"");
   }
   const bool memcached = pool.protocol == Protocol::kMemcached && table.sound({"protocol"});
   if (memcached && one.user.empty() && !one.password.empty()) {
@@ -252,15 +250,14 @@ void check_users(const PoolSettings& pool, const TableFindings& table) {
                                                &wire::AclUser::name) != users.value()->users.end();
     if (has_default || !pool.password.empty()) return;
     return table.warning("users",
-                         "users: clients that do not AUTH are user \"default\", who is not "
-                         "listed, and may read and write every key: \"user default off\" "
-                         "keeps them out");
+                         "users: user \"default\" is not listed, so clients without AUTH may read "
+                         "and write every key; \"user default off\" keeps them out");
   }
   for (const wire::AclUser& user : users.value()->users) {
     if (user.commands.none() && user.keys.empty() && user.channels.empty()) continue;
-    table.error("users", "users: of a memcached pool may say who " + toml_string(user.name) +
-                             " is, not what he may do: on, off, nopass, >password, "
-                             "#hash");
+    table.error("users", "users: a memcached pool has no permissions; user " +
+                             toml_string(user.name) +
+                             " may have only these rules: on, off, nopass, >password, #hash");
   }
 }
 
@@ -269,7 +266,7 @@ void check_unused(const PoolSettings& pool, const TableFindings& table) {
   if (table.sound({"points", "distribution"}) && pool.points != defaults.points &&
       pool.distribution != Distribution::kRing) {
     table.warning("points", "points has no effect: distribution " + toml_of(pool.distribution) +
-                                " has its own");
+                                " sets the number of points itself");
   }
   const bool unix_socket = std::any_of(pool.listen.begin(), pool.listen.end(),
                                        [](const Address& address) { return address.is_unix(); });

@@ -33,7 +33,7 @@ struct Text {
 
   /// Returns `detail`, which may quote the value. For a secret, names only the expected type.
   std::string explain(const std::string& detail, std::string_view wanted) const {
-    return secret ? toml_string(written) + " does not hold " + std::string(wanted) : detail;
+    return secret ? toml_string(written) + " does not contain " + std::string(wanted) : detail;
   }
 };
 
@@ -175,7 +175,7 @@ void SettingsReader::report_unknown(const Entry& entry, const std::string& path,
   const std::string home = home_of_key(entry.key);
   const std::string_view near = nearest(entry.key, known);
   if (std::find(known.begin(), known.end(), same) != known.end()) {
-    message += "; here it is \"" + std::string(same) + "\"";
+    message += "; quorate calls it \"" + std::string(same) + "\"";
   } else if (!table && !home.empty()) {
     message += "; it belongs to " + home;
   } else if (std::find(kTables.begin(), kTables.end(), near) != kTables.end() && kIsTop<Owner>) {
@@ -225,7 +225,7 @@ Settings SettingsReader::read_document(const Table& document) {
 void SettingsReader::read_pools(const Entry& entry, Settings& settings) {
   const Table* pools = entry.value.table();
   if (pools == nullptr) {
-    findings_.error(entry.key_place, "a pool has a name: write [pool.NAME]");
+    findings_.error(entry.key_place, "a pool needs a name: write [pool.NAME]");
     return;
   }
   for (const Entry& pool : pools->entries) {
@@ -236,7 +236,7 @@ void SettingsReader::read_pools(const Entry& entry, Settings& settings) {
     const auto names = names_of_keys<PoolSettings>();
     const bool key = std::find(names.begin(), names.end(), pool.key) != names.end();
     findings_.error(pool.key_place,
-                    key ? toml_string(pool.key) + " stands in no pool: write [pool.NAME]"
+                    key ? toml_string(pool.key) + " must be inside a pool: write [pool.NAME]"
                         : "a pool is a table: write [pool." + pool.key + "]");
   }
 }
@@ -248,8 +248,9 @@ PoolSettings SettingsReader::read_pool(const Entry& entry) {
   const std::string where = "[" + path + "]";
   places_.set(path, entry.key_place);
   if (!is_pool_name(entry.key)) {
-    findings_.error(entry.key_place, "a pool's name is 1 to " + std::to_string(kLongestPoolName) +
-                                         " of A-Z a-z 0-9 \"_\" \"-\"");
+    findings_.error(entry.key_place, "a pool's name must be 1 to " +
+                                         std::to_string(kLongestPoolName) +
+                                         " characters from A-Z a-z 0-9 \"_\" \"-\"");
   }
   const Table& table = *entry.value.table();
   read_keys(table, pool, path, where);
@@ -287,7 +288,7 @@ void SettingsReader::refuse_keys_of_other_protocol(Protocol protocol, const std:
     if (!key.traits.only || *key.traits.only == protocol || !places_.is_set(full)) continue;
     findings_.error(places_.of(full, full), std::string(key.name) + ": only a " +
                                                 std::string(choice_text(*key.traits.only)) +
-                                                " pool has this; this one is " +
+                                                " pool has this key; this pool is " +
                                                 std::string(choice_text(protocol)));
   }
 }
@@ -307,7 +308,7 @@ bool SettingsReader::in_range(const Value& value, const Slot& slot, uint64_t num
                               const std::string& shown, std::string (*text_of_number)(uint64_t)) {
   if (slot.traits.range.holds(number)) return true;
   fail(value, slot,
-       shown + " is not in " + range_text(slot.traits.range, text_of_number) +
+       shown + " is outside the range " + range_text(slot.traits.range, text_of_number) +
            std::string(slot.traits.range_note));
   return false;
 }
@@ -425,7 +426,7 @@ void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secr
   const std::string_view near = text->secret ? std::string_view() : nearest(text->value, words);
   fail(value, slot,
        toml_string(text->written) +
-           (near.empty() ? " is none of " + list
+           (near.empty() ? " is not one of " + list
                          : " is not known; did you mean " + toml_string(near) + "?"));
 }
 

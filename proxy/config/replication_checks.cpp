@@ -14,15 +14,15 @@ void check_replicated_backends(const PoolSettings& pool, const TableFindings& ta
   if (backends.size() < pool.replicas) {
     table.error("backends", "backends: " + std::to_string(backends.size()) + " for " +
                                 std::to_string(pool.replicas) +
-                                " replicas; each copy of a key needs one of its own");
+                                " replicas; each replica needs its own backend");
   }
   for (size_t i = 0; i < backends.size(); ++i) {
     const BackendSettings& one = backends[i];
     const auto refuse = [&](std::string_view key, const std::string& why) {
       table.backend(i).error(key, why);
     };
-    if (one.spare) refuse("spare", "spare: with replicas no backend waits to stand in");
-    if (one.db != 0) refuse("db", "db: replicas are kept in database 0 of servers of their own");
+    if (one.spare) refuse("spare", "spare: a replicated pool cannot have spares");
+    if (one.db != 0) refuse("db", "db: a replicated pool uses only database 0");
     if (!table.backend(i).sound({"address"})) continue;
     const auto earlier = backends.begin() + static_cast<std::ptrdiff_t>(i);
     const auto twin = std::find_if(backends.begin(), earlier, [&](const BackendSettings& other) {
@@ -30,7 +30,7 @@ void check_replicated_backends(const PoolSettings& pool, const TableFindings& ta
     });
     if (twin != earlier) {
       refuse("address",
-             "two replicas of a key on one server are lost together: it is listed twice");
+             "this server is listed twice; two replicas on one server would be lost together");
     }
   }
 }
@@ -56,12 +56,12 @@ void check_replication(const PoolSettings& pool, const TableFindings& table, boo
   }
   if (pool.replicas != 3 && pool.replicas != 5) {
     refuse("replicas", "replicas: " + std::to_string(pool.replicas) + " with " + mode +
-                           "; a quorum takes 3 or 5");
+                           "; a quorum needs 3 or 5");
   }
   if (is_alone) {
     refuse("consistency", mode +
-                              " needs a [cluster] with a data_dir: who owns a key, and which "
-                              "backends count, is agreed on and kept on disk");
+                              " needs a [cluster] with a data_dir: the owners and replicas of the "
+                              "keys are stored there");
   }
   if (table.sound({"distribution"}) && pool.distribution != Distribution::kRing) {
     refuse("distribution", "distribution " + toml_of(pool.distribution) + " with " + mode +
@@ -72,16 +72,17 @@ void check_replication(const PoolSettings& pool, const TableFindings& table, boo
                        "; replicas are placed by \"xxh3\" only");
   }
   if (table.sound({"on_eject"}) && pool.on_eject != OnEject::kKeep) {
-    refuse("on_eject", "on_eject " + toml_of(pool.on_eject) + " with " + mode +
-                           "; the other replicas go on, nobody takes a lost one's place");
+    refuse("on_eject",
+           "on_eject " + toml_of(pool.on_eject) + " with " + mode +
+               "; use \"keep\": the other replicas serve the keys of an ejected backend");
   }
   if (table.sound({"discovery"}) && pool.discovery != Discovery::kNone) {
     refuse("discovery", "discovery " + toml_of(pool.discovery) + " with " + mode +
-                            "; the group says which backends hold replicas");
+                            "; a replicated pool needs an explicit list of backends");
   }
   if (table.sound({"close_on_failure"}) && pool.close_on_failure) {
     refuse("close_on_failure", std::string("close_on_failure with ") + mode +
-                                   "; the other replicas go on, and errors say the rest");
+                                   "; a replicated pool keeps its clients when a backend fails");
   }
   if (table.sound({"backends"})) check_replicated_backends(pool, table);
 }

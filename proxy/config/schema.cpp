@@ -30,8 +30,8 @@ bool has_control_character(std::string_view text) {
 // Names end up in metrics, logs and error replies.
 std::string plain_text(std::string_view text) {
   constexpr size_t kLongest = 255;
-  if (text.size() > kLongest) return "has at most 255 bytes";
-  if (has_control_character(text)) return "cannot hold control characters";
+  if (text.size() > kLongest) return "must have at most 255 bytes";
+  if (has_control_character(text)) return "cannot contain control characters";
   return {};
 }
 
@@ -42,8 +42,8 @@ std::string backend_name(std::string_view text) {
 
 std::string file_path(std::string_view text) {
   constexpr size_t kLongest = 4095;
-  if (text.size() > kLongest) return "has at most 4095 bytes";
-  if (has_control_character(text)) return "cannot hold control characters";
+  if (text.size() > kLongest) return "must have at most 4095 bytes";
+  if (has_control_character(text)) return "cannot contain control characters";
   if (text.ends_with('/')) return "names a folder, not a file";
   return {};
 }
@@ -63,8 +63,8 @@ std::string hash_tag(std::string_view text) {
 // A credential travels as a counted string, but SASL PLAIN separates its parts by NUL.
 std::string credential(std::string_view text) {
   constexpr size_t kLongest = 4096;
-  if (text.size() > kLongest) return "has at most 4096 bytes";
-  if (text.find('\0') != std::string_view::npos) return "cannot hold a NUL byte";
+  if (text.size() > kLongest) return "must have at most 4096 bytes";
+  if (text.find('\0') != std::string_view::npos) return "cannot contain a NUL byte";
   return {};
 }
 
@@ -100,7 +100,7 @@ constexpr std::array<Key<A>, 2> kAdminKeys{{
 
 std::string member_name(std::string_view text) {
   if (text.empty() || is_member_name(text)) return {};
-  return "is at most 64 of A-Z a-z 0-9 \"_\" \"-\" \".\"";
+  return "must be at most 64 characters from A-Z a-z 0-9 \"_\" \"-\" \".\"";
 }
 
 std::string cluster_name(std::string_view text) {
@@ -110,7 +110,7 @@ std::string cluster_name(std::string_view text) {
 std::string public_key(std::string_view text) {
   const bool hex = text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
   if (text.empty() || (hex && text.size() == 64)) return {};
-  return "is the 64 digits that `quorate member voter-key` prints";
+  return "must be the 64 hex digits that `quorate member voter-key` prints";
 }
 
 using C = ClusterSettings;

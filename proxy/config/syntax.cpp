@@ -154,11 +154,11 @@ std::string plain_words(const Complaint& complaint) {
 // TOML outside strings and comments is ASCII.
 std::string outside_quotes(uint32_t point) {
   if ((point >= 0x2018 && point <= 0x201F) || point == 0xAB || point == 0xBB) {
-    return "syntax: TOML's quotes are \" and ', as on a typewriter";
+    return "syntax: TOML needs straight quotes, \" or '";
   }
   std::array<char, 16> number{};
   std::snprintf(number.data(), number.size(), "U+%04X", static_cast<unsigned>(point));
-  return std::string("syntax: ") + number.data() + " cannot stand outside quotes";
+  return std::string("syntax: ") + number.data() + " is not allowed outside quotes";
 }
 
 }  // namespace

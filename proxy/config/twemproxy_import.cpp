@@ -44,7 +44,7 @@ class PoolWriter {
     line("");
     if (name_ != pool_.name) {
       comment("Pool " + in_quotes(pool_.name) +
-              " there; a name here has only A-Z, a-z, 0-9, _ and -.");
+              " was renamed: quorate allows only A-Z, a-z, 0-9, _ and -.");
     }
     line("[pool." + name_ + "]");
     set("protocol", toml_string(redis() ? "redis" : "memcached"));
@@ -75,8 +75,8 @@ class PoolWriter {
   std::string limited(std::string_view key, uint32_t number, uint32_t least, uint32_t most) {
     const uint32_t fitting = std::clamp(number, least, most);
     if (fitting != number) {
-      comment(std::string(key) + ": " + std::to_string(number) + " there; the nearest here is " +
-              std::to_string(fitting) + ".");
+      comment(std::string(key) + ": " + std::to_string(number) +
+              " is out of range; the nearest valid value is " + std::to_string(fitting) + ".");
     }
     return std::to_string(fitting);
   }
@@ -87,8 +87,8 @@ class PoolWriter {
       set("unix_mode", toml_string(octal_text(FileMode{*pool_.listen_mode})));
     } else if (pool_.listen.starts_with("unix:")) {
       remark(
-          {"A socket has the permissions of the umask there; here unix_mode = \"0660\", unless "
-           "set."});
+          {"A socket has the permissions of the umask in twemproxy. quorate's default is unix_mode "
+           "= \"0660\"."});
     }
     if (pool_.backlog) set("backlog", limited("backlog", *pool_.backlog, 1, kMostBacklog));
     if (pool_.reuseport) {
@@ -106,14 +106,15 @@ class PoolWriter {
   void timeout() {
     const uint32_t limit = pool_.timeout.value_or(0);
     if (limit == 0) {  // twemproxy treats 0 as no timeout
-      remark({"No timeout there: a command waits for ever for a server that hangs. Here it fails",
-              "when the server has answered nothing for busy_timeout = \"5s\", unless set."});
+      remark(
+          {"Without a timeout, twemproxy waits forever for a server that hangs. In quorate a "
+           "command",
+           "fails when the server has been silent for busy_timeout (default \"5s\")."});
       set("request_timeout", toml_string("0s"));
       return;
     }
-    remark(
-        {"timeout is for connecting and answering there; here each has its own. A write that was",
-         "sent and not answered in time gets -INDETERMINATE: it may still be executed."});
+    remark({"timeout is for connecting and answering; quorate has a key for each. A write that was",
+            "sent and not answered in time gets -INDETERMINATE: it may still be executed."});
     set("connect_timeout", milliseconds(std::min(limit, kLongestConnectTimeout)));
     set("request_timeout", milliseconds(std::min(limit, kLongestRequestTimeout)));
   }
@@ -124,16 +125,16 @@ class PoolWriter {
       set("keepalive", toml_string("0s"));
       return;
     }
-    remark({"tcpkeepalive probes after the system's idle time there, often two hours; here",
-            "keepalive = \"60s\", unless set, for clients and backends."});
+    remark({"tcpkeepalive probes after the system's idle time, often two hours. quorate uses",
+            "keepalive (default \"60s\") for clients and backends."});
   }
 
   void connections() {
     const uint32_t count = pool_.server_connections.value_or(1);
     if (count > 1) {
       remark(
-          {"server_connections: with more than one, commands of a client can overtake each other",
-           "there. Here they share one; every worker has as many as this, and 1 is the fastest."});
+          {"server_connections: with more than one, twemproxy can reorder a client's commands.",
+           "quorate keeps their order. The number applies to each worker, and 1 is the fastest."});
       set("connections", limited("server_connections", count, 1, kMostConnections));
     }
     set("preconnect", pool_.preconnect.value_or(false) ? "true" : "false");
@@ -150,11 +151,11 @@ class PoolWriter {
     }
     remark(
         {"auto_eject_hosts: true takes a failing server off the ring, and puts it back after",
-         "server_retry_timeout without asking it. Here it is back when readmit_after = 2 probes in",
-         "a row were answered, one each probe_interval = \"1s\"; and the last backend is never",
+         "server_retry_timeout without a check. quorate waits until readmit_after = 2 probes in",
+         "a row succeed, one in each probe_interval = \"1s\". The last backend is never",
          "ejected (min_up = 1). server_failure_limit is eject_after, but only probes count:",
          "a closed connection or a late reply moves no keys. A server that hangs is ejected after",
-         "busy_timeout = \"5s\", unless set."});
+         "busy_timeout (default \"5s\")."});
     if (pool_.server_retry_timeout) {
       comment("server_retry_timeout: " + std::to_string(*pool_.server_retry_timeout) +
               " has no equivalent.");
@@ -168,7 +169,7 @@ class PoolWriter {
   void clients() {
     if (pool_.client_connections) {
       comment("client_connections: " + std::to_string(*pool_.client_connections) +
-              " has no effect there, though it is read. Here it would be max_clients.");
+              " has no effect in twemproxy. quorate's limit is max_clients.");
     }
     if (pool_.redis_auth.empty()) return;
     remark({"redis_auth: clients send it, and backends get it. To keep it out of this file write",
@@ -192,7 +193,7 @@ class PoolWriter {
     const uint32_t number = pool_.redis_db.value_or(0);
     if (number == 0) return "";
     if (!redis()) {
-      remark({"redis_db has no effect there on a pool of memcached servers."});
+      remark({"redis_db has no effect on a pool of memcached servers."});
       return "";
     }
     remark({"redis_db is selected on every connection to a backend; clients see it as db 0."});
@@ -232,8 +233,8 @@ base::Result<std::string, std::vector<ImportError>> import_twemproxy(std::string
   const auto pools = read_twemproxy(yaml_text);
   if (!pools) return base::Failure{pools.error()};
   std::string toml = "# Made from " + in_quotes(file_name) + R"( by `quorate import twemproxy`.
-# Every key lies where twemproxy puts it. "There" is twemproxy; a remark made once holds for the
-# pools below it too. What port 22222 tells there is /metrics here: [admin] in conf/quorate.toml.
+# Every key stays on the server where twemproxy puts it. A remark also applies to the pools below.
+# /metrics replaces twemproxy's statistics port 22222: see [admin] in conf/quorate.toml.
 )";
   std::set<std::string> used;
   Remarks made;

@@ -21,7 +21,7 @@ using Setter = std::string (*)(TwemproxyPool& pool, const std::string& value);
 template <auto kMember>
 std::string set_number(TwemproxyPool& pool, const std::string& value) {
   pool.*kMember = twemproxy_number(value);
-  return pool.*kMember ? "" : in_quotes(value) + " is not a number from 0 up";
+  return pool.*kMember ? "" : in_quotes(value) + " is not a non-negative number";
 }
 
 template <auto kMember>
@@ -42,7 +42,7 @@ std::string set_listen(TwemproxyPool& pool, const std::string& value) {
 std::string set_hash(TwemproxyPool& pool, const std::string& value) {
   pool.hash = cluster::hash_named(value);
   const bool twemproxys = pool.hash && pool.hash != HashKind::kXxh3;
-  return twemproxys ? "" : in_quotes(value) + " is not a hash of twemproxy's";
+  return twemproxys ? "" : in_quotes(value) + " is not a twemproxy hash";
 }
 
 std::string set_distribution(TwemproxyPool& pool, const std::string& value) {
@@ -50,7 +50,7 @@ std::string set_distribution(TwemproxyPool& pool, const std::string& value) {
   const bool twemproxys = pool.distribution == Distribution::kKetama ||
                           pool.distribution == Distribution::kModula ||
                           pool.distribution == Distribution::kRandom;
-  return twemproxys ? "" : in_quotes(value) + " is not a distribution of twemproxy's";
+  return twemproxys ? "" : in_quotes(value) + " is not a twemproxy distribution";
 }
 
 std::string set_hash_tag(TwemproxyPool& pool, const std::string& value) {
@@ -208,8 +208,8 @@ class PoolReader {
       const std::string longest = server.name + "-" + std::to_string(std::max(points / 4, 1u) - 1);
       if (longest.size() < kBuffer) continue;
       errors_.push_back(server_places_[i]->error(
-          "the ring name is too long for twemproxy's ketama, which then hashes what lies behind "
-          "its buffer: where its keys are cannot be reproduced"));
+          "the ring name is too long for twemproxy's ketama, which then hashes memory past its "
+          "buffer: the placement cannot be reproduced"));
     }
   }
 

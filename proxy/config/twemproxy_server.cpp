@@ -34,7 +34,8 @@ std::string tcp_address(std::string_view host, uint16_t port) {
 }
 
 std::string form_of_server() {
-  return "a server is \"host:port:weight\" or \"/path:weight\", then perhaps a blank and a name";
+  return "a server is \"host:port:weight\" or \"/path:weight\", optionally followed by a space and "
+         "a name";
 }
 
 Failure<std::string> bad_port(std::string_view text) {
@@ -55,7 +56,7 @@ base::Result<TwemproxyServer, std::string> parse_twemproxy_server(std::string_vi
   if (const auto named = split_last(rest, ' ')) {
     rest = named->first;
     server.name = named->second;
-    if (server.name.empty()) return Failure{std::string("no name follows the blank")};
+    if (server.name.empty()) return Failure{std::string("no name follows the space")};
   }
 
   const auto weighted = split_last(rest, ':');

@@ -213,8 +213,8 @@ YamlPools read_yaml_pools(std::string_view text) {
     const std::string copy(text);
     std::istringstream stream(copy);
     if (const auto second = DocumentStarts().second(stream)) {
-      return only_error(lines.place(second->line, second->column)
-                            .error("what begins here is no part of the pools above"));
+      return only_error(
+          lines.place(second->line, second->column).error("unexpected text after the pools"));
     }
     const YAML::Node root = YAML::Load(copy);
     if (root.IsNull()) return only_error({1, 1, "there are no pools"});

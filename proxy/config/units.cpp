@@ -113,7 +113,10 @@ base::Result<uint64_t, std::string> parse(std::string_view text, std::span<const
     return base::Failure{article + " is a whole number; write it in a smaller unit" + as_in};
   }
   if (unit[0] == ' ' || unit[0] == '\t') {
-    return base::Failure{"no blank between the number and its unit" + as_in};
+    const std::string_view word = unit.substr(1);
+    const std::string meant = meant_unit(word, units);
+    if (!meant.empty() && meant != word) return base::Failure{unknown_unit(number, word, units)};
+    return base::Failure{"write the number and its unit without a space" + as_in};
   }
   for (const Unit& known : units) {
     if (unit != known.name) continue;

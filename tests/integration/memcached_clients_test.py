@@ -289,7 +289,7 @@ class Users(harness.Test):
                                     "users": "user app on >secret ~app:*"}})
         done = run(harness.QUORATE, "check", config)
         self.assertEqual(done.returncode, 3)
-        self.assertIn("not what he may do", done.stdout + done.stderr)
+        self.assertIn("a memcached pool has no permissions", done.stdout + done.stderr)
 
 
 class Backends(harness.Test):

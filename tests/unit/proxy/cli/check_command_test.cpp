@@ -171,7 +171,7 @@ TEST_CASE("online, every backend is visited, and one problem is a failure") {
   CHECK(says(bad.out, "absent", "cannot connect: No such file or directory"));
   CHECK(says(bad.out, "m-stuck", "version: no answer within 300ms"));
   CHECK(says(bad.out, "m-absent", "cannot connect: No such file or directory"));
-  CHECK(says(bad.out, "m-sasl", "SASL: is not enabled there"));
+  CHECK(says(bad.out, "m-sasl", "SASL: not enabled on this server"));
   CHECK(says(bad.out, "m-redis", "version: -ERR unknown command"));
   CHECK(says(bad.out, "r-memcached", "PING: "));
   // The timeouts of the two frozen servers overlap.

@@ -71,7 +71,7 @@ TEST_CASE("every text has a rule, and its default obeys it") {
 }
 
 TEST_CASE("every member of the settings is some key's, and no two keys share one") {
-  // 32 keys of a pool, and its name, which is the table's; the sizes tell when one is forgotten.
+  // The counts reveal a key that was dropped by mistake.
   CHECK(keys_of<Settings>().size() == 2);
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 2);

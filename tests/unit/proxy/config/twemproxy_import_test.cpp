@@ -144,11 +144,12 @@ TEST_CASE("a timeout of 0 is none") {
 TEST_CASE("numbers beyond quorate's limits are written as the nearest allowed one, with a remark") {
   const std::string toml = imported(
       with("  backlog: 100000\n  server_connections: 100\n  redis: true\n  redis_db: 70000\n"));
-  CHECK(toml.find("# backlog: 100000 there; the nearest here is 65535.\nbacklog = 65535\n") !=
+  CHECK(toml.find("# backlog: 100000 is out of range; the nearest valid value is 65535.\nbacklog = "
+                  "65535\n") != std::string::npos);
+  CHECK(toml.find("# server_connections: 100 is out of range; the nearest valid value is "
+                  "64.\nconnections = 64\n") != std::string::npos);
+  CHECK(toml.find("# redis_db: 70000 is out of range; the nearest valid value is 65535.\n") !=
         std::string::npos);
-  CHECK(toml.find("# server_connections: 100 there; the nearest here is 64.\nconnections = 64\n") !=
-        std::string::npos);
-  CHECK(toml.find("# redis_db: 70000 there; the nearest here is 65535.\n") != std::string::npos);
   CHECK(pool_of(with("  timeout: 2000000000\n"))["request_timeout"].value<std::string>() ==
         "86400000ms");
 }
@@ -215,7 +216,7 @@ TEST_CASE("pools whose names quorate does not allow get one that it does, and sa
   CHECK(document["pool"]["my-pool"]["listen"].value<std::string>() == "h:1");
   CHECK(document["pool"]["my-pool-2"]["listen"].value<std::string>() == "h:2");
   CHECK(document["pool"][std::string(64, 'x')]["listen"].value<std::string>() == "h:3");
-  CHECK(toml.find("# Pool \"my pool\" there") != std::string::npos);
+  CHECK(toml.find("# Pool \"my pool\" was renamed") != std::string::npos);
 }
 
 TEST_CASE("every setting that has no equivalent, or means something else, is remarked on") {
@@ -224,15 +225,16 @@ TEST_CASE("every setting that has no equivalent, or means something else, is rem
            "  server_connections: 2\n  auto_eject_hosts: true\n  server_retry_timeout: 2000\n"
            "  redis: true\n  redis_auth: x\n  redis_db: 1\n  timeout: 5\n"));
   for (const char* remark :
-       {"# client_connections: 7 has no effect there", "# tcpkeepalive probes", "# reuseport has",
-        "# server_connections: with more than one", "# auto_eject_hosts: true takes",
-        "# server_retry_timeout: 2000 has no equivalent", "# redis_auth: clients send it",
-        "# redis_db is selected", "# timeout is for connecting and answering"}) {
+       {"# client_connections: 7 has no effect in twemproxy", "# tcpkeepalive probes",
+        "# reuseport has", "# server_connections: with more than one",
+        "# auto_eject_hosts: true takes", "# server_retry_timeout: 2000 has no equivalent",
+        "# redis_auth: clients send it", "# redis_db is selected",
+        "# timeout is for connecting and answering"}) {
     CAPTURE(std::string(remark));
     CHECK(toml.find(remark) != std::string::npos);
   }
   const std::string plain = imported("p:\n  listen: /run/p\n  servers:\n  - h:2:1\n");
-  for (const char* remark : {"# A socket has the permissions", "# No timeout there",
+  for (const char* remark : {"# A socket has the permissions", "# Without a timeout",
                              "# auto_eject_hosts: false counts"}) {
     CHECK(plain.find(remark) != std::string::npos);
   }
@@ -241,9 +243,9 @@ TEST_CASE("every setting that has no equivalent, or means something else, is rem
 TEST_CASE("what holds for several pools is remarked on once") {
   const std::string toml = imported(
       "a:\n  listen: h:1\n  servers:\n  - h:2:1\nb:\n  listen: h:3\n  servers:\n  - h:4:1\n");
-  const size_t first = toml.find("# No timeout there");
+  const size_t first = toml.find("# Without a timeout");
   REQUIRE(first != std::string::npos);
-  CHECK(toml.find("# No timeout there", first + 1) == std::string::npos);
+  CHECK(toml.find("# Without a timeout", first + 1) == std::string::npos);
 }
 
 TEST_CASE("an unknown key is an error with its place") {
@@ -274,15 +276,15 @@ TEST_CASE("values that twemproxy does not take are errors, each with its place")
   CHECK(errors_of(with("  preconnect: True\n")) ==
         "f:3:15: error: preconnect: \"True\" is neither true nor false\n");
   CHECK(errors_of(with("  timeout: -1\n")) ==
-        "f:3:12: error: timeout: \"-1\" is not a number from 0 up\n");
+        "f:3:12: error: timeout: \"-1\" is not a non-negative number\n");
   CHECK(errors_of(with("  timeout: 1s\n")) ==
-        "f:3:12: error: timeout: \"1s\" is not a number from 0 up\n");
+        "f:3:12: error: timeout: \"1s\" is not a non-negative number\n");
   CHECK(errors_of(with("  hash: sha1\n")) ==
-        "f:3:9: error: hash: \"sha1\" is not a hash of twemproxy's\n");
+        "f:3:9: error: hash: \"sha1\" is not a twemproxy hash\n");
   CHECK(errors_of(with("  hash: xxh3\n")) ==
-        "f:3:9: error: hash: \"xxh3\" is not a hash of twemproxy's\n");
+        "f:3:9: error: hash: \"xxh3\" is not a twemproxy hash\n");
   CHECK(errors_of(with("  distribution: ring\n")) ==
-        "f:3:17: error: distribution: \"ring\" is not a distribution of twemproxy's\n");
+        "f:3:17: error: distribution: \"ring\" is not a twemproxy distribution\n");
   CHECK(errors_of(with("  hash_tag: \"{\"\n")) ==
         "f:3:13: error: hash_tag: \"{\" is not two characters\n");
   CHECK(errors_of(with("  hash_tag: \"\xc3\xa9\"\n")) ==
@@ -356,9 +358,10 @@ TEST_CASE("every error is reported at once, in the order of the file") {
                   "  - h:2:1\n") ==
         "f:1:1: error: \"p\": the pool has no \"listen\"\n"
         "f:3:5: error: the weight \"0\" is not a number above 0\n"
-        "f:4:5: error: a server is \"host:port:weight\" or \"/path:weight\", then perhaps a blank "
+        "f:4:5: error: a server is \"host:port:weight\" or \"/path:weight\", optionally followed "
+        "by a space "
         "and a name\n"
-        "f:5:9: error: hash: \"sha1\" is not a hash of twemproxy's\n"
+        "f:5:9: error: hash: \"sha1\" is not a twemproxy hash\n"
         "f:6:3: error: unknown key \"nonsense\" in pool \"p\"\n"
         "f:8:11: error: listen: an address to listen on is \"host:port\" or \"/path mode\"\n");
 }
@@ -380,8 +383,7 @@ TEST_CASE("what is not the form of a twemproxy configuration is an error") {
   CHECK(errors_of("p:\n  listen:\n    host: h\n  servers:\n  - h:2:1\n") ==
         "f:3:5: error: the value of \"listen\" is not plain text\n");
   CHECK(errors_of(with("  hash: !!str md5\n")) == "f:3:9: error: twemproxy takes no tags\n");
-  CHECK(errors_of("a: 1\n---\nb: 2\n") ==
-        "f:2:1: error: what begins here is no part of the pools above\n");
+  CHECK(errors_of("a: 1\n---\nb: 2\n") == "f:2:1: error: unexpected text after the pools\n");
 }
 
 TEST_CASE("broken YAML and bytes that are not UTF-8 are errors with their place") {
@@ -407,7 +409,7 @@ TEST_CASE("a message stays on one line, whole in its characters, and short") {
   const std::string errors =
       errors_of(with("  hash: \"a\\nb" + std::string(95, 'x') + "\xc3\xa9\xc3\xa9y\"\n"));
   CHECK(errors == "f:3:9: error: hash: \"a?b" + std::string(95, 'x') +
-                      "\xc3\xa9…\" is not a hash of twemproxy's\n");
+                      "\xc3\xa9…\" is not a twemproxy hash\n");
 }
 
 TEST_CASE("the name of the file cannot break the TOML") {

@@ -50,7 +50,8 @@ TEST_CASE("a port is hashed as it is written, but its address is plain") {
 TEST_CASE("what twemproxy cannot read as a server is refused, with a reason") {
   const auto error = [](std::string_view text) { return parse_twemproxy_server(text).error(); };
   constexpr std::string_view kForm =
-      "a server is \"host:port:weight\" or \"/path:weight\", then perhaps a blank and a name";
+      "a server is \"host:port:weight\" or \"/path:weight\", optionally followed by a space and a "
+      "name";
   CHECK(error("h") == kForm);
   CHECK(error("h:1") == kForm);
   CHECK(error(":1:1") == kForm);
@@ -65,7 +66,7 @@ TEST_CASE("what twemproxy cannot read as a server is refused, with a reason") {
   CHECK(error("h:0:1") == "the port \"0\" is not in 1..65535");
   CHECK(error("h:65536:1") == "the port \"65536\" is not in 1..65535");
   CHECK(error("h:x:1") == "the port \"x\" is not in 1..65535");
-  CHECK(error("h:1:1 ") == "no name follows the blank");
+  CHECK(error("h:1:1 ") == "no name follows the space");
 }
 
 TEST_CASE("a pool listens on a host and port, or on a socket, perhaps with permissions") {
