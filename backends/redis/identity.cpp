@@ -68,20 +68,20 @@ Identity read_identity(std::string_view info) {
 }
 
 std::string objection_to(const Identity& identity) {
-  if (identity.run_id.empty()) return "does not tell its run_id: INFO must be allowed";
+  if (identity.run_id.empty()) return "does not report its run_id: INFO must be allowed";
   if (identity.loading) return "is still loading its data";
   if (identity.role != "master") {
-    return "is a " + identity.role + ": replicas are kept on masters of their own";
+    return "is a " + identity.role + ": a replicated pool needs masters that nothing else uses";
   }
   if (identity.evicted_keys != 0) {
     return "has evicted " + std::to_string(identity.evicted_keys) +
-           " keys: what it holds is not certain; set maxmemory-policy noeviction, then CONFIG "
+           " keys: its data cannot be trusted; set maxmemory-policy noeviction, then CONFIG "
            "RESETSTAT, or restart it";
   }
   const std::string& policy = identity.eviction_policy;
   if (policy != "noeviction" && !policy.starts_with("volatile-")) {
     return "evicts keys (maxmemory-policy " + policy +
-           "): set noeviction; what is acknowledged must not vanish";
+           "): set noeviction, or acknowledged writes can be lost";
   }
   return {};
 }
@@ -113,10 +113,10 @@ std::string mismatch(const Identity& who, std::string_view process) {
   if (!who.process.empty() && process.starts_with(who.process)) return {};
   if (process.empty()) return "is not admitted yet";
   if (process.starts_with(who.run_id)) {
-    return "has been another server's replica since it was admitted: what it holds is not certain";
+    return "has been another server's replica since it was admitted: its data cannot be trusted";
   }
-  return "runs as " + who.run_id.substr(0, 8) + ", and not as " +
-         std::string(process.substr(0, 8)) + ", which was admitted: what it holds is not certain";
+  return "has run_id " + who.run_id.substr(0, 8) + ", but was admitted with " +
+         std::string(process.substr(0, 8)) + ": its data cannot be trusted";
 }
 
 }  // namespace quorate::redis

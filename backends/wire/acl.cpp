@@ -70,7 +70,7 @@ std::string RuleReader::read(std::string_view rule) {
     case '&': user_.channels.emplace_back(rule.substr(1)); return {};
     case '+':
     case '-': return read_commands(rule);
-    case '(': return "selectors are not known to quorate";
+    case '(': return "is a selector, which quorate does not support";
     default: return read_word(base::lower(rule));
   }
 }
@@ -92,7 +92,7 @@ std::string RuleReader::add_keys(AclUser::KeyPattern pattern) {
   const bool has_all = std::ranges::any_of(user_.keys, [](const AclUser::KeyPattern& one) {
     return one.read && one.write && one.pattern == "*";
   });
-  if (has_all) return "has no effect behind \"~*\" or \"allkeys\"; begin with \"resetkeys\"";
+  if (has_all) return "has no effect after \"~*\" or \"allkeys\"; begin with \"resetkeys\"";
   user_.keys.push_back(std::move(pattern));
   return {};
 }
@@ -120,7 +120,7 @@ std::string RuleReader::read_word(std::string_view rule) {
     user_ = {.name = user_.name, .command_rules = "-@all"};
   } else if (rule != "sanitize-payload" && rule != "skip-sanitize-payload" &&
              rule != "clearselectors") {
-    return "is no rule of Redis' ACL";
+    return "is not a Redis ACL rule";
   }
   return {};
 }
@@ -145,7 +145,7 @@ std::string RuleReader::read_commands(std::string_view rule) {
   }
   if (what.starts_with('@')) {
     FlagSet<AclCategory> category;
-    if (!category.add_word(std::string_view(what).substr(1))) return "is no category of commands";
+    if (!category.add_word(std::string_view(what).substr(1))) return "is not a command category";
     const auto& words = FlagWords<AclCategory>::words;
     for (size_t i = 0; i < words.size(); ++i) {
       if (words[i] != std::string_view(what).substr(1)) continue;
@@ -162,7 +162,7 @@ std::string RuleReader::read_commands(std::string_view rule) {
     if (spec != nullptr && bar != std::string::npos) {
       spec = find_subcommand(*spec, std::string_view(what).substr(bar + 1));
     }
-    if (spec == nullptr) return "is no command of Redis 7.0";
+    if (spec == nullptr) return "is not a command of Redis 7.0";
     set(*spec, allowed);
   }
   user_.command_rules.append(" ").append(rule.substr(0, 1)).append(what);
@@ -359,7 +359,8 @@ base::Result<std::shared_ptr<const AclUsers>, std::string> parse_acl_users(std::
     if (first != "user") return wrong("does not begin with \"user\"");
     const std::string_view name = next_word(line);
     if (name.empty()) return wrong("names no user");
-    if (read->find(name) != nullptr) return wrong("user " + std::string(name) + " is there twice");
+    if (read->find(name) != nullptr)
+      return wrong("user " + std::string(name) + " is defined twice");
     AclUser user{.name = std::string(name), .command_rules = "-@all"};
     RuleReader rules(user);
     for (std::string_view rule = next_word(line); !rule.empty(); rule = next_word(line)) {

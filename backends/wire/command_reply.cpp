@@ -145,9 +145,9 @@ bool is_usable(const KeySpec& spec, bool has_movable_keys) {
 
 }  // namespace
 
-class DynamicCommandSpecBuilder {
+class DynamicCommandSpec::Builder {
  public:
-  explicit DynamicCommandSpecBuilder(std::string_view reply)
+  explicit Builder(std::string_view reply)
       : built_(new DynamicCommandSpec()) {  // make_unique cannot call the private constructor
     built_->reply_ = reply;
   }
@@ -163,7 +163,7 @@ class DynamicCommandSpecBuilder {
 };
 
 base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError>
-DynamicCommandSpecBuilder::build() {
+DynamicCommandSpec::Builder::build() {
   const auto parsed = parse_resp_tree(built_->reply_);
   if (!parsed.ok()) {
     return base::Failure{parsed.error() == RespTreeError::kIncomplete
@@ -183,7 +183,7 @@ DynamicCommandSpecBuilder::build() {
   return std::unique_ptr<const DynamicCommandSpec>(std::move(built_));
 }
 
-bool DynamicCommandSpecBuilder::read_command(const RespTree& answer, CommandSpec& spec) {
+bool DynamicCommandSpec::Builder::read_command(const RespTree& answer, CommandSpec& spec) {
   const RespTree* name = element(answer, kName, RespTree::Kind::kText);
   const RespTree* arity = element(answer, kArity, RespTree::Kind::kInteger);
   const RespTree* flags = element(answer, kFlags, RespTree::Kind::kArray);
@@ -199,7 +199,7 @@ bool DynamicCommandSpecBuilder::read_command(const RespTree& answer, CommandSpec
   return true;
 }
 
-void DynamicCommandSpecBuilder::read_key_specs(const RespTree& answer, CommandSpec& spec) {
+void DynamicCommandSpec::Builder::read_key_specs(const RespTree& answer, CommandSpec& spec) {
   const bool has_movable_keys = spec.flags.has(CommandFlag::kMovablekeys);
   std::vector<KeySpec>& key_specs = built_->key_specs_.emplace_back();
   const RespTree* answered = element(answer, kKeySpecsElement, RespTree::Kind::kArray);
@@ -218,7 +218,7 @@ void DynamicCommandSpecBuilder::read_key_specs(const RespTree& answer, CommandSp
   if (key_specs.size() == 1) spec.single_key = key_specs[0].fixed_position();
 }
 
-bool DynamicCommandSpecBuilder::read_subcommands(const RespTree& answer) {
+bool DynamicCommandSpec::Builder::read_subcommands(const RespTree& answer) {
   const RespTree* answered = element(answer, kSubcommands, RespTree::Kind::kArray);
   if (answered == nullptr) return true;
   std::vector<CommandSpec>& subcommands = built_->subcommands_;
@@ -234,7 +234,7 @@ bool DynamicCommandSpecBuilder::read_subcommands(const RespTree& answer) {
 base::Result<std::unique_ptr<const DynamicCommandSpec>, CommandReplyError> parse_command_info(
     std::string_view reply) {
   if (reply.size() > kMaxCommandReply) return base::Failure{CommandReplyError::kMalformed};
-  return DynamicCommandSpecBuilder(reply).build();
+  return DynamicCommandSpec::Builder(reply).build();
 }
 
 }  // namespace quorate::wire

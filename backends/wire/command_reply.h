@@ -33,6 +33,8 @@ enum class CommandReplyError : uint8_t {
 /// Owns a learnt command, its subcommands, and the memory that they point to.
 class DynamicCommandSpec {
  public:
+  class Builder;
+
   DynamicCommandSpec(const DynamicCommandSpec&) = delete;
   DynamicCommandSpec& operator=(const DynamicCommandSpec&) = delete;
 
@@ -40,7 +42,6 @@ class DynamicCommandSpec {
   const CommandSpec& spec() const { return spec_; }
 
  private:
-  friend class DynamicCommandSpecBuilder;
   DynamicCommandSpec() = default;
 
   std::string reply_;  ///< names and keywords point into this string

@@ -144,15 +144,15 @@ TEST_CASE("what is wrong is named with its line, and no password is shown") {
   CHECK(problem("# nothing\n\nuser a on\n").empty());
   CHECK(problem("user a on\nadmin b") == "line 2: does not begin with \"user\"");
   CHECK(problem("user") == "line 1: names no user");
-  CHECK(problem("user a on\nuser a on") == "line 2: user a is there twice");
-  CHECK(problem("user a +nosuch") == "line 1: \"+nosuch\" is no command of Redis 7.0");
+  CHECK(problem("user a on\nuser a on") == "line 2: user a is defined twice");
+  CHECK(problem("user a +nosuch") == "line 1: \"+nosuch\" is not a command of Redis 7.0");
   CHECK(problem("user a +config|nosuch") ==
-        "line 1: \"+config|nosuch\" is no command of Redis 7.0");
-  CHECK(problem("user a +@config|get") == "line 1: \"+@config|get\" is no category of commands");
-  CHECK(problem("user a +@nosuch") == "line 1: \"+@nosuch\" is no category of commands");
+        "line 1: \"+config|nosuch\" is not a command of Redis 7.0");
+  CHECK(problem("user a +@config|get") == "line 1: \"+@config|get\" is not a command category");
+  CHECK(problem("user a +@nosuch") == "line 1: \"+@nosuch\" is not a command category");
   CHECK(problem("user a #secret").find("secret") == std::string::npos);
-  CHECK(problem("user a (~x)") == "line 1: \"(~x)\" selectors are not known to quorate");
-  CHECK(problem("user a enabled") == "line 1: \"enabled\" is no rule of Redis' ACL");
+  CHECK(problem("user a (~x)") == "line 1: \"(~x)\" is a selector, which quorate does not support");
+  CHECK(problem("user a enabled") == "line 1: \"enabled\" is not a Redis ACL rule");
 }
 
 TEST_CASE("patterns match as those of KEYS") {
