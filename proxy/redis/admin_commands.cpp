@@ -17,20 +17,6 @@ using wire::RedisCommand;
 
 namespace {
 
-/// Returns true if no user may run the command, because it would break the protocol on a shared
-/// link or contradict the configuration.
-bool is_impossible(const CommandSpec& spec) {
-  switch (spec.id) {
-    case RedisCommand::kPsync:
-    case RedisCommand::kSync:
-    case RedisCommand::kReplconf:
-    case RedisCommand::kScriptDebug: return true;
-    default: break;
-  }
-  return spec.container == RedisCommand::kAcl || spec.id == RedisCommand::kAcl ||
-         spec.container == RedisCommand::kCluster;
-}
-
 /// Returns the position of the key in a DEBUG command, or 0 if the command has no key.
 size_t key_of_debug(std::span<const std::string_view> arguments) {
   if (arguments.size() < 3) return 0;
@@ -51,7 +37,7 @@ Progress AdminCommands::send(const Command& command) {
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
   if (session.user == nullptr) return replies_.refuse(session, no_permission(spec));
-  if (is_impossible(spec)) {
+  if (has_trait(spec.id, wire::CommandTrait::kDeniedToAll)) {
     return replies_.refuse(session,
                            "ERR '" + std::string(spec.name) + "' is not possible through quorate");
   }

@@ -18,22 +18,6 @@ using session::BlockedCommand;
 using wire::CommandSpec;
 using wire::RedisCommand;
 
-namespace {
-
-bool pops_from_any(RedisCommand command) {
-  switch (command) {
-    case RedisCommand::kBlpop:
-    case RedisCommand::kBrpop:
-    case RedisCommand::kBzpopmin:
-    case RedisCommand::kBzpopmax:
-    case RedisCommand::kBlmpop:
-    case RedisCommand::kBzmpop: return true;
-    default: return false;
-  }
-}
-
-}  // namespace
-
 Progress Blocking::block(const Command& command) {
   Session& session = command.session;
   if (session.input_ended && !session.reads_on()) {
@@ -50,7 +34,7 @@ Progress Blocking::block(const Command& command) {
     return Wait::kAnswered;
   }
   if (!crosses && !elsewhere) return block_on_one(command, backend);
-  if (!pops_from_any(command.spec.id) || session.holds_pin) {
+  if (!has_trait(command.spec.id, wire::CommandTrait::kFromAnyKey) || session.holds_pin) {
     return replies_.refuse(session, kCrossSlot);
   }
   return block_on_several(command);

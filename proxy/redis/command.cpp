@@ -2,35 +2,6 @@
 
 namespace quorate::relay {
 
-using wire::CommandFlag;
-using wire::CommandSpec;
-using wire::RedisCommand;
-
-bool may_write(const CommandSpec& spec) {
-  if (spec.flags.has(CommandFlag::kReadonly) || spec.name.ends_with("|help")) return false;
-  switch (spec.id) {
-    case RedisCommand::kPing:
-    case RedisCommand::kEcho:
-    case RedisCommand::kTime:
-    case RedisCommand::kLastsave:
-    case RedisCommand::kInfo:
-    case RedisCommand::kLolwut:
-    case RedisCommand::kRole:
-    case RedisCommand::kCommand:
-    case RedisCommand::kCommandCount:
-    case RedisCommand::kCommandDocs:
-    case RedisCommand::kCommandGetkeys:
-    case RedisCommand::kCommandInfo:
-    case RedisCommand::kCommandList:
-    case RedisCommand::kConfigGet:
-    case RedisCommand::kScriptExists:
-    case RedisCommand::kFunctionStats:
-    case RedisCommand::kFunctionList:
-    case RedisCommand::kFunctionDump: return false;
-    default: return true;
-  }
-}
-
 JoinKind join_kind(wire::ReplyJoin how) {
   switch (how) {
     case wire::ReplyJoin::kByPosition: return JoinKind::kElements;

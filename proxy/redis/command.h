@@ -6,6 +6,7 @@
 #include <span>
 #include <string_view>
 
+#include "backends/wire/command_rules.h"
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/route_class.h"
@@ -52,12 +53,14 @@ inline void abort_transaction(session::Session& session) {
   if (in_multi(session)) session.transaction->aborted = true;
 }
 
-inline bool is_evalsha(wire::RedisCommand id) {
-  return id == wire::RedisCommand::kEvalsha || id == wire::RedisCommand::kEvalshaRo;
-}
+inline bool is_evalsha(wire::RedisCommand id) { return has_trait(id, wire::CommandTrait::kBySha); }
 
 /// Returns true if the command may have changed something when its reply is lost.
-bool may_write(const wire::CommandSpec& spec);
+inline bool may_write(const wire::CommandSpec& spec) {
+  if (spec.flags.has(wire::CommandFlag::kReadonly)) return false;
+  if (spec.id == wire::RedisCommand::kUnknown) return !spec.name.ends_with("|help");
+  return wire::rule_of(spec.id).effect == wire::CommandEffect::kMayWrite;
+}
 
 /// Returns the kind of join that combines replies as `how` demands.
 JoinKind join_kind(wire::ReplyJoin how);

@@ -49,14 +49,11 @@ Progress Databases::select(const Command& command) {
 Stop Databases::check_target(const Command& command) {
   Session& session = command.session;
   const auto names_database = [&] {
-    switch (command.spec.id) {
-      case RedisCommand::kMove:
-      case RedisCommand::kSwapdb: return true;
-      case RedisCommand::kCopy:
-        return std::ranges::any_of(command.arguments.subspan(3),
-                                   [](std::string_view one) { return wire::is_option(one, "DB"); });
-      default: return false;
+    if (command.spec.id != RedisCommand::kCopy) {
+      return has_trait(command.spec.id, wire::CommandTrait::kNamesDatabase);
     }
+    return std::ranges::any_of(command.arguments.subspan(3),
+                               [](std::string_view one) { return wire::is_option(one, "DB"); });
   };
   if (!names_database()) return std::nullopt;
   const link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);

@@ -14,7 +14,6 @@ namespace quorate::relay {
 
 using session::Transaction;
 using wire::CommandSpec;
-using wire::RedisCommand;
 
 namespace {
 
@@ -28,24 +27,10 @@ size_t size_of_first(std::string_view bytes) {
 }  // namespace
 
 bool ExecReplies::is_own(const Command& command) {
-  const CommandSpec& spec = command.spec;
-  switch (spec.id) {
-    case RedisCommand::kClientReply: return false;  // this command would cut the reply of EXEC
-    case RedisCommand::kClientList:
-    case RedisCommand::kClientKill:
-    case RedisCommand::kClientPause:
-    case RedisCommand::kClientUnpause:
-    case RedisCommand::kClientUnblock:
-      return !command.session.listens();  // a message could arrive inside the reply of EXEC
-    case RedisCommand::kRole:
-    case RedisCommand::kReadonly:
-    case RedisCommand::kReadwrite: return true;
-    default: break;
-  }
-  const bool is_about_us =
-      spec.container == RedisCommand::kClient || spec.container == RedisCommand::kAcl ||
-      spec.container == RedisCommand::kPubsub || spec.container == RedisCommand::kCluster;
-  return is_about_us && wire::route_of(spec.id).to == wire::RouteClass::kLocal;
+  if (!has_trait(command.spec.id, wire::CommandTrait::kProxyInMulti)) return false;
+  // While other workers are asked, a message could arrive inside the reply of EXEC.
+  return !has_trait(command.spec.id, wire::CommandTrait::kAsksWorkers) ||
+         !command.session.listens();
 }
 
 void ExecReplies::forward(const Command& command) {

@@ -18,11 +18,8 @@ Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use 
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   link::Link* link = nullptr;
-  // These commands must reach a server that runs a long script, and such a server refuses SELECT.
-  const bool needs_no_database =
-      spec.id == RedisCommand::kPing || spec.id == RedisCommand::kFunctionStats;
   const Stop stop =
-      needs_no_database
+      has_trait(spec.id, wire::CommandTrait::kSkipsSelect)
           ? replies_.check(session, backend, relay_.links.pick(session, backend, use, link))
           : databases_.pick(session, backend, use, link);
   if (stop) return *stop;

@@ -33,11 +33,9 @@ bool PausedWrites::may_replicate(const Command& command) const {
       const auto body = relay_.facts.scripts.find(command.session.pool, name);
       return body == nullptr || writes(*body);
     }
-    case RedisCommand::kPfcount:
-    case RedisCommand::kPublish:
-    case RedisCommand::kSpublish:
-    case RedisCommand::kFcall: return true;
-    default: return command.spec.flags.has(CommandFlag::kWrite);
+    default:
+      return has_trait(command.spec.id, wire::CommandTrait::kPausedAsWrite) ||
+             command.spec.flags.has(CommandFlag::kWrite);
   }
 }
 

@@ -133,18 +133,7 @@ Progress PubSub::describe(const Command& command) {
 }
 
 Stop PubSub::check_subscriber_mode(const Command& command) {
-  switch (command.spec.id) {
-    case RedisCommand::kPing:
-    case RedisCommand::kSubscribe:
-    case RedisCommand::kSsubscribe:
-    case RedisCommand::kPsubscribe:
-    case RedisCommand::kUnsubscribe:
-    case RedisCommand::kSunsubscribe:
-    case RedisCommand::kPunsubscribe:
-    case RedisCommand::kQuit:
-    case RedisCommand::kReset: return std::nullopt;
-    default: break;
-  }
+  if (has_trait(command.spec.id, wire::CommandTrait::kWhileSubscribed)) return std::nullopt;
   return replies_.refuse(command.session,
                          std::string("ERR Can't execute '")
                              .append(command.spec.name)

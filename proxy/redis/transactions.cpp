@@ -26,16 +26,8 @@ constexpr std::string_view kTooLarge = "ERR transaction is larger than max_split
 /// Returns true if the command changes the connection's state. On a lent link, that change would
 /// outlast the transaction. A server allows some of these commands inside MULTI.
 bool changes_connection(const CommandSpec& spec) {
-  switch (spec.id) {
-    case RedisCommand::kPing:
-    case RedisCommand::kEcho:
-    case RedisCommand::kWait:
-    case RedisCommand::kTime:
-    case RedisCommand::kUnwatch:
-    case RedisCommand::kInfo:                   // the client gets the backend's own INFO
-    case RedisCommand::kUnknown: return false;  // a command that was learned from a backend
-    default: break;
-  }
+  if (spec.id == RedisCommand::kUnknown) return false;  // learned from a backend
+  if (has_trait(spec.id, wire::CommandTrait::kBackendInMulti)) return false;
   const auto to = wire::route_of(spec.id).to;
   return to == RouteClass::kLocal || to == RouteClass::kAdminDenied ||
          (to == RouteClass::kConnectionBound && !spec.flags.has(wire::CommandFlag::kBlocking));

@@ -87,14 +87,10 @@ std::optional<std::string> Users::violation(const Command& command) {
 }
 
 bool Users::needs_named_user(const Command& command) const {
-  switch (command.spec.id) {
-    case RedisCommand::kClientPause:
-    case RedisCommand::kClientUnpause:
-    case RedisCommand::kPfselftest: return true;
-    case RedisCommand::kAclList:  // the list shows the other users' password hashes
-      return relay_.pools[command.session.pool].plan->users != nullptr;
-    default: return false;
+  if (command.spec.id == RedisCommand::kAclList) {  // shows the other users' password hashes
+    return relay_.pools[command.session.pool].plan->users != nullptr;
   }
+  return has_trait(command.spec.id, wire::CommandTrait::kNeedsNamedUser);
 }
 
 bool Users::may_stream(const Command& command) const {

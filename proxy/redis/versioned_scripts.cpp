@@ -14,20 +14,11 @@ namespace quorate::relay {
 using wire::CommandSpec;
 using wire::RedisCommand;
 
-namespace {
-
-bool is_script(RedisCommand id) {
-  return id == RedisCommand::kEval || id == RedisCommand::kEvalRo || id == RedisCommand::kEvalsha ||
-         id == RedisCommand::kEvalshaRo;
-}
-
-}  // namespace
-
 Stop VersionedScripts::intercept(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   ScriptShelf& shelf = relay_.facts.scripts;
-  if (is_script(command.spec.id)) return eval(command);
+  if (has_trait(command.spec.id, wire::CommandTrait::kRunsScript)) return eval(command);
   switch (command.spec.id) {
     case RedisCommand::kScriptLoad:
       shelf.put(session.pool, arguments[2]);
