@@ -1,7 +1,7 @@
 // The sheet of command rules: one line for each Redis command and subcommand. It holds the proxy's
 // policy and is written by hand. The generated redis_command_table.inc holds the server's facts
-// (arity, flags, key positions). The line of a container, such as kConfig, applies to its unknown
-// subcommands.
+// (arity, flags, key positions). The line of a container, such as kCommand, applies only to a call
+// without a subcommand. Most containers refuse such a call by their arity.
 //
 // Columns (command_rules.h explains the values in detail):
 //

@@ -37,8 +37,7 @@ bool changes_connection(const CommandSpec& spec) {
 /// SET.
 bool operates_server(const Session& session, const CommandSpec& spec) {
   return session.user != nullptr && wire::route_of(spec.id).to == RouteClass::kAdminDenied &&
-         spec.container != RedisCommand::kAcl && spec.container != RedisCommand::kCluster &&
-         spec.id != RedisCommand::kReplconf && spec.id != RedisCommand::kScriptDebug;
+         !has_trait(spec.id, wire::CommandTrait::kDeniedToAll);
 }
 
 /// Returns true if the command reads or changes all backends. SCRIPT LOAD is an exception, because
