@@ -1,104 +1,170 @@
 // Coordinator: linearizable keys over unmodified Redis servers, for one worker and one replicated
 // pool. Commands, answers, forwards and time go in; Output comes out. Pure.
 //
-//   client  ─ submit ────►┌ reader: majority of identical versions ┐─ asked ─► acceptors
+//   client  ─ submit ────►┌ reader: majority of identical versions  ┐─ asked ─► acceptors
 //   guest   ─ on_forward ►│ owner:  install, touch, propose, choose │◄ on_answer, on_request_lost
 //           ◄─ ended ─────└ else:   forwarded to the owner ─────────┘◄ on_forward_reply
 //
-// Does not know: connections, clients' RESP, who may own what (the table says), Raft (wishes).
+// The coordinator owns and connects the parts listed at the end of the class. It knows nothing of
+// connections, of the clients' protocol or of Raft.
 //
-// Invariants: a version is proposed with one state, ever; under a term of its own only; on a key,
-// one proposal at a time, and operations in the order in which they were submitted; kFailed only
-// if nothing that was sent can have been accepted. Every queue has a bound (limits.h).
+// Invariants: a version is only ever proposed with one state, and only under this worker's term. A
+// key has one proposal at a time, and its operations take effect in the order of submission. An
+// operation ends as kFailed only if no replica can have accepted it. Every queue has a bound
+// (limits.h).
 //
-// Called only by its worker, which carries out what it wants before the next event, and says so by
-// carried_out(); never from within a call.
+// Only the worker calls the coordinator, and never from within another call. After each event the
+// worker carries out the output and calls carried_out().
 #pragma once
 
+#include <cstdint>
 #include <memory>
+#include <string_view>
 
+#include "backends/redis/replicated_command.h"
 #include "consensus/base/time.h"
+#include "consensus/base/version.h"
+#include "consensus/cluster/replica_table.h"
+#include "proxy/replicate/context.h"
+#include "proxy/replicate/copier.h"
+#include "proxy/replicate/copy_watch.h"
+#include "proxy/replicate/direct_reader.h"
+#include "proxy/replicate/dispatcher.h"
+#include "proxy/replicate/executor.h"
+#include "proxy/replicate/handover.h"
+#include "proxy/replicate/key_checker.h"
 #include "proxy/replicate/limits.h"
+#include "proxy/replicate/operation.h"
+#include "proxy/replicate/operations.h"
 #include "proxy/replicate/output.h"
+#include "proxy/replicate/owner_reader.h"
+#include "proxy/replicate/peers.h"
+#include "proxy/replicate/proposal_sender.h"
+#include "proxy/replicate/proposer.h"
+#include "proxy/replicate/reconciler.h"
+#include "proxy/replicate/repairer.h"
+#include "proxy/replicate/requests.h"
+#include "proxy/replicate/router.h"
+#include "proxy/replicate/scanner.h"
+#include "proxy/replicate/scheduler.h"
+#include "proxy/replicate/screener.h"
+#include "proxy/replicate/servers.h"
+#include "proxy/replicate/slots.h"
+#include "proxy/replicate/suspects.h"
+#include "proxy/replicate/sweep_ledger.h"
+#include "proxy/replicate/sweep_schedule.h"
+#include "proxy/replicate/sweeper.h"
+#include "proxy/replicate/timers.h"
+#include "proxy/replicate/tombstones.h"
 
 namespace quorate::replicate {
 
-struct Options {
-  uint32_t worker = 0;   ///< this one: slots with slot % workers == worker are its to own
-  uint32_t workers = 1;  ///< of this process
-  base::Duration request_timeout{};
-  uint64_t seed = 0;
-  cluster::PoolSerial pool{};
-  uint32_t sweep_rate = limits::kSweepRate;  ///< keys a second, at most, that a sweep looks at
-  base::Duration sweep_pause = limits::kSweepPause;  ///< between two sweeps, unless one is urgent
-  uint64_t part_size = limits::kPartSize;  ///< bytes of a large state that go at once, about
-};
-
-/// Both clocks: the one that deadlines are of, and the one that expiry is of.
-struct Now {
-  base::Instant instant{};
-  base::WallTime wall{};
-};
-
-class Coordinator {
+class Coordinator final : private Operations::Listener,
+                          private Slots::Listener,
+                          private Router::Listener {
  public:
   explicit Coordinator(const Options& options);
   ~Coordinator();
   Coordinator(const Coordinator&) = delete;
   Coordinator& operator=(const Coordinator&) = delete;
 
-  /// A new table, or another session of this process (0: none: it forwards and reads only).
+  /// Applies a new table or a new session. With session 0 the coordinator only reads and forwards.
   void adopt(std::shared_ptr<const cluster::ReplicaTable> table, cluster::SessionId self, Now now);
 
-  /// Whether there is room for one more operation; if not, the caller waits.
-  bool has_room() const;
-  /// A client's command; ends once, by `ended`. Of one key, in this order. REQUIRES: has_room(), a
-  /// table, and that the command is not empty.
+  /// Returns false if the caller must wait before it submits another command.
+  bool has_room() const { return operations_.count(Origin::kClient) < limits::kOperations; }
+  /// Starts a client's command, which ends exactly once, in Output::ended. REQUIRES: has_room(), a
+  /// table, and a command that is not empty.
   void submit(OperationId id, const redis::ReplicatedCommand& command, Now now);
-  /// A command that this worker is to carry out as the slot's owner; ends once, by `guests_ended`.
-  /// `seen`: as it was forwarded.
+  /// Starts a guest: a command that was forwarded to this worker as the slot's owner. The command
+  /// ends exactly once, in Output::guests_ended. `seen` is the sender's Output::Forwarded::seen.
   void on_forward(GuestId id, const redis::ReplicatedCommand& command, base::Term seen, Now now);
 
-  /// How a forward ended. One that is not known (any more) is none.
+  /// Handles the outcome of a forward. Ignores an unknown id.
   void on_forward_reply(ForwardId id, End end, std::string_view reply, Now now);
-  /// The connection to that process is gone: forwards that had left are unknown.
+  /// Handles a lost connection to a proxy. Writes that were forwarded to it end as unknown.
   void on_peer_lost(cluster::SessionId session, Now now);
-  /// There is no connection to that process: what another worker forwarded could not leave.
+  /// Marks a proxy as unreachable, because another worker could not forward to it.
   void on_peer_absent(cluster::SessionId session, Now now);
 
-  /// What kind of server it is (redis::Identity). Wants nothing done.
-  void note_release(cluster::BackendSerial backend, uint32_t release);
-
-  /// One that is not known (any more) is none.
-  void on_answer(RequestId id, const redis::acceptor::Answer& answer, Now now);
-  /// There will be no answer. `certainly_not_sent`: not a byte of it has left.
+  /// Handles a server's answer. Ignores an unknown id.
+  void on_answer(RequestId id, const acceptor::Answer& answer, Now now);
+  /// Handles a request that will get no answer. `certainly_not_sent`: no byte of it was written.
   void on_request_lost(RequestId id, bool certainly_not_sent, Now now);
 
-  /// Whether this process hears from its group, so that its table is current. Wants nothing done.
-  void note_in_touch(bool is_in_touch);
+  /// Records a server's Redis release (redis::Identity). Produces no output.
+  void note_release(cluster::BackendSerial backend, uint32_t release) {
+    servers_.note_release(backend, release);
+  }
+  /// Records whether this process has contact with its group. Produces no output.
+  void note_in_touch(bool is_in_touch) { context_.set_in_touch(is_in_touch); }
 
   void on_time(Now now);
-  /// When on_time() is wanted; kNever: not at all.
+  /// Returns the time at which on_time() is due, or kNever.
   base::Instant next_deadline() const;
 
-  /// The process is about to stop: finish what is proposed, then wish slots to others.
+  /// Prepares for shutdown: finishes the open proposals, then gives the slots to other proxies.
   void hand_over(Now now);
-  /// Owns no slot, and no operation is under way.
+  /// Returns true if this worker owns no slot and has no operation in progress.
   bool is_idle() const;
 
-  const Output& output() const;
-  /// The output has been carried out; its views end.
+  const Output& output() const { return output_; }
+  /// Clears the output. Its views become invalid.
   void carried_out();
 
-  const Counters& counters() const;
-  /// Slots that this worker owns with an installed term.
-  uint32_t owned_slots() const;
+  const Counters& counters() const { return counters_; }
+  /// Returns the number of slots that this worker owns with an installed term.
+  uint32_t owned_slots() const { return slots_.count_owned(); }
   Alarms alarms() const;
-  SweepProgress sweep_progress() const;
+  SweepProgress sweep_progress() const { return sweeper_.progress(); }
 
  private:
-  class State;
-  std::unique_ptr<State> state_;
+  void begin_event(Now now);
+  void finish_event();
+
+  void on_slot_owned(uint16_t slot) override;
+  void on_slot_lost(uint16_t slot) override;
+  void execute(Operation& operation) override;
+  void on_sweep_operation_finished(const Operation& operation) override;
+
+  Context context_;
+  Output output_;
+  Counters counters_;
+
+  // Ownership and routing. These parts reach the parts below only through their listeners.
+  Operations operations_;
+  Timers timers_;
+  Requests requests_;
+  Servers servers_;
+  Peers peers_;
+  Slots slots_;
+  Handover handover_;
+  Router router_;
+
+  // The condition of the replicas.
+  SweepSchedule schedule_;
+  SweepLedger ledger_;
+  CopyWatch copy_watch_;
+  Suspects suspects_;
+  Screener screener_;
+  Scanner scanner_;
+  Tombstones tombstones_;
+
+  // The steps of an operation. They pass the operation to each other (executor.h).
+  DirectReader direct_reader_;
+  Copier copier_;
+  ProposalSender sender_;
+  Repairer repairer_;
+  Proposer proposer_;
+  Reconciler reconciler_;
+  KeyChecker checker_;
+  OwnerReader owner_reader_;
+  Executor executor_;
+
+  // The parts that turn time and answers into steps.
+  Sweeper sweeper_;
+  Scheduler scheduler_;
+  Dispatcher dispatcher_;
 };
 
 }  // namespace quorate::replicate

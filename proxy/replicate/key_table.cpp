@@ -11,7 +11,7 @@ Key& KeyTable::use(std::string_view name, uint64_t hash, uint16_t slot) {
     if (key->hash != hash || key->name != name) continue;
     if (key->is_idle) {
       unlink_idle(*key);
-      key->told = {};
+      key->newest_read = {};
     }
     return *key;
   }
@@ -27,7 +27,7 @@ Key& KeyTable::use(std::string_view name, uint64_t hash, uint16_t slot) {
   key.slot = slot;
   key.is_known = false;
   key.is_exclusive = false;
-  key.told = {};
+  key.newest_read = {};
   key.first = key.last = key.unstarted = nullptr;
   Key*& bucket = buckets_[hash & (buckets_.size() - 1)];
   key.chain = bucket;

@@ -22,13 +22,13 @@ struct Key {
   uint16_t slot = 0;
   bool is_known = false;      ///< `base` is chosen, and the newest under `known_term`
   bool is_exclusive = false;  ///< `first` has been started and is no direct read
-  bool is_queued = false;     ///< in the list of keys to look at
+  bool is_woken = false;     ///< in the list of keys to look at
   base::Term known_term;
   redis::BaseState base;
   Operation* first = nullptr;  ///< operations, in order
   Operation* last = nullptr;
   Operation* unstarted = nullptr;  ///< the first that has not been started
-  base::Version told;              ///< by the direct reads that have ended since it was idle
+  base::Version newest_read;              ///< by the direct reads that have ended since it was idle
   Key* chain = nullptr;            ///< of its bucket
   Key* older = nullptr;            ///< of the idle ones
   Key* newer = nullptr;

@@ -77,7 +77,7 @@ inline constexpr uint32_t kSweepKeys = 64;
 inline constexpr uint32_t kScanCount = 100;
 /// Keys of one pass that are known to be the same everywhere, so that they are not looked at for
 /// each member that has them; what is beyond is looked at more than once.
-inline constexpr uint32_t kSettledKeys = 1'000'000;
+inline constexpr uint32_t kCheckedKeys = 1'000'000;
 /// Tombstones of one pass that can be forgotten at its end; the others are by the next one.
 inline constexpr uint32_t kTombstones = 65'536;
 /// States of one key that differ are written again so often in one pass.

@@ -12,7 +12,7 @@ bool has_value(const Vote& vote) { return vote.type != redis::acceptor::Type::kN
 
 /// Of two states with one version, the one that keeps the value longer ranks higher.
 auto rank_of(const Vote& vote) {
-  return std::tuple(vote.is_blank ? vote.gc_floor : vote.version, vote.is_blank, has_value(vote),
+  return std::tuple(vote.effective_version(), vote.is_blank, has_value(vote),
                     vote.expires_at_ms == 0, vote.expires_at_ms);
 }
 
@@ -41,7 +41,7 @@ Newest newest_of(const Operation& operation) {
     const Vote& vote = operation.votes[i];
     if (vote.kind != Vote::Kind::kRead || vote.is_blank) continue;
     const PlaceMask against = readers_that(contradicts, vote, operation);
-    if (operation.set.is_majority(readers_that(hold_the_same, vote, operation))) {
+    if (operation.set.is_write_quorum(readers_that(hold_the_same, vote, operation))) {
       newest.refuted = against;
       newest.is_disputed = false;
       break;

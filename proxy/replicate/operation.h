@@ -1,171 +1,160 @@
-// Operation: one command under way, and how far it is. Re-used: what it allocated stays warm.
+// Operation: one command in progress (stages.h). Operations are reused and keep their buffers.
 //
-//   kQueued ─► kReading ────────────────────────────► ended       direct, by a majority that agrees
-//      │          └ not conclusive ┐
-//      └─► kRouting ◄──────────────┘
-//             ├─► kForwarded ─► ended, or kRouting again (certainly not applied)
-//             └─► kWaitingForSlot ─► kTouching ─► kProposing ─► ended
-//                                        └──◄──────────┘ (settled, expired, planned)
-//
-// An operation whose proposal may have been accepted stays, and holds its key, until the proposal
-// is chosen or its term is over; its client may have been told long before (`is_answered`).
+// If a replica may have accepted its proposal, an operation holds its key until the proposal is
+// chosen or the term ends. The client may have received its reply long before.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "backends/redis/replicated_command.h"
-#include "consensus/base/time.h"
-#include "proxy/replicate/output.h"
+#include "consensus/base/assert.h"
+#include "consensus/base/version.h"
+#include "proxy/replicate/proposal.h"
 #include "proxy/replicate/replica_set.h"
+#include "proxy/replicate/stages.h"
+#include "proxy/replicate/vote.h"
 
 namespace quorate::replicate {
 
 struct Key;
 
-/// Names an operation for as long as it is under way.
+/// Identifies an operation while it is in progress.
 struct OperationRef {
   uint32_t index = 0;
-  uint32_t generation = 0;  ///< 0: nobody
+  uint32_t generation = 0;  ///< 0 refers to no operation
 };
 
 enum class Origin : uint8_t {
   kClient,
-  kGuest,
-  kSweep,  ///< nobody waits: a key is looked at, and mended if its members differ
-};
-
-enum class Stage : uint8_t {
-  kFree,
-  kQueued,
-  kReading,         ///< a direct read has been asked
-  kReady,           ///< has ended but for its turn: those before it come first
-  kInconclusive,    ///< a direct read that needs the owner, and waits for those before it
-  kRouting,         ///< waits for a moment, then looks for the owner again
-  kForwarded,       ///< another worker or proxy has it
-  kWaitingForSlot,  ///< the slot is being taken
-  kTouching,        ///< owner: a majority is being read under its term
-  kProposing,       ///< owner: a version has been proposed
-  kRepairing,       ///< owner: chosen and answered; a member that lagged is brought up to it
-  kEnded,           ///< until the output has been carried out
-};
-
-/// What a proposal is for.
-enum class Purpose : uint8_t {
-  kClient,  ///< the client's write
-  kSettle,  ///< the newest state once more, as a majority did not have it
-  kExpire,  ///< a tombstone for what has expired
-};
-
-/// What members are sent as a proposal, unless they lag.
-enum class Proposal : uint8_t {
-  kCommand,  ///< the plan's, to be run on the base
-  kState,    ///< a whole one
-  kRenewal,  ///< the base's own state: only its version changes
-};
-
-/// What a place of the replica set has said in this step.
-struct Vote {
-  enum class Kind : uint8_t {
-    kNotAsked,
-    kAsked,
-    kRead,      ///< it has told what it has
-    kAccepted,  ///< it has the proposed version
-    kLagging,   ///< it has another version than the base
-    kOutran,    ///< it has seen later counters: the state needs a new version
-    kErrored,   ///< the command failed on the base, as it would everywhere
-    kRefused,   ///< it cannot, for now: certainly not accepted
-    kUnsent,    ///< it was not asked after all
-    kMissing,   ///< it may have accepted: the answer is lost
-  };
-  Kind kind = Kind::kNotAsked;
-  bool is_outstanding = false;     ///< a request has neither been answered nor lost
-  bool may_have_accepted = false;  ///< an earlier request of this version was lost
-  bool is_blank = false;
-  redis::acceptor::Type type = redis::acceptor::Type::kNone;
-  int64_t expires_at_ms = 0;
-  base::Version version;   ///< zero if blank
-  base::Version gc_floor;  ///< if blank
-};
-
-/// A state on its way from one member to others. Strings are this one's.
-struct StateCopy {
-  redis::acceptor::Form form = redis::acceptor::Form::kDeleted;
-  redis::acceptor::Type type = redis::acceptor::Type::kNone;
-  int64_t expires_at_ms = 0;
-  std::string recorded;
-  std::string payload;
-  uint64_t elements = 0;      ///< kParts: it has so many, and they stay where they are
-  uint64_t memory = 0;        ///< kParts: it takes so many bytes, about
-  std::string_view obstacle;  ///< kDump: why the oldest member cannot read it; static, or empty
-};
-
-/// What an operation has found out about torn copies of its key, under one term (salvaging.cpp).
-struct Damage {
-  PlaceMask torn = 0;         ///< members that have answered TORN to a proposal
-  bool is_suspected = false;  ///< the key is settled, even if the metas agree
-  bool is_loss = false;       ///< the proposal gives up the newest value
+  kGuest,  ///< another worker or proxy has forwarded the command
+  kSweep,  ///< a sweep checks the key; nobody waits for a reply
 };
 
 struct Operation {
+  struct Caller {
+    uint64_t id = 0;  ///< an OperationId or a GuestId
+    Origin origin = Origin::kClient;
+    bool is_answered = false;
+  };
+  /// The history of a direct read, over all its rounds.
+  struct Direct {
+    uint8_t attempts = 0;
+    bool must_restart = false;   ///< an earlier operation on the key may have seen a newer state
+    bool was_restarted = false;  ///< the read has started again at the front of its queue
+  };
+  /// Findings about torn copies of the key (reconciler.h).
+  struct Damage {
+    PlaceMask torn = 0;         ///< replicas that have answered TORN to a proposal
+    bool is_suspected = false;  ///< the key is reconciled even if the metas agree
+    bool is_loss = false;       ///< the proposal gives up the newest value
+  };
+  /// The owner's attempt to execute the command under one term.
+  struct Attempt {
+    base::Term term;
+    bool has_touched = false;   ///< a quorum has confirmed the key's state
+    bool is_plan_made = false;  ///< `plan` fits the current base state
+    Damage damage{};
+  };
+  /// The progress of a sweep's check.
+  struct Check {
+    uint8_t rounds = 0;         ///< attempts to write the state again
+    uint8_t failed_copies = 0;  ///< errors that servers have returned
+    PlaceMask in_sync = 0;      ///< the result: replicas that have the newest state
+  };
+
+  // Operations maintains these fields.
   uint32_t index = 0;
   uint32_t generation = 0;
-  Stage stage = Stage::kFree;
-  Origin origin = Origin::kClient;
-  Purpose purpose = Purpose::kClient;
-  bool is_answered = false;     ///< the client has been told an end
-  bool has_touched = false;     ///< a majority has been read since it was submitted
-  bool is_plan_made = false;    ///< `plan` is of the base state as it is
-  bool is_state_known = false;  ///< `state` is that of the proposed version
-  bool has_read_reply = false;  ///< `read_reply` is there
-  bool has_reply = false;       ///< `reply` is there
-  bool must_restart = false;    ///< a direct read that what came before may have overtaken
-  bool was_restarted = false;   ///< a direct read that began again as the first of its key
-  bool is_patient = true;       ///< waits for more than a majority before it settles
-  bool is_retry_armed = false;
-  bool looks_again = false;  ///< of a read: it is judged again after kHedgeDelay
-  bool is_counted = false;   ///< among its slot's owned operations
-  bool is_fetching = false;
-  Proposal proposal = Proposal::kCommand;
-  PlaceMask value_from = 0;    ///< of a read: who was asked for the value
-  uint8_t full_place = 0;      ///< whose value `read_reply` is, or is to be
-  PlaceMask fetched_from = 0;  ///< members that were asked for the state in vain
-  PlaceMask run_on = 0;        ///< Plan::kState: members that were asked to run it
-  PlaceMask declined = 0;      ///< the same, of all proposals: if there is another one, in vain
-  PlaceMask copied_to = 0;     ///< members that its state goes to in parts
-  PlaceMask staged = 0;        ///< members that have all parts of it, as `copy`
-  PlaceMask refused_by = 0;    ///< members that write nothing for now, and why: `refusal`
-  uint8_t attempts = 0;
-  uint8_t rounds = 0;     ///< kSweep: how often its state was written again
-  PlaceMask in_sync = 0;  ///< kSweep: places that were seen to have the newest state, at its end
-  uint32_t step = 0;      ///< answers of other steps are late
-  uint64_t external = 0;  ///< OperationId or GuestId
-  uint64_t copy = 0;
   Key* key = nullptr;
-  Operation* next = nullptr;  ///< in its key's queue
-  base::Instant deadline{};
-  base::Instant asked_at{};  ///< of a read: when this step began
-  base::Term term;           ///< of the touch or the proposal
-  base::Version version;     ///< proposed
-  base::Version base;        ///< of the command or the renewal
-  base::Version read_version;
-  cluster::SessionId forwarded_to{};
-  uint32_t forward_stamp = 0;
+  Operation* next = nullptr;  ///< in the key's queue
+  bool is_executing = false;  ///< see Operations::set_executing()
+
+  // enter() sets these fields.
+  bool is_retry_armed = false;
+  uint32_t step = 0;  ///< answers and timers of an earlier step are late
+  OperationStage stage;
+
+  // These records span several stages. begin() resets each record as a whole.
+  Caller caller;
+  Direct direct;
+  Check check;
+  Attempt attempt;
+  Proposal proposal;
+
+  // These buffers keep their memory. A stage fills a buffer before it reads the buffer.
   ReplicaSet set;
   std::array<Vote, kMaxPlaces> votes;
   redis::ReplicatedCommand command;
   redis::Plan plan;
   StateCopy state;
-  Damage damage;
-  uint8_t failed_copies = 0;  ///< kSweep: errors that servers have answered
-  redis::BaseState result;    ///< of the proposed version
+  redis::BaseState result;  ///< the meta of the proposed version
   std::string read_reply;
-  std::string refusal;  ///< without its '-'
+  std::string refusal;  ///< a server's error, without the leading '-'
   std::string reply;
 
+  void begin(Origin origin, uint64_t id, const redis::ReplicatedCommand& new_command) {
+    enter<Queued>();
+    caller = {id, origin};
+    direct = {};
+    check = {};
+    attempt = {};
+    proposal = {};
+    command = new_command;
+    reply.clear();
+  }
+
+  /// Begins a new step. References to the previous stage become invalid.
+  template <class Stage>
+  Stage& enter() {
+    ++step;
+    is_retry_armed = false;
+    return stage.emplace<Stage>();
+  }
+  template <class Stage>
+  bool is() const {
+    return std::holds_alternative<Stage>(stage);
+  }
+  template <class Stage>
+  Stage& as() {
+    ASSERT(is<Stage>());
+    return std::get<Stage>(stage);
+  }
+  ReadRound& round() { return is<Reading>() ? as<Reading>().round : as<Touching>().round; }
+  Fetch& fetch() { return is<Proposing>() ? as<Proposing>().fetch : as<Repairing>().fetch; }
+
   OperationRef ref() const { return {index, generation}; }
+  bool is_sweep() const { return caller.origin == Origin::kSweep; }
+
+  PlaceMask voted(Vote::Kind kind) const {
+    unsigned mask = 0;
+    for (uint8_t i = 0; i < set.count; ++i) {
+      if (votes[i].kind == kind) mask |= 1u << i;
+    }
+    return static_cast<PlaceMask>(mask);
+  }
+  PlaceMask outstanding() const {
+    unsigned mask = 0;
+    for (uint8_t i = 0; i < set.count; ++i) {
+      if (votes[i].is_outstanding) mask |= 1u << i;
+    }
+    return static_cast<PlaceMask>(mask);
+  }
+  /// Returns the replicas that need the whole state or a new version before they can accept.
+  PlaceMask behind() const {
+    return static_cast<PlaceMask>(voted(Vote::Kind::kLagging) | voted(Vote::Kind::kOutran));
+  }
+  /// Returns the replicas that have the proposed state and may still be asked for it.
+  PlaceMask untried_sources() {
+    return static_cast<PlaceMask>(voted(Vote::Kind::kAccepted) & ~fetch().tried);
+  }
 };
+
+/// Returns true if only one replica may run the command under the proposed version.
+bool runs_on_one(const Operation& operation);
+
+/// Returns true if no replica can have accepted the proposal.
+bool is_certainly_unapplied(const Operation& operation);
 
 }  // namespace quorate::replicate

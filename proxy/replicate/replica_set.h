@@ -18,6 +18,8 @@ inline constexpr size_t kMaxPlaces = size_t{2} * cluster::kMaxReplicas;
 /// One bit for each place of a ReplicaSet.
 using PlaceMask = uint16_t;
 
+constexpr PlaceMask bit_of(uint8_t place) { return static_cast<PlaceMask>(1u << place); }
+
 struct ReplicaSet {
   struct Place {
     cluster::BackendSerial serial{};
@@ -33,11 +35,28 @@ struct ReplicaSet {
   PlaceMask next = 0;
   uint32_t configuration = 0;
 
+  ReplicaSet() = default;
+  ReplicaSet(const cluster::ReplicaTable& table, uint16_t slot) { assign(table, slot); }
+
   PlaceMask all() const { return static_cast<PlaceMask>((1u << count) - 1); }
-  bool is_majority(PlaceMask mask) const {
-    return std::popcount(static_cast<PlaceMask>(mask & members)) >= needed &&
-           (needed_next == 0 || std::popcount(static_cast<PlaceMask>(mask & next)) >= needed_next);
+  /// Returns the bit of the backend's place, or 0 if the backend is not in the set.
+  PlaceMask mask_of(cluster::BackendSerial backend) const {
+    for (uint8_t i = 0; i < count; ++i) {
+      if (places[i].serial == backend) return bit_of(i);
+    }
+    return 0;
   }
+
+  /// Returns true if a state that these replicas hold is chosen.
+  bool is_write_quorum(PlaceMask mask) const { return is_majority(mask); }
+  /// Returns true if at least one of these replicas has seen each chosen state.
+  bool is_read_quorum(PlaceMask mask) const { return is_majority(mask); }
+  /// Returns true if a term in these replicas' fences shuts out all earlier owners.
+  bool is_fence_quorum(PlaceMask mask) const { return is_majority(mask); }
+  /// Returns true if these replicas are enough to serve reads and writes.
+  bool can_serve(PlaceMask mask) const { return is_majority(mask); }
+  /// Returns true if a write fails at once when these replicas refuse it.
+  bool blocks_writes(PlaceMask mask) const { return is_majority(mask); }
 
   void assign(const cluster::ReplicaTable& table, uint16_t slot) {
     const cluster::SlotView& view = table.slot(slot);
@@ -53,6 +72,11 @@ struct ReplicaSet {
   }
 
  private:
+  bool is_majority(PlaceMask mask) const {
+    return std::popcount(static_cast<PlaceMask>(mask & members)) >= needed &&
+           (needed_next == 0 || std::popcount(static_cast<PlaceMask>(mask & next)) >= needed_next);
+  }
+
   void add(const cluster::ReplicaTable& table, const cluster::Members& from, PlaceMask& mask) {
     for (const cluster::Members::Place& member : from.all()) {
       if (member.backend == cluster::kNobody) continue;
@@ -63,7 +87,7 @@ struct ReplicaSet {
       if (place == count) {
         places[count++] = {backend.serial, member.backend, backend.incarnation, member.joined};
       }
-      mask = static_cast<PlaceMask>(mask | 1u << place);
+      mask |= bit_of(place);
     }
   }
 };

@@ -4,25 +4,25 @@
 
 namespace quorate::replicate {
 
-Suspects::Hearing Suspects::hear(uint16_t slot, cluster::BackendSerial backend, base::Term term,
+Suspects::Verdict Suspects::note_rumour(uint16_t slot, cluster::BackendSerial backend, base::Term term,
                                  base::Instant now) {
   const Rumour heard{backend, term, now, now, false};
   const auto [known, is_new] = rumours_.try_emplace(slot, heard);
   Rumour& rumour = known->second;
-  Hearing hearing;
-  hearing.is_new = is_new;
+  Verdict verdict;
+  verdict.is_new = is_new;
   if (rumour.backend == backend) {
     rumour.term = term;
-    rumour.last_heard = now;
-    hearing.is_suspect = rumour.is_denied && now - rumour.first_heard >= kConfirmation;
-    return hearing;
+    rumour.last_seen = now;
+    verdict.is_suspect = rumour.is_denied && now - rumour.first_seen >= kConfirmation;
+    return verdict;
   }
-  if (now - rumour.last_heard < kConfirmation) hearing.confirmed = std::min(rumour.term, term);
+  if (now - rumour.last_seen < kConfirmation) verdict.confirmed = std::min(rumour.term, term);
   rumour = heard;
-  return hearing;
+  return verdict;
 }
 
-void Suspects::hear_denial(uint16_t slot, cluster::BackendSerial backend) {
+void Suspects::note_denial(uint16_t slot, cluster::BackendSerial backend) {
   const auto known = rumours_.find(slot);
   if (known == rumours_.end()) return;
   if (known->second.backend == backend) {

@@ -25,14 +25,14 @@ class Suspects {
   /// Damage that does not show again is forgotten. Longer than the pause between two sweeps.
   static constexpr base::Duration kMemory = std::chrono::minutes(10);
 
-  struct Hearing {
+  struct Verdict {
     std::optional<base::Term> confirmed;  ///< the lower of the terms that two servers have told
     bool is_new = false;                  ///< the slot had no rumour before
     bool is_suspect = false;              ///< only this server has told it, for kConfirmation
   };
-  Hearing hear(uint16_t slot, cluster::BackendSerial backend, base::Term term, base::Instant now);
+  Verdict note_rumour(uint16_t slot, cluster::BackendSerial backend, base::Term term, base::Instant now);
   /// Records that a server has shown a fence which is no rumour.
-  void hear_denial(uint16_t slot, cluster::BackendSerial backend);
+  void note_denial(uint16_t slot, cluster::BackendSerial backend);
 
   void accuse(const ServerDamage& damage, base::Instant now);
   /// Returns the last damage of each server, ascending by server.
@@ -45,9 +45,9 @@ class Suspects {
   struct Rumour {
     cluster::BackendSerial backend{};
     base::Term term;
-    base::Instant first_heard{};
-    base::Instant last_heard{};
-    bool is_denied = false;  // by another server, since first_heard
+    base::Instant first_seen{};
+    base::Instant last_seen{};
+    bool is_denied = false;  // by another server, since first_seen
   };
   struct Accusation {
     ServerDamage damage;

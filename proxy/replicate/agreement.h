@@ -1,0 +1,52 @@
+// The steps that direct reads and the owner's reads share: recording each replica's answer, finding
+// a quorum that agrees, and getting the value from that quorum.
+#pragma once
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+
+#include "consensus/base/time.h"
+#include "proxy/replicate/limits.h"
+#include "proxy/replicate/operation.h"
+#include "proxy/replicate/replica_set.h"
+#include "proxy/replicate/timers.h"
+
+namespace quorate::replicate {
+
+void record_read(Operation& operation, uint8_t place, const acceptor::Answer& answer);
+
+/// Returns the replicas that hold the same state as `place`. Unless `exactly` is set, a blank
+/// replica agrees with a tombstone at or below its floor.
+PlaceMask agreeing_with(const Operation& operation, uint8_t place, bool exactly);
+
+/// Returns true if a quorum holds the same state. Sets `agreeing` to that quorum, and `place` to
+/// a replica in it.
+bool find_agreement(const Operation& operation, bool exactly, uint8_t& place, PlaceMask& agreeing);
+
+/// Returns true if the value may still arrive, and false if the read must start again. Calls
+/// `ask(place)` for another agreeing replica if the first source is slow: it may have died. A
+/// large value is slow from any source, so the first reply to arrive is used.
+template <class Ask>
+bool waits_for_value(Operation& operation, PlaceMask agreeing, base::Instant now, Timers& timers,
+                     Ask ask) {
+  ReadRound& round = operation.round();
+  const PlaceMask outstanding = operation.outstanding();
+  const bool is_coming = (round.value_from & outstanding) != 0;
+  const int shift = 3 * (std::popcount(round.value_from) - 1);
+  const base::Duration waited = now - round.asked_at;
+  if (!is_coming || waited >= limits::kValueDelay * (1 << std::max(shift, 0))) {
+    const unsigned others = agreeing & ~round.value_from & ~outstanding;
+    if (others == 0) return is_coming;
+    const auto place = static_cast<uint8_t>(std::countr_zero(others));
+    round.value_from |= bit_of(place);
+    round.has_value = false;  // if there is one it is of another version
+    const Vote::Kind kind = operation.votes[place].kind;
+    ask(place);
+    operation.votes[place].kind = kind;  // what it has said of its version counts meanwhile
+  }
+  timers.judge_later(operation);
+  return true;
+}
+
+}  // namespace quorate::replicate

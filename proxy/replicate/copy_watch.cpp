@@ -1,0 +1,72 @@
+#include "proxy/replicate/copy_watch.h"
+
+#include <algorithm>
+
+#include "backends/redis/dump_format.h"
+#include "proxy/replicate/key_table.h"
+#include "proxy/replicate/operations.h"
+#include "proxy/replicate/servers.h"
+#include "proxy/replicate/sweep_ledger.h"
+
+namespace quorate::replicate {
+
+CopyWatch::CopyWatch(const Context& context, Counters& counters, Operations& operations,
+                     Servers& servers, const SweepLedger& ledger)
+    : context_(context),
+      counters_(counters),
+      operations_(operations),
+      servers_(servers),
+      ledger_(ledger) {}
+
+void CopyWatch::note_error(const AcceptorRequest& request, std::string_view error) {
+  if (request.about == About::kScan) {
+    // A scan serves all slots of the pass: any one that the backend holds may keep the failure.
+    const auto held = std::ranges::find_if(ledger_.pass_slots(), [&](uint16_t slot) {
+      return ledger_.in_pass(slot) &&
+             ReplicaSet(context_.table(), slot).mask_of(request.backend) != 0;
+    });
+    if (held == ledger_.pass_slots().end()) return;
+    return problems_.note_failure(request.backend, *held, ledger_.pass(), {}, error);
+  }
+  if (request.about == About::kFloor || request.is_before_floor) {
+    if (!ledger_.in_pass(request.slot)) return;
+    return problems_.note_failure(request.backend, request.slot, ledger_.pass(), {}, error);
+  }
+  Operation* operation = operations_.find(request.operation);
+  if (operation == nullptr) return;
+  StateCopy& state = operation->state;
+  if (operation->proposal.is_state_known && state.form == acceptor::Form::kDump &&
+      redis::is_dump_format_error(error)) {
+    if (state.obstacle.empty()) {
+      // The server reads less than its version promises, as forks of Redis do.
+      servers_.note_release(request.backend, redis::kOldestRelease);
+      state.obstacle = redis::rewrite_dump_for(redis::kOldestRelease, state.payload);
+    }
+    if (!state.obstacle.empty()) error = state.obstacle;
+  }
+  // A write of a client that misses a member causes a sweep, which meets the same error.
+  if (!operation->is_sweep() || !ledger_.in_pass(request.slot)) return;
+  ++counters_.failed_copies;
+  if (operation->check.failed_copies < UINT8_MAX) ++operation->check.failed_copies;
+  problems_.note_failure(request.backend, request.slot, ledger_.pass(), operation->key->name,
+                         error);
+}
+
+void CopyWatch::note_missing_value(const Operation& operation, PlaceMask torn) {
+  problems_.note_failure(operation.set.places[servers_.oldest_of(operation.set, torn)].serial,
+                         operation.key->slot, ledger_.pass(), operation.key->name,
+                         "its value is missing, and a server that may have it is away");
+}
+
+void CopyWatch::note_lost_key(std::string_view key) {
+  ++counters_.lost_keys;
+  problems_.note_loss(key);
+}
+
+void CopyWatch::forget_repaired() {
+  problems_.forget_failures([this](uint16_t slot, uint32_t pass) {
+    return ledger_.in_pass(slot) && (pass != ledger_.pass() || ledger_[slot].lacking == 0);
+  });
+}
+
+}  // namespace quorate::replicate

@@ -1,0 +1,183 @@
+#include "proxy/replicate/direct_reader.h"
+
+#include <string_view>
+#include <utility>
+
+#include "consensus/base/version.h"
+#include "proxy/replicate/agreement.h"
+#include "proxy/replicate/key_table.h"
+#include "proxy/replicate/limits.h"
+#include "proxy/replicate/mutation.h"
+#include "proxy/replicate/operations.h"
+#include "proxy/replicate/requests.h"
+#include "proxy/replicate/router.h"
+#include "proxy/replicate/servers.h"
+#include "proxy/replicate/slots.h"
+#include "proxy/replicate/timers.h"
+
+namespace quorate::replicate {
+
+DirectReader::DirectReader(const Context& context, Counters& counters, Operations& operations,
+                           Timers& timers, Requests& requests, Servers& servers, Slots& slots,
+                           Router& router)
+    : context_(context),
+      counters_(counters),
+      operations_(operations),
+      timers_(timers),
+      requests_(requests),
+      servers_(servers),
+      slots_(slots),
+      router_(router) {}
+
+void DirectReader::start(Operation& operation) {
+  operation.enter<Reading>().round.asked_at = context_.now();
+  operation.set.assign(context_.table(), operation.key->slot);
+  ReplicaSet& set = operation.set;
+  operation.votes.fill({});
+  if (!set.can_serve(set.all())) {
+    if (!operation.caller.is_answered) router_.fail_without_quorum(operation);
+    return operations_.finish(operation);
+  }
+  // As many as are needed, beginning somewhere else each time; those that did not take their last
+  // request come last. In a joint phase all of them.
+  unsigned asked = 0;
+  const uint32_t first = servers_.next_turn();
+  const bool only_one = mutated(Mutation::kReadOne);
+  for (int round = 0; round < 2; ++round) {
+    for (uint8_t i = 0; i < set.count; ++i) {
+      const auto place = static_cast<uint8_t>((first + i) % set.count);
+      if ((asked & 1u << place) != 0 || servers_.is_avoided(set.places[place]) != (round == 1)) {
+        continue;
+      }
+      if (asked != 0 && set.needed_next == 0 &&
+          (only_one || set.is_read_quorum(static_cast<PlaceMask>(asked)))) {
+        break;
+      }
+      ask(operation, place, asked == 0);
+      asked |= 1u << place;
+    }
+  }
+  if (set.count > set.needed) timers_.arm(Timer::kHedge, operation, limits::kHedgeDelay);
+}
+
+void DirectReader::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer) {
+  Vote& vote = operation.votes[place];
+  vote.is_outstanding = false;
+  if (answer == nullptr) {
+    vote.kind = Vote::Kind::kUnsent;
+  } else if (answer->kind == acceptor::AnswerKind::kOk) {
+    record_read(operation, place, *answer);
+    slots_.note_seen(operation.key->slot, answer->floor);
+  } else {
+    vote.kind = Vote::Kind::kRefused;
+    if (answer->kind == acceptor::AnswerKind::kOtherConfiguration) {
+      if (mutated(Mutation::kReaderIgnoresConfiguration)) record_read(operation, place, *answer);
+      slots_.note_seen(operation.key->slot, answer->floor);
+    }
+  }
+  judge(operation);
+}
+
+void DirectReader::on_hedge(Operation& operation) {
+  for (uint8_t place = 0; place < operation.set.count; ++place) {
+    if (operation.votes[place].kind != Vote::Kind::kNotAsked) continue;
+    ++counters_.hedged_reads;
+    ask(operation, place, false);
+  }
+  if (std::exchange(operation.round().is_judged_later, false)) judge(operation);
+}
+
+void DirectReader::ask(Operation& operation, uint8_t place, bool wants_value) {
+  ReadRound& round = operation.round();
+  acceptor::Read read;
+  read.configuration = operation.set.configuration;
+  if (wants_value) {
+    round.value_place = place;
+    round.value_from |= bit_of(place);
+    read.form = operation.command.read_form();
+    if (read.form == acceptor::ReadForm::kCommand) {
+      read.arguments = operation.command.arguments();
+      read.argument_count = operation.command.argument_count();
+    }
+  }
+  requests_.ask_vote(operation, place, read);
+}
+
+void DirectReader::judge(Operation& operation) {
+  uint8_t place = 0;
+  PlaceMask agreeing = 0;
+  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  if (mutated(Mutation::kReadOne) && read != 0) {
+    return conclude(operation, operation.round().value_place, operation.set.all());
+  }
+  if (mutated(Mutation::kMaximumOfMajority) && operation.set.is_read_quorum(read)) {
+    uint8_t best = operation.round().value_place;
+    for (uint8_t i = 0; i < operation.set.count; ++i) {
+      if ((read & 1u << i) != 0 &&
+          operation.votes[i].effective_version() >= operation.votes[best].effective_version()) {
+        best = i;
+      }
+    }
+    return conclude(operation, best, static_cast<PlaceMask>(1u << best));
+  }
+  if (find_agreement(operation, false, place, agreeing)) {
+    return conclude(operation, place, agreeing);
+  }
+  if (operation.outstanding() != 0) {
+    // Who does not answer keeps the others from agreeing for so long; then the owner helps.
+    if (!operation.set.is_read_quorum(read)) return;
+    const bool is_late = context_.now() - operation.round().asked_at >= limits::kValueDelay;
+    return is_late ? leave_to_owner(operation) : timers_.judge_later(operation);
+  }
+  bool asked_more = false;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if (operation.votes[i].kind != Vote::Kind::kNotAsked) continue;
+    ask(operation, i, false);
+    asked_more = true;
+  }
+  if (!asked_more) leave_to_owner(operation);
+}
+
+void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agreeing) {
+  const Vote& vote = operation.votes[place];
+  // Expiry is a state of its own, and its owner's to write: this proxy's clock decides nothing.
+  const bool is_present = vote.type != acceptor::Type::kNone;
+  if (is_present && context_.has_expired(vote.expires_at_ms)) return leave_to_owner(operation);
+  // Only the owner can give a version to an absent key (redis::Watched).
+  if (!is_present && operation.command.id() == wire::RedisCommand::kWatch) {
+    return leave_to_owner(operation);
+  }
+  // What a command says of a key that is not there, the server knows best.
+  const bool needs_value =
+      is_present || operation.command.read_form() == acceptor::ReadForm::kCommand;
+  if (needs_value &&
+      ((agreeing & 1u << operation.round().value_place) == 0 || !operation.round().has_value)) {
+    const auto ask_for_value = [&](uint8_t source) { ask(operation, source, true); };
+    if (waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) return;
+    if (++operation.direct.attempts >= limits::kDirectAttempts) return leave_to_owner(operation);
+    servers_.set_next_turn(place);  // ask that one for the value
+    return start(operation);
+  }
+  base::Version read_version = vote.version;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    const bool counts = (agreeing & 1u << i) != 0 && operation.votes[i].is_blank;
+    if (counts && operation.votes[i].gc_floor > read_version) {
+      read_version = operation.votes[i].gc_floor;
+    }
+  }
+  operation.reply.clear();
+  operation.command.finish_read(
+      {vote.version, vote.type, vote.expires_at_ms, {}},
+      needs_value ? std::string_view(operation.read_reply) : std::string_view(), context_.wall_ms(),
+      operation.reply);
+  operation.enter<Ready>().read_version = read_version;
+  operations_.wake(*operation.key);
+}
+
+void DirectReader::leave_to_owner(Operation& operation) {
+  ++counters_.inconclusive_reads;
+  operation.enter<Inconclusive>();
+  operations_.wake(*operation.key);
+}
+
+}  // namespace quorate::replicate

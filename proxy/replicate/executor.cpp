@@ -1,0 +1,183 @@
+#include "proxy/replicate/executor.h"
+
+#include <cstdint>
+
+#include "consensus/base/version.h"
+#include "proxy/replicate/copy_watch.h"
+#include "proxy/replicate/key_table.h"
+#include "proxy/replicate/mutation.h"
+#include "proxy/replicate/operations.h"
+#include "proxy/replicate/owner_reader.h"
+#include "proxy/replicate/proposer.h"
+#include "proxy/replicate/repairer.h"
+#include "proxy/replicate/replica_set.h"
+#include "proxy/replicate/router.h"
+#include "proxy/replicate/servers.h"
+#include "proxy/replicate/slots.h"
+#include "proxy/replicate/sweep_ledger.h"
+
+namespace quorate::replicate {
+
+Executor::Executor(const Context& context, Output& output, Counters& counters,
+                   Operations& operations, const Servers& servers, const Slots& slots,
+                   Router& router, SweepLedger& ledger, CopyWatch& copy_watch, Repairer& repairer,
+                   Proposer& proposer, OwnerReader& owner_reader)
+    : context_(context),
+      output_(output),
+      counters_(counters),
+      operations_(operations),
+      servers_(servers),
+      slots_(slots),
+      router_(router),
+      ledger_(ledger),
+      copy_watch_(copy_watch),
+      repairer_(repairer),
+      proposer_(proposer),
+      owner_reader_(owner_reader) {}
+
+void Executor::start(Operation& operation) {
+  const uint16_t slot = operation.key->slot;
+  operation.attempt = {.term = slots_[slot].term};
+  if (operation.command.is_read()) return owner_reader_.touch(operation);
+  if (!is_base_cached(operation) && operation.command.needs_base()) {
+    return owner_reader_.touch(operation);
+  }
+  // A read is answered by a majority, or the client is told that nothing was written.
+  if (servers_.seems_without_quorum(slot)) return owner_reader_.touch(operation);
+  make_plan(operation);
+}
+
+void Executor::reply_to_read(Operation& operation, const Vote& vote, std::string_view value) {
+  base::Version version = vote.version;
+  if (vote.type == acceptor::Type::kNone && operation.command.id() == wire::RedisCommand::kWatch) {
+    version = {operation.attempt.term, slots_.counter()};
+    absent_keys_.note_absent(operation.key->hash, version);
+  }
+  operation.reply.clear();
+  operation.command.finish_read({version, vote.type, vote.expires_at_ms, {}}, value,
+                                context_.wall_ms(), operation.reply);
+  if (!operation.caller.is_answered) operations_.succeed(operation);
+  operations_.finish(operation);
+}
+
+void Executor::make_plan(Operation& operation, std::string_view read_reply) {
+  const Key& key = *operation.key;
+  redis::BaseState base = is_base_cached(operation) ? key.base : redis::BaseState{};
+  if (const auto watched = operation.command.watched()) {
+    base.stayed_absent = watched->version.term == operation.attempt.term &&
+                         absent_keys_.is_absent_since(key.hash, watched->version);
+  }
+  const bool needs_base = operation.command.needs_base();
+  if (needs_base && base.present() && context_.has_expired(base.expires_at_ms)) {
+    operation.attempt.is_plan_made = false;
+    return proposer_.propose_deleted(operation, Purpose::kExpire);
+  }
+  operation.command.plan(base, read_reply, context_.wall_ms(), operation.plan);
+  operation.attempt.is_plan_made = true;
+  switch (operation.plan.kind) {
+    case redis::Plan::Kind::kReply:
+      if (!operation.attempt.has_touched && !mutated(Mutation::kReplyWithoutConfirmation)) {
+        operation.attempt.is_plan_made = false;
+        return owner_reader_.touch(operation);
+      }
+      if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
+      operation.reply.assign(operation.plan.reply);
+      if (!operation.caller.is_answered) operations_.succeed(operation);
+      return operations_.finish(operation);
+    case redis::Plan::Kind::kRead: return owner_reader_.touch(operation);
+    case redis::Plan::Kind::kFull:
+      operation.state.form = operation.plan.form;
+      operation.state.type = operation.plan.form == acceptor::Form::kString
+                                 ? acceptor::Type::kString
+                                 : acceptor::Type::kNone;
+      operation.state.expires_at_ms = operation.plan.expires_at_ms;
+      operation.state.recorded.clear();
+      operation.state.payload.assign(operation.plan.payload);
+      return proposer_.propose_full(operation, Purpose::kClient);
+    case redis::Plan::Kind::kDelta:
+    case redis::Plan::Kind::kState: return proposer_.propose_delta(operation);
+  }
+}
+
+void Executor::on_chosen(Operation& operation) {
+  const Proposal& proposal = operation.proposal;
+  Key& key = *operation.key;
+  if (operation.attempt.damage.is_loss) copy_watch_.note_lost_key(key.name);
+  operation.attempt.damage = {};
+  operation.result.version = proposal.version;
+  if (operation.result.present()) absent_keys_.note_made(key.hash);
+  if (!slots_.is_term_over(operation)) {
+    key.base = operation.result;
+    key.known_term = operation.attempt.term;
+    key.is_known = true;
+  } else {
+    key.is_known = false;
+  }
+  const PlaceMask lagging = operation.behind();
+  if (operation.is_sweep()) return repairer_.start(operation, lagging);
+  if (proposal.purpose != Purpose::kClient) {
+    if (operation.caller.is_answered) return operations_.finish(operation);
+    if (slots_.is_term_over(operation)) return give_up(operation);
+    operation.attempt.has_touched = true;
+    if (operation.command.is_read()) {
+      ledger_.note_missed(key.slot, lagging);
+      return owner_reader_.touch(operation);
+    }
+    operation.attempt.is_plan_made = false;
+    return make_plan(operation);
+  }
+  ++counters_.writes;
+  if (operation.plan.may_make_key) absent_keys_.note_made(key.hash);
+  if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
+  if (!slots_.is_term_over(operation)) ledger_.note_write(operation);
+  if (!operation.caller.is_answered) {
+    if (proposal.has_reply) {
+      operations_.succeed(operation);
+    } else {
+      operations_.answer_unknown(
+          operation);  // it is done, but no member that ran it has told its reply
+    }
+  }
+  if (lagging == 0) return operations_.finish(operation);
+  repairer_.start(operation, lagging);
+}
+
+void Executor::restart(Operation& operation) {
+  const bool is_wanted = !operation.caller.is_answered || operation.is_sweep();
+  if (operation.attempt.damage.torn != 0 && is_wanted) return touch_torn(operation);
+  operation.key->is_known = false;
+  if (operation.caller.is_answered) return operations_.finish(operation);
+  operation.proposal.has_reply = false;
+  router_.run_here(operation);
+}
+
+void Executor::give_up(Operation& operation) {
+  operations_.set_executing(operation, false);
+  if (operation.caller.is_answered) return operations_.finish(operation);
+  if (operation.proposal.purpose != Purpose::kClient || is_certainly_unapplied(operation)) {
+    operation.proposal.has_reply = false;
+    return router_.route_later(operation);
+  }
+  operations_.answer_unknown(operation);
+  operations_.finish(operation);
+}
+
+void Executor::reroute(Operation& operation) {
+  operations_.set_executing(operation, false);
+  router_.route_later(operation);
+}
+
+bool Executor::is_base_cached(const Operation& operation) {
+  const Key& key = *operation.key;
+  return key.is_known &&
+         (key.known_term == operation.attempt.term || mutated(Mutation::kKeepCache));
+}
+
+void Executor::touch_torn(Operation& operation) {
+  operation.key->is_known = false;
+  operation.proposal.has_reply = operation.attempt.is_plan_made = false;
+  operation.attempt.damage.is_suspected = true;
+  owner_reader_.touch(operation);
+}
+
+}  // namespace quorate::replicate

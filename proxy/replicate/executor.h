@@ -1,0 +1,70 @@
+// Executor: runs a command on the worker that owns its slot, and chooses each next step.
+//
+//   start ─► OwnerReader ─► make_plan ─► Proposer ─► on_chosen ─► Repairer
+//     └── cached, or blind ──►┘ ▲                        │
+//                               └─ reconciled, expired ──┘
+#pragma once
+
+#include <string_view>
+
+#include "proxy/replicate/absent_keys.h"
+#include "proxy/replicate/context.h"
+#include "proxy/replicate/operation.h"
+#include "proxy/replicate/output.h"
+
+namespace quorate::replicate {
+
+class CopyWatch;
+class Operations;
+class OwnerReader;
+class Proposer;
+class Repairer;
+class Router;
+class Servers;
+class Slots;
+class SweepLedger;
+
+class Executor {
+ public:
+  Executor(const Context& context, Output& output, Counters& counters, Operations& operations,
+           const Servers& servers, const Slots& slots, Router& router, SweepLedger& ledger,
+           CopyWatch& copy_watch, Repairer& repairer, Proposer& proposer,
+           OwnerReader& owner_reader);
+
+  /// REQUIRES: the operation is first in its key's queue, and this worker owns the slot.
+  void start(Operation& operation);
+  /// Replies to a read. `vote` and `value` are the state on which a quorum agrees.
+  void reply_to_read(Operation& operation, const Vote& vote, std::string_view value);
+  /// Plans a write on the key's cached state, and starts the plan. `read_reply` is the result of
+  /// the read that the previous plan asked for.
+  void make_plan(Operation& operation, std::string_view read_reply = {});
+
+  void on_chosen(Operation& operation);
+  /// Starts again from a fresh read. REQUIRES: no replica can have accepted the proposal.
+  void restart(Operation& operation);
+  /// Ends a proposal whose term is over. Retries the command only if it was certainly not applied.
+  void give_up(Operation& operation);
+  /// Routes the operation again after its term has ended.
+  void reroute(Operation& operation);
+
+ private:
+  static bool is_base_cached(const Operation& operation);
+  void touch_torn(Operation& operation);
+
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  Operations& operations_;
+  const Servers& servers_;
+  const Slots& slots_;
+  Router& router_;
+  SweepLedger& ledger_;
+  CopyWatch& copy_watch_;
+  Repairer& repairer_;
+  Proposer& proposer_;
+  OwnerReader& owner_reader_;
+
+  AbsentKeys absent_keys_;
+};
+
+}  // namespace quorate::replicate

@@ -1,0 +1,164 @@
+#include "proxy/replicate/operations.h"
+
+#include <string>
+
+#include "consensus/base/assert.h"
+#include "consensus/base/release.h"
+#include "consensus/cluster/hash.h"
+#include "proxy/replicate/mutation.h"
+
+namespace quorate::replicate {
+
+Operations::Operations(const Context& context, Output& output, Counters& counters,
+                       Listener& listener)
+    : context_(context),
+      output_(output),
+      counters_(counters),
+      listener_(listener),
+      executing_(cluster::kSlots) {}
+
+Operation& Operations::add(Origin origin, uint64_t id, const redis::ReplicatedCommand& command) {
+  if (free_.empty()) {
+    pool_.push_back(std::make_unique<Operation>());
+    pool_.back()->index = static_cast<uint32_t>(pool_.size() - 1);
+    free_.push_back(pool_.back()->index);
+  }
+  Operation& operation = *pool_[free_.back()];
+  free_.pop_back();
+  if (++operation.generation == 0) operation.generation = 1;
+  operation.begin(origin, id, command);
+  ++counts_[static_cast<size_t>(origin)];
+  enqueue(operation);
+  return operation;
+}
+
+Operation* Operations::find(OperationRef ref) {
+  if (ref.generation == 0 || ref.index >= pool_.size()) return nullptr;
+  Operation* operation = pool_[ref.index].get();
+  return operation->generation == ref.generation && !operation->is<Unused>() ? operation : nullptr;
+}
+
+void Operations::set_executing(Operation& operation, bool is_executing) {
+  if (operation.is_executing == is_executing) return;
+  operation.is_executing = is_executing;
+  uint32_t& executing = executing_[operation.key->slot];
+  executing = is_executing ? executing + 1 : executing - 1;
+}
+
+void Operations::answer(Operation& operation, End end) {
+  const std::string_view reply = operation.reply;
+  ASSERT(!operation.caller.is_answered);
+  ASSERT(!reply.empty());
+  operation.caller.is_answered = true;
+  if (end == End::kFailed) ++counters_.failed_ends;
+  if (end == End::kUnknown) ++counters_.unknown_ends;
+  if (operation.caller.origin == Origin::kClient) {
+    output_.ended.push_back({OperationId{operation.caller.id}, end, reply});
+  } else {
+    output_.guests_ended.push_back({GuestId{operation.caller.id}, end, reply});
+  }
+}
+
+void Operations::succeed(Operation& operation) { answer(operation, End::kSucceeded); }
+
+void Operations::fail(Operation& operation, std::string_view why) {
+  operation.reply.assign("-").append(why).append("\r\n");
+  answer(operation, End::kFailed);
+}
+
+void Operations::answer_unknown(Operation& operation) {
+  operation.reply = "-INDETERMINATE write outcome unknown";
+  if (!operation.proposal.version.is_zero()) {
+    operation.reply += " " + base::to_string(operation.proposal.version);
+  }
+  operation.reply += "\r\n";
+  answer(operation, End::kUnknown);
+}
+
+void Operations::finish(Operation& operation) {
+  ASSERT(operation.caller.is_answered);
+  if (operation.is_sweep()) listener_.on_sweep_operation_finished(operation);
+  operation.enter<Ready>();
+  wake(*operation.key);
+}
+
+void Operations::recycle() {
+  for (const uint32_t index : ended_) {
+    Operation& operation = *pool_[index];
+    for (std::string* text : {&operation.state.payload, &operation.read_reply, &operation.reply,
+                              &operation.plan.payload, &operation.plan.arguments,
+                              &operation.plan.reply, &operation.plan.messages}) {
+      if (text->capacity() > limits::kWarmBytes) base::release(*text);
+    }
+    if (operation.command.size() > limits::kWarmBytes) base::release(operation.command);
+    free_.push_back(index);
+  }
+  ended_.clear();
+}
+
+void Operations::wake(Key& key) {
+  if (key.is_woken) return;
+  key.is_woken = true;
+  woken_keys_.push_back(&key);
+}
+
+void Operations::pop_front(Key& key) {
+  Operation& front = *key.first;
+  ASSERT(front.is<Ready>());
+  key.first = front.next;
+  if (key.unstarted == &front) key.unstarted = front.next;
+  if (key.first == nullptr) {
+    key.last = nullptr;
+    key.newest_read = {};
+  }
+  if (key.is_exclusive) {
+    key.is_exclusive = false;
+    // Direct reads that had been started behind it may have seen less than it has.
+    for (Operation* it = key.first; it != key.unstarted; it = it->next) {
+      it->direct.must_restart |= !mutated(Mutation::kReadOvertakesWrite);
+    }
+  }
+  end(front);
+}
+
+void Operations::drop_unstarted(Key& key) {
+  Operation& gone = *key.unstarted;
+  ASSERT(&gone != key.first);
+  Operation* before = key.first;
+  while (before->next != &gone) before = before->next;
+  before->next = key.unstarted = gone.next;
+  if (key.last == &gone) key.last = before;
+  end(gone);
+}
+
+void Operations::forget_state(std::string_view name, uint16_t slot) {
+  Key& key = keys_.use(name, cluster::hash_of(cluster::HashKind::kXxh3, name), slot);
+  if (key.has_operations() || key.is_woken) return;
+  key.is_known = false;
+  keys_.rest(key);
+}
+
+void Operations::enqueue(Operation& operation) {
+  const std::string_view name = operation.command.key();
+  Key& key = keys_.use(name, cluster::hash_of(cluster::HashKind::kXxh3, name),
+                       context_.table().slot_of(name));
+  operation.key = &key;
+  operation.next = nullptr;
+  if (key.last == nullptr) {
+    key.first = &operation;
+  } else {
+    key.last->next = &operation;
+  }
+  key.last = &operation;
+  if (key.unstarted == nullptr) key.unstarted = &operation;
+  wake(key);
+}
+
+void Operations::end(Operation& operation) {
+  set_executing(operation, false);
+  operation.enter<Unused>();
+  --counts_[static_cast<size_t>(operation.caller.origin)];
+  ended_.push_back(operation.index);
+}
+
+}  // namespace quorate::replicate

@@ -1,0 +1,100 @@
+// Operations: owns the operations in progress, queues them by key, and replies to their callers.
+// Scheduler decides when a queued operation starts.
+//
+// An operation is answered exactly once. Its memory is reused only after recycle(), because the
+// output holds views of its buffers.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "backends/redis/replicated_command.h"
+#include "proxy/replicate/context.h"
+#include "proxy/replicate/key_table.h"
+#include "proxy/replicate/limits.h"
+#include "proxy/replicate/operation.h"
+#include "proxy/replicate/output.h"
+
+namespace quorate::replicate {
+
+class Operations {
+ public:
+  class Listener {
+   public:
+    virtual void on_sweep_operation_finished(const Operation& operation) = 0;
+
+   protected:
+    ~Listener() = default;
+  };
+
+  Operations(const Context& context, Output& output, Counters& counters, Listener& listener);
+
+  /// Returns a new operation, which is last in the queue of its key.
+  Operation& add(Origin origin, uint64_t id, const redis::ReplicatedCommand& command);
+  /// Returns nullptr if the operation has ended.
+  Operation* find(OperationRef ref);
+  /// Returns nullptr if the index is out of range. The operation may be in any stage.
+  Operation* at(uint32_t index) { return index < pool_.size() ? pool_[index].get() : nullptr; }
+  /// Returns all operations, including the unused ones.
+  const std::vector<std::unique_ptr<Operation>>& all() const { return pool_; }
+  uint32_t count(Origin origin) const { return counts_[static_cast<size_t>(origin)]; }
+  bool empty() const { return counts_ == Counts{}; }
+  /// Records whether this worker executes the operation as the owner of its slot.
+  void set_executing(Operation& operation, bool is_executing);
+  bool is_any_executing(uint16_t slot) const { return executing_[slot] != 0; }
+
+  /// Sends `operation.reply` to the caller. The operation holds its key until finish().
+  void answer(Operation& operation, End end);
+  void succeed(Operation& operation);
+  /// Replies that the command was certainly not applied.
+  void fail(Operation& operation, std::string_view why);
+  void answer_unknown(Operation& operation);
+  /// Lets the operation leave its queue when its turn comes. REQUIRES: it has been answered.
+  void finish(Operation& operation);
+  /// Frees the operations that have ended. REQUIRES: the output has been carried out.
+  void recycle();
+
+  /// Marks the key's queue as changed.
+  void wake(Key& key);
+  /// Calls `visit(key)` for each changed queue, including the queues that `visit` changes.
+  template <class Visit>
+  void visit_woken_keys(Visit visit) {
+    for (size_t i = 0; i < woken_keys_.size(); ++i) {
+      Key& key = *woken_keys_[i];
+      key.is_woken = false;
+      visit(key);
+      if (!key.has_operations() && !key.is_idle && !key.is_woken) keys_.rest(key);
+    }
+    woken_keys_.clear();
+  }
+  /// Ends the key's first operation. REQUIRES: that operation is Ready.
+  void pop_front(Key& key);
+  /// Ends the key's first unstarted operation, without waiting for the operations before it.
+  void drop_unstarted(Key& key);
+  /// Drops the cached state of a key, unless the key is in use.
+  void forget_state(std::string_view name, uint16_t slot);
+
+ private:
+  using Counts = std::array<uint32_t, 3>;  // by Origin
+
+  void enqueue(Operation& operation);
+  void end(Operation& operation);
+
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  Listener& listener_;
+
+  std::vector<std::unique_ptr<Operation>> pool_;
+  std::vector<uint32_t> free_;
+  std::vector<uint32_t> ended_;
+  Counts counts_{};
+  std::vector<uint32_t> executing_;  // the number of operations, by slot
+  KeyTable keys_{limits::kKnownKeys};
+  std::vector<Key*> woken_keys_;
+};
+
+}  // namespace quorate::replicate

@@ -1,0 +1,200 @@
+#include "proxy/replicate/owner_reader.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "proxy/replicate/agreement.h"
+#include "proxy/replicate/executor.h"
+#include "proxy/replicate/key_checker.h"
+#include "proxy/replicate/key_table.h"
+#include "proxy/replicate/limits.h"
+#include "proxy/replicate/mutation.h"
+#include "proxy/replicate/operations.h"
+#include "proxy/replicate/proposer.h"
+#include "proxy/replicate/reconciler.h"
+#include "proxy/replicate/requests.h"
+#include "proxy/replicate/servers.h"
+#include "proxy/replicate/slots.h"
+#include "proxy/replicate/timers.h"
+
+namespace quorate::replicate {
+
+OwnerReader::OwnerReader(const Context& context, Counters& counters, Operations& operations,
+                         Timers& timers, Requests& requests, Servers& servers, Slots& slots,
+                         Proposer& proposer, Reconciler& reconciler, KeyChecker& checker,
+                         Executor& executor)
+    : context_(context),
+      counters_(counters),
+      operations_(operations),
+      timers_(timers),
+      requests_(requests),
+      servers_(servers),
+      slots_(slots),
+      proposer_(proposer),
+      reconciler_(reconciler),
+      checker_(checker),
+      executor_(executor) {}
+
+void OwnerReader::touch(Operation& operation, int preferred) {
+  ReadRound& round = operation.enter<Touching>().round;
+  operation.set.assign(context_.table(), operation.key->slot);
+  operation.votes.fill({});
+  round.asked_at = context_.now();
+  const ReplicaSet& set = operation.set;
+  if (preferred < 0) {
+    const uint32_t first = servers_.next_turn();
+    for (uint8_t i = 0; i < set.count && preferred < 0; ++i) {
+      const auto place = static_cast<uint8_t>((first + i) % set.count);
+      if (!servers_.is_avoided(set.places[place])) preferred = place;
+    }
+  }
+  round.value_place = static_cast<uint8_t>(preferred < 0 ? 0 : preferred);
+  round.value_from = static_cast<PlaceMask>(1u << round.value_place);
+  for (uint8_t i = 0; i < set.count; ++i) ask(operation, i);
+  if (set.count == 0) timers_.retry_later(operation);
+}
+
+void OwnerReader::ask(Operation& operation, uint8_t place) {
+  acceptor::Read read;
+  read.configuration = operation.set.configuration;
+  read.term = operation.attempt.term;
+  if (mutated(Mutation::kFirstTouchWithoutTerm)) read.term = {};
+  if (checks_values(operation)) {
+    read.form = acceptor::ReadForm::kCommand;
+    read.arguments = operation.command.arguments();
+    read.argument_count = operation.command.argument_count();
+  } else if ((operation.round().value_from & 1u << place) != 0) {
+    if (operation.command.is_read()) {
+      read.form = operation.command.read_form();
+      if (read.form == acceptor::ReadForm::kCommand) {
+        read.arguments = operation.command.arguments();
+        read.argument_count = operation.command.argument_count();
+      }
+    } else if (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead) {
+      read.form = acceptor::ReadForm::kCommand;
+      read.arguments = operation.plan.arguments;
+      read.argument_count = operation.plan.argument_count;
+    }
+  }
+  requests_.ask_vote(operation, place, read);
+}
+
+void OwnerReader::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer) {
+  Vote& vote = operation.votes[place];
+  vote.is_outstanding = false;
+  vote.kind = answer == nullptr ? Vote::Kind::kUnsent : Vote::Kind::kRefused;
+  if (answer != nullptr) {
+    switch (answer->kind) {
+      case acceptor::AnswerKind::kOk: record_read(operation, place, *answer); break;
+      case acceptor::AnswerKind::kTorn: return on_torn_read(operation, place);
+      case acceptor::AnswerKind::kStale:
+      case acceptor::AnswerKind::kOtherConfiguration:
+        if (slots_.on_stale(operation, place, answer->floor)) return;
+        break;
+      default: break;
+    }
+  }
+  judge(operation);
+}
+
+void OwnerReader::on_hedge(Operation& operation) {
+  Touching& touching = operation.as<Touching>();
+  touching.is_patient = touching.round.is_judged_later = false;
+  judge(operation);
+}
+
+void OwnerReader::judge(Operation& operation) {
+  if (operation.is_sweep()) return checker_.judge(operation);
+  if (slots_.is_term_over(
+          operation)) {  // nothing has been proposed: whoever has the slot now does it
+    return executor_.reroute(operation);
+  }
+  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  const bool anybody = read != 0 && mutated(Mutation::kFirstTouchAny);
+  if (!operation.set.is_read_quorum(read) && !anybody) {
+    if (operation.outstanding() == 0) timers_.retry_later(operation);
+    return;
+  }
+  uint8_t place = 0;
+  PlaceMask agreeing = 0;
+  if (anybody || mutated(Mutation::kForgetSettlement)) {
+    while ((read & 1u << place) == 0) ++place;
+    return conclude(operation, place, operation.set.all());
+  }
+  const bool exactly = !operation.command.is_read();
+  if (!operation.attempt.damage.is_suspected &&
+      find_agreement(operation, exactly, place, agreeing)) {
+    return conclude(operation, place, agreeing);
+  }
+  if (reconciler_.awaits_witness(operation)) {
+    if (operation.outstanding() != 0) return;
+    operation.is_retry_armed = false;  // it may have been set for the hedge
+    return timers_.retry_later(operation);
+  }
+  if (operation.outstanding() == 0 || !operation.as<Touching>().is_patient) {
+    return reconciler_.reconcile(operation);
+  }
+  if (!operation.is_retry_armed) {
+    operation.is_retry_armed = true;  // once in this step
+    timers_.arm(Timer::kHedge, operation, limits::kHedgeDelay);
+  }
+}
+
+bool OwnerReader::checks_values(const Operation& operation) {
+  return operation.is_sweep() && operation.set.needed_next != 0 &&
+         !operation.attempt.damage.is_suspected;
+}
+
+void OwnerReader::on_torn_read(Operation& operation, uint8_t place) {
+  ReadRound& round = operation.round();
+  operation.attempt.damage.is_suspected = true;
+  round.value_from = static_cast<PlaceMask>(round.value_from & ~(1u << place));
+  ask(operation, place);  // for its meta alone
+}
+
+void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreeing) {
+  const Vote& vote = operation.votes[place];
+  const bool is_present = vote.type != acceptor::Type::kNone;
+  Key& key = *operation.key;
+  const bool wants_value =
+      operation.command.is_read() ||
+      (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead);
+  const bool has_value =
+      (agreeing & 1u << operation.round().value_place) != 0 && operation.round().has_value;
+  const bool lacks_value = wants_value && is_present && !has_value;
+  const auto ask_for_value = [&](uint8_t source) { ask(operation, source); };
+  if (lacks_value && waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) {
+    return;
+  }
+  ++counters_.first_touches;
+  if (!operation.command.is_read() || is_present) {
+    key.base = {vote.version, vote.type, vote.expires_at_ms};
+    for (uint8_t i = 0; i < operation.set.count; ++i) {
+      if ((agreeing & 1u << i) == 0) continue;
+      key.base.gc_floor = std::max(key.base.gc_floor, operation.votes[i].gc_floor);
+    }
+    key.is_known = true;
+    key.known_term = operation.attempt.term;
+  }
+  operation.attempt.has_touched = true;
+  if (is_present && context_.has_expired(vote.expires_at_ms) && !mutated(Mutation::kServeExpired)) {
+    if (!mutated(Mutation::kExpireWithoutCommit)) {
+      return proposer_.propose_deleted(operation, Purpose::kExpire);
+    }
+    operation.reply.clear();
+    if (operation.command.is_read()) {
+      operation.command.finish_read({}, {}, context_.wall_ms(), operation.reply);
+      if (!operation.caller.is_answered) operations_.succeed(operation);
+      return operations_.finish(operation);
+    }
+  }
+  if (lacks_value) return touch(operation, place);
+  const std::string_view value = operation.read_reply;
+  if (operation.command.is_read()) {
+    return executor_.reply_to_read(operation, vote, has_value ? value : std::string_view());
+  }
+  const bool has_read = operation.attempt.is_plan_made && operation.round().has_value;
+  executor_.make_plan(operation, has_read ? value : std::string_view());
+}
+
+}  // namespace quorate::replicate

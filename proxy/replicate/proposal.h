@@ -1,0 +1,55 @@
+// Proposal: the latest version that an operation has proposed, and how far it has spread. It
+// outlives the stage Proposing: repairs, renewed proposals and late answers still need it.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "consensus/base/version.h"
+#include "proxy/replicate/replica_set.h"
+#include "proxy/replicate/vote.h"
+
+namespace quorate::replicate {
+
+enum class Purpose : uint8_t {
+  kClient,     ///< the client's write
+  kReconcile,  ///< the newest state again, because the replicas disagree
+  kExpire,     ///< a tombstone for an expired key
+};
+
+struct Proposal {
+  /// The content of the request to a replica that does not lag.
+  enum class Kind : uint8_t {
+    kCommand,  ///< the planned command, which runs on `base`
+    kState,    ///< a whole state
+    kRenewal,  ///< only a new version for the state of `base`
+  };
+  Kind kind = Kind::kCommand;
+  Purpose purpose = Purpose::kClient;
+  bool is_state_known = false;  ///< Operation::state holds the proposed state
+  bool has_reply = false;       ///< Operation::reply holds the command's result
+  uint8_t attempts = 0;         ///< retries; UINT8_MAX also once a repair has been sent
+  PlaceMask run_on = 0;         ///< Plan::kState: replicas that were asked to run the command
+  PlaceMask tried_runners = 0;  ///< the first runner of this and of each earlier proposal
+  PlaceMask copied_to = 0;      ///< replicas that receive the state in parts
+  PlaceMask staged = 0;         ///< replicas that have all parts
+  PlaceMask refused_by = 0;     ///< replicas that refuse all writes; see Operation::refusal
+  uint64_t copy = 0;            ///< the number of the copy that `staged` refers to
+  base::Version version;
+  base::Version base;
+};
+
+/// The whole state of a key, on its way to replicas.
+struct StateCopy {
+  acceptor::Form form = acceptor::Form::kDeleted;
+  acceptor::Type type = acceptor::Type::kNone;
+  int64_t expires_at_ms = 0;
+  std::string recorded;
+  std::string payload;
+  uint64_t elements = 0;      ///< kParts: the number of elements, which stay on the server
+  uint64_t memory = 0;        ///< kParts: the approximate size in bytes
+  std::string_view obstacle;  ///< kDump: why the oldest replica cannot read it; a literal, or empty
+};
+
+}  // namespace quorate::replicate

@@ -1,0 +1,117 @@
+#include "proxy/replicate/reconciler.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+
+#include "consensus/base/version.h"
+#include "proxy/replicate/copy_watch.h"
+#include "proxy/replicate/key_table.h"
+#include "proxy/replicate/newest.h"
+#include "proxy/replicate/operations.h"
+#include "proxy/replicate/proposer.h"
+#include "proxy/replicate/servers.h"
+#include "proxy/replicate/suspects.h"
+#include "proxy/replicate/timers.h"
+
+namespace quorate::replicate {
+
+Reconciler::Reconciler(const Context& context, Counters& counters, Operations& operations,
+                       Timers& timers, const Servers& servers, CopyWatch& copy_watch,
+                       Suspects& suspects, Proposer& proposer)
+    : context_(context),
+      counters_(counters),
+      operations_(operations),
+      timers_(timers),
+      servers_(servers),
+      copy_watch_(copy_watch),
+      suspects_(suspects),
+      proposer_(proposer) {}
+
+bool Reconciler::awaits_witness(const Operation& operation) const {
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    const Vote& vote = operation.votes[i];
+    if (!vote.is_outstanding && vote.kind != Vote::Kind::kUnsent) continue;
+    if (!servers_.is_gone(operation.set.places[i].serial)) return newest_of(operation).is_disputed;
+  }
+  return false;
+}
+
+void Reconciler::reconcile(Operation& operation) {
+  if (operation.attempt.damage.torn != 0 && !pass_over_torn(operation)) return;
+  const Newest newest = newest_of(operation);
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if ((newest.refuted & 1u << i) == 0) continue;
+    suspects_.accuse({operation.set.places[i].serial, operation.key->slot,
+                      "it has lost or changed a key that a majority holds"},
+                     context_.now());
+  }
+  ++counters_.settlements;
+  const Vote vote = operation.votes[newest.place];
+  if (vote.type == acceptor::Type::kNone) {
+    return proposer_.propose_deleted(operation, Purpose::kReconcile);
+  }
+  unsigned behind = 0;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    const Vote& other = operation.votes[i];
+    if (other.kind == Vote::Kind::kRead && !hold_the_same(other, vote)) behind |= 1u << i;
+  }
+  operation.state.expires_at_ms = vote.expires_at_ms;
+  proposer_.propose_renewal(operation, vote.version, static_cast<PlaceMask>(behind),
+                            Purpose::kReconcile);
+}
+
+bool Reconciler::pass_over_torn(Operation& operation) {
+  const ReplicaSet& set = operation.set;
+  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  const auto is_torn = [&](uint8_t i) {
+    return (read & operation.attempt.damage.torn & 1u << i) != 0 && !operation.votes[i].is_blank &&
+           operation.votes[i].type != acceptor::Type::kNone;
+  };
+  base::Version newest_whole;
+  for (uint8_t i = 0; i < set.count; ++i) {
+    const Vote& vote = operation.votes[i];
+    if (vote.kind != Vote::Kind::kRead || is_torn(i)) continue;
+    newest_whole = std::max(newest_whole, vote.effective_version());
+  }
+  PlaceMask ahead = 0;  // torn, and newer than every whole copy
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if (is_torn(i) && operation.votes[i].version > newest_whole) {
+      ahead |= bit_of(i);
+    }
+  }
+  const bool may_be_elsewhere =
+      read != set.all() ||
+      std::ranges::any_of(context_.table().slot(operation.key->slot).members.all(),
+                          &cluster::Members::Place::may_return);
+  const auto others = static_cast<PlaceMask>(read & ~ahead);
+  if (!set.is_read_quorum(others) && may_be_elsewhere) {
+    wait_for_whole_copy(operation, ahead);
+    return false;
+  }
+  operation.attempt.damage.is_loss = ahead != 0;
+  if (!set.is_read_quorum(others) && std::popcount(others) <= std::popcount(ahead)) {
+    proposer_.propose_deleted(operation, Purpose::kReconcile);
+    return false;
+  }
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if (!is_torn(i)) continue;
+    Vote& vote = operation.votes[i];  // from here on, a member that never had the key
+    vote.is_blank = true;
+    vote.type = acceptor::Type::kNone;
+    vote.version = vote.gc_floor = {};
+  }
+  return true;
+}
+
+void Reconciler::wait_for_whole_copy(Operation& operation, PlaceMask torn) {
+  if (operation.is_sweep()) {
+    copy_watch_.note_missing_value(operation, torn);
+    return operations_.finish(operation);
+  }
+  if (operation.outstanding() != 0) return;
+  operation.is_retry_armed = false;  // it was set for the hedge
+  timers_.retry_later(operation);
+}
+
+}  // namespace quorate::replicate

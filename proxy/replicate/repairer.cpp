@@ -1,0 +1,85 @@
+#include "proxy/replicate/repairer.h"
+
+#include <cstdint>
+
+#include "proxy/replicate/copier.h"
+#include "proxy/replicate/key_table.h"
+#include "proxy/replicate/operations.h"
+#include "proxy/replicate/owner_reader.h"
+#include "proxy/replicate/proposal_sender.h"
+#include "proxy/replicate/proposer.h"
+#include "proxy/replicate/scanner.h"
+#include "proxy/replicate/slots.h"
+#include "proxy/replicate/sweep_ledger.h"
+
+namespace quorate::replicate {
+
+Repairer::Repairer(Operations& operations, const Slots& slots, SweepLedger& ledger,
+                   Scanner& scanner, const Copier& copier, ProposalSender& sender,
+                   Proposer& proposer, OwnerReader& owner_reader)
+    : operations_(operations),
+      slots_(slots),
+      ledger_(ledger),
+      scanner_(scanner),
+      copier_(copier),
+      sender_(sender),
+      proposer_(proposer),
+      owner_reader_(owner_reader) {}
+
+void Repairer::start(Operation& operation, PlaceMask lagging) {
+  Proposal& proposal = operation.proposal;
+  if (lagging == 0 || slots_.is_term_over(operation)) return end(operation);
+  const PlaceMask accepted = operation.voted(Vote::Kind::kAccepted);
+  operation.enter<Repairing>();
+  if (!operation.is_sweep()) proposal.copied_to = 0;  // left to a sweep
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    Vote& vote = operation.votes[i];
+    if ((proposal.copied_to & 1u << i) != 0) continue;  // that goes on
+    vote.is_outstanding = false;                        // answers to the step before are late
+    if ((lagging & 1u << i) != 0) vote.kind = Vote::Kind::kLagging;
+    if (((lagging | accepted) & 1u << i) == 0) vote.kind = Vote::Kind::kNotAsked;
+  }
+  if (!proposal.is_state_known) return sender_.fetch(operation, accepted);
+  judge(operation);
+}
+
+void Repairer::judge(Operation& operation) {
+  Proposal& proposal = operation.proposal;
+  if (slots_.is_term_over(operation)) return operations_.finish(operation);
+  if (operation.outstanding() != 0) return;
+  if (operation.voted(Vote::Kind::kOutran) != 0) {
+    return proposer_.propose_state(operation, Purpose::kReconcile);
+  }
+  const PlaceMask lagging = operation.voted(Vote::Kind::kLagging);
+  // What takes long is a sweep's: clients wait for the key meanwhile.
+  const bool is_left_to_sweep = proposal.is_state_known && !operation.is_sweep() &&
+                                operation.state.form == acceptor::Form::kParts;
+  if (lagging == 0 || is_left_to_sweep || proposal.attempts == UINT8_MAX) {
+    ledger_.note_missed(operation.key->slot,
+                        static_cast<PlaceMask>(lagging | operation.voted(Vote::Kind::kRefused) |
+                                               operation.voted(Vote::Kind::kErrored) |
+                                               operation.voted(Vote::Kind::kUnsent) |
+                                               operation.voted(Vote::Kind::kMissing)));
+    return end(operation);
+  }
+  const bool is_large = operation.state.form == acceptor::Form::kParts;
+  if (is_large && copier_.is_copying() && (lagging & ~proposal.staged) != 0) {
+    return scanner_.postpone(operation);
+  }
+  proposal.attempts = UINT8_MAX;  // once
+  sender_.transfer(operation, lagging);
+}
+
+void Repairer::on_fetch_failed(Operation& operation) {
+  const PlaceMask sources = operation.untried_sources();
+  if (sources != 0) return sender_.fetch(operation, sources);
+  ledger_.note_missed(operation.key->slot, operation.voted(Vote::Kind::kLagging));
+  operations_.finish(operation);
+}
+
+void Repairer::end(Operation& operation) {
+  if (!operation.is_sweep() || slots_.is_term_over(operation)) return operations_.finish(operation);
+  owner_reader_.touch(operation);
+}
+
+}  // namespace quorate::replicate

@@ -1,0 +1,147 @@
+#include "proxy/replicate/scheduler.h"
+
+#include <algorithm>
+
+#include "consensus/base/version.h"
+#include "proxy/replicate/direct_reader.h"
+#include "proxy/replicate/handover.h"
+#include "proxy/replicate/key_checker.h"
+#include "proxy/replicate/mutation.h"
+#include "proxy/replicate/operations.h"
+#include "proxy/replicate/owner_reader.h"
+#include "proxy/replicate/proposer.h"
+#include "proxy/replicate/router.h"
+#include "proxy/replicate/slots.h"
+#include "proxy/replicate/timers.h"
+
+namespace quorate::replicate {
+
+Scheduler::Scheduler(Counters& counters, Operations& operations, Timers& timers, const Slots& slots,
+                     Handover& handover, Router& router, DirectReader& direct_reader,
+                     Proposer& proposer, KeyChecker& checker, OwnerReader& owner_reader)
+    : counters_(counters),
+      operations_(operations),
+      timers_(timers),
+      slots_(slots),
+      handover_(handover),
+      router_(router),
+      direct_reader_(direct_reader),
+      proposer_(proposer),
+      checker_(checker),
+      owner_reader_(owner_reader) {}
+
+void Scheduler::run_queues() {
+  operations_.visit_woken_keys([this](Key& key) { run_queue(key); });
+}
+
+void Scheduler::on_time() {
+  // Deadlines run first: a retry of an overdue operation could make its outcome unknown.
+  const auto deadline = [this](Operation& operation) { on_deadline(operation); };
+  timers_.run(Timer::kGuestDeadline, deadline);
+  timers_.run(Timer::kClientDeadline, deadline);
+  const auto hedge = [this](Operation& operation) { on_hedge(operation); };
+  timers_.run(Timer::kHedge, hedge);
+  timers_.run(Timer::kSweepPatience, hedge);
+  timers_.run(Timer::kRetry, [this](Operation& operation) { on_retry(operation); });
+  timers_.run(Timer::kNoRoom, [this](Operation& operation) { router_.route(operation); });
+}
+
+void Scheduler::run_queue(Key& key) {
+  while (key.first != nullptr) {
+    Operation& front = *key.first;
+    if (front.is<Ready>()) {
+      if (!front.caller.is_answered) {
+        const base::Version version = front.as<Ready>().read_version;
+        // A read that began after those before it had ended cannot be older, whatever floor a
+        // server has told them.
+        const bool overtaken =
+            front.direct.must_restart || (version < key.newest_read && !front.direct.was_restarted);
+        if (overtaken && !mutated(Mutation::kReadsOutOfOrder)) {
+          front.direct.must_restart = false;
+          front.direct.was_restarted = true;
+          direct_reader_.start(front);
+          continue;
+        }
+        key.newest_read = std::max(key.newest_read, version);
+        ++counters_.direct_reads;
+        operations_.succeed(front);
+      }
+      operations_.pop_front(key);
+      continue;
+    }
+    if (front.is<Inconclusive>() && !key.is_exclusive) {
+      key.is_exclusive = true;
+      start_exclusive(front);
+      continue;
+    }
+    break;
+  }
+  while (key.unstarted != nullptr) {
+    Operation& next = *key.unstarted;
+    if (next.is<Ready>()) {  // its time was up before its turn came
+      operations_.drop_unstarted(key);
+      continue;
+    }
+    const bool overtakes = key.is_exclusive && !mutated(Mutation::kReadOvertakesWrite);
+    if (DirectReader::can_read(next) && !overtakes) {
+      key.unstarted = next.next;
+      direct_reader_.start(next);
+      continue;
+    }
+    if (key.is_exclusive || &next != key.first) break;
+    key.unstarted = next.next;
+    key.is_exclusive = true;
+    start_exclusive(next);
+    break;
+  }
+  const bool again = key.first != nullptr && key.first->is<Ready>();
+  if (again) operations_.wake(key);
+}
+
+void Scheduler::start_exclusive(Operation& operation) {
+  if (operation.is_sweep()) return checker_.start(operation);
+  router_.route(operation);
+}
+
+void Scheduler::on_hedge(Operation& operation) {
+  if (operation.is<Reading>()) return direct_reader_.on_hedge(operation);
+  if (operation.is<Touching>()) owner_reader_.on_hedge(operation);
+}
+
+void Scheduler::on_retry(Operation& operation) {
+  operation.is_retry_armed = false;
+  if (operation.is<Proposing>()) return proposer_.retry(operation);
+  if (operation.is<Touching>() && !operation.is_sweep()) return router_.run_here(operation);
+  if (operation.is<Touching>() || operation.is<Routing>()) start_exclusive(operation);
+}
+
+void Scheduler::on_deadline(Operation& operation) {
+  if (operation.caller.is_answered) return;
+  if (operation.is<Forwarded>()) return router_.on_forward_timeout(operation);
+  if (operation.is<Proposing>()) return on_proposal_deadline(operation);
+  if (operation.is<Queued>()) {
+    operations_.fail(operation, "TRYAGAIN an earlier command on this key is not finished");
+  } else if (operation.is<Routing>()) {
+    operations_.fail(operation, "TRYAGAIN the slot's owner could not be reached");
+  } else {
+    router_.fail_without_quorum(operation);
+  }
+  operations_.finish(operation);
+}
+
+void Scheduler::on_proposal_deadline(Operation& operation) {
+  if (operation.proposal.purpose != Purpose::kClient) {
+    return operations_.fail(operation, "TRYAGAIN the slot's replicas did not answer");
+  }
+  if (is_certainly_unapplied(operation)) {
+    router_.fail_without_quorum(operation);
+    return operations_.finish(operation);
+  }
+  operations_.answer_unknown(operation);
+  if (slots_.is_term_over(operation) || mutated(Mutation::kContinueFromOldState)) {
+    return operations_.finish(operation);
+  }
+  handover_.offer_if_stuck(operation.key->slot);  // it holds its key until the term is over
+}
+
+}  // namespace quorate::replicate

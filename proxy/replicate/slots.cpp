@@ -1,0 +1,338 @@
+#include "proxy/replicate/slots.h"
+
+#include "proxy/replicate/key_table.h"
+#include "proxy/replicate/limits.h"
+#include "proxy/replicate/mutation.h"
+
+namespace quorate::replicate {
+
+namespace {
+
+bool same_places(const ReplicaSet& a, const ReplicaSet& b) {
+  if (a.configuration != b.configuration || a.count != b.count || a.members != b.members ||
+      a.next != b.next || a.needed != b.needed || a.needed_next != b.needed_next) {
+    return false;
+  }
+  for (uint8_t i = 0; i < a.count; ++i) {
+    if (a.places[i].serial != b.places[i].serial ||
+        a.places[i].incarnation != b.places[i].incarnation) {
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace
+
+Slots::Slots(const Context& context, Output& output, Counters& counters, Requests& requests,
+             Listener& listener)
+    : context_(context),
+      output_(output),
+      counters_(counters),
+      requests_(requests),
+      listener_(listener),
+      slots_(cluster::kSlots),
+      random_(context.options().seed) {}
+
+void Slots::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
+  if (before == nullptr || is_new_session ||
+      !std::ranges::equal(before->sessions(), context_.table().sessions())) {
+    patrol_.hurry(context_.now());
+  }
+  ReplicaSet old_set;
+  ReplicaSet new_set;
+  const bool same_backends =
+      before != nullptr && std::ranges::equal(before->backends(), context_.table().backends());
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    Slot& state = slots_[slot];
+    const cluster::SlotView& view = context_.table().slot(slot);
+    if (same_backends && !is_new_session && before->slot(slot) == view) continue;
+    if (is_new_session && state.stage != Slot::Stage::kNotOurs) {
+      state.owner = {};
+      lose(slot);
+    }
+    bool is_late = false;
+    if (before == nullptr || before->slot(slot).owner != view.owner) {
+      patrol_.hurry(context_.now());
+      state.owner = view.owner;
+      const bool keeps = view.owner == context_.self() && context_.has_session();
+      if (!keeps && state.stage != Slot::Stage::kNotOurs) lose(slot);
+      // It took the slot before it was recorded: unseen, another one may have had it in between.
+      is_late = keeps && state.stage == Slot::Stage::kOwned;
+    }
+    new_set.assign(context_.table(), slot);
+    if (state.stage != Slot::Stage::kNotOurs && before != nullptr) {
+      old_set.assign(*before, slot);
+      const bool is_other_set = !same_places(old_set, new_set);
+      if (is_other_set && mutated(Mutation::kSkipInstallOfNewMembers)) continue;
+      if (is_late || is_other_set) begin_install(slot);
+    }
+    const bool wanted = state.owner == context_.self() && context_.has_session() &&
+                        context_.is_for_this_worker(slot);
+    if (wanted && state.stage == Slot::Stage::kNotOurs && new_set.count > 0 &&
+        !context_.is_leaving()) {
+      begin_install(slot);
+    }
+    if (new_set.count > 0 && is_vacant(slot)) patrol_.add_vacancy(slot, context_.now());
+  }
+}
+
+cluster::SessionId Slots::owner_of(uint16_t slot) const {
+  const cluster::SessionId believed = slots_[slot].owner;
+  if (believed != cluster::SessionId{} && context_.table().find_session(believed) != nullptr) {
+    return believed;
+  }
+  return context_.table().slot(slot).owner;
+}
+
+bool Slots::is_left_to_us(uint16_t slot) const {
+  return context_.has_session() && !context_.is_leaving() && context_.is_for_this_worker(slot) &&
+         slots_[slot].stage == Slot::Stage::kNotOurs && owner_of(slot) == context_.self();
+}
+
+bool Slots::is_term_over(const Operation& operation) const {
+  const Slot& state = slots_[operation.key->slot];
+  return state.stage != Slot::Stage::kOwned || state.term != operation.attempt.term;
+}
+
+uint32_t Slots::count_owned() const {
+  return static_cast<uint32_t>(std::ranges::count_if(
+      slots_, [](const Slot& slot) { return slot.stage == Slot::Stage::kOwned; }));
+}
+
+uint32_t Slots::count_unowned() const {
+  if (!context_.has_table()) return 0;
+  uint32_t unowned = 0;
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    const cluster::SessionId recorded = context_.table().slot(slot).owner;
+    const bool is_due = context_.is_for_this_worker(slot) &&
+                        (recorded == context_.self() || recorded == cluster::SessionId{});
+    if (is_due && !is_owned(slot)) ++unowned;
+  }
+  return unowned;
+}
+
+bool Slots::begin_install(uint16_t slot) {
+  Slot& state = slots_[slot];
+  if (!context_.has_session()) return false;
+  const uint32_t configuration = context_.table().slot(slot).configuration;
+  const base::Term highest = std::max(state.seen, state.term);
+  if (highest.configuration() > configuration) return false;  // the table is old
+  uint16_t bump = 0;
+  if (highest.configuration() == configuration) {
+    if (highest.bump() >= limits::kBumpsUsedUp) {
+      output_.wishes.push_back({Output::Wish::Kind::kRaiseConfiguration, slot, {}});
+    }
+    if (highest.bump() == UINT16_MAX) return false;
+    bump = static_cast<uint16_t>(highest.bump() + 1);
+  }
+  state.term = base::Term::of(configuration, bump, cluster::number(context_.self()));
+  if (mutated(Mutation::kSelfBumpWithoutTerm) && state.stage == Slot::Stage::kOwned) {
+    state.term = highest;
+  }
+  if (state.stage != Slot::Stage::kInstalling) {
+    installing_.push_back(slot);
+    state.installing_since = context_.now();
+  }
+  state.stage = Slot::Stage::kInstalling;
+  state.installed = state.asked = 0;
+  send_installs(slot);
+  return true;
+}
+
+void Slots::on_install_answer(const AcceptorRequest& request, const acceptor::Answer* answer) {
+  const uint16_t slot = request.slot;
+  Slot& state = slots_[slot];
+  if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale) {
+    note_seen(slot, answer->floor);
+  }
+  if (state.stage != Slot::Stage::kInstalling || state.term != request.term) return;
+  const ReplicaSet set(context_.table(), slot);
+  const PlaceMask bit = set.mask_of(request.backend);
+  if (bit == 0) return;
+  state.asked = static_cast<PlaceMask>(state.asked & ~bit);
+  if (is_applied(answer)) {
+    state.installed = static_cast<PlaceMask>(state.installed | bit);
+    if (set.is_fence_quorum(state.installed)) activate(slot);
+    return;
+  }
+  if (answer == nullptr || answer->kind != acceptor::AnswerKind::kStale) return;  // at retry_at
+  const cluster::SessionId recorded = context_.table().slot(slot).owner;
+  const bool is_wanted =
+      recorded == context_.self() || cluster::SessionId{state.seen.session} == context_.self() ||
+      context_.table().find_session(cluster::SessionId{state.seen.session}) == nullptr;
+  if (!is_wanted) {
+    state.owner = cluster::SessionId{state.seen.session};
+    return lose(slot);
+  }
+  // Outdone: at once the first time, later after a while, as two that want it would go on for ever.
+  if (state.attempts++ == 0) {
+    begin_install(slot);
+  } else {
+    state.installed = 0;
+    state.asked = set.all();  // a new term at retry_at
+  }
+}
+
+void Slots::self_bump(uint16_t slot) {
+  ++counters_.self_bumps;
+  if (!begin_install(slot)) lose(slot);
+}
+
+void Slots::lose(uint16_t slot) {
+  Slot& state = slots_[slot];
+  if (state.stage == Slot::Stage::kOwned) ++counters_.depositions;
+  if (state.stage == Slot::Stage::kInstalling) std::erase(installing_, slot);
+  state.stage = Slot::Stage::kNotOurs;
+  state.attempts = 0;
+  const cluster::SessionId by{state.seen.session};
+  if (state.seen > state.term && by != context_.self() &&
+      context_.table().find_session(by) != nullptr) {
+    state.owner = by;
+  }
+  if (is_vacant(slot)) patrol_.add_vacancy(slot, context_.now());
+  listener_.on_slot_lost(slot);
+}
+
+void Slots::note_seen(uint16_t slot, base::Term term) {
+  Slot& state = slots_[slot];
+  const bool is_news = term > state.seen;
+  if (is_news) state.seen = term;
+  const cluster::SessionId session{term.session};
+  if (session == context_.self() && context_.is_for_this_worker(slot)) {
+    // A damaged fence: this worker has never used that term. A higher one mends it.
+    if (term > state.term && state.stage == Slot::Stage::kOwned) self_bump(slot);
+    return;
+  }
+  if (state.stage == Slot::Stage::kNotOurs) {
+    // The group's record is newer than a fence of a session that has ended.
+    if (is_news && context_.table().find_session(session) != nullptr) state.owner = session;
+  } else if (term > state.term && state.stage == Slot::Stage::kOwned) {
+    lose(slot);  // also if it was seen while the term was being installed elsewhere
+  }
+}
+
+void Slots::note_seen_by_peer(uint16_t slot, base::Term term) {
+  if (term.configuration() <= context_.table().slot(slot).configuration) {
+    return note_seen(slot, term);
+  }
+  const cluster::SessionId session{term.session};
+  const bool is_other =
+      session != context_.self() && context_.table().find_session(session) != nullptr;
+  if (is_other && slots_[slot].stage == Slot::Stage::kNotOurs) slots_[slot].owner = session;
+}
+
+void Slots::note_confirmed(uint16_t slot, base::Term fence) {
+  if (fence.configuration() <= context_.table().slot(slot).configuration) {
+    return note_seen(slot, fence);
+  }
+  // This proxy's table is old. The term only says where commands go: kept in `seen`, it would stop
+  // the slot for ever if both servers were wrong.
+  Slot& state = slots_[slot];
+  const cluster::SessionId session{fence.session};
+  const bool is_other =
+      session != context_.self() && context_.table().find_session(session) != nullptr;
+  if (is_other || state.stage == Slot::Stage::kOwned) lose(slot);
+  if (is_other) state.owner = session;
+}
+
+bool Slots::on_stale(Operation& operation, uint8_t place, base::Term floor) {
+  const uint16_t slot = operation.key->slot;
+  if (floor < operation.attempt.term && !is_term_over(operation)) {
+    requests_.ask_vote(
+        operation, place,
+        acceptor::Install{operation.attempt.term, operation.set.places[place].joined},
+        About::kLazyInstall);
+    return true;
+  }
+  note_seen(slot, floor);
+  operation.votes[place].kind = Vote::Kind::kRefused;
+  return false;
+}
+
+void Slots::on_time() {
+  retry_installs();
+  patrol();
+}
+
+void Slots::send_install(uint16_t slot, const ReplicaSet::Place& place) {
+  const base::Term term = slots_[slot].term;
+  requests_.send({.about = About::kInstall, .slot = slot, .term = term, .backend = place.serial},
+                 place.serial, {context_.options().pool, slot, place.incarnation, {}},
+                 acceptor::Install{term, place.joined});
+}
+
+void Slots::send_installs(uint16_t slot) {
+  Slot& state = slots_[slot];
+  const ReplicaSet set(context_.table(), slot);
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if (((state.installed | state.asked) & 1u << i) != 0) continue;
+    state.asked |= bit_of(i);
+    send_install(slot, set.places[i]);
+  }
+  const uint8_t shift = std::min<uint8_t>(state.attempts, limits::kLargestBackoffShift);
+  state.retry_at = context_.now() + limits::kRetryDelay * (1 << shift) +
+                   base::Duration(random_.below(uint64_t{1'000'000} << shift));
+  installs_at_ = std::min(installs_at_, state.retry_at);
+}
+
+void Slots::retry_installs() {
+  if (installs_at_ > context_.now()) return;
+  installs_at_ = base::kNever;
+  const std::vector<uint16_t> slots = installing_;
+  for (const uint16_t slot : slots) {
+    Slot& state = slots_[slot];
+    if (state.stage != Slot::Stage::kInstalling) continue;
+    if (state.retry_at > context_.now()) {
+      installs_at_ = std::min(installs_at_, state.retry_at);
+      continue;
+    }
+    if (state.seen > state.term) {
+      if (!begin_install(slot)) lose(slot);
+    } else {
+      if (state.attempts < UINT8_MAX) ++state.attempts;
+      send_installs(slot);
+    }
+  }
+}
+
+void Slots::activate(uint16_t slot) {
+  Slot& state = slots_[slot];
+  state.stage = Slot::Stage::kOwned;
+  state.attempts = 0;
+  state.owner = context_.self();
+  ++counters_.takeovers;
+  std::erase(installing_, slot);
+  listener_.on_slot_owned(slot);
+}
+
+bool Slots::is_vacant(uint16_t slot) const {
+  return context_.has_session() && !context_.is_leaving() && context_.is_for_this_worker(slot) &&
+         context_.table().slot(slot).owner == context_.self() &&
+         slots_[slot].stage == Slot::Stage::kNotOurs;
+}
+
+void Slots::patrol() {
+  while (const auto slot = patrol_.next_vacancy(context_.now())) {
+    if (!is_vacant(*slot) || mutated(Mutation::kLeaveVacant)) continue;
+    // Without the group the record may be old, and this proxy would disturb the real owner.
+    if (context_.is_in_touch() && begin_install(*slot)) {
+      slots_[*slot].owner = context_.self();
+    } else {
+      patrol_.add_vacancy(*slot, context_.now());
+    }
+  }
+  uint32_t checked = 0;
+  while (const auto slot = patrol_.next_slot(context_.now())) {
+    if (!is_owned(*slot) || mutated(Mutation::kSkipPatrol)) continue;
+    check_fences(*slot);
+    if (++checked == Patrol::kSlotsAtOnce) return patrol_.rest(context_.now());
+  }
+}
+
+void Slots::check_fences(uint16_t slot) {
+  const ReplicaSet set(context_.table(), slot);
+  for (uint8_t i = 0; i < set.count; ++i) send_install(slot, set.places[i]);
+}
+
+}  // namespace quorate::replicate

@@ -1,0 +1,76 @@
+// The stages of an operation. A field of a stage exists only during that stage.
+//
+//   Queued ─► Reading ─► Ready                                 a direct read: a quorum agrees
+//     │          └─► Inconclusive
+//     └─► Routing ◄───────┘
+//            ├─► Forwarded ─► Ready, or Routing again if certainly not applied
+//            └─► WaitingForSlot ─► Touching ─► Proposing ─► Repairing ─► Ready
+//                                     └─────◄─────┘ after a reconciliation or an expiry
+#pragma once
+
+#include <cstdint>
+#include <variant>
+
+#include "consensus/base/time.h"
+#include "consensus/base/version.h"
+#include "consensus/cluster/replica_table.h"
+#include "proxy/replicate/replica_set.h"
+
+namespace quorate::replicate {
+
+/// One round of reads. Every replica that is asked reports its version; few send the value.
+struct ReadRound {
+  base::Instant asked_at{};
+  PlaceMask value_from = 0;      ///< replicas that were asked for the value
+  uint8_t value_place = 0;       ///< the replica whose value Operation::read_reply holds or awaits
+  bool has_value = false;        ///< Operation::read_reply is valid
+  bool is_judged_later = false;  ///< Timers::judge_later() is pending
+};
+
+/// The search for the proposed state, which lagging replicas need.
+struct Fetch {
+  bool is_outstanding = false;
+  PlaceMask tried = 0;  ///< replicas that were asked and have not delivered the state
+};
+
+/// The operation has ended, or was never started.
+struct Unused {};
+/// The operation waits for earlier operations on its key.
+struct Queued {};
+/// A direct read is in flight.
+struct Reading {
+  ReadRound round;
+};
+/// A direct read needs the owner, and waits for earlier operations on its key.
+struct Inconclusive {};
+/// The operation looks for the owner, or pauses before it looks again.
+struct Routing {};
+/// Another worker or proxy executes the command.
+struct Forwarded {
+  cluster::SessionId to{};
+  uint32_t stamp = 0;  ///< the upper half of the ForwardId
+};
+/// This worker is installing a term for the slot.
+struct WaitingForSlot {};
+/// The owner reads a quorum under its term.
+struct Touching {
+  ReadRound round;
+  bool is_patient = true;  ///< the owner waits for slow replicas before it reconciles
+};
+/// The owner has proposed a version.
+struct Proposing {
+  Fetch fetch;
+};
+/// The version is chosen, and the owner sends it to lagging replicas.
+struct Repairing {
+  Fetch fetch;
+};
+/// The operation is complete, and leaves the queue after the operations before it.
+struct Ready {
+  base::Version read_version;  ///< the version that a direct read has found
+};
+
+using OperationStage = std::variant<Unused, Queued, Reading, Inconclusive, Routing, Forwarded,
+                                    WaitingForSlot, Touching, Proposing, Repairing, Ready>;
+
+}  // namespace quorate::replicate
