@@ -1,10 +1,10 @@
-// AbsentKeys: since which version a watched key has been absent, as the owner of its slot saw it.
+// AbsentKeys: the owner's record of the version since which a watched key has been absent.
 //
 // The servers know only an upper bound of a key's last change: its tombstone or, once that is
 // forgotten, the floor of the slot. That bound is safe for WATCH, but it also rises when other keys
 // are deleted, or when a command finds nothing to do. This table prevents such needless aborts.
 //
-// It is a cache of a fixed size, and a key may displace another one. An entry counts only within
+// The table is a cache of fixed size, so keys may displace each other. An entry counts only within
 // its term, because the owner has seen every write of that term.
 #pragma once
 
@@ -18,18 +18,18 @@ namespace quorate::replicate {
 
 class AbsentKeys {
  public:
-  /// The key with this hash is absent at the version `now`.
+  /// Records that the key with this hash is absent at the version `now`.
   void note_absent(uint64_t hash, const base::Version& now) {
     entries_.resize(kEntries);
     if (!is_absent_since(hash, now)) entries_[hash % kEntries] = {hash, now};
   }
 
-  /// A write has made the key.
+  /// Records that a write has created the key.
   void note_made(uint64_t hash) {
     if (!entries_.empty() && entries_[hash % kEntries].hash == hash) entries_[hash % kEntries] = {};
   }
 
-  /// Returns false if the key may have existed after `version`. REQUIRES: that version is of the
+  /// Returns false if the key may have existed after `version`. REQUIRES: `version` belongs to the
   /// slot's current term.
   bool is_absent_since(uint64_t hash, const base::Version& version) const {
     if (entries_.empty()) return false;

@@ -29,7 +29,6 @@ PlaceMask agreeing_with(const Operation& operation, uint8_t place, bool exactly)
     const Vote& other = operation.votes[i];
     if (other.kind != Vote::Kind::kRead) continue;
     bool same = hold_the_same(other, mine);
-    // Blank, where everything up to a floor has been seen, is the same as a tombstone below it.
     if (!exactly && !mine.is_blank && mine.type == acceptor::Type::kNone && other.is_blank) {
       same = mine.version <= other.gc_floor;
     }

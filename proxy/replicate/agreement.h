@@ -40,10 +40,10 @@ bool waits_for_value(Operation& operation, PlaceMask agreeing, base::Instant now
     if (others == 0) return is_coming;
     const auto place = static_cast<uint8_t>(std::countr_zero(others));
     round.value_from |= bit_of(place);
-    round.has_value = false;  // if there is one it is of another version
+    round.has_value = false;  // an earlier value belongs to another version
     const Vote::Kind kind = operation.votes[place].kind;
     ask(place);
-    operation.votes[place].kind = kind;  // what it has said of its version counts meanwhile
+    operation.votes[place].kind = kind;  // the version that the replica reported still counts
   }
   timers.judge_later(operation);
   return true;

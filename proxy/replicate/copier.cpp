@@ -30,7 +30,6 @@ void Copier::send(Operation& operation, uint8_t place) {
   proposal.copied_to |= bit_of(place);
   operation.votes[place].kind = Vote::Kind::kLagging;
   operation.votes[place].is_outstanding = true;
-  // It begins once this event has been dealt with.
   if (!is_waiting) waiting_.push_back(operation.ref());
 }
 
@@ -63,9 +62,8 @@ void Copier::on_part_answer(const AcceptorRequest& request, const acceptor::Answ
   if (request.step != copy_.step()) return;
   Operation* operation = check_operation();
   if (operation == nullptr) return abandon_copy();
-  if (answer == nullptr || answer->kind != acceptor::AnswerKind::kOk) {  // another one may tell it
-    operation->fetch().tried =
-        static_cast<PlaceMask>(operation->fetch().tried | 1u << copy_.source);
+  if (answer == nullptr || answer->kind != acceptor::AnswerKind::kOk) {  // try another source
+    operation->fetch().tried |= bit_of(copy_.source);
     return abandon_copy();
   }
   copy_.cursor.assign(answer->cursor);
@@ -86,7 +84,7 @@ void Copier::on_part_answer(const AcceptorRequest& request, const acceptor::Answ
 
 void Copier::on_stage_answer(const AcceptorRequest& request, const acceptor::Answer* answer) {
   if (request.step != copy_.step()) return;
-  const auto bit = static_cast<PlaceMask>(1u << request.place);
+  const auto bit = bit_of(request.place);
   copy_.awaited = static_cast<PlaceMask>(copy_.awaited & ~bit);
   Operation* operation = check_operation();
   if (operation != nullptr && (answer == nullptr || answer->kind != acceptor::AnswerKind::kOk)) {
@@ -180,7 +178,7 @@ void Copier::drop_staged(PlaceMask members) {
 }
 
 void Copier::end_copy() {
-  // Members that asked for it too late, or are to have it from another one.
+  // Another copy serves the replicas that joined too late or need another source.
   const Operation* operation = check_operation();
   if (operation != nullptr) waiting_.push_back(copy_.operation);
   copy_.number = 0;

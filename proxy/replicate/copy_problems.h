@@ -1,8 +1,8 @@
-// CopyProblems: what a coordinator has to tell the operator about its keys: the copies that fail at
-// present, and the keys that were lost last.
+// CopyProblems: a coordinator's report for the operator: the copies that are failing, and the most
+// recently lost keys.
 //
-// Bounds: one failure for each backend and slot, kLostKeys names, and texts are cut. Pure. Written
-// by the coordinator; the control thread reads its report.
+// The report holds one failure per backend and slot and kLostKeys names; long texts are cut. Pure.
+// CopyWatch writes the entries, and the control thread reads the report.
 #pragma once
 
 #include <cstddef>
@@ -21,18 +21,18 @@ namespace quorate::replicate {
 std::string printable(std::string_view text, size_t limit);
 
 struct CopyReport {
-  /// For each backend at which copies fail: one key and the reason, as a printable sentence.
+  /// One key and the reason, as a printable sentence, for each backend where copies fail.
   std::map<cluster::BackendSerial, std::string> failures;
-  std::vector<std::string> lost_keys;  ///< printable, the latest last
+  std::vector<std::string> lost_keys;  ///< printable names, oldest first
 };
 
 class CopyProblems {
  public:
   static constexpr size_t kLostKeys = 128;
-  static constexpr size_t kTextBytes = 200;  ///< of a key, and of a reason
+  static constexpr size_t kTextBytes = 200;  ///< the limit for a key and for a reason
 
-  /// `pass`: the number of the sweep. `key`: empty if the request was about the whole slot.
-  /// `why`: empty if the server gave no reason; such a failure never hides one with a reason.
+  /// Records a failure in the sweep's pass `pass`. `key` is empty if the request concerned the
+  /// whole slot. `why` is empty if the server gave no reason; an earlier reason is then kept.
   void note_failure(cluster::BackendSerial backend, uint16_t slot, uint32_t pass,
                     std::string_view key, std::string_view why);
   /// Forgets the failures for which `is_over(slot, pass)` returns true.

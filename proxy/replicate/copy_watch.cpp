@@ -20,7 +20,7 @@ CopyWatch::CopyWatch(const Context& context, Counters& counters, Operations& ope
 
 void CopyWatch::note_error(const AcceptorRequest& request, std::string_view error) {
   if (request.about == About::kScan) {
-    // A scan serves all slots of the pass: any one that the backend holds may keep the failure.
+    // A scan covers all slots of the pass. Record the failure under any slot of this backend.
     const auto held = std::ranges::find_if(ledger_.pass_slots(), [&](uint16_t slot) {
       return ledger_.in_pass(slot) &&
              ReplicaSet(context_.table(), slot).mask_of(request.backend) != 0;
@@ -38,13 +38,13 @@ void CopyWatch::note_error(const AcceptorRequest& request, std::string_view erro
   if (operation->proposal.is_state_known && state.form == acceptor::Form::kDump &&
       redis::is_dump_format_error(error)) {
     if (state.obstacle.empty()) {
-      // The server reads less than its version promises, as forks of Redis do.
+      // The server reads fewer dump formats than its release suggests, as forks of Redis do.
       servers_.note_release(request.backend, redis::kOldestRelease);
       state.obstacle = redis::rewrite_dump_for(redis::kOldestRelease, state.payload);
     }
     if (!state.obstacle.empty()) error = state.obstacle;
   }
-  // A write of a client that misses a member causes a sweep, which meets the same error.
+  // A client's write that misses a replica causes a sweep, which then records the same error.
   if (!operation->is_sweep() || !ledger_.in_pass(request.slot)) return;
   ++counters_.failed_copies;
   if (operation->check.failed_copies < UINT8_MAX) ++operation->check.failed_copies;

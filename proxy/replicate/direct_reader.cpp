@@ -38,8 +38,8 @@ void DirectReader::start(Operation& operation) {
     if (!operation.caller.is_answered) router_.fail_without_quorum(operation);
     return operations_.finish(operation);
   }
-  // As many as are needed, beginning somewhere else each time; those that did not take their last
-  // request come last. In a joint phase all of them.
+  // Ask just a quorum, or all replicas in a joint phase. The first replica rotates, and replicas
+  // that lost a recent request come last.
   unsigned asked = 0;
   const uint32_t first = servers_.next_turn();
   const bool only_one = mutated(Mutation::kReadOne);
@@ -118,13 +118,13 @@ void DirectReader::judge(Operation& operation) {
         best = i;
       }
     }
-    return conclude(operation, best, static_cast<PlaceMask>(1u << best));
+    return conclude(operation, best, bit_of(best));
   }
   if (find_agreement(operation, false, place, agreeing)) {
     return conclude(operation, place, agreeing);
   }
   if (operation.outstanding() != 0) {
-    // Who does not answer keeps the others from agreeing for so long; then the owner helps.
+    // The answers so far disagree. Wait kValueDelay for the slow replicas, then ask the owner.
     if (!operation.set.is_read_quorum(read)) return;
     const bool is_late = context_.now() - operation.round().asked_at >= limits::kValueDelay;
     return is_late ? leave_to_owner(operation) : timers_.judge_later(operation);
@@ -140,14 +140,14 @@ void DirectReader::judge(Operation& operation) {
 
 void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agreeing) {
   const Vote& vote = operation.votes[place];
-  // Expiry is a state of its own, and its owner's to write: this proxy's clock decides nothing.
+  // Only the owner expires a key, by writing a tombstone. A reader's clock must not decide.
   const bool is_present = vote.type != acceptor::Type::kNone;
   if (is_present && context_.has_expired(vote.expires_at_ms)) return leave_to_owner(operation);
   // Only the owner can give a version to an absent key (redis::Watched).
   if (!is_present && operation.command.id() == wire::RedisCommand::kWatch) {
     return leave_to_owner(operation);
   }
-  // What a command says of a key that is not there, the server knows best.
+  // A command that runs on the server gets its reply from there even if the key is absent.
   const bool needs_value =
       is_present || operation.command.read_form() == acceptor::ReadForm::kCommand;
   if (needs_value &&
@@ -155,7 +155,7 @@ void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agree
     const auto ask_for_value = [&](uint8_t source) { ask(operation, source, true); };
     if (waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) return;
     if (++operation.direct.attempts >= limits::kDirectAttempts) return leave_to_owner(operation);
-    servers_.set_next_turn(place);  // ask that one for the value
+    servers_.set_next_turn(place);  // this replica is asked for the value next
     return start(operation);
   }
   base::Version read_version = vote.version;

@@ -42,7 +42,8 @@ void Executor::start(Operation& operation) {
   if (!is_base_cached(operation) && operation.command.needs_base()) {
     return owner_reader_.touch(operation);
   }
-  // A read is answered by a majority, or the client is told that nothing was written.
+  // Read first if the quorum seems lost: the write then fails for certain instead of ending
+  // unknown.
   if (servers_.seems_without_quorum(slot)) return owner_reader_.touch(operation);
   make_plan(operation);
 }
@@ -134,8 +135,7 @@ void Executor::on_chosen(Operation& operation) {
     if (proposal.has_reply) {
       operations_.succeed(operation);
     } else {
-      operations_.answer_unknown(
-          operation);  // it is done, but no member that ran it has told its reply
+      operations_.answer_unknown(operation);  // applied, but the command's result is lost
     }
   }
   if (lagging == 0) return operations_.finish(operation);

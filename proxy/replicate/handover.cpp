@@ -38,7 +38,7 @@ void Handover::give_all_away() {
     wishes_at_ = context_.now() + limits::kRetryDelay;
     if (operations_.is_any_executing(slot)) continue;
     const cluster::SessionId next = peers_.candidate_of(slot, context_.self());
-    if (next == cluster::SessionId{} || next == context_.self()) {  // nobody is left to have it
+    if (next == cluster::SessionId{} || next == context_.self()) {  // no other proxy is available
       slots_.lose(slot);
       continue;
     }
@@ -51,7 +51,7 @@ void Handover::offer_if_stuck(uint16_t slot) {
   Backoff& backoff = backoffs_[slot];
   if (backoff.until > context_.now()) return;
   const ReplicaSet set(context_.table(), slot);
-  if (!set.can_serve(set.all())) return;  // it has lost its memory: nobody can serve it
+  if (!set.can_serve(set.all())) return;  // no proxy can serve a slot that lost its replicas
   const bool is_stuck =
       state.stage == Slot::Stage::kOwned
           ? servers_.seems_without_quorum(slot)
@@ -70,8 +70,7 @@ void Handover::on_time() {
   wishes_at_ = base::kNever;
   if (context_.is_leaving()) return give_all_away();
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-    const bool is_owned = slots_.is_owned(slot);
-    if (is_owned && context_.table().slot(slot).owner != context_.self()) claim(slot);
+    if (slots_.is_owned(slot) && context_.table().slot(slot).owner != context_.self()) claim(slot);
   }
 }
 

@@ -55,11 +55,11 @@ void KeyChecker::judge(Operation& operation) {
   const bool is_enough = operation.set.is_read_quorum(read);
   if (awaited != 0 && operation.as<Touching>().is_patient) {
     if (operation.is_retry_armed) return;
-    operation.is_retry_armed = true;  // once in this step
+    operation.is_retry_armed = true;  // arm the timer only once per step
     return timers_.arm(Timer::kSweepPatience, operation, limits::kSweepPatience);
   }
   if (!is_enough) return operations_.finish(operation);
-  // The newest that is there; a floor above it says that it is not any more.
+  // Find the newest stored version. A blank replica with a higher floor may still override it.
   int newest = -1;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& vote = operation.votes[i];
@@ -68,7 +68,7 @@ void KeyChecker::judge(Operation& operation) {
       newest = i;
     }
   }
-  if (newest < 0) {  // nobody has it
+  if (newest < 0) {  // no replica has the key
     operation.check.in_sync = read;
     return operations_.finish(operation);
   }
@@ -88,9 +88,7 @@ void KeyChecker::judge(Operation& operation) {
     return operations_.finish(operation);
   }
   if (all_agree) return proposer_.propose_deleted(operation, Purpose::kExpire);
-  if (reconciler_.awaits_witness(operation)) {
-    return operations_.finish(operation);  // a later pass decides
-  }
+  if (reconciler_.awaits_witness(operation)) return operations_.finish(operation);  // retried later
   const bool may_be_large =
       vote.type != acceptor::Type::kNone && vote.type != acceptor::Type::kString;
   if (may_be_large && copier_.is_copying()) return scanner_.postpone(operation);

@@ -1,8 +1,8 @@
-// KeyTable: the keys on which something is under way, and those whose newest state their owner
-// remembers. Keys do not move; what they allocated stays warm when they are used again.
+// KeyTable: the keys that have operations, and the keys whose newest state the owner caches. A Key
+// has a stable address and keeps its memory when it is reused.
 //
-// Idle keys that are remembered are a list, least recently used first; beyond a bound the first is
-// forgotten, which costs its next write a first touch. A key with an operation is never forgotten.
+// The idle keys form a bounded LRU list. After a key is evicted, its next write must read the
+// replicas first. A key with an operation is never evicted.
 #pragma once
 
 #include <cstdint>
@@ -20,17 +20,18 @@ struct Key {
   std::string name;
   uint64_t hash = 0;
   uint16_t slot = 0;
-  bool is_known = false;      ///< `base` is chosen, and the newest under `known_term`
-  bool is_exclusive = false;  ///< `first` has been started and is no direct read
-  bool is_woken = false;     ///< in the list of keys to look at
+  bool is_known = false;      ///< `base` is the newest chosen state under `known_term`
+  bool is_exclusive = false;  ///< `first` is running and is not a direct read
+  bool is_woken = false;      ///< see Operations::wake()
   base::Term known_term;
   redis::BaseState base;
-  Operation* first = nullptr;  ///< operations, in order
+  Operation* first = nullptr;  ///< the queue of operations
   Operation* last = nullptr;
-  Operation* unstarted = nullptr;  ///< the first that has not been started
-  base::Version newest_read;              ///< by the direct reads that have ended since it was idle
-  Key* chain = nullptr;            ///< of its bucket
-  Key* older = nullptr;            ///< of the idle ones
+  Operation* unstarted = nullptr;  ///< the first operation that has not started
+  /// the newest result of a direct read since the key was idle
+  base::Version newest_read;
+  Key* chain = nullptr;  ///< the next key in the hash bucket
+  Key* older = nullptr;  ///< the neighbours in the LRU list
   Key* newer = nullptr;
   bool is_idle = false;
 
@@ -41,10 +42,10 @@ class KeyTable {
  public:
   explicit KeyTable(uint32_t remembered) : remembered_(remembered), buckets_(1024) {}
 
-  /// The key, made if it is not there; taken from the idle ones.
+  /// Returns the key, which is created or taken out of the LRU list if necessary.
   Key& use(std::string_view name, uint64_t hash, uint16_t slot);
-  /// The key has no operation any more: it is remembered if its state is known and its name no long
-  /// one.
+  /// Releases a key without operations. The key stays cached if its state is known and its name is
+  /// short.
   void rest(Key& key);
   uint32_t size() const { return size_; }
 

@@ -9,94 +9,95 @@
 
 namespace quorate::replicate::limits {
 
-/// Operations under way of one worker and pool; at the bound clients wait. Guests have as many
-/// again, so that two proxies that forward to each other cannot starve each other.
+/// The most client operations per worker and pool; further clients wait. Guests have a separate
+/// limit of this size, so that two proxies that forward to each other cannot starve each other.
 inline constexpr uint32_t kOperations = 32'768;
-/// Keys whose state an owner remembers while nothing is under way on them.
+/// The most idle keys whose state an owner caches.
 inline constexpr uint32_t kKnownKeys = 131'072;
-inline constexpr size_t kKnownKeyBytes = 1024;  ///< of a longer name nothing is remembered
-/// Above it, memory that an operation used for a large value is given back.
+inline constexpr size_t kKnownKeyBytes = 1024;  ///< a key with a longer name is not cached
+/// An operation frees buffers above this size when it ends.
 inline constexpr size_t kWarmBytes = size_t{64} * 1024;
-/// A direct read that did not come to a conclusion so often goes to the slot's owner.
+/// A direct read goes to the slot's owner after this many rounds without the value.
 inline constexpr uint32_t kDirectAttempts = 3;
-/// The pauses between installations of one slot double so often, at most.
+/// The pause between installs of a slot doubles at most this many times.
 inline constexpr uint32_t kLargestBackoffShift = 5;
-/// From here on a new configuration is wished, so that bumps never run over.
+/// From this bump on, the owner asks for a new configuration, so that bumps never overflow.
 inline constexpr uint16_t kBumpsUsedUp = 65'000;
 
-/// A read asks a further member if those asked have not answered so long.
+/// A read asks the remaining replicas after this time.
 inline constexpr base::Duration kHedgeDelay = std::chrono::milliseconds(10);
-/// Who was asked for a value is waited for so long before another one is, too; then longer.
+/// A read asks a second replica for the value after this time. The delay grows for further
+/// replicas.
 inline constexpr base::Duration kValueDelay = std::chrono::milliseconds(50);
-/// Between two attempts at what could not be done at once.
+/// The pause before a retry.
 inline constexpr base::Duration kRetryDelay = std::chrono::milliseconds(20);
-/// The same, of a command that the way to its owner has no room for: it may be a large one.
+/// The pause before a forward, which may be large, is retried on a connection that was full.
 inline constexpr base::Duration kNoRoomDelay = std::chrono::milliseconds(100);
-/// An owner whom the group has not recorded asks for it again after so long.
+/// An owner that the group has not recorded repeats its wish after this time.
 inline constexpr base::Duration kWishAgain = std::chrono::seconds(2);
-/// One that reaches no majority of a slot's servers wishes it away no more often. The pause doubles
-/// each time that was in vain, so often at most.
+/// The shortest pause between two offers of a slot whose owner reaches no quorum. The pause doubles
+/// after each failed offer, at most kLargestWishShift times.
 inline constexpr base::Duration kWishAwayPause = std::chrono::seconds(30);
 inline constexpr uint32_t kLargestWishShift = 2;
-/// A member that did not take a request is not the first choice for so long.
+/// A replica that lost a request is asked last for this time.
 inline constexpr base::Duration kAvoidDelay = std::chrono::milliseconds(500);
-/// A proxy that could not be reached is not forwarded to for so long, if there is another.
+/// An unreachable proxy receives no forwards for this time, unless no other proxy is available.
 inline constexpr base::Duration kUnreachableDelay = std::chrono::milliseconds(1000);
-/// An owner that cannot finish a proposal tries so often, after its client's time is up and while
-/// a majority answers, before it raises its own term.
+/// The retries of a stuck proposal before the owner raises its own term. The owner does so only if
+/// no client waits for the proposal and a quorum answers.
 inline constexpr uint32_t kAttemptsBeforeSelfBump = 2;
 
-/// A key may take about so much of a server's memory if a command on it is run by one member and
-/// its state sent to the others: DUMP and RESTORE of more would stop their servers for too long.
+/// The approximate size limit, in bytes of server memory, of a key whose command runs on one
+/// replica only. DUMP and RESTORE of a larger state would block the servers for too long.
 inline constexpr uint64_t kLargestState = 8u << 20;
 
-/// Of a larger collection, about so much of a server's memory goes from one to the other at once,
-/// so that neither is stopped for more than some milliseconds.
+/// The approximate size of one part of a large collection, in bytes of server memory. A part blocks
+/// a server for a few milliseconds at most.
 inline constexpr uint64_t kPartSize = 256u << 10;
-/// What takes more parts than these goes in parts; less goes at once.
+/// A state up to the size of this many parts is sent whole.
 inline constexpr uint64_t kPartsAtOnce = 2;
-/// Elements of a part, at most.
+/// The most elements in a part.
 inline constexpr uint32_t kPartElements = 300;
-/// Copies that end as a client wants to write to their key; the next one does not.
+/// This many copies in a row may yield to a client's write. The next copy runs to its end.
 inline constexpr uint32_t kCopiesGivenUp = 3;
 
 // ---- Lists of keys.
 
-/// Keys that one part of a SCAN brings at most, about.
+/// The approximate maximum of keys in one SCAN reply.
 inline constexpr int64_t kScanPart = 10'000;
-/// Keys that KEYS and DBSIZE remember, all that one worker has under way together.
+/// The most keys that all running KEYS and DBSIZE commands of a worker may hold together.
 inline constexpr size_t kListedKeys = 4'000'000;
 
 // ---- Sweeps.
 
-/// Keys a second, of one worker and pool.
+/// Keys per second, for each worker and pool.
 inline constexpr uint32_t kSweepRate = 20'000;
-/// Keys that it has under way.
+/// The most keys that a sweep works on at a time.
 inline constexpr uint32_t kSweepKeys = 64;
-/// Keys that one answer of a scan brings, about.
+/// The approximate number of keys in one answer to a scan.
 inline constexpr uint32_t kScanCount = 100;
-/// Keys of one pass that are known to be the same everywhere, so that they are not looked at for
-/// each member that has them; what is beyond is looked at more than once.
+/// The most keys that a pass remembers as checked. Further keys are checked once for each replica
+/// that lists them.
 inline constexpr uint32_t kCheckedKeys = 1'000'000;
-/// Tombstones of one pass that can be forgotten at its end; the others are by the next one.
+/// The most tombstones that a pass drops. The next pass drops the rest.
 inline constexpr uint32_t kTombstones = 65'536;
-/// States of one key that differ are written again so often in one pass.
+/// The most attempts to repair one key in a pass.
 inline constexpr uint8_t kSweepRounds = 6;
-/// A key is left to the next pass after servers have answered so many errors about it.
+/// A key is left to the next pass after this many errors from servers.
 inline constexpr uint8_t kFailedCopies = 2;
-/// A member that fails so often in a row is left out of the pass.
+/// A server is left out of the pass after this many failed scans in a row.
 inline constexpr uint8_t kScanFailures = 3;
-/// A member that has not said what it has of a key after so long is not waited for.
+/// A check waits this long for a replica's answer.
 inline constexpr base::Duration kSweepPatience = std::chrono::milliseconds(250);
-/// Between two passes while slots move, or have never been swept.
+/// The first pause between passes while slots move or have never been swept.
 inline constexpr base::Duration kSweepSoon = std::chrono::milliseconds(20);
-/// Between two passes otherwise, and for passes that found a member missing; doubled each time.
+/// The default pause before other passes. The pause grows while a replica stays incomplete.
 inline constexpr base::Duration kSweepPause = std::chrono::seconds(10);
-/// At the latest, also where nothing is known to differ.
+/// The longest pause between passes, even if no difference is known.
 inline constexpr base::Duration kLongestSweepPause = std::chrono::minutes(5);
-/// After a pass this many times its own length, so that sweeps are a tenth of what an owner does.
+/// The rest after a pass, as a multiple of its duration. Sweeps thus run a tenth of the time.
 inline constexpr int kSweepRest = 9;
-/// Proposals from before a pass are waited for so long; then their slots are left out of it.
+/// A pass waits this long for earlier proposals, then leaves their slots out.
 inline constexpr base::Duration kDrainTime = std::chrono::seconds(2);
 
 }  // namespace quorate::replicate::limits

@@ -21,7 +21,7 @@ constexpr uint64_t kLayouts = uint64_t{1} << 10;
 constexpr uint64_t kServers = uint64_t{1} << 7;
 constexpr std::string_view kMoved = "TRYAGAIN keys have moved between backends: begin again";
 
-constexpr uint32_t kPartOfAll = 1000;  // keys, of what is listed whole
+constexpr uint32_t kPartOfAll = 1000;  // keys per request when all keys are listed
 
 std::optional<acceptor::Type> type_named(std::string_view name) {
   constexpr std::pair<std::string_view, acceptor::Type> kNames[] = {
@@ -34,7 +34,7 @@ std::optional<acceptor::Type> type_named(std::string_view name) {
   return std::nullopt;
 }
 
-/// A hash of who is a member of which slot, and which process of it.
+/// Returns a hash of each slot's replicas and their incarnations.
 uint64_t layout_of(const cluster::ReplicaTable& table) {
   std::vector<uint64_t> all;
   for (const cluster::ReplicaBackend& backend : table.backends()) {
@@ -79,7 +79,7 @@ std::optional<std::string> Listing::parse(std::span<const std::string_view> argu
         if (*count < 1) return "ERR syntax error";
         wanted.count = static_cast<uint32_t>(std::min<int64_t>(*count, limits::kScanPart));
       } else if (equal_ignoring_case(arguments[i], "TYPE")) {
-        // As redis-server has it, an unknown type is one that no key is of.
+        // An unknown type matches no key, as in redis-server.
         wanted.type = type_named(value).value_or(acceptor::Type::kNone);
       } else {
         return "ERR syntax error";
@@ -160,7 +160,7 @@ cluster::BackendIndex Listing::speaker_of(uint16_t slot, cluster::BackendIndex a
                                           bool& is_asked) const {
   const cluster::Members& members = table_->slot(slot).members;
   size_t there = 0;
-  size_t behind = 0;  // of these, those that are asked after `asker`
+  size_t behind = 0;  // the replicas that are scanned after `asker`
   bool is_member = false;
   cluster::BackendIndex last = kNone;
   for (const cluster::Members::Place& place : members.all()) {
@@ -190,7 +190,7 @@ void Listing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
   if (tag != 0) {
     const bool is_there =
         answer != nullptr && answer->kind == acceptor::AnswerKind::kOk && !answer->blank;
-    if (!is_there) told_.push_back(checking_[tag - 1]);
+    if (!is_there) listed_.push_back(checking_[tag - 1]);
     --checks_;
   } else if (answer == nullptr || answer->kind != acceptor::AnswerKind::kOk) {
     return end("TRYAGAIN backend " + table_->backends()[server_].name + " cannot be scanned now");
@@ -228,7 +228,7 @@ void Listing::on_part(const acceptor::Answer& answer) {
       continue;
     }
     if (speaker == server_) {
-      told_.emplace_back(key);
+      listed_.emplace_back(key);
       continue;
     }
     checking_.emplace_back(key);
@@ -255,7 +255,7 @@ void Listing::go_on() {
   }
   if (place_ == "0") server_ = server_from(size_t{server_} + 1);
   const bool is_enough =
-      wanted_.kind == Kind::kScan || (wanted_.kind == Kind::kRandomKey && !told_.empty());
+      wanted_.kind == Kind::kScan || (wanted_.kind == Kind::kRandomKey && !listed_.empty());
   if (!is_enough && server_ == kNone && wanted_.kind == Kind::kRandomKey && laps_++ == 0) {
     server_ = server_from(0);
   }
@@ -285,8 +285,8 @@ void Listing::append_reply(const cluster::ReplicaTable& now, std::string& out) c
     case Kind::kScan:
       wire::append_array(out, 2);
       wire::append_bulk(out, std::to_string(cursor()));
-      wire::append_array(out, told_.size());
-      for (const std::string& key : told_) wire::append_bulk(out, key);
+      wire::append_array(out, listed_.size());
+      for (const std::string& key : listed_) wire::append_bulk(out, key);
       return;
     case Kind::kKeys:
       wire::append_array(out, count_wanted());
@@ -296,8 +296,8 @@ void Listing::append_reply(const cluster::ReplicaTable& now, std::string& out) c
       return;
     case Kind::kSize: return wire::append_integer(out, static_cast<int64_t>(count_wanted()));
     case Kind::kRandomKey:
-      if (told_.empty()) return wire::append_null(out, true);
-      return wire::append_bulk(out, told_[base::Random(random_).below(told_.size())]);
+      if (listed_.empty()) return wire::append_null(out, true);
+      return wire::append_bulk(out, listed_[base::Random(random_).below(listed_.size())]);
   }
 }
 

@@ -1,22 +1,21 @@
-// Listing: the keys of a replicated pool: one part of a SCAN, or all of KEYS, DBSIZE, RANDOMKEY.
+// Listing: lists the keys of a replicated pool for one SCAN, KEYS, DBSIZE or RANDOMKEY command.
 //
-// A key that was chosen is with one of any N-q+1 members of its slot, so as many of them are asked
-// for their keys, one after the other in the order of the table; the last of these speaks for the
-// slot. What another one has is told only if the last one has nothing of that key yet: so every key
-// that is there throughout is told, and one that all have is told once. (It may be told twice while
-// members are repaired, as SCAN may.) KEYS and DBSIZE need not ask: they keep the newest version of
-// each key that any of them has.
+// Any N-q+1 replicas of a slot together hold every chosen key. So that many replicas are scanned,
+// one after the other in the order of the table. The last of them is the slot's "speaker". A key
+// from another replica is listed only if the speaker has no trace of it. So every key that exists
+// throughout is listed, and a key that all replicas have is listed once. (During a repair a key may
+// be listed twice, which SCAN allows.) KEYS and DBSIZE need no speaker: they keep the newest
+// version of each key.
 //
-// A cursor names the server, which one is passed over, and the place there, in 53 bits, as some
-// clients keep cursors in floating point. One server that cannot be asked when a SCAN begins is
-// passed over for all of it; any other that cannot be asked later is an error. So is, with
-// TRYAGAIN, that the members of any slot have changed meanwhile: what has moved from a server that
-// was still to be asked to one that was, would be missed.
+// A cursor has 53 bits, because some clients store cursors as floating point numbers. A SCAN can
+// skip one server that is unavailable at its start; any other unavailable server is an error. A
+// SCAN also fails, with TRYAGAIN, if the replicas of any slot have changed: it could miss keys that
+// have moved to a server that is already scanned.
 //
-//   bits 46..52  1 + the server's index          bits 39..45  1 + the index that is passed over
-//   bits 29..38  of a hash of who has which slot  bits 0..28  the server's own cursor
+//   bits 46..52  1 + the server's index          bits 39..45  1 + the skipped server's index
+//   bits 29..38  a hash of the slots' replicas   bits 0..28   the server's own cursor
 //
-// Pure; one object for each command. Called by relay/replication.
+// Pure. Replication creates one object for each command.
 #pragma once
 
 #include <deque>
@@ -44,11 +43,11 @@ class Listing {
   struct Wanted {
     Kind kind = Kind::kScan;
     uint64_t cursor = 0;
-    std::optional<std::string> pattern;  ///< none: every key
+    std::optional<std::string> pattern;  ///< no pattern matches every key
     std::optional<redis::acceptor::Type> type;
     uint32_t count = 10;
   };
-  /// Views in the request are of the listing.
+  /// A request to send. Its views point into the listing.
   struct Asked {
     uint32_t tag = 0;
     cluster::BackendSerial backend{};
@@ -56,27 +55,27 @@ class Listing {
   };
   using Answers = std::function<bool(cluster::BackendSerial)>;
 
-  /// Reads "SCAN cursor [MATCH p] [COUNT n] [TYPE t]", "KEYS p", "DBSIZE", "RANDOMKEY". The error,
-  /// without '-', if they are none.
+  /// Returns an error, without the leading '-', unless the arguments are "SCAN cursor [MATCH p]
+  /// [COUNT n] [TYPE t]", "KEYS p", "DBSIZE" or "RANDOMKEY".
   static std::optional<std::string> parse(std::span<const std::string_view> arguments,
                                           Wanted& wanted);
 
-  /// `answers`: which servers can be asked.
+  /// `answers` returns true for the servers that are available.
   Listing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> table, const Answers& answers,
           int64_t now_ms, uint64_t seed);
 
-  /// What is to be asked now; the caller takes it.
+  /// Returns the requests that the caller must send now.
   std::vector<Asked> take_asked() { return std::exchange(asked_, {}); }
-  /// `answer`: nullptr if there will be none.
+  /// `answer` is nullptr if the request was lost.
   void on_answer(uint32_t tag, const redis::acceptor::Answer* answer);
 
-  /// Keys that it remembers until it has ended.
+  /// Returns the number of keys that the listing holds in memory.
   size_t remembered() const { return known_.size(); }
-  /// Ends it with an error: it, or those beside it, would remember too many.
+  /// Ends the listing with an error, because the worker's listings hold too many keys.
   void give_up();
 
   bool is_done() const { return is_done_; }
-  /// The client's reply, RESP3, appended, if the table is `now`. REQUIRES: is_done().
+  /// Appends the client's RESP3 reply. `now` is the current table. REQUIRES: is_done().
   void append_reply(const cluster::ReplicaTable& now, std::string& out) const;
 
  private:
@@ -89,7 +88,7 @@ class Listing {
   void on_part(const redis::acceptor::Answer& answer);
   bool is_whole() const { return wanted_.kind == Kind::kKeys || wanted_.kind == Kind::kSize; }
   bool wants(std::string_view key, const redis::acceptor::Meta& meta);
-  /// Of the members that are asked for this slot the last one; kNone: too few are left.
+  /// Returns the last replica that is scanned for this slot, or kNone if too few replicas are left.
   cluster::BackendIndex speaker_of(uint16_t slot, cluster::BackendIndex asker,
                                    bool& is_asked) const;
   cluster::BackendIndex server_from(size_t index) const;
@@ -102,10 +101,10 @@ class Listing {
   base::Random random_;
   bool is_done_ = false;
   std::string error_;
-  cluster::BackendIndex server_ = kNone;  // at hand; kNone: past the last
+  cluster::BackendIndex server_ = kNone;  // the current server; kNone after the last server
   cluster::BackendIndex passed_over_ = kNone;
   std::string place_ = "0";
-  uint32_t laps_ = 0;  // kRandomKey: times that the last server was passed
+  uint32_t laps_ = 0;  // kRandomKey: completed laps over all servers
   uint32_t checks_ = 0;
   std::deque<std::string> checking_;  // keys that the speaker is asked for; by tag - 1
   std::vector<Asked> asked_;
@@ -115,7 +114,7 @@ class Listing {
   };
   size_t count_wanted() const;
 
-  std::vector<std::string> told_;  // kScan, kRandomKey
+  std::vector<std::string> listed_;  // kScan, kRandomKey
   wire::GlobBudget glob_;
   // A tree, because clients can choose names that all have the same std::hash.
   std::map<std::string, Known> known_;  // kKeys, kSize

@@ -1,5 +1,5 @@
-// Planted faults of replication, to show that the simulator would notice; see
-// consensus/raft/mutation.h. The numbers go on where the group's end.
+// Planted faults of replication, which show that the tests would notice such bugs
+// (consensus/base/mutation.h). The numbers continue after the group's faults.
 #pragma once
 
 #include "consensus/group/mutation.h"
@@ -51,7 +51,7 @@ enum class Mutation : uint8_t {
   kSkipSweep,           // M20
   kFloorThoughLacking,  // M5
   kForgetWithoutFloor,  // M10
-  kFloorBeforeDrained,  // M12: what is under way may be below it
+  kFloorBeforeDrained,  // M12: an open proposal may be below the floor
   kEndMoveBeforeComplete,
   // The acceptor (in the simulator's model).
   kNoFloorCheck,        // M2
@@ -61,7 +61,7 @@ enum class Mutation : uint8_t {
   kPartOfAnyVersion,
   kAdoptAnything,
   // The servers (in the simulator's world).
-  kNoProcessCheck,  // M22: who connects does not look whom it meets
+  kNoProcessCheck,  // M22: a new connection does not check the server's identity
   kAdmitEvicting,
   kEnd,
 };

@@ -10,7 +10,7 @@ namespace {
 
 bool has_value(const Vote& vote) { return vote.type != redis::acceptor::Type::kNone; }
 
-/// Of two states with one version, the one that keeps the value longer ranks higher.
+/// Ranks states by version. Within a version, the state that keeps the value longer ranks higher.
 auto rank_of(const Vote& vote) {
   return std::tuple(vote.effective_version(), vote.is_blank, has_value(vote),
                     vote.expires_at_ms == 0, vote.expires_at_ms);
@@ -22,7 +22,7 @@ bool contradicts(const Vote& other, const Vote& held) {
   return other.version == held.version && !hold_the_same(other, held);
 }
 
-/// Returns the members that have been read and for which `test(their vote, held)` is true.
+/// Returns the replicas that have been read and whose vote passes `test(vote, held)`.
 PlaceMask readers_that(bool (*test)(const Vote&, const Vote&), const Vote& held,
                        const Operation& operation) {
   unsigned mask = 0;

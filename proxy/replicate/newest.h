@@ -1,9 +1,8 @@
-// The newest state of a key, chosen from what its members have told the owner. Pure.
+// Chooses the newest state of a key from the answers to the owner's read. Pure.
 //
-// The highest version wins, and a blank member counts as "deleted at its floor". A damaged server
-// could delete a value that way, by a false floor, type or expiry. So a majority that holds the
-// same value refutes it, and without such a majority the owner waits for the members that it has
-// asked.
+// The highest version wins, and a blank replica counts as "deleted at its floor". A damaged server
+// could thus delete a value with a false floor, type or expiry. So a majority that holds the same
+// value refutes that server. Without such a majority, the owner waits for the remaining answers.
 #pragma once
 
 #include <cstdint>
@@ -13,12 +12,12 @@
 namespace quorate::replicate {
 
 struct Newest {
-  uint8_t place = 0;         ///< a member that has it
-  PlaceMask refuted = 0;     ///< members whose answer a majority has shown to be false
-  bool is_disputed = false;  ///< one member's word stands against another one's value
+  uint8_t place = 0;         ///< a replica that has the newest state
+  PlaceMask refuted = 0;     ///< replicas whose answer a majority has shown to be false
+  bool is_disputed = false;  ///< a single replica contradicts another replica's value
 };
 
-/// Returns true if both members hold the same version with the same type and expiry, or nothing.
+/// Returns true if both replicas are blank, or hold the same version, type and expiry.
 inline bool hold_the_same(const Vote& one, const Vote& other) {
   return one.is_blank == other.is_blank && one.version == other.version && one.type == other.type &&
          one.expires_at_ms == other.expires_at_ms;

@@ -113,7 +113,7 @@ void Operations::pop_front(Key& key) {
   }
   if (key.is_exclusive) {
     key.is_exclusive = false;
-    // Direct reads that had been started behind it may have seen less than it has.
+    // Direct reads that ran behind this operation may have seen an older state than it did.
     for (Operation* it = key.first; it != key.unstarted; it = it->next) {
       it->direct.must_restart |= !mutated(Mutation::kReadOvertakesWrite);
     }

@@ -49,7 +49,7 @@ void OwnerReader::touch(Operation& operation, int preferred) {
     }
   }
   round.value_place = static_cast<uint8_t>(preferred < 0 ? 0 : preferred);
-  round.value_from = static_cast<PlaceMask>(1u << round.value_place);
+  round.value_from = bit_of(round.value_place);
   for (uint8_t i = 0; i < set.count; ++i) ask(operation, i);
   if (set.count == 0) timers_.retry_later(operation);
 }
@@ -105,10 +105,7 @@ void OwnerReader::on_hedge(Operation& operation) {
 
 void OwnerReader::judge(Operation& operation) {
   if (operation.is_sweep()) return checker_.judge(operation);
-  if (slots_.is_term_over(
-          operation)) {  // nothing has been proposed: whoever has the slot now does it
-    return executor_.reroute(operation);
-  }
+  if (slots_.is_term_over(operation)) return executor_.reroute(operation);  // nothing was proposed
   const PlaceMask read = operation.voted(Vote::Kind::kRead);
   const bool anybody = read != 0 && mutated(Mutation::kFirstTouchAny);
   if (!operation.set.is_read_quorum(read) && !anybody) {
@@ -128,14 +125,14 @@ void OwnerReader::judge(Operation& operation) {
   }
   if (reconciler_.awaits_witness(operation)) {
     if (operation.outstanding() != 0) return;
-    operation.is_retry_armed = false;  // it may have been set for the hedge
+    operation.is_retry_armed = false;  // the hedge may have set the flag
     return timers_.retry_later(operation);
   }
   if (operation.outstanding() == 0 || !operation.as<Touching>().is_patient) {
     return reconciler_.reconcile(operation);
   }
   if (!operation.is_retry_armed) {
-    operation.is_retry_armed = true;  // once in this step
+    operation.is_retry_armed = true;  // arm the timer only once per step
     timers_.arm(Timer::kHedge, operation, limits::kHedgeDelay);
   }
 }
@@ -149,7 +146,7 @@ void OwnerReader::on_torn_read(Operation& operation, uint8_t place) {
   ReadRound& round = operation.round();
   operation.attempt.damage.is_suspected = true;
   round.value_from = static_cast<PlaceMask>(round.value_from & ~(1u << place));
-  ask(operation, place);  // for its meta alone
+  ask(operation, place);  // this time only for the meta
 }
 
 void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreeing) {

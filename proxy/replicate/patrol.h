@@ -4,9 +4,9 @@
 //   rounds     visit every slot, a few at a time. The first round follows a change of owners or
 //              sessions closely; then the pause doubles.
 //   vacancies  are slots that the group has recorded for this worker, which does not hold them.
-//              Each waits for kGrace, so that a proxy that took it in an emergency can be recorded.
+//              A vacancy waits for kGrace, so that the group can record an emergency takeover.
 //
-// Used by patrolling.cpp.
+// Used by Slots.
 #pragma once
 
 #include <bitset>
@@ -29,9 +29,9 @@ class Patrol {
   static constexpr uint32_t kSlotsAtOnce = 16;
   static constexpr base::Duration kRest = std::chrono::milliseconds(5);
 
-  /// Makes the next round begin within kFirstPause, or so long after the one under way.
+  /// Makes the next round begin within kFirstPause from now, or from the end of a running round.
   void hurry(base::Instant now);
-  /// Returns the next slot of the round; nothing if no round is due, or it rests.
+  /// Returns the next slot of the round, or nothing if no round is due or the round rests.
   std::optional<uint16_t> next_slot(base::Instant now);
   /// Interrupts the round under way for kRest.
   void rest(base::Instant now);
@@ -52,7 +52,7 @@ class Patrol {
   base::Instant round_at_ = base::kNever;
   base::Duration pause_ = kFirstPause;  // after the next round
   uint16_t slot_ = 0;
-  std::deque<Vacancy> vacancies_;  // at most one for each slot
+  std::deque<Vacancy> vacancies_;  // at most one entry per slot
   std::bitset<cluster::kSlots> is_waiting_;
 };
 

@@ -46,7 +46,7 @@ bool Peers::waits_for_room(cluster::SessionId to) {
   const auto crowded = std::ranges::find(crowded_, to, &Mark::session);
   if (crowded == crowded_.end()) return false;
   if (crowded->until > context_.now()) return true;
-  crowded->until = context_.now() + limits::kNoRoomDelay;  // this one finds out
+  crowded->until = context_.now() + limits::kNoRoomDelay;  // this command is the probe
   return false;
 }
 

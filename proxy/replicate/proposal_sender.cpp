@@ -73,7 +73,8 @@ bool ProposalSender::run_elsewhere(Operation& operation) {
   if (!is_certainly_unapplied(operation)) return false;
   const auto others = static_cast<PlaceMask>(operation.set.all() & ~proposal.run_on);
   if (others == 0) return false;
-  // The oldest first: a newer minority must not write what the majority cannot hold.
+  // The oldest release goes first: a newer minority must not write data that the majority cannot
+  // hold.
   const uint8_t next = servers_.oldest_of(operation.set, others);
   proposal.run_on |= bit_of(next);
   send(operation, next);
@@ -84,7 +85,7 @@ void ProposalSender::fetch(Operation& operation, PlaceMask from) {
   const uint8_t place = source_of(operation, from);
   operation.fetch().is_outstanding = true;
   operation.fetch().tried |= bit_of(place);
-  // What one runs for all has its own bound (kLargestState), and a client waits for the others.
+  // A single runner's state is never split: kLargestState bounds it, and a client is waiting.
   const uint64_t largest =
       runs_on_one(operation) ? 0 : context_.options().part_size * limits::kPartsAtOnce;
   requests_.ask(operation, place, acceptor::DumpAt{operation.proposal.version, largest},
@@ -129,7 +130,7 @@ int ProposalSender::runner_of(const Operation& operation) {
 uint8_t ProposalSender::source_of(const Operation& operation, PlaceMask holders) const {
   const uint8_t oldest = servers_.oldest_of(operation.set, holders);
   const auto others = static_cast<PlaceMask>(holders & ~(1u << oldest));
-  // After a failure another holder is tried: the first one's dump may be the cause.
+  // After a failure another holder is tried, because the first holder's dump may be the cause.
   return operation.check.failed_copies > 0 && others != 0
              ? servers_.oldest_of(operation.set, others)
              : oldest;

@@ -21,27 +21,27 @@ namespace quorate::replicate {
 
 namespace {
 
-/// Not over in a moment, so that the client is told at once, as by a server alone.
-bool is_for_long(acceptor::Nack nack) {
+/// Returns true if the refusal will last. The client then gets it at once, as from a single server.
+bool is_lasting(acceptor::Nack nack) {
   return nack == acceptor::Nack::kOutOfMemory || nack == acceptor::Nack::kMisconf ||
          nack == acceptor::Nack::kNoReplicas || nack == acceptor::Nack::kNoPermission;
 }
 
-/// Returns false if members are sent what a command has made, under a new version. Their answers
-/// then say nothing about the command.
+/// Returns false if the proposal only repeats an earlier state under a new version. The answers
+/// then do not contain the command's result.
 bool proposes_the_command(const Operation& operation) {
   return operation.proposal.purpose == Purpose::kClient &&
          (operation.proposal.kind == Proposal::Kind::kCommand ||
           operation.plan.kind == redis::Plan::Kind::kFull);
 }
 
-/// Returns true for exactly one RESP value. More or less would shift the client's later replies.
+/// Returns true for exactly one RESP value. Any other count would shift the client's later replies.
 bool is_one_reply(std::string_view bytes) {
   wire::RespCursor cursor(bytes);
   return !cursor.skip().empty() && cursor.at_end();
 }
 
-/// An error of a script may quote line breaks, which would end the reply early.
+/// Replaces the line breaks in a script's error, which would end the reply early.
 std::string as_one_line(std::string_view error) {
   std::string line(error);
   std::ranges::replace(line, '\r', ' ');
@@ -122,7 +122,7 @@ void Proposer::propose_state(Operation& operation, Purpose purpose) {
   const PlaceMask behind = operation.behind();
   const PlaceMask staged = proposal.staged;
   propose_renewal(operation, proposal.version, behind, purpose);
-  proposal.staged = staged;  // the same state: it need not travel again
+  proposal.staged = staged;  // the state is unchanged, so the staged parts stay valid
 }
 
 void Proposer::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer,
@@ -141,7 +141,7 @@ void Proposer::on_answer(Operation& operation, uint8_t place, const acceptor::An
       case acceptor::AnswerKind::kNeedState:
       case acceptor::AnswerKind::kTorn: {
         ++counters_.need_state;
-        // A copy that did not arrive whole begins anew, but not at once.
+        // An incomplete copy counts as refused, so that it restarts only after the retry delay.
         const bool was_staged = (proposal.staged & 1u << place) != 0;
         proposal.staged = static_cast<PlaceMask>(proposal.staged & ~(1u << place));
         vote.kind = was_staged ? Vote::Kind::kRefused : Vote::Kind::kLagging;
@@ -166,7 +166,7 @@ void Proposer::on_answer(Operation& operation, uint8_t place, const acceptor::An
         break;
       case acceptor::AnswerKind::kNack:
         vote.kind = Vote::Kind::kRefused;
-        if (!is_for_long(answer->nack)) break;
+        if (!is_lasting(answer->nack)) break;
         proposal.refused_by |= bit_of(place);
         operation.refusal = as_one_line(answer->reply);
         break;
@@ -195,7 +195,7 @@ void Proposer::judge(Operation& operation) {
   if (proposes_the_command(operation) && accepted == 0 &&
       (operation.set.is_read_quorum(errored) ||
        (errored != 0 && mutated(Mutation::kErrorFromOne)))) {
-    // The base is chosen, and this is what the command says of it; nothing has changed.
+    // The command fails on the chosen base and has changed nothing. Its error is the reply.
     if (!operation.caller.is_answered) operations_.succeed(operation);
     return operations_.finish(operation);
   }
@@ -209,7 +209,7 @@ void Proposer::judge(Operation& operation) {
     if (outstanding == 0) executor_.give_up(operation);
     return;
   }
-  // (Who does not take its state, once that is known, is asked again after a while.)
+  // Once the state is known, an error means a failed transfer, which retry() repeats.
   if (runs_on_one(operation) && errored != 0 && !proposal.is_state_known) {
     if (accepted == 0) {
       if (outstanding == 0 && sender_.run_elsewhere(operation)) return;
@@ -243,8 +243,8 @@ void Proposer::retry(Operation& operation) {
   const auto behind =
       static_cast<PlaceMask>(operation.behind() | operation.voted(Vote::Kind::kErrored));
   if (behind != 0 && is_certainly_unapplied(operation)) return executor_.restart(operation);
-  // A majority answers, and yet nobody who answers has the state: only a new term, whose first
-  // touch reads a majority, says what it is.
+  // The proposal is stuck if a quorum answers but no replica delivers the state. Only a read under
+  // a new term can then determine the key's state.
   const bool is_waited_for = !operation.caller.is_answered && proposal.purpose == Purpose::kClient;
   const bool is_stuck = !is_waited_for && proposal.copied_to == 0 &&
                         operation.set.is_read_quorum(static_cast<PlaceMask>(accepted | behind)) &&
@@ -276,7 +276,7 @@ void Proposer::begin_proposal(Operation& operation, Purpose purpose) {
   operation.votes.fill({});
   if (!mutated(Mutation::kReuseVersion) || slots_.counter() == 0) slots_.next_counter();
   proposal.version = {operation.attempt.term, slots_.counter()};
-  // Until it is chosen, nothing is known of the key: the base stays in the operation.
+  // The key's state is unknown until the proposal is chosen. The proposal keeps the base.
   if (purpose != Purpose::kClient || !operation.command.needs_base()) {
     operation.key->is_known = false;
   }
@@ -290,7 +290,7 @@ void Proposer::on_accepted(Operation& operation, uint8_t place, const acceptor::
     if (!effects.messages.empty()) operation.plan.messages = effects.messages;
     operation.plan.may_make_key |= effects.made_key;
   }
-  // A member that was sent the whole state says nothing of it.
+  // The answer to a whole state contains no meta.
   if (proposal.kind != Proposal::Kind::kState && answer.meta.version == proposal.version) {
     operation.result = {proposal.version, answer.meta.type, answer.meta.expires_at_ms};
   }
@@ -308,7 +308,6 @@ void Proposer::on_accepted(Operation& operation, uint8_t place, const acceptor::
 void Proposer::propose_again(Operation& operation) {
   Proposal& proposal = operation.proposal;
   const Purpose purpose = proposal.purpose;
-  // The same state; the command is not run again.
   if (mutated(Mutation::kApplyAgain) && purpose == Purpose::kClient &&
       !operation.command.is_read() && operation.plan.kind == redis::Plan::Kind::kDelta) {
     return executor_.restart(operation);
@@ -322,7 +321,7 @@ void Proposer::propose_again(Operation& operation) {
   const uint8_t attempts = proposal.attempts;
   propose_state(operation, purpose);
   proposal.attempts = attempts;
-  // What an earlier version may have done counts for what the client is told.
+  // If the earlier version may have been accepted, the write can no longer fail for certain.
   if (may_have && operation.is<Proposing>()) operation.votes[0].may_have_accepted = true;
 }
 

@@ -74,11 +74,9 @@ bool Reconciler::pass_over_torn(Operation& operation) {
     if (vote.kind != Vote::Kind::kRead || is_torn(i)) continue;
     newest_whole = std::max(newest_whole, vote.effective_version());
   }
-  PlaceMask ahead = 0;  // torn, and newer than every whole copy
+  PlaceMask ahead = 0;  // torn replicas that are newer than every whole copy
   for (uint8_t i = 0; i < set.count; ++i) {
-    if (is_torn(i) && operation.votes[i].version > newest_whole) {
-      ahead |= bit_of(i);
-    }
+    if (is_torn(i) && operation.votes[i].version > newest_whole) ahead |= bit_of(i);
   }
   const bool may_be_elsewhere =
       read != set.all() ||
@@ -96,7 +94,7 @@ bool Reconciler::pass_over_torn(Operation& operation) {
   }
   for (uint8_t i = 0; i < set.count; ++i) {
     if (!is_torn(i)) continue;
-    Vote& vote = operation.votes[i];  // from here on, a member that never had the key
+    Vote& vote = operation.votes[i];  // treat the replica as if it never had the key
     vote.is_blank = true;
     vote.type = acceptor::Type::kNone;
     vote.version = vote.gc_floor = {};
@@ -110,7 +108,7 @@ void Reconciler::wait_for_whole_copy(Operation& operation, PlaceMask torn) {
     return operations_.finish(operation);
   }
   if (operation.outstanding() != 0) return;
-  operation.is_retry_armed = false;  // it was set for the hedge
+  operation.is_retry_armed = false;  // the hedge has set the flag
   timers_.retry_later(operation);
 }
 

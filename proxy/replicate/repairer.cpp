@@ -31,11 +31,11 @@ void Repairer::start(Operation& operation, PlaceMask lagging) {
   if (lagging == 0 || slots_.is_term_over(operation)) return end(operation);
   const PlaceMask accepted = operation.voted(Vote::Kind::kAccepted);
   operation.enter<Repairing>();
-  if (!operation.is_sweep()) proposal.copied_to = 0;  // left to a sweep
+  if (!operation.is_sweep()) proposal.copied_to = 0;  // only a sweep continues a copy
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     Vote& vote = operation.votes[i];
-    if ((proposal.copied_to & 1u << i) != 0) continue;  // that goes on
-    vote.is_outstanding = false;                        // answers to the step before are late
+    if ((proposal.copied_to & 1u << i) != 0) continue;  // the copy continues
+    vote.is_outstanding = false;                        // answers to the previous step are late
     if ((lagging & 1u << i) != 0) vote.kind = Vote::Kind::kLagging;
     if (((lagging | accepted) & 1u << i) == 0) vote.kind = Vote::Kind::kNotAsked;
   }
@@ -51,7 +51,7 @@ void Repairer::judge(Operation& operation) {
     return proposer_.propose_state(operation, Purpose::kReconcile);
   }
   const PlaceMask lagging = operation.voted(Vote::Kind::kLagging);
-  // What takes long is a sweep's: clients wait for the key meanwhile.
+  // A large copy is left to a sweep, because clients would have to wait for the key.
   const bool is_left_to_sweep = proposal.is_state_known && !operation.is_sweep() &&
                                 operation.state.form == acceptor::Form::kParts;
   if (lagging == 0 || is_left_to_sweep || proposal.attempts == UINT8_MAX) {
@@ -66,7 +66,7 @@ void Repairer::judge(Operation& operation) {
   if (is_large && copier_.is_copying() && (lagging & ~proposal.staged) != 0) {
     return scanner_.postpone(operation);
   }
-  proposal.attempts = UINT8_MAX;  // once
+  proposal.attempts = UINT8_MAX;  // the state is sent only once
   sender_.transfer(operation, lagging);
 }
 

@@ -1,8 +1,8 @@
-// ReplicaSet: whom an operation on a slot asks, and when enough of them have answered.
+// ReplicaSet: the replicas of a slot and their quorums. A "place" is a replica's index in the set.
 //
-// Made from the table once for each step of an operation, so that a step counts majorities of the
-// configuration that it began with. In a joint phase a majority of the old members and one of the
-// new ones are needed. A place without a member is not asked, and counts in its set.
+// An operation builds the set once per step, so a step counts quorums in the configuration that it
+// began with. In a joint phase a quorum needs a majority of the old replicas and a majority of the
+// new replicas. A missing replica has no place, but still counts for the size of the majority.
 #pragma once
 
 #include <array>
@@ -23,14 +23,14 @@ constexpr PlaceMask bit_of(uint8_t place) { return static_cast<PlaceMask>(1u << 
 struct ReplicaSet {
   struct Place {
     cluster::BackendSerial serial{};
-    cluster::BackendIndex index = cluster::kNobody;  ///< in the table that it was made from
+    cluster::BackendIndex index = cluster::kNobody;  ///< in the table that the set was built from
     cluster::Nonce incarnation;
     uint32_t joined = 0;
   };
   std::array<Place, kMaxPlaces> places;
   uint8_t count = 0;
-  uint8_t needed = 0;       ///< of `members`
-  uint8_t needed_next = 0;  ///< of `next`; 0: not a joint phase
+  uint8_t needed = 0;       ///< the majority of `members`
+  uint8_t needed_next = 0;  ///< the majority of `next`; 0 outside a joint phase
   PlaceMask members = 0;
   PlaceMask next = 0;
   uint32_t configuration = 0;

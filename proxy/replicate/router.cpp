@@ -39,7 +39,7 @@ void Router::route(Operation& operation) {
       slots_.presume_owner(slot, to);
     } else if (candidate != cluster::SessionId{} &&
                (candidate != context_.self() || !context_.is_for_this_worker(slot))) {
-      to = candidate;  // maybe another worker of this process
+      to = candidate;  // this may be another worker of this process
     }
   }
   if (to == context_.self() && to != cluster::SessionId{} && context_.is_for_this_worker(slot)) {
@@ -61,7 +61,7 @@ void Router::run_here(Operation& operation) {
   const uint16_t slot = operation.key->slot;
   const Slot& state = slots_[slot];
   if (state.stage == Slot::Stage::kOwned) {
-    if (context_.is_leaving()) {  // its next owner is to have it
+    if (context_.is_leaving()) {  // the slot's next owner executes the command
       operations_.set_executing(operation, false);
       return route_later(operation);
     }
@@ -101,7 +101,7 @@ void Router::fail_without_quorum(Operation& operation) {
 void Router::on_forward(GuestId id, const redis::ReplicatedCommand& command, base::Term seen) {
   const std::string_view refused = "-TRYAGAIN the owner of the slot has too much to do\r\n";
   const uint16_t slot =
-      !context_.has_table() ? uint16_t{0} : context_.table().slot_of(command.key());
+      context_.has_table() ? context_.table().slot_of(command.key()) : uint16_t{0};
   if (!context_.has_table() || !context_.is_for_this_worker(slot) || !context_.has_session()) {
     output_.guests_ended.push_back({id, End::kNotOwner, "0:0"});
     return;
@@ -111,8 +111,8 @@ void Router::on_forward(GuestId id, const redis::ReplicatedCommand& command, bas
     return;
   }
   slots_.note_seen_by_peer(slot, seen);
-  // The asker knows of the fence what is known here, and comes here nevertheless: whoever has set
-  // the fence does not have the slot any more, and the group has recorded this one.
+  // The sender knows the same fence and still chose this proxy, which the group has recorded. So
+  // the proxy that set the fence no longer has the slot.
   if (context_.table().slot(slot).owner == context_.self() && seen == slots_[slot].seen &&
       !context_.is_leaving()) {
     slots_.presume_owner(slot, context_.self());
@@ -123,7 +123,7 @@ void Router::on_forward(GuestId id, const redis::ReplicatedCommand& command, bas
   const bool to_another =
       owner != context_.self() && owner != cluster::SessionId{} && peers_.is_reachable(owner);
   if (!to_another || mutated(Mutation::kHopTwice)) return;
-  // Said at once: it does not wait behind what this proxy has forwarded itself.
+  // Reply at once, so that the guest does not queue behind this proxy's own forwards.
   end_as_not_owner(operation);
 }
 
@@ -141,7 +141,7 @@ void Router::on_forward_reply(ForwardId id, End end, std::string_view reply) {
     case End::kNotOwner:
       if (const auto seen = base::parse_term(reply)) slots_.note_seen_by_peer(slot, *seen);
       if (slots_[slot].owner == to) slots_.presume_owner(slot, {});
-      // Both believe that the other one has it, as the group's record and a fence crossed.
+      // Each proxy takes the other for the owner, because the group's record and a fence crossed.
       if (cluster::SessionId{slots_[slot].seen.session} == context_.self() &&
           context_.is_for_this_worker(slot) && !context_.is_leaving()) {
         slots_.presume_owner(slot, context_.self());
@@ -160,7 +160,7 @@ void Router::on_forward_reply(ForwardId id, End end, std::string_view reply) {
       [[fallthrough]];
     case End::kSucceeded:
     case End::kFailed:
-      if (reply.empty()) {  // a faulty peer
+      if (reply.empty()) {  // the peer is faulty
         operations_.answer_unknown(operation);
         return operations_.finish(operation);
       }

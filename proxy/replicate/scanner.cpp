@@ -19,7 +19,7 @@ namespace quorate::replicate {
 
 namespace {
 
-/// Of a key in one version.
+/// Returns a hash of the key and the version.
 uint64_t mark_of(std::string_view key, const base::Version& version) {
   uint64_t mark = cluster::hash_of(cluster::HashKind::kXxh3, key);
   for (const uint64_t part :
@@ -126,7 +126,7 @@ void Scanner::note_checked(std::string_view key, const base::Version& version) {
 
 void Scanner::postpone(Operation& operation) {
   postponed_.emplace_back(operation.key->name);
-  operation.check.in_sync = operation.set.all();  // says nothing yet
+  operation.check.in_sync = operation.set.all();  // no replica counts as lacking yet
   operations_.finish(operation);
 }
 
@@ -159,7 +159,7 @@ void Scanner::on_scanned(const Scan& scan, std::string_view key, const acceptor:
 
 void Scanner::purge(const Scan& scan, uint16_t slot, std::string_view key) {
   if (context_.table().slot(slot).phase != cluster::SlotPhase::kStable) return;
-  // No member: its fence knows nothing of this term yet.
+  // The server is not a replica of the slot, so its fence must first receive this term.
   purged_.emplace_back(key);
   const base::Term term = slots_[slot].term;
   const acceptor::Target target{context_.options().pool, slot, scan.incarnation, purged_.back()};
@@ -171,7 +171,7 @@ void Scanner::purge(const Scan& scan, uint16_t slot, std::string_view key) {
 }
 
 void Scanner::start_checks(bool is_copying) {
-  if (!is_copying && !postponed_.empty()) {  // one by one, as the first may begin a copy
+  if (!is_copying && !postponed_.empty()) {  // one key at a time, because it may start a copy
     found_.push_front(std::move(postponed_.front()));
     postponed_.pop_front();
   }
@@ -186,9 +186,9 @@ void Scanner::start_checks(bool is_copying) {
     const auto& exists =
         wire::redis_command_table()[static_cast<size_t>(wire::RedisCommand::kExists)];
     const std::array<std::string_view, 2> words{exists.name, key};
-    if (exists_.assign(exists, words, {})) continue;  // a key that no command may name
+    if (exists_.assign(exists, words, {})) continue;  // the key's name is reserved
     Operation& operation = operations_.add(Origin::kSweep, 0, exists_);
-    operation.caller.is_answered = true;  // nobody asks
+    operation.caller.is_answered = true;  // nobody waits for a reply
     ++under_way_;
     ++counters_.keys_looked_at;
   }

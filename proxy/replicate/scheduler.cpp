@@ -52,8 +52,8 @@ void Scheduler::run_queue(Key& key) {
     if (front.is<Ready>()) {
       if (!front.caller.is_answered) {
         const base::Version version = front.as<Ready>().read_version;
-        // A read that began after those before it had ended cannot be older, whatever floor a
-        // server has told them.
+        // A read must not return an older state than the reads before it. A restarted read began
+        // after they ended, so it cannot be older, whatever floor a server reported to them.
         const bool overtaken =
             front.direct.must_restart || (version < key.newest_read && !front.direct.was_restarted);
         if (overtaken && !mutated(Mutation::kReadsOutOfOrder)) {
@@ -78,7 +78,7 @@ void Scheduler::run_queue(Key& key) {
   }
   while (key.unstarted != nullptr) {
     Operation& next = *key.unstarted;
-    if (next.is<Ready>()) {  // its time was up before its turn came
+    if (next.is<Ready>()) {  // the operation has ended before its turn
       operations_.drop_unstarted(key);
       continue;
     }
@@ -141,7 +141,7 @@ void Scheduler::on_proposal_deadline(Operation& operation) {
   if (slots_.is_term_over(operation) || mutated(Mutation::kContinueFromOldState)) {
     return operations_.finish(operation);
   }
-  handover_.offer_if_stuck(operation.key->slot);  // it holds its key until the term is over
+  handover_.offer_if_stuck(operation.key->slot);  // the operation keeps holding its key
 }
 
 }  // namespace quorate::replicate

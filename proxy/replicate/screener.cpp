@@ -59,7 +59,7 @@ bool Screener::is_credible_fence(const AcceptorRequest& request, base::Term fenc
     accuse(request, "its fence has a term of this proxy that it has never used");
   }
   const uint32_t configuration = context_.table().slot(slot).configuration;
-  // A term below this one can be outbid, whether it is true or not.
+  // A term with enough bumps left is harmless even if false, because it can be outbid.
   if (fence < base::Term::of(configuration, limits::kBumpsUsedUp, 0)) return true;
   const Suspects::Verdict verdict =
       suspects_.note_rumour(slot, request.backend, fence, context_.now());
@@ -113,7 +113,7 @@ void Screener::check_installed(const AcceptorRequest& request, const acceptor::A
   if (answer.high_water <= slots_.counter()) return;
   accuse(request, "its fence has a counter that the owner has not reached");
   const Slot& state = slots_[request.slot];
-  // A new term sets the counter back.
+  // A new term resets the fence's counter.
   if (state.stage == Slot::Stage::kOwned && state.term == request.term) {
     slots_.self_bump(request.slot);
   }

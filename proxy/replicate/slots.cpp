@@ -57,7 +57,8 @@ void Slots::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
       state.owner = view.owner;
       const bool keeps = view.owner == context_.self() && context_.has_session();
       if (!keeps && state.stage != Slot::Stage::kNotOurs) lose(slot);
-      // It took the slot before it was recorded: unseen, another one may have had it in between.
+      // This worker took the slot before the group recorded it. Another proxy may have owned the
+      // slot in between, so a new term is needed.
       is_late = keeps && state.stage == Slot::Stage::kOwned;
     }
     new_set.assign(context_.table(), slot);
@@ -156,7 +157,7 @@ void Slots::on_install_answer(const AcceptorRequest& request, const acceptor::An
     if (set.is_fence_quorum(state.installed)) activate(slot);
     return;
   }
-  if (answer == nullptr || answer->kind != acceptor::AnswerKind::kStale) return;  // at retry_at
+  if (answer == nullptr || answer->kind != acceptor::AnswerKind::kStale) return;  // retried later
   const cluster::SessionId recorded = context_.table().slot(slot).owner;
   const bool is_wanted =
       recorded == context_.self() || cluster::SessionId{state.seen.session} == context_.self() ||
@@ -165,12 +166,12 @@ void Slots::on_install_answer(const AcceptorRequest& request, const acceptor::An
     state.owner = cluster::SessionId{state.seen.session};
     return lose(slot);
   }
-  // Outdone: at once the first time, later after a while, as two that want it would go on for ever.
+  // The term was outbid. Only the first retry is immediate, or two proxies would compete for ever.
   if (state.attempts++ == 0) {
     begin_install(slot);
   } else {
     state.installed = 0;
-    state.asked = set.all();  // a new term at retry_at
+    state.asked = set.all();  // retry_installs() chooses a new term
   }
 }
 
@@ -200,7 +201,7 @@ void Slots::note_seen(uint16_t slot, base::Term term) {
   if (is_news) state.seen = term;
   const cluster::SessionId session{term.session};
   if (session == context_.self() && context_.is_for_this_worker(slot)) {
-    // A damaged fence: this worker has never used that term. A higher one mends it.
+    // A term that this worker has never used means a damaged fence. A higher term repairs it.
     if (term > state.term && state.stage == Slot::Stage::kOwned) self_bump(slot);
     return;
   }
@@ -208,7 +209,7 @@ void Slots::note_seen(uint16_t slot, base::Term term) {
     // The group's record is newer than a fence of a session that has ended.
     if (is_news && context_.table().find_session(session) != nullptr) state.owner = session;
   } else if (term > state.term && state.stage == Slot::Stage::kOwned) {
-    lose(slot);  // also if it was seen while the term was being installed elsewhere
+    lose(slot);  // even if the term was already seen during the install
   }
 }
 
@@ -226,8 +227,8 @@ void Slots::note_confirmed(uint16_t slot, base::Term fence) {
   if (fence.configuration() <= context_.table().slot(slot).configuration) {
     return note_seen(slot, fence);
   }
-  // This proxy's table is old. The term only says where commands go: kept in `seen`, it would stop
-  // the slot for ever if both servers were wrong.
+  // This proxy's table is old, so the term only redirects commands. If the term were stored in
+  // `seen` and both servers were wrong, it would block the slot for ever.
   Slot& state = slots_[slot];
   const cluster::SessionId session{fence.session};
   const bool is_other =

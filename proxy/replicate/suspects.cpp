@@ -4,8 +4,8 @@
 
 namespace quorate::replicate {
 
-Suspects::Verdict Suspects::note_rumour(uint16_t slot, cluster::BackendSerial backend, base::Term term,
-                                 base::Instant now) {
+Suspects::Verdict Suspects::note_rumour(uint16_t slot, cluster::BackendSerial backend,
+                                        base::Term term, base::Instant now) {
   const Rumour heard{backend, term, now, now, false};
   const auto [known, is_new] = rumours_.try_emplace(slot, heard);
   Rumour& rumour = known->second;

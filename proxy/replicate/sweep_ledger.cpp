@@ -96,7 +96,7 @@ bool SweepLedger::is_urgent(uint16_t slot) const {
 PlaceMask SweepLedger::newcomers_of(const ReplicaSet& set) const {
   auto newcomers = static_cast<PlaceMask>(set.next & ~set.members);
   for (uint8_t i = 0; i < set.count; ++i) {
-    // The slot will leave this backend again. So a backend that cannot be filled can be removed.
+    // A draining backend is not awaited, so an operator can remove a backend that cannot be filled.
     if (context_.table().backends()[set.places[i].index].state ==
         cluster::BackendState::kDraining) {
       newcomers = static_cast<PlaceMask>(newcomers & ~(1u << i));

@@ -22,7 +22,7 @@ void SweepSchedule::expect_expiry(int64_t expires_at_ms) {
   if (expires_at_ms == 0) return;
   const auto left =
       std::chrono::milliseconds(std::max<int64_t>(0, expires_at_ms - context_.wall_ms()));
-  // A later pass will meet it. Compared in milliseconds, because a finer unit could overflow.
+  // A later pass finds a distant expiry. The comparison uses milliseconds to avoid an overflow.
   if (left > std::chrono::ceil<std::chrono::milliseconds>(limits::kLongestSweepPause)) return;
   want_pass(context_.now() + std::max<base::Duration>(left, context_.options().sweep_pause));
 }
@@ -38,7 +38,7 @@ void SweepSchedule::end_pass(bool is_any_urgent, bool is_lacking) {
   is_resting_ = true;
   const base::Duration rest = (context_.now() - began_) * limits::kSweepRest;
   rests_until_ = context_.now() + std::min(rest, limits::kLongestSweepPause);
-  // What does not get better is tried less and less often.
+  // The pause grows while slots stay urgent.
   if (is_any_urgent) {
     pause_ = std::clamp(pause_ * 2, limits::kSweepSoon,
                         std::max(limits::kSweepSoon, context_.options().sweep_pause));
@@ -47,14 +47,15 @@ void SweepSchedule::end_pass(bool is_any_urgent, bool is_lacking) {
     pause_ = {};
   }
   if (is_lacking) {
-    // By time, not by passes: many short ones in a short outage must not delay the repair.
+    // The pause follows the outage's length: many passes in a short outage must not delay the
+    // repair.
     lacking_since_ = std::min(lacking_since_, context_.now());
     want_pass(context_.now() +
               std::clamp(context_.now() - lacking_since_, context_.options().sweep_pause,
                          std::max(limits::kLongestSweepPause, context_.options().sweep_pause)));
   } else {
     lacking_since_ = base::kNever;
-    want_pass(context_.now() + limits::kLongestSweepPause);  // for what nobody has noticed
+    want_pass(context_.now() + limits::kLongestSweepPause);  // to find unnoticed differences
   }
   wake_for_next_pass();
 }

@@ -51,7 +51,7 @@ bool Tombstones::raise_floors() {
       const acceptor::Target target{context_.options().pool, slot, set.places[i].incarnation, {}};
       AcceptorRequest request{
           .slot = slot, .step = ledger_.pass(), .backend = set.places[i].serial};
-      if (is_joint) {  // a slot without keys has not been asked for anything under its term
+      if (is_joint) {  // the fence of a slot without keys may not have this term yet
         request.about = About::kUnawaited;
         request.is_before_floor = true;
         requests_.send(request, request.backend, target,
@@ -84,7 +84,7 @@ bool Tombstones::forget() {
     const SlotSweep& record = ledger_[tombstone.slot];
     const ReplicaSet set(context_.table(), tombstone.slot);
     if (record.floored != set.all()) ledger_.note_partial();
-    // The next write begins from nothing, not from the tombstone that this worker remembers.
+    // The next write must start from a blank key, not from the cached tombstone.
     operations_.forget_state(tombstone.key, tombstone.slot);
     for (uint8_t i = 0; i < set.count; ++i) {
       const bool has_floor = (record.floored & 1u << i) != 0;
