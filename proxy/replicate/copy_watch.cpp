@@ -55,7 +55,7 @@ void CopyWatch::note_error(const AcceptorRequest& request, std::string_view erro
 void CopyWatch::note_missing_value(const Operation& operation, PlaceMask torn) {
   problems_.note_failure(operation.set.places[servers_.oldest_of(operation.set, torn)].serial,
                          operation.key->slot, ledger_.pass(), operation.key->name,
-                         "its value is missing, and a server that may have it is away");
+                         "its value is missing, and a server that may have the value is down");
 }
 
 void CopyWatch::note_lost_key(std::string_view key) {

@@ -43,7 +43,7 @@ void Dispatcher::on_answer(RequestId id, const acceptor::Answer& answer) {
   if (!requests_.take(id, request)) return;
   if (answer.kind == acceptor::AnswerKind::kBroken) {
     // Only a damaged fence can break an install. Clients' input can break the other scripts, too.
-    if (request.about == About::kInstall) screener_.accuse(request, "its fence cannot be read");
+    if (request.about == About::kInstall) screener_.accuse(request, "the fence cannot be read");
     if (request.is_copy || !answer.reply.empty()) copy_watch_.note_error(request, answer.reply);
     return on_no_answer(request, false);
   }

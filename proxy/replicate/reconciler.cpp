@@ -43,7 +43,7 @@ void Reconciler::reconcile(Operation& operation) {
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     if ((newest.refuted & 1u << i) == 0) continue;
     suspects_.accuse({operation.set.places[i].serial, operation.key->slot,
-                      "it has lost or changed a key that a majority holds"},
+                      "the server has lost or changed a key that a majority holds"},
                      context_.now());
   }
   ++counters_.settlements;

@@ -32,15 +32,15 @@ bool Screener::is_credible(const AcceptorRequest& request, const acceptor::Answe
       return true;
     case Kind::kStale:
       if (about != About::kInstall || answer.floor > request.term) return true;
-      accuse(request, "it refuses a term that is above its fence");
+      accuse(request, "the server refuses a term that is above its fence");
       return false;
     case Kind::kOld:
       if (is_possible(request.slot, answer.version, state.term)) return true;
-      accuse(request, "a key has a version that no owner has given");
+      accuse(request, "a key has a version that no owner has issued");
       return false;
     case Kind::kOldSequence:
       if (answer.high_water <= slots_.counter()) return true;
-      accuse(request, "its fence has a counter that the owner has not reached");
+      accuse(request, "the fence has a counter that the owner has not reached");
       return false;
     default: return true;
   }
@@ -56,7 +56,7 @@ bool Screener::is_credible_fence(const AcceptorRequest& request, base::Term fenc
   const Slot& state = slots_[slot];
   if (fence <= std::max(state.seen, state.term)) return true;
   if (cluster::SessionId{fence.session} == context_.self() && context_.is_for_this_worker(slot)) {
-    accuse(request, "its fence has a term of this proxy that it has never used");
+    accuse(request, "the fence has a term that names this proxy, but was never issued");
   }
   const uint32_t configuration = context_.table().slot(slot).configuration;
   // A term with enough bumps left is harmless even if false, because it can be outbid.
@@ -70,11 +70,11 @@ bool Screener::is_credible_fence(const AcceptorRequest& request, base::Term fenc
   if (state.stage == Slot::Stage::kNotOurs) return false;
   if (verdict.is_new) slots_.hurry_patrol();
   if (verdict.is_suspect && context_.is_in_touch()) {
-    accuse(request, "its fence has a term that neither the group nor another server knows");
+    accuse(request, "the fence has a term that neither the group nor another server knows");
   }
   if (fence.configuration() == configuration) {  // a new configuration outbids every bump
     if (state.stage == Slot::Stage::kOwned && state.term.bump() < limits::kBumpsUsedUp / 2) {
-      accuse(request, "its fence has a term far above the owner's");
+      accuse(request, "the fence has a term far above the owner's");
     }
     output_.wishes.push_back({Output::Wish::Kind::kRaiseConfiguration, slot, {}});
   }
@@ -89,14 +89,14 @@ bool Screener::is_credible_floor(const AcceptorRequest& request, const base::Ver
       (!is_current || floor <= ledger_[request.slot].raised)) {
     return true;
   }
-  accuse(request, "it has a floor of deleted keys that no owner has set");
+  accuse(request, "the server has a floor of deleted keys that no owner has set");
   return false;
 }
 
 bool Screener::is_credible_read(const AcceptorRequest& request, const acceptor::Answer& answer) {
   if (answer.blank) return is_credible_floor(request, answer.gc_floor, answer.floor);
   if (is_possible(request.slot, answer.meta.version, answer.floor)) return true;
-  accuse(request, "a key has a version that no owner has given");
+  accuse(request, "a key has a version that no owner has issued");
   return false;
 }
 
@@ -111,7 +111,7 @@ void Screener::check_installed(const AcceptorRequest& request, const acceptor::A
   suspects_.note_denial(request.slot, request.backend);
   is_credible_floor(request, answer.gc_floor, request.term);
   if (answer.high_water <= slots_.counter()) return;
-  accuse(request, "its fence has a counter that the owner has not reached");
+  accuse(request, "the fence has a counter that the owner has not reached");
   const Slot& state = slots_[request.slot];
   // A new term resets the fence's counter.
   if (state.stage == Slot::Stage::kOwned && state.term == request.term) {

@@ -1,5 +1,5 @@
-# What replicates, its simulation and its cases once more, with planted faults that can be switched
-# on: `make mutations`; ctest has those that are shown soon.
+# A second build of the replication code, its simulation and its unit tests, with planted faults
+# that can be switched on. `make mutations` tries them thoroughly; ctest runs the quick checks.
 set(tests ${PROJECT_SOURCE_DIR}/tests)
 file(GLOB replicate_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/proxy/replicate/*.cpp)
 file(GLOB simulation_sources CONFIGURE_DEPENDS ${tests}/simulation/replicate/*.cpp)

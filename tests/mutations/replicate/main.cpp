@@ -1,5 +1,5 @@
-// The program `replicate_mutations`: plants one fault of versioned writes after the other, and
-// shows which cases and which simulated worlds notice.
+// The program `replicate_mutations` plants each fault of versioned writes in turn, and shows which
+// unit tests and simulated worlds catch it.
 //
 //   replicate_mutations [--quick] [--seeds N] [NAME...]     the last line: caught N of M
 //

@@ -1,17 +1,18 @@
-# What a backend is to the simulator; held against real servers by integration/acceptor_differential.
+# The simulator's model of a backend. integration/acceptor_differential compares it with real
+# servers.
 add_library(acceptor_model STATIC acceptor_model.cpp keyspace.cpp)
 target_link_libraries(acceptor_model PUBLIC quorate_backends)
 
-# The real scripts, on a server that is not.
+# A simulated server that runs the real scripts.
 add_library(scripted_server STATIC scripted_server.cpp)
 target_link_libraries(scripted_server PUBLIC acceptor_model PkgConfig::LUA51)
 
-# What says whether a history is linearizable; has unit tests.
+# The linearizability checker, which has its own unit tests.
 add_library(replicate_history STATIC history.cpp)
 target_link_libraries(replicate_history PUBLIC quorate_backends)
 
-# The production coordinator between proxies and backends that fail. A debug build or a sanitizer is
-# many times slower.
+# The simulation runs the production coordinator among failing proxies and backends. Debug and
+# sanitizer builds are many times slower, so they run fewer seeds.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(seeds 30 --allow-zero)
   set(again 10)

@@ -27,7 +27,7 @@ Answer of(AnswerKind kind) {
   return answer;
 }
 
-/// What a script keeps of a reply, so that it can say it again.
+/// Returns the form of a reply that a script records, to repeat it for a duplicate request.
 std::string recorded_of(std::string_view resp) {
   wire::RespCursor cursor(resp);
   wire::RespElement element;
@@ -90,7 +90,7 @@ Answer AcceptorModel::on(const Target&, const Admit& it) {
   } else if (!data_.empty() || !metas_.empty()) {
     return foreign("its database is not empty");
   }
-  // An empty one has room.
+  // A server that is being emptied has enough memory.
   if (const Answer nack = refuse_writes(!it.keeps); nack.kind != AnswerKind::kOk) return nack;
   if (!it.keeps) {
     const Nack nack = nack_;
@@ -212,7 +212,7 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   int64_t expires_at_ms = it.expires_at_ms;
   text_.clear();
   const std::vector<std::string_view> args = bulks(it.arguments);
-  // Memory is asked for only by the first write: a command that takes none opens the door.
+  // Redis checks memory only at a script's first write. If that write needs none, all writes pass.
   const bool transaction = it.body == Body::kTransaction;
   const bool takes_none =
       it.body == Body::kNothing || (takes_no_memory(args[transaction ? 1 : 0]) &&
@@ -477,7 +477,8 @@ Answer AcceptorModel::on(const Target& target, const Purge& it) {
   return of(AnswerKind::kOk);
 }
 
-/// The cursor is the last key seen; a server's is a number, and none of our business.
+/// The model's cursor is the last key seen. A real cursor is a number, but callers treat it as
+/// opaque.
 Answer AcceptorModel::on(const Target&, const Scan& it) {
   auto next = it.cursor == "0" ? metas_.begin() : metas_.upper_bound(std::string(it.cursor));
   text_.clear();

@@ -1,10 +1,10 @@
-// AcceptorModel: what a Redis server with our scripts does, in C++: the same requests, the same
-// answers. The simulator's backends are made of it; tests/integration/acceptor_differential_test
-// holds it against a real server, question by question.
+// AcceptorModel: a C++ model of a Redis server with our scripts. The simulator uses it as its
+// backends. tests/integration/acceptor_differential_test compares it with a real server, request by
+// request.
 //
-// It knows enough commands for workloads that tell values apart: strings, lists, hashes, sets. A
-// dump is its own; it goes from model to model only. A client's script, whatever it is, makes a
-// string of the key that no other run of it makes, and replies 1.
+// The model knows enough commands on strings, lists, hashes and sets to write distinct values. Only
+// another model can read its dumps. Any client script sets the key to a string that is unique to
+// that run, and replies 1.
 #pragma once
 
 #include <cstdint>
@@ -19,42 +19,42 @@
 
 namespace quorate::test {
 
-/// In what two answers differ, but for reply, state and cursor; empty: in nothing.
+/// Returns the field in which two answers differ, or "". Ignores reply, state and cursor.
 std::string_view difference(const redis::acceptor::Answer& a, const redis::acceptor::Answer& b);
 
 class AcceptorModel {
  public:
-  /// Views in the answer are of this model, until the next call.
+  /// The answer's views point into this model and are valid until the next call.
   redis::acceptor::Answer handle(const redis::acceptor::Request& request);
 
-  // ---- What happens to servers. (A restart with old data: keep a copy, assign it.)
+  // ---- Faults. To simulate a restart with old data, assign an earlier copy of the model.
 
   void flush() { *this = AcceptorModel(); }
-  /// Either may go alone.
+  /// A server may evict a key's value and its meta separately.
   void evict_data(std::string_view key) { data_.erase(std::string(key)); }
   void evict_meta(std::string_view key) { metas_.erase(std::string(key)); }
-  /// Stored fields that change without a request.
+  /// These functions change stored fields without a request.
   void damage_fence(uint16_t slot, base::Term term) { slots_[slot].floor = term; }
   void damage_high_water(uint16_t slot, uint64_t counter) { slots_[slot].high_water = counter; }
   void damage_gc_floor(uint16_t slot, base::Version floor) { slots_[slot].gc_floor = floor; }
   redis::acceptor::Meta& meta_to_damage(const std::string& key) { return metas_.at(key).meta; }
   void damage_reply(const std::string& key, const std::string& to) { metas_.at(key).recorded = to; }
-  /// From now on, writes are refused for this reason; deletes only if it is not kOutOfMemory.
+  /// Refuses all further writes for this reason. kOutOfMemory still allows deletes.
   void set_nack(redis::acceptor::Nack nack) { nack_ = nack; }
 
-  // ---- What the simulator's invariants look at.
+  // ---- Inspection, for the simulator's invariants.
 
   struct Register {
-    redis::acceptor::Meta meta;  // reply: of `recorded`
+    redis::acceptor::Meta meta;  // meta.reply points into `recorded`
     std::string recorded;
   };
   const std::map<std::string, Register>& metas() const { return metas_; }
   base::Term floor_of(uint16_t slot) const;
   base::Version gc_floor_of(uint16_t slot) const;
-  /// How many elements of the slot's copy have been staged, and its number; zeros: there is none.
+  /// Returns the number of the slot's copy and its count of staged elements, or zeros.
   std::pair<uint64_t, size_t> copy_of(uint16_t slot) const;
   cluster::Nonce incarnation() const { return incarnation_; }
-  /// The value as a command would read it, for comparing servers; empty: none.
+  /// Returns the value as a command would read it, or "" if the key is absent.
   std::string value_of(std::string_view key) const;
 
  private:
@@ -65,7 +65,7 @@ class AcceptorModel {
     base::Term floor;
     uint64_t high_water = 0;
     base::Version gc_floor;
-    base::Version copy;  ///< that has been begun last; zero: none
+    base::Version copy;  ///< the latest copy that was begun, or zero
     std::optional<Value> staged;
   };
 
@@ -83,9 +83,9 @@ class AcceptorModel {
   Answer on(const Target& target, const redis::acceptor::Purge& it);
   Answer on(const Target& target, const redis::acceptor::Scan& it);
 
-  /// Of this version, for DumpAt and Part; kOk with its meta if it is there.
+  /// Returns kOk and the meta if the key has this version. Serves DumpAt and Part.
   Answer find_state(const Target& target, const base::Version& version) const;
-  /// Why this version may not be written; kOk if it may.
+  /// Returns kOk if this version may be written, otherwise the refusal.
   Answer may_write(const Target& target, const base::Version& version);
   Answer refuse_writes(bool only_deletes);
   void commit(const Target& target, const base::Version& version, redis::acceptor::Type type,
@@ -100,8 +100,8 @@ class AcceptorModel {
   std::map<std::string, Register> metas_;
   Keyspace data_;
   redis::acceptor::Nack nack_ = redis::acceptor::Nack::kNone;
-  uint64_t runs_ = 0;  // of scripts
-  std::string text_;   // what answers view
+  uint64_t runs_ = 0;  // the number of client scripts run
+  std::string text_;   // the storage for the views in answers
   std::string state_;
 };
 

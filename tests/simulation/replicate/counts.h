@@ -1,5 +1,5 @@
-// How often each fault was made, each end told and each transition made. What never happened in a
-// run of many seeds has not been tested, and fails it.
+// Counts of faults, outcomes and transitions. A run of many seeds fails if a count stays zero,
+// because that case was not tested.
 #pragma once
 
 #include <array>
@@ -25,7 +25,7 @@ enum class Count : uint8_t {
   kOutOfMemory,
   kMovesBegun,
   kReadmissions,
-  // Ends.
+  // Outcomes.
   kAcknowledged,
   kFailed,
   kUnknown,

@@ -10,12 +10,12 @@
 namespace quorate::replicate_simulation {
 namespace {
 
-/// What a key holds: nothing, a string or a list.
+/// The content of a key: nothing, a string or a list.
 struct Value {
   char type = '-';
   bool expires = false;
   std::vector<std::string> parts;
-  uint64_t holds = 0;  ///< operations whose texts are in it; of texts that some reply shows
+  uint64_t holds = 0;  ///< the operations whose texts are in the value and appear in some reply
 
   bool operator==(const Value&) const = default;
   std::string text() const {
@@ -28,7 +28,7 @@ struct Value {
 
 constexpr const char* kWrongType = "-WRONGTYPE";
 
-/// What Redis replies; changes `value`.
+/// Returns the reply that Redis would give, and applies the command to `value`.
 std::string apply(const Event& event, Value& value) {
   std::string reply;
   const bool is_string = value.type == 's';
@@ -77,13 +77,14 @@ std::string apply(const Event& event, Value& value) {
   return reply;
 }
 
-/// Depth first. What has been tried is remembered by the acknowledged operations that are placed,
-/// by what the key holds, and by the unknown ones that were used up: fewer of these are never
-/// worse. An acknowledged operation that fits and changes nothing is placed at once, as it can only
-/// be in the way later. A text comes once, and keys grow at their ends only; so what a reply is to
-/// show yet may not be gone, or come after something else. Texts that no reply shows are told apart
-/// by their lengths only; of unknown operations that do the same and could both be next, one is
-/// tried.
+/// A depth-first search for a legal order. These rules prune it:
+/// - A visited state consists of the placed acknowledged operations, the key's value, and the
+///   unknown operations that were used. Using fewer unknown operations is never worse.
+/// - An acknowledged operation that fits and changes nothing is placed at once.
+/// - Each text is written once, and values grow only at their ends. So a text that a later reply
+///   shows must not be deleted or out of order.
+/// - Texts that no reply shows differ only by length.
+/// - If several equivalent unknown operations could be next, only the first is tried.
 class Search {
  public:
   explicit Search(std::vector<Event> events)
@@ -127,12 +128,12 @@ class Search {
   static bool is_read(const Event& event) {
     return event.verb == Verb::kGet || event.verb == Verb::kRange;
   }
-  /// Writes a text of its own.
+  /// Returns true if the operation writes its own text.
   static bool is_writer(const Event& event) {
     return !is_read(event) && event.verb != Verb::kDelete && event.verb != Verb::kPop;
   }
 
-  /// What each reply shows, "v" and a number for each text; other texts become all the same.
+  /// Finds the texts ("v" and a number) that each reply shows. Makes all other texts alike.
   void look_for_texts() {
     for (size_t i = 0; i < events_.size(); ++i) {
       if (is_writer(events_[i])) writers_.emplace(events_[i].text, bit(i));
@@ -158,7 +159,7 @@ class Search {
     return found == writers_.end() ? 0 : found->second;
   }
 
-  /// Whether some reply can be explained no more.
+  /// Returns true if some reply can no longer be explained.
   bool is_hopeless(uint64_t done, const Value& value) const {
     return std::ranges::any_of(acknowledged_, [&](size_t i) {
       const uint64_t shown = shows_[i] & done;
@@ -166,7 +167,7 @@ class Search {
       return (shown & ~value.holds) != 0 || !can_become(value, i, std::popcount(shown));
     });
   }
-  /// Whether a value that holds the first `count` texts of a reply can grow to what it shows.
+  /// Returns true if a value with the first `count` texts of a reply can grow into that reply.
   bool can_become(const Value& value, size_t index, int count) const {
     const std::vector<std::string>& texts = texts_[index];
     if (events_[index].verb == Verb::kGet) {
@@ -178,14 +179,15 @@ class Search {
     return value.type == 'l' && std::ssize(value.parts) >= count &&
            std::equal(texts.begin(), texts.begin() + count, value.parts.end() - count);
   }
-  /// An unknown one before it that does the same, and can be used here and now.
+  /// Returns true if an earlier, equivalent unknown operation can be used instead.
   bool has_stand_in(uint64_t done, size_t index) const {
     return std::ranges::any_of(unknown_, [&](size_t i) {
       return i < index && events_[i].verb == events_[index].verb &&
              events_[i].text == events_[index].text && can_be_next(done, i);
     });
   }
-  /// Nothing may come before what ended before it began, or what its client had sent before.
+  /// Returns false if an unplaced operation ended before this operation began, or was sent earlier
+  /// by the same client.
   bool can_be_next(uint64_t done, size_t index) const {
     if ((done & bit(index)) != 0 || (sent_before_[index] & ~done) != 0) return false;
     for (const size_t i : acknowledged_) {
@@ -193,7 +195,7 @@ class Search {
     }
     return true;
   }
-  /// Whether the reply is what `value` makes of it; changes `value`.
+  /// Returns true if the recorded reply matches `value`. Applies the command to `value`.
   bool fits(size_t index, Value& value) const {
     const Event& event = events_[index];
     const uint64_t first = value.type == 'l' ? writer_of(value.parts[0]) : 0;
@@ -202,14 +204,14 @@ class Search {
     const bool has_written = is_writer(event) && reply != kWrongType && reply[0] != '_';
     if (has_written) value.holds |= writer_of(event.text);
     if (event.known != Known::kSucceeded) return true;
-    // An error of the command is told by its code.
+    // Errors are compared by their code only.
     return reply == kWrongType ? event.reply.starts_with(reply) : event.reply == reply;
   }
   void place_what_changes_nothing(uint64_t& done, const Value& value) const {
     for (bool again = true; again;) {
       again = false;
       for (const size_t i : acknowledged_) {
-        const Verb verb = events_[i].verb;  // a text that is there already may be needed later
+        const Verb verb = events_[i].verb;  // a SET of the current text may be needed later
         if (verb == Verb::kSet || verb == Verb::kSetExpiring || !can_be_next(done, i)) continue;
         Value next = value;
         if (!fits(i, next) || !(next == value)) continue;
@@ -228,10 +230,11 @@ class Search {
   }
 
   std::vector<Event> events_;
-  std::vector<uint64_t> sent_before_;            // of each event: acknowledged ones, by its client
-  std::vector<uint64_t> shows_;                  // of each event: whose texts its reply shows
-  std::vector<std::vector<std::string>> texts_;  // of each event: that its reply shows, in order
-  std::vector<size_t> acknowledged_;             // in the order of their ends
+  // per event: its client's earlier acknowledged events
+  std::vector<uint64_t> sent_before_;
+  std::vector<uint64_t> shows_;                  // per event: the writers of the texts in its reply
+  std::vector<std::vector<std::string>> texts_;  // per event: the texts in its reply, in order
+  std::vector<size_t> acknowledged_;             // sorted by end time
   std::vector<size_t> unknown_;
   uint64_t must_ = 0;
   std::unordered_map<std::string, uint64_t> writers_;  // by text
@@ -247,7 +250,8 @@ std::optional<std::string> History::read_after_its_time(base::Duration skew) con
       if (write.verb != Verb::kSetExpiring || read.began <= write.expires_at + skew) continue;
       const size_t at = read.reply.find("\n" + write.text);
       if (at == std::string::npos) continue;
-      const char next = read.reply[at + 1 + write.text.size()];  // more digits: another value
+      // a further digit means another value
+      const char next = read.reply[at + 1 + write.text.size()];
       if (next >= '0' && next <= '9') continue;
       return write.text + " was read after its time";
     }

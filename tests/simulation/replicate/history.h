@@ -1,8 +1,9 @@
-// History: what clients of one key saw, and whether a single Redis could have shown it to them.
+// History: the commands and replies on one key. Checks that a single Redis could have given them.
 //
-// Linearizability by Wing and Gong's search with Lowe's memory of what was tried. An operation with
-// an unknown end may take effect at any time after it began, or never; one that failed must not
-// have. Operations of one client on one key take effect in the order in which they were sent.
+// The check for linearizability is Wing and Gong's search with Lowe's cache of visited states. An
+// operation with an unknown outcome may take effect at any time after it began, or never. A failed
+// operation must have no effect. One client's operations take effect in the order in which they
+// were sent.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +16,7 @@
 
 namespace quorate::replicate_simulation {
 
-/// A command, as the checker understands it; `text` is the value or the element.
+/// The commands that the checker understands. An event's `text` is the value or the element.
 enum class Verb : uint8_t {
   kGet,
   kSet,
@@ -35,10 +36,10 @@ struct Event {
   Verb verb{};
   std::string text;
   base::Instant began{};
-  base::Instant ended{};                    ///< of kSucceeded
-  base::Instant expires_at = base::kNever;  ///< by a clock that is right
+  base::Instant ended{};                    ///< only for kSucceeded
+  base::Instant expires_at = base::kNever;  ///< by a clock without skew
   Known known = Known::kOpen;
-  std::string reply;  ///< RESP3, of kSucceeded
+  std::string reply;  ///< RESP3; only for kSucceeded
 };
 
 class History {
@@ -49,9 +50,10 @@ class History {
   }
   Event& at(size_t index) { return events_[index]; }
   size_t size() const { return events_.size(); }
-  /// Values with a time to live may vanish once, as nobody says when it has come.
+  /// Returns a description if the history is not linearizable. A value with a time to live may
+  /// vanish once, because no client sees the moment of expiry.
   std::optional<std::string> violation() const;
-  /// A value that was read though its time was up, by `skew` or more, before the read began.
+  /// Returns a description if a read returned a value that expired at least `skew` before the read.
   std::optional<std::string> read_after_its_time(base::Duration skew) const;
 
  private:

@@ -18,7 +18,7 @@ constexpr std::string_view kWrongType =
 
 using base::equal_ignoring_case;
 
-/// As a server reads numbers: only what it would write itself.
+/// Parses an integer as Redis does: only the canonical form is valid.
 std::optional<int64_t> integer_in(std::string_view text) {
   const auto value = base::parse_integer<int64_t>(text);
   return value && std::to_string(*value) == text ? value : std::nullopt;
@@ -44,7 +44,7 @@ bool takes_no_memory(std::string_view command) {
 
 namespace {
 
-/// Runs one command on one key, and says in RESP3 what a server would.
+/// Runs one command on one key, and produces a server's RESP3 reply.
 class Interpreter {
  public:
   using Args = std::span<const std::string_view>;
@@ -52,7 +52,7 @@ class Interpreter {
   Interpreter(Keyspace& data, Args args)
       : data_(data), args_(args), key_(args.size() > 1 ? args[1] : std::string_view()) {}
 
-  /// The reply; if it is an error, nothing has changed.
+  /// Returns the reply. A command that fails changes nothing.
   std::string run() {
     const std::string_view name = args_[0];
     bool known = true;
@@ -90,7 +90,8 @@ class Interpreter {
   void nil() { wire::append_null(reply_, true); }
   void error(std::string_view text) { wire::append_error(reply_, text); }
 
-  /// The value if it is of this type; nullptr and `reply_` empty: there is none.
+  /// Returns the value if it has this type, otherwise nullptr. `reply_` stays empty for an absent
+  /// key.
   template <class Type>
   Type* find() {
     const auto found = data_.find(key_);
@@ -146,7 +147,8 @@ class Interpreter {
     if (!reply_.empty()) return;
     if (equal_ignoring_case(name, "llen")) return integer(list == nullptr ? 0 : std::ssize(*list));
     if (equal_ignoring_case(name, "lrange")) {
-      const auto from = base::parse_integer<size_t>(args_[2]);  // never from the end
+      // negative indexes are not supported
+      const auto from = base::parse_integer<size_t>(args_[2]);
       const auto last = base::parse_integer<int64_t>(args_[3]);
       ASSERT(from && last);
       const size_t count = *last < 0 ? SIZE_MAX : static_cast<size_t>(*last) + 1 - *from;

@@ -1,5 +1,5 @@
-// Keyspace: the keys of a simulated Redis server, and the commands that workloads of the simulator
-// use: of strings, lists, hashes and sets, of one key each. No expiry.
+// Keyspace: the keys of a simulated Redis server, and the single-key commands on strings, lists,
+// hashes and sets that the simulator uses. Keys do not expire.
 #pragma once
 
 #include <cstdint>
@@ -21,28 +21,28 @@ using Set = std::set<std::string>;
 using Value = std::variant<std::string, List, Hash, Set>;
 using Keyspace = std::map<std::string, Value>;
 
-/// The reply, RESP3; if it is an error, nothing has changed. REQUIRES: a command that it knows.
+/// Returns the RESP3 reply. A command that fails changes nothing. REQUIRES: a supported command.
 std::string run_command(Keyspace& keys, std::span<const std::string_view> arguments);
-/// Whether a server without memory does it all the same.
+/// Returns true if a server that is out of memory still runs the command.
 bool takes_no_memory(std::string_view command);
 
-/// As metas name the type: 's' 'l' 'h' 'e'.
+/// Returns the type's letter in a meta: 's', 'l', 'h' or 'e'.
 char letter_of(const Value& value);
-/// Not what a real server dumps: bulks, the first the letter.
+/// Returns a dump in the model's own format: bulk strings, starting with the type's letter.
 std::string dump_of(const Value& value);
 Value restored(std::string_view dump);
 
-/// What every value takes of a server's memory, as these servers say.
+/// The memory usage that simulated servers report for every value, in bytes.
 inline constexpr uint64_t kMemoryOfValue = 100;
 size_t element_count(const Value& value);
-/// `count` elements from there on; of a hash, each is a field and then its value. REQUIRES: no
-/// string.
+/// Returns `count` elements, starting at `from`. A hash element is a field followed by its value.
+/// REQUIRES: the value is not a string.
 std::vector<std::string> elements_of(const Value& value, size_t from, size_t count);
-/// Of the type that metas name by this letter; made if there is none.
+/// Adds elements to the value. Creates a missing value with the type of `letter`.
 void add_elements(std::optional<Value>& value, char letter,
                   std::span<const std::string_view> elements);
 
-/// The texts of bulks that follow each other.
+/// Returns the texts of consecutive bulk strings.
 std::vector<std::string_view> bulks(std::string_view bytes);
 
 }  // namespace quorate::test

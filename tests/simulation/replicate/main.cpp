@@ -1,8 +1,8 @@
-// The program `replicate_simulation`: replicated pools by seed (tests/simulation/seeds.h has its
-// options).
+// The program `replicate_simulation` simulates replicated pools, one world per seed. See
+// tests/simulation/seeds.h for the common options.
 //
 //   [--mix NAME]   worlds of one family (profile.h)
-//   [--scripts]    the same worlds, slower: backends run the real scripts besides, in a Lua inside
+//   [--scripts]    backends also run the real scripts in an embedded Lua (slower)
 #include "tests/simulation/replicate/world.h"
 #include "tests/simulation/seeds.h"
 

@@ -1,5 +1,5 @@
-// Slots that move, and backends that lose their memory and are admitted again, as the group decides
-// it; and what has to hold once all is calm: every member of a slot has the same.
+// The simulated group moves slots, and admits backends again after they have lost their data. The
+// final check is here, too: after the faults, all replicas of a slot must hold the same keys.
 #include <algorithm>
 
 #include "proxy/replicate/mutation.h"
@@ -33,7 +33,7 @@ bool World::all_places_filled() {
   });
 }
 
-/// One slot with keys gets another member, or one in another's place.
+/// Adds or replaces a replica of one slot that has keys.
 void World::begin_move() {
   if (group_down_ || backends_.size() == profile_.backends) return;
   std::vector<cluster::SlotRun*> runs;
@@ -46,7 +46,7 @@ void World::begin_move() {
   cluster::SlotMembers to = pool().member_sets[run.members];
   std::vector<cluster::BackendSerial> others;
   for (const auto& [serial, backend] : map_.backends) {
-    if (is_damaged(number(serial) - 1)) continue;  // it cannot be filled before it is emptied
+    if (is_damaged(number(serial) - 1)) continue;  // a damaged backend must be emptied first
     if (!to.contains(serial) && backend.incarnation) others.push_back(serial);
   }
   if (others.empty()) return;
@@ -80,11 +80,11 @@ void World::end_move(uint16_t slot, uint32_t configuration) {
   }
 }
 
-/// Nobody is in its places until they are filled again. It has been flushed; or it is another
-/// process now, and empty or as it was some time ago.
+/// Flushes the backend, or restarts it empty or with old data. Its places stay vacant until they
+/// are filled again.
 void World::lose_memory(uint32_t index) {
   if (!all_places_filled()) return;
-  if (!map_.backends.at(cluster::BackendSerial{index + 1}).incarnation) return;  // has none yet
+  if (!map_.backends.at(cluster::BackendSerial{index + 1}).incarnation) return;  // not admitted
   ++counts_[Count::kMemoryLost];
   const uint64_t kind = random_.below(3);
   if (kind == 0) {
@@ -105,7 +105,8 @@ void World::lose_memory(uint32_t index) {
         [this, index] { readmit(index); });
 }
 
-/// Another one is cut off, misses something, and comes back about when this one has it no more.
+/// Cuts off another backend, so that it misses writes. That backend returns at about the time when
+/// this backend loses its data.
 void World::lose_what_another_lacks(uint32_t index) {
   const auto other = static_cast<uint32_t>((index + 1) % backends_.size());
   for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) cut(proxy, other);
@@ -130,7 +131,7 @@ void World::restart(uint32_t index, bool with_old_memory) {
   for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) cut(proxy, index);
 }
 
-/// Who connects looks whether it is the process that the group has admitted.
+/// Returns true if the backend is the process that the group admitted, as a handshake would check.
 bool World::is_expected_process(const Proxy& proxy, uint32_t backend) const {
   const cluster::ReplicaBackend* known =
       proxy.told->find_backend(cluster::BackendSerial{backend + 1});
@@ -138,7 +139,7 @@ bool World::is_expected_process(const Proxy& proxy, uint32_t backend) const {
          replicate::mutated(replicate::Mutation::kNoProcessCheck);
 }
 
-/// One key goes at one server, without a word: what admission is there to exclude.
+/// Silently drops one key on one server. Admission exists to exclude such servers.
 void World::evict(uint32_t index) {
   const std::string& key = keys_[random_.below(keys_.size())].name;
   note("backend " + std::to_string(index) + " evicts " + key);
@@ -164,7 +165,7 @@ void World::readmit(uint32_t index) {
   fill_places();
 }
 
-/// Slots with an empty place move to where it is filled, once they are at rest.
+/// Starts a move for each stable slot with a vacant place, to fill that place.
 void World::fill_places() {
   bool again = false;
   bool has_changed = false;
@@ -191,14 +192,14 @@ void World::fill_places() {
   if (again) after(150ms, [this] { fill_places(); });
 }
 
-/// Zero: it has not even a tombstone.
+/// Returns zero if the backend has neither a value nor a tombstone.
 base::Version World::version_at(uint32_t backend, const std::string& key) const {
   const auto& metas = backends_[backend].server.model().metas();
   const auto found = metas.find(key);
   return found == metas.end() ? base::Version{} : found->second.meta.version;
 }
 
-/// As the group has decided it, of the old members or the next ones.
+/// Returns true if the group lists the backend among the old or new replicas of the key's slot.
 bool World::is_member(uint32_t backend, const std::string& key) const {
   const cluster::SlotView& view = table_->slot(table_->slot_of(key));
   const auto is_there = [&](const cluster::Members& members) {
@@ -211,7 +212,7 @@ bool World::is_member(uint32_t backend, const std::string& key) const {
          (view.phase == cluster::SlotPhase::kJoint && is_there(view.next));
 }
 
-/// What a backend has of a key, as text; "nothing" without even a tombstone.
+/// Returns the backend's state of a key as text, or "nothing" if it has not even a tombstone.
 std::string World::state_at(uint32_t backend, const std::string& key) const {
   const test::AcceptorModel& model = backends_[backend].server.model();
   const auto found = model.metas().find(key);
@@ -225,23 +226,23 @@ void World::check_members(bool are_forgotten) {
   for (const Key& key : keys_) {
     const cluster::SlotView& view = table_->slot(table_->slot_of(key.name));
     const auto wrong = [&key](const std::string& what) {
-      return Violation{"all is calm, and yet " + key.name + " " + what};
+      return Violation{"after the faults, " + key.name + " " + what};
     };
-    if (view.phase != cluster::SlotPhase::kStable) throw wrong("is of a slot that has not moved");
+    if (view.phase != cluster::SlotPhase::kStable) throw wrong("is in a slot that is still moving");
     for (const cluster::Members::Place& place : view.members.all()) {
-      if (place.backend == cluster::kNobody) throw wrong("lacks a member");
+      if (place.backend == cluster::kNobody) throw wrong("lacks a replica");
     }
     std::optional<std::string> common;
     for (uint32_t i = 0; i < backends_.size(); ++i) {
       if (is_damaged(i)) continue;
       const std::string state = state_at(i, key.name);
       if (!is_member(i, key.name)) {
-        // What came to a former member after the move stays until a pass meets it: no pass can
-        // wait for what may come at any time, and nobody reads there.
+        // A write that reaches a former replica after the move stays until a pass finds it. No pass
+        // can wait for such a write, and no proxy reads that server.
         const auto stray = strays_.find({i, key.name});
         const bool is_stray = stray != strays_.end() && stray->second == version_at(i, key.name);
         if (state != "nothing" && !is_stray) {
-          throw wrong("is at backend " + std::to_string(i) + " still");
+          throw wrong("is still on backend " + std::to_string(i));
         }
         continue;
       }

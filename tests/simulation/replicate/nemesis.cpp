@@ -1,4 +1,5 @@
-// Faults, and the group: whose the slots are, told late, or not at all for a while.
+// The faults, and the simulated group. The group assigns the slots; proxies learn of its decisions
+// late, and the group may be down for a while.
 #include <algorithm>
 
 #include "proxy/replicate/mutation.h"
@@ -85,8 +86,7 @@ void World::end_session(cluster::SessionId session) {
   if (map_.sessions.erase(session) > 0) publish();
 }
 
-/// The group has decided something: slots whose owner is gone get another, and everybody is told,
-/// sooner or later.
+/// Assigns the slots whose owner is gone, and sends the new table to each proxy after a delay.
 void World::publish() {
   std::vector<cluster::SlotRun> runs;
   uint16_t next = 0;
@@ -96,7 +96,7 @@ void World::publish() {
     }
     return cluster::SlotRun{};
   };
-  std::map<uint16_t, cluster::SlotRun> ours;  // only slots with keys have owners: the rest is time
+  std::map<uint16_t, cluster::SlotRun> ours;  // to save time, only slots with keys get owners
   for (const Key& key : keys_) {
     const uint16_t slot = table_->slot_of(key.name);
     cluster::SlotRun run = run_at(slot);
@@ -197,7 +197,7 @@ void World::fault() {
       ++counts_[Count::kPeerCuts];
       return cut_peers(proxy, static_cast<uint32_t>(random_.below(proxies_.size())));
     case 6: {
-      // Everybody loses the backend; or it loses its memory, and comes back as nobody.
+      // All proxies lose the backend. The backend may also lose its data and its identity.
       if (profile_.loses_memory) lose_memory(backend);
       for (uint32_t i = 0; i < proxies_.size(); ++i) cut(i, backend);
       return;

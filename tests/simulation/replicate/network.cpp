@@ -1,4 +1,5 @@
-// What coordinators want done, carried: in order on each connection, late, or not at all.
+// The simulated network carries the coordinators' output. Each connection keeps its order, but may
+// delay or lose messages.
 #include <algorithm>
 #include <array>
 #include <variant>
@@ -14,11 +15,12 @@ using test::OwnedRequest;
 
 namespace {
 
-/// By the place in acceptor::Request's variant.
-constexpr auto kQuestions =
+/// The names of the requests, in the order of acceptor::Request's variant.
+constexpr auto kRequestNames =
     std::to_array<const char*>({"admit", "install", "full", "delta", "read", "adopt", "dump",
                                 "part", "stage", "floor", "forget", "purge", "scan"});
-static_assert(kQuestions.size() == std::variant_size_v<decltype(redis::acceptor::Request::what)>);
+static_assert(kRequestNames.size() ==
+              std::variant_size_v<decltype(redis::acceptor::Request::what)>);
 
 }  // namespace
 
@@ -95,8 +97,7 @@ void World::send(uint32_t proxy, replicate::RequestId id, cluster::BackendSerial
     return;
   }
   connection.unanswered.push_back(id);
-  // In order, but what only reads may overtake strings, which wait for each other
-  // (relay/replication).
+  // Requests stay in order, but reads may overtake string writes, which the real proxy batches.
   Instant arrives = std::max(connection.last_there, now_ + delay());
   if (!acceptor::only_reads(request)) arrives = std::max(arrives, connection.last_put_there);
   (acceptor::Puts::takes(request) ? connection.last_put_there : connection.last_there) = arrives;
@@ -113,7 +114,7 @@ void World::send(uint32_t proxy, replicate::RequestId id, cluster::BackendSerial
 void World::arrive(const Journey& journey, bool is_late) {
   const auto& [proxy, life, backend, process, epoch, id, request] = journey;
   Backend& to = backends_[backend];
-  if (to.process != process) return;  // the connection ended with it
+  if (to.process != process) return;  // the connection ended with the old process
   const auto again = [this, journey](Instant when, bool late) {
     at(when, [this, journey, late] { arrive(journey, late); });
   };
@@ -122,7 +123,7 @@ void World::arrive(const Journey& journey, bool is_late) {
   const bool is_connected =
       from.life == life && from.connections[backend].up && from.connections[backend].epoch == epoch;
   if (!is_connected && !is_late) {
-    // It had left its proxy: it never comes, or whenever it likes.
+    // The request has left its proxy, so it arrives at any later time or never.
     if (random_.below(2) == 0) return;
     const int64_t late_us = random_.between(0, is_calm_ ? 1000 : 400'000);
     return again(now_ + std::chrono::microseconds(late_us), true);
@@ -137,7 +138,7 @@ void World::arrive(const Journey& journey, bool is_late) {
   if (verbose_) {
     const auto* install = std::get_if<redis::acceptor::Install>(&request->request.what);
     note("    proxy " + std::to_string(proxy) + " -> backend " + std::to_string(backend) + ": " +
-         kQuestions[request->request.what.index()] +
+         kRequestNames[request->request.what.index()] +
          (install != nullptr ? " " + base::to_string(install->term) : "") + " slot " +
          std::to_string(request->request.target.slot) + " " + key + (is_late ? " (late)" : "") +
          " -> " + std::to_string(static_cast<int>(answer->answer.kind)) + " meta " +
@@ -216,7 +217,7 @@ void World::forward(uint32_t index, const replicate::Output::Forwarded& forwarde
             seen = forwarded.seen, command = *forwarded.command] {
     PeerLink& now_between = link(index, to);
     const bool is_late = !now_between.up || now_between.epoch != epoch;
-    if (is_late && random_.below(2) == 0) return;  // it was cut meanwhile
+    if (is_late && random_.below(2) == 0) return;  // the connection was cut meanwhile
     if (is_late) ++counts_[Count::kLateForwards];
     on_proxy_later(to, to_life, now_, [this, guest, seen, command](Proxy& it) {
       it.coordinator->on_forward(replicate::GuestId{guest}, command, seen, now_of(it));

@@ -1,5 +1,4 @@
-// Requests and answers of acceptors that outlive what their views were of: for tests in which they
-// lie on the way.
+// Acceptor requests and answers that own their bytes, so that tests can delay them.
 #pragma once
 
 #include <deque>
@@ -13,7 +12,7 @@ namespace quorate::test {
 
 namespace acceptor = redis::acceptor;
 
-/// A request whose views are its own.
+/// A request that owns the bytes behind its views.
 struct OwnedRequest {
   acceptor::Request request;
   std::deque<std::string> texts;
@@ -47,7 +46,7 @@ struct OwnedRequest {
   }
 };
 
-/// An answer whose views are its own. Not copied: they would be the other one's.
+/// An answer that owns the bytes behind its views. A copy would point into the original.
 struct OwnedAnswer {
   acceptor::Answer answer;
   std::string reply;

@@ -50,7 +50,7 @@ Profile swarm(base::Random& random) {
   return profile;
 }
 
-// A world in which everybody wants the same key, and all backends have it.
+// Returns a world in which all clients use one key, which every backend holds.
 Profile one_key_on_three(base::Random& random) {
   Profile profile = swarm(random);
   profile.backends = 3;

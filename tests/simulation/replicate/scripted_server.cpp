@@ -44,7 +44,7 @@ constexpr const char* kNil = "_\r\n";
 
 }  // namespace
 
-/// The embedded Lua, one for all servers: a script leaves nothing behind.
+/// The embedded Lua. All servers share it, because a script leaves no state behind.
 class ScriptedServer::Script {
  public:
   static Script& the() {
@@ -52,7 +52,7 @@ class ScriptedServer::Script {
     return script;
   }
 
-  /// The reply of the script that has this sha1; nothing: none has.
+  /// Returns the reply of the script with this SHA-1, or nothing if no such script exists.
   std::optional<std::string> call(ScriptedServer& server, std::string_view sha1, Arguments keys,
                                   Arguments arguments) {
     lua_getfield(lua_, LUA_REGISTRYINDEX, std::string(sha1).c_str());
@@ -126,8 +126,9 @@ class ScriptedServer::Script {
   }
   std::string error_text() { return lua_istable(lua_, -1) ? field("err") : "ERR " + text_at(-1); }
 
-  /// redis.call and redis.pcall: leaves the reply on the stack. False: it is an error. Whoever
-  /// raises it has no object left here that would not be destroyed.
+  /// Returns false if the reply is an error. Implements redis.call and redis.pcall, and leaves the
+  /// reply on the stack. The caller raises the error, because raising it here would skip
+  /// destructors.
   bool on_call(lua_State* lua) {
     ASSERT(lua == lua_);  // no coroutines
     std::vector<std::string> texts;
@@ -151,7 +152,7 @@ class ScriptedServer::Script {
       lua_rawseti(lua_, -2, i);
     }
   }
-  /// As Redis shows replies to a script, in the version that it has set.
+  /// Converts a reply to Lua as Redis does, in the RESP version that the script has set.
   void push_reply(wire::RespCursor& cursor) {
     wire::RespElement element;
     const bool is_there = cursor.read(element);
@@ -184,7 +185,7 @@ class ScriptedServer::Script {
     }
   }
 
-  /// What is on the stack, as Redis makes a reply of it.
+  /// Converts the top of the stack to a reply, as Redis does.
   void append_reply(std::string& out) {
     switch (lua_type(lua_, -1)) {
       case LUA_TSTRING: wire::append_bulk(out, text_at(-1)); break;
@@ -398,7 +399,7 @@ std::string ScriptedServer::run_on_keys(std::string_view name, Arguments argumen
   return integer(1);
 }
 
-/// SSCAN key cursor COUNT n, and HSCAN. The cursor is how many came before.
+/// SSCAN key cursor COUNT n, and HSCAN. The cursor is the number of elements already returned.
 std::string ScriptedServer::scan_elements(Arguments arguments) {
   const auto found = keys_.find(std::string(arguments[1]));
   const auto from = base::parse_integer<size_t>(arguments[2]);

@@ -1,11 +1,10 @@
-// ScriptedServer: a simulated Redis server that runs the acceptor's real scripts, in an embedded
-// Lua 5.1, on bytes as they would travel. The simulator holds it beside AcceptorModel: the same
-// question to both, the same answer from both.
+// ScriptedServer: a simulated Redis server that takes wire bytes and runs the acceptor's real
+// scripts in an embedded Lua 5.1. The simulator sends each request to this server and to
+// AcceptorModel, and expects the same answer.
 //
-// It knows the commands that the scripts and the coordinator use. What is particular to a server
-// besides: an expiry may be set and asked for but never comes; without memory, writes that take
-// some are refused until the script has written. A copy is a server that starts with what this one
-// had.
+// The server knows the commands that the scripts and the coordinator use. An expiry can be set and
+// read, but never happens. When memory is full, writes that need memory are refused unless the
+// script has already written. A copy of the object is a server with the same data.
 #pragma once
 
 #include <cstdint>
@@ -20,10 +19,10 @@ namespace quorate::test {
 
 class ScriptedServer {
  public:
-  /// RESP3 replies to the commands in `bytes`, one behind the other. REQUIRES: whole commands.
+  /// Returns the concatenated RESP3 replies to the commands in `bytes`. REQUIRES: whole commands.
   std::string execute(std::string_view bytes);
 
-  /// Whose scripts are called are this process's: there is nothing to load, or to lose.
+  /// Deletes all data. The scripts are built in, so they are never lost.
   void flush() { *this = ScriptedServer(); }
   void remove(std::string_view key);
   void set_out_of_memory(bool is) { is_out_of_memory_ = is; }
@@ -43,7 +42,7 @@ class ScriptedServer {
   Keyspace keys_;
   std::map<std::string, std::string> expiries_;  ///< milliseconds since the epoch
   bool is_out_of_memory_ = false;
-  bool may_write_ = false;  ///< the script has written: what follows is not refused
+  bool may_write_ = false;  ///< the script has written, so further writes are not refused
 };
 
 }  // namespace quorate::test

@@ -30,9 +30,8 @@ acceptor::Answer SimulatedServer::handle(const acceptor::Request& request) {
   if (what.empty() && real.state != modelled.state) what = "state";
   if (what.empty() && real.cursor != modelled.cursor) what = "cursor";
   if (what.empty()) return real;
-  throw Violation{on_one_line("the scripts say otherwise than the model (" + what +
-                              "): " + commands + "they: " + replies_ +
-                              "it: " + std::string(modelled.reply))};
+  throw Violation{on_one_line("the scripts and the model differ (" + what + "): " + commands +
+                              "scripts: " + replies_ + "model: " + std::string(modelled.reply))};
 }
 
 void SimulatedServer::flush() {

@@ -1,6 +1,6 @@
-// SimulatedServer: a backend as the simulator has it: AcceptorModel, which it looks into; and
-// beside it, if a world is to run them, the real scripts (ScriptedServer), whose answers are then
-// the ones given. That both say the same is one more thing that a world shows.
+// SimulatedServer: a backend in the simulator. It consists of an AcceptorModel, which the checks
+// inspect, and optionally a ScriptedServer. With both, the real scripts give the answers, and any
+// difference from the model is a violation.
 #pragma once
 
 #include <optional>
@@ -12,7 +12,7 @@
 
 namespace quorate::replicate_simulation {
 
-/// What must not be, as a sentence.
+/// A broken invariant, described in a sentence.
 struct Violation {
   std::string what;
 };
@@ -23,7 +23,7 @@ class SimulatedServer {
     if (runs_scripts) scripts_.emplace();
   }
 
-  /// Views in the answer are of this server, until the next call. Throws a Violation.
+  /// The answer's views are valid until the next call. May throw a Violation.
   redis::acceptor::Answer handle(const redis::acceptor::Request& request);
 
   void flush();

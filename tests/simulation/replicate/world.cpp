@@ -144,7 +144,7 @@ void World::client_turn(uint32_t client) {
     submit(client, index, verb);
   } else if (proxies_[me.proxy].coordinator == nullptr || proxies_[me.proxy].is_leaving) {
     me.proxy = static_cast<uint32_t>(random_.below(profile_.proxies));
-    me.connection += 100;  // nothing is promised of the order of two connections
+    me.connection += 100;  // two connections have no guaranteed order
   }
   after(std::chrono::microseconds(random_.between(1, profile_.think_us)),
         [this, client] { client_turn(client); });
@@ -229,7 +229,7 @@ bool World::all_ended() const {
   return std::ranges::all_of(proxies_, [](const Proxy& proxy) { return proxy.pending.empty(); });
 }
 
-/// Each proxy holds exactly the slots that are recorded for it, and the members' fences say so.
+/// Checks that each proxy holds exactly its recorded slots, and that the replicas' fences agree.
 void World::check_owners() const {
   std::map<cluster::SessionId, std::set<uint16_t>> recorded;
   for (const Key& key : keys_) {
@@ -239,13 +239,13 @@ void World::check_owners() const {
     for (uint32_t i = 0; i < backends_.size(); ++i) {
       const base::Term fence = backends_[i].server.model().floor_of(slot);
       if (!is_member(i, key.name) || is_damaged(i) || fence.session == number(owner)) continue;
-      throw Violation{"all is calm, and yet slot " + std::to_string(slot) + " of session " +
+      throw Violation{"after the faults, slot " + std::to_string(slot) + " of session " +
                       std::to_string(number(owner)) + " has the fence " + base::to_string(fence)};
     }
   }
   for (const Proxy& proxy : proxies_) {
     if (proxy.coordinator->owned_slots() == recorded[proxy.session].size()) continue;
-    throw Violation{"all is calm, and yet session " + std::to_string(number(proxy.session)) +
+    throw Violation{"after the faults, session " + std::to_string(number(proxy.session)) +
                     " does not hold the slots that are recorded for it"};
   }
 }
@@ -260,8 +260,8 @@ void World::check_accusations() const {
   }
 }
 
-/// An owner that was outdone unseen, by one who heard too late that it had not the slot any more,
-/// learns of it by a write whose end is unknown then. The next one has to succeed.
+/// A proxy with an old table may have outbid the owner unnoticed. The owner finds out through a
+/// write, which ends as unknown. The next write must succeed.
 void World::wake_owners() {
   for (uint32_t key = 0; key < keys_.size(); ++key) {
     submit(1, key, keys_[key].is_list ? Verb::kPush : Verb::kAppend);
@@ -269,7 +269,7 @@ void World::wake_owners() {
 }
 
 void World::final_reads() {
-  if (!all_ended()) throw Violation{"an operation has not ended though its time is long up"};
+  if (!all_ended()) throw Violation{"an operation has not ended long after its timeout"};
   for (uint32_t key = 0; key < keys_.size(); ++key) {
     submit(0, key, keys_[key].is_list ? Verb::kRange : Verb::kGet);
     submit(1, key, keys_[key].is_list ? Verb::kPush : Verb::kAppend);
@@ -279,14 +279,13 @@ void World::final_reads() {
 }
 
 void World::check() {
-  if (!all_ended()) throw Violation{"an operation has not ended though all is calm"};
+  if (!all_ended()) throw Violation{"an operation has not ended after the faults"};
   for (const Key& key : keys_) {
     const size_t last = profile_.ends_deleted ? 4 : 3;
     for (size_t i = key.history.size() - last; i < key.history.size(); ++i) {
       History history = key.history;
       if (history.at(i).known != Known::kSucceeded) {
-        throw Violation{"all is calm, and yet " + key.name +
-                        " is not served: " + history.at(i).reply};
+        throw Violation{"after the faults, " + key.name + " is not served: " + history.at(i).reply};
       }
     }
     if (const auto violation = key.history.read_after_its_time(kLargestSkew + 1ms)) {

@@ -1,14 +1,14 @@
-// World: proxies with the production coordinator, backends made of the acceptor's model, clients,
-// and a network between them, in virtual time; all of it drawn from one seed.
+// World: proxies with the production coordinator, model backends, clients and a network, all in
+// virtual time. One seed determines everything.
 //
-//   clients ─ proxies ═ connections (in order, may be cut; what is in them may be executed late) ═
-//   backends
-//               ║
-//               ╚═ forwards between proxies (likewise)         the group: one truth, told late
+//   clients ─ proxies ═══ backends     connections keep their order and may be cut;
+//                ║                     requests on a cut connection may still run late
+//                ╚═══ other proxies    forwards behave in the same way
+//   the group                          has one map, which proxies receive late
 //
-// Says of each key whether what its clients saw is linearizable, of each version whether it had one
-// state, and whether all goes on once the faults have ended. Commands mend much by themselves, so
-// half of the worlds first rest without any: then record, fences and members must agree.
+// A world checks that each key's history is linearizable, that each version has one state, and that
+// service resumes after the faults. Commands repair much by themselves, so half of the worlds first
+// pause their clients: the group's record, the fences and the replicas must then agree.
 //
 // Not simulated: several workers in a proxy, slots without keys, the group's own choice of owners,
 // a live proxy whose session ends, `pool recover`, and the relay between clients and coordinator.
@@ -37,18 +37,18 @@ namespace acceptor = redis::acceptor;
 using base::Duration;
 using base::Instant;
 
-/// Of all clocks, when a world begins; those of proxies differ from it by no more than the skew.
+/// The wall time at which a world begins. A proxy's clock differs by at most the skew.
 inline constexpr std::chrono::microseconds kWallEpoch{1'000'000'000};
 inline constexpr std::chrono::microseconds kLargestSkew{20'000};
 
-/// What a server's process says who it is.
+/// Returns the run_id that a server process reports.
 std::string run_id_of(uint32_t backend, uint64_t process);
 
 class World {
  public:
-  /// `runs_scripts`: backends run the real ones, too; nothing else is different.
+  /// With `runs_scripts`, backends also run the real scripts. The world is otherwise the same.
   World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts);
-  /// Throws a Violation.
+  /// Throws a Violation if a check fails.
   void run();
 
   const Profile& profile() const { return profile_; }
@@ -70,8 +70,8 @@ class World {
     SimulatedServer server;
     cluster::Nonce incarnation{};
     Instant paused_until{};
-    uint64_t process = 0;                  // one more with each start
-    std::optional<SimulatedServer> saved;  // what it would start with: old
+    uint64_t process = 0;                  // incremented at each start
+    std::optional<SimulatedServer> saved;  // an old snapshot for a restart
   };
   struct Connection {
     bool up = true;
@@ -89,7 +89,7 @@ class World {
   };
   struct Proxy {
     std::unique_ptr<replicate::Coordinator> coordinator;
-    uint64_t life = 0;  // one more with each start
+    uint64_t life = 0;  // incremented at each start
     cluster::SessionId session{};
     Instant paused_until{};
     int64_t skew_us = 0;
@@ -98,7 +98,7 @@ class World {
     std::shared_ptr<const cluster::ReplicaTable> told;
     std::map<uint64_t, Pending> pending;
     std::vector<Connection> connections;
-    std::deque<std::function<void(Proxy&)>> deferred;  ///< while it is paused, in order
+    std::deque<std::function<void(Proxy&)>> deferred;  ///< events queued during a pause
   };
   struct Guest {
     uint32_t from = 0;
@@ -123,7 +123,7 @@ class World {
     History history;
   };
 
-  // world.cpp: time, clients, the end
+  // world.cpp: time, clients, final checks
   void at(Instant when, std::function<void()> what);
   void after(Duration delay, std::function<void()> what) { at(now_ + delay, std::move(what)); }
   Duration delay();
@@ -138,7 +138,7 @@ class World {
   void check();
   bool all_ended() const;
 
-  // network.cpp: what coordinators want, carried
+  // network.cpp: carrying out the coordinators' output
   void on_proxy(uint32_t proxy, std::function<void(Proxy&)> what);
   void on_proxy_later(uint32_t proxy, uint64_t life, Instant when,
                       std::function<void(Proxy&)> what);
@@ -178,7 +178,7 @@ class World {
   bool is_damaged(uint32_t backend) const { return profile_.damages_fence && backend == 0; }
   void heal();
 
-  // moves.cpp: members of slots, backends without memory
+  // moves.cpp: moving slots, backends that lose their data
   cluster::Pool& pool() { return map_.pools.at(cluster::PoolSerial{1}); }
   uint16_t members_of(const cluster::SlotMembers& members);
   void begin_move();
@@ -218,8 +218,8 @@ class World {
   cluster::ClusterMap map_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   bool group_down_ = false;
-  std::map<std::string, std::string> states_;                         // of each version of each key
-  std::map<std::pair<uint32_t, std::string>, base::Version> strays_;  // written by no member
+  std::map<std::string, std::string> states_;                         // by key and version
+  std::map<std::pair<uint32_t, std::string>, base::Version> strays_;  // on former replicas
 };
 
 }  // namespace quorate::replicate_simulation

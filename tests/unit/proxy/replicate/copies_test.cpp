@@ -1,4 +1,4 @@
-// Large states on their way, in parts, to a member that lags: what may come between.
+// Copies of large states to a lagging replica, and the events that can interrupt them.
 #include <doctest/doctest.h>
 
 #include "tests/unit/proxy/replicate/scene.h"
@@ -9,9 +9,9 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr uint64_t kPart = kMemoryOfValue / 5;
-constexpr uint32_t kLagging = 2;  // of the backends
+constexpr uint32_t kLagging = 2;  // a backend's index
 
-/// A hash of six fields, as two of three backends have it.
+/// Writes a hash of six fields to two of the three backends.
 void write_large(Scene& scene) {
   scene.cut(0, kLagging);
   for (const char* field : {"a", "b", "c", "d", "e", "f"}) {
@@ -19,7 +19,7 @@ void write_large(Scene& scene) {
   }
 }
 
-/// Lets the lagging backend, which is held, have `elements` of a copy that is not `other_than`.
+/// Steps the held, lagging backend until it has `elements` of a copy other than `other_than`.
 uint64_t let_have(Scene& scene, size_t elements, uint64_t other_than = 0) {
   const auto copy = [&] { return scene.backend(kLagging).copy_of(scene.slot()); };
   for (int i = 0; i < 10'000 && (copy().first == other_than || copy().second < elements); ++i) {
@@ -47,7 +47,7 @@ TEST_CASE("replicate: what is written beside a large state does not make it trav
   write_large(scene);
   scene.hold(0, kLagging);
   let_have(scene, 3);
-  REQUIRE(scene.call(0, {"set", "{k}j", "v"}) == "ok +OK");  // above its version, in the same slot
+  REQUIRE(scene.call(0, {"set", "{k}j", "v"}) == "ok +OK");  // a later version in the same slot
   let_have(scene, 6);
   scene.flow(0, kLagging);
   CHECK(has_all(scene));
@@ -93,7 +93,7 @@ TEST_CASE("replicate: what has come of a large state is not taken for all of it"
   scene.hold(0, kLagging);
   const uint64_t first = let_have(scene, 6);
   REQUIRE(scene.has_requests(0, kLagging));
-  scene.cut(0, kLagging, Fate::kLate);  // it was to take them
+  scene.cut(0, kLagging, Fate::kLate);  // delays the request to adopt the parts
   scene.hold(0, kLagging);
   let_have(scene, 2, first);
   scene.execute_late(kLagging);
@@ -108,7 +108,7 @@ TEST_CASE("replicate: a large state that changes while it is copied is not copie
   write_large(scene);
   scene.hold(0, kLagging);
   let_have(scene, 3);
-  // Another owner, of which neither the one before nor the member that lags has heard.
+  // The slot gets a new owner. Neither the old owner nor the lagging replica knows that.
   scene.hold(0, 0);
   scene.hold(0, 1);
   scene.hold(1, kLagging);
@@ -116,7 +116,7 @@ TEST_CASE("replicate: a large state that changes while it is copied is not copie
   scene.tell(1);
   scene.hold(1, 1);
   const uint64_t write = scene.submit(1, {"hset", "{k}", "f", "2"});
-  scene.let_one(1, 1);  // it is read there, but not written
+  scene.let_one(1, 1);  // backend 1 receives the read, but not the write
   REQUIRE(scene.end_of(write).empty());
   REQUIRE(scene.backend(0).value_of("{k}") != scene.backend(1).value_of("{k}"));
   for (uint32_t i = 0; i < 3; ++i) scene.flow(0, i);

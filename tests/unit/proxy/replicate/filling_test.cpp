@@ -1,4 +1,4 @@
-// Members that cannot be filled, and keys of which servers have lost a half.
+// Replicas that cannot be filled, and keys whose value or meta a server has lost.
 #include <doctest/doctest.h>
 
 #include "tests/unit/proxy/replicate/scene.h"

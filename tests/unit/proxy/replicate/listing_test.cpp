@@ -1,4 +1,4 @@
-// The keys of a replicated pool, as its servers have them: who is asked, and what is told.
+// Listing the keys of a replicated pool: which servers are scanned, and which keys are returned.
 #include "proxy/replicate/listing.h"
 
 #include <doctest/doctest.h>
@@ -16,13 +16,14 @@ namespace {
 namespace acceptor = redis::acceptor;
 using Kind = Listing::Kind;
 
-/// Servers a, b, c … of a pool of three replicas; what each has is up to the test.
+/// The servers a, b, c … of a pool with three replicas. The test decides which keys each server
+/// has.
 class Pool {
  public:
   explicit Pool(uint32_t backends) : map_(cluster::map_of(backends)) { rebuild(); }
 
   void rebuild() { table_ = cluster::ReplicaTable::build(map_, cluster::store(map_)); }
-  /// At the servers whose letters are in `where`, of those that are members of the key's slot.
+  /// Stores the key on those replicas of its slot whose letters are in `where`.
   void put(const std::string& key, const std::string& where, uint64_t counter = 1,
            acceptor::Type type = acceptor::Type::kString, int64_t expires_at_ms = 0) {
     for (const cluster::BackendIndex index : members_of(key)) {
@@ -43,7 +44,7 @@ class Pool {
     return members;
   }
 
-  /// The reply to one command, RESP3.
+  /// Returns the RESP3 reply to one command.
   std::string ask(const std::vector<std::string_view>& command) {
     Listing::Wanted wanted;
     const auto error = Listing::parse(command, wanted);
@@ -60,7 +61,7 @@ class Pool {
     listing.append_reply(*table_, reply);
     return reply;
   }
-  /// All keys that a SCAN tells, in the order told; {"error: …"} if it ends so.
+  /// Returns all keys of a full SCAN in order, or {"error: …"} if the SCAN fails.
   std::vector<std::string> scan(const std::string& count, const std::string& pattern = "*",
                                 const std::string& type = "") {
     std::vector<std::string> keys;
@@ -206,7 +207,7 @@ TEST_CASE("a server that falls silent in the middle of a SCAN is an error, and i
   for (const std::string& key : hundred()) pool.put(key, "abc");
   const std::string cursor = Pool::bulks_of(pool.ask({"SCAN", "0", "COUNT", "10"})).front();
   pool.silent = {1, 2};
-  CHECK(pool.ask({"SCAN", cursor, "COUNT", "1000"}).starts_with("*2"));  // of the first one
+  CHECK(pool.ask({"SCAN", cursor, "COUNT", "1000"}).starts_with("*2"));  // scans the first server
   pool.silent = {0};
   CHECK(pool.ask({"SCAN", cursor, "COUNT", "10"}).starts_with("-TRYAGAIN backend a "));
   pool.silent.clear();

@@ -1,4 +1,4 @@
-// Owners that have been deposed and do not know it, and proposals whose end is unknown.
+// Owners that have lost their slot without noticing, and proposals with an unknown outcome.
 #include <doctest/doctest.h>
 
 #include "tests/unit/proxy/replicate/scene.h"
@@ -17,7 +17,7 @@ TEST_CASE("replicate: what an owner had sent before it was deposed changes nothi
   const uint64_t late = scene.submit(0, {"set", "{k}", "late"});
   scene.give_to(1);
   scene.tell(1);
-  REQUIRE(scene.call(1, {"set", "{k}", "y", "nx"}) == "ok _");  // 1 knows the state now
+  REQUIRE(scene.call(1, {"set", "{k}", "y", "nx"}) == "ok _");  // proxy 1 now caches the state
   scene.flow(0, 1);
   scene.flow(0, 2);
   CHECK_FALSE(has_succeeded(scene.end_of(late)));
@@ -55,13 +55,13 @@ TEST_CASE(
   Scene scene;
   scene.lose_peer(1, 0);
   REQUIRE(scene.call(1, {"set", "{k}", "v"}) == "ok +OK");
-  scene.pass(1s);  // its sweep is over
+  scene.pass(1s);  // the first sweep ends
   scene.cut(0, 2);
   scene.lose_peer(0, 1);
   const uint64_t id = scene.submit(0, {"set", "{k}", "w"});
   scene.pass(100ms);
   REQUIRE(scene.end_of(id) ==
-          "ok +OK");  // 0 has the slot again; 1 does not know, nor does backend 2
+          "ok +OK");  // proxy 0 has the slot again, unknown to proxy 1 and backend 2
   scene.give_to(1);
   scene.tell_all();
   CHECK(scene.call(1, {"append", "{k}", "x"}) == "ok :2");
@@ -90,7 +90,7 @@ TEST_CASE("replicate: an owner that gives a proposal up raises its term") {
   scene.cut(0, 2);
   scene.flow(0, 1);
   scene.flow(0, 2);
-  // A later counter: what was lost can never be accepted there any more.
+  // After a write with a later counter, the backend can never accept the lost request.
   REQUIRE(scene.call(0, {"set", "{k}b", "y"}) == "ok +OK");
   const base::Term before = scene.backend(1).floor_of(scene.slot());
   scene.pass(1s);
@@ -104,13 +104,13 @@ TEST_CASE("replicate: what one member runs, no other one runs by the same versio
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 1; i < 3; ++i) scene.cut(0, i);
-  REQUIRE(scene.call(0, {"set", "{k}b", "v"}).empty());  // so the others are avoided
+  REQUIRE(scene.call(0, {"set", "{k}b", "v"}).empty());  // the other backends are now avoided
   for (uint32_t i = 1; i < 3; ++i) scene.flow(0, i);
   scene.pass(100ms);
   for (uint32_t i = 1; i < 3; ++i) scene.hold(0, i);
   const uint64_t id = scene.submit_script(0, "{k}");
   REQUIRE(scene.backend(0).value_of("{k}").find("run 1") != std::string::npos);
-  for (uint32_t i = 1; i < 3; ++i) scene.cut(0, i);  // with its state
+  for (uint32_t i = 1; i < 3; ++i) scene.cut(0, i);  // the requests with the state are lost
   for (uint32_t i = 1; i < 3; ++i) scene.flow(0, i);
   scene.pass(100ms);
   CHECK(scene.end_of(id) == "ok :1");
@@ -121,7 +121,7 @@ TEST_CASE("replicate: what one member runs, no other one runs by the same versio
 TEST_CASE("replicate: a write whose only reply is lost or malformed ends unknown") {
   Scene scene(1);
   scene.pass(100ms);
-  scene.cut(0, 1);  // it lags, and will be sent the state
+  scene.cut(0, 1);  // backend 1 lags, and will receive the state
   const std::string element(acceptor::kMaxRecordedReply + 1, 'x');
   REQUIRE(scene.call(0, {"rpush", "{k}", element, "y"}) == "ok :2");
   scene.flow(0, 1);
@@ -148,7 +148,7 @@ TEST_CASE("replicate: what outran a command is told its state, not the command a
   REQUIRE(scene.backend(0).metas().contains("{k}a"));
   scene.cut(0, 1);
   scene.flow(0, 1);
-  // A later counter: 1 accepts this version of the first key never any more.
+  // After a write with a later counter, backend 1 can never accept this version of the first key.
   REQUIRE(scene.call(0, {"set", "{k}b", "y"}) == "ok +OK");
   scene.pass(100ms);
   CHECK(scene.counters(0).old_sequence > 0);
@@ -160,15 +160,15 @@ TEST_CASE("replicate: an owner does not build on what an older one can still cha
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 1; i < 3; ++i) scene.hold(0, i);
-  const uint64_t old = scene.submit(0, {"append", "{k}", "x"});  // 0 has it
+  const uint64_t old = scene.submit(0, {"append", "{k}", "x"});  // backend 0 accepts
   scene.hold(1, 2);
   scene.give_to(1);
-  scene.tell(1);  // 0 and 1 have its term
+  scene.tell(1);  // backends 0 and 1 now have the term of proxy 1
   scene.cut(1, 2);
   scene.flow(1, 2);
   scene.hold(1, 0);
   scene.hold_answers(1, 1);
-  const uint64_t id = scene.submit(1, {"append", "{k}", "y"});  // 2 has been read
+  const uint64_t id = scene.submit(1, {"append", "{k}", "y"});  // backend 2 has been read
   scene.hold(1, 2);
   scene.flow(0, 2);
   CHECK_FALSE(has_succeeded(scene.end_of(old)));
@@ -183,7 +183,7 @@ TEST_CASE("replicate: a forward hops once") {
   scene.tell(2);
   const uint64_t id = scene.submit(2, {"set", "{k}", "v"});
   CHECK(scene.counters(2).forwards == 1);
-  CHECK(scene.counters(1).forwards == 0);  // it believes that 0 has the slot
+  CHECK(scene.counters(1).forwards == 0);  // proxy 1 takes proxy 0 for the owner
   scene.tell(1);
   scene.pass(100ms);
   CHECK(scene.end_of(id) == "ok +OK");
@@ -228,7 +228,7 @@ TEST_CASE("replicate: what a majority refuses for long is told at once, and was 
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 0; i < 3; ++i) scene.backend(i).set_nack(redis::acceptor::Nack::kOutOfMemory);
   CHECK(scene.call(0, {"set", "{k}", "w"}) == "failed -OOM full");
-  // One that could have taken it leaves it open.
+  // The outcome is unknown if one replica may have accepted the write.
   scene.backend(2).set_nack(redis::acceptor::Nack::kNone);
   const uint64_t id = scene.submit(0, {"set", "{k}", "x"});
   scene.pass(2s);
@@ -278,7 +278,7 @@ TEST_CASE("replicate: an owner that reaches no majority wishes that another one 
   const uint64_t in_vain = scene.submit(1, {"set", "{k}other", "w"});
   scene.pass(2s);
   CHECK(scene.end_of(in_vain).starts_with("failed -CLUSTERDOWN"));
-  CHECK(scene.wishes(Output::Wish::Kind::kRecordOwner) == 1);  // not so soon again
+  CHECK(scene.wishes(Output::Wish::Kind::kRecordOwner) == 1);  // the wish is not repeated yet
   scene.give_to(1);
   scene.tell_all();
   CHECK(scene.call(1, {"append", "{k}", "x"}).starts_with("ok "));
@@ -311,7 +311,7 @@ TEST_CASE("replicate: what waited in vain behind a write that cannot end takes n
     }
     scene.pass(5s);
   };
-  for (uint32_t round = 0; round < 5; ++round) wait_in_vain();  // more than there is room for
+  for (uint32_t round = 0; round < 5; ++round) wait_in_vain();  // exceeds limits::kOperations
   CHECK(scene.end_of(stuck).starts_with("unknown "));
   CHECK(scene.end_of(behind.back()).starts_with("failed -TRYAGAIN"));
   for (const uint32_t backend : {1u, 2u}) scene.flow(0, backend);
@@ -326,7 +326,7 @@ TEST_CASE("replicate: without a majority nothing is written, and the client is t
   scene.cut(0, 1);
   const uint64_t first = scene.submit(0, {"set", "{k}", "first"});
   scene.pass(2s);
-  CHECK(scene.end_of(first).starts_with("unknown "));  // the third one may have it
+  CHECK(scene.end_of(first).starts_with("unknown "));  // the third backend may have the write
   for (const char* command : {"set", "append"}) {
     const uint64_t id = scene.submit(0, {command, "{k}other", "w"});
     scene.pass(2s);

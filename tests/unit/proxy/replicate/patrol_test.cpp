@@ -8,8 +8,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Proxy 1 takes the slot in an emergency after the group has given it to proxy 2, writes past
-/// backend 2, and gives the slot up when it hears of the record.
+/// Proxy 1 takes the slot in an emergency after the group has given it to proxy 2. Proxy 1 then
+/// writes without reaching backend 2, and gives the slot up when it receives the group's record.
 void cross_record_and_fences(Scene& scene) {
   scene.give_to(1);
   scene.tell_all();

@@ -11,13 +11,13 @@ using namespace std::chrono_literals;
 TEST_CASE("replicate: a value that takes long is waited for, and not asked for without end") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
-  scene.slow_values(150ms);  // whoever tells it
+  scene.slow_values(150ms);  // on every backend
   for (const uint32_t proxy : {0u, 1u}) {
     const uint64_t read = scene.submit(proxy, {"get", "{k}"});
     scene.pass(350ms);
     CHECK(scene.end_of(read) == "ok $1 v");
   }
-  const uint64_t taken = scene.submit(0, {"getdel", "{k}"});  // its owner reads it
+  const uint64_t taken = scene.submit(0, {"getdel", "{k}"});  // the owner reads the value
   scene.pass(350ms);
   CHECK(scene.end_of(taken) == "ok $1 v");
 }
@@ -26,9 +26,9 @@ TEST_CASE("replicate: the value that is told is of the version that a majority h
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.hold(0, 2);
-  REQUIRE(scene.call(0, {"set", "{k}", "w"}) == "ok +OK");  // 2 has the old one
+  REQUIRE(scene.call(0, {"set", "{k}", "w"}) == "ok +OK");  // backend 2 keeps the old value
   scene.slow_values(20ms);
-  for (int i = 0; i < 6; ++i) {  // it is asked for the value in two of them
+  for (int i = 0; i < 6; ++i) {  // two of these reads ask backend 2 for the value
     const uint64_t read = scene.submit(1, {"get", "{k}"});
     scene.pass(200ms);
     CHECK(scene.end_of(read) == "ok $1 w");
@@ -40,7 +40,7 @@ TEST_CASE("replicate: a value is not waited for where nobody answers") {
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t silent = 0; silent < 3; ++silent) {
     scene.hold(1, silent);
-    for (int i = 0; i < 3; ++i) {  // each is the first choice once
+    for (int i = 0; i < 3; ++i) {  // each backend is the first choice once
       const uint64_t read = scene.submit(1, {"get", "{k}"});
       scene.pass(75ms);
       CHECK(scene.end_of(read) == "ok $1 v");
@@ -54,7 +54,7 @@ TEST_CASE("replicate: a member that does not answer fails no read of a key that 
   REQUIRE(scene.call(0, {"set", "{k}", "a"}) == "ok +OK");
   for (uint32_t silent = 0; silent < 3; ++silent) {
     scene.hold(1, silent);
-    for (int i = 0; i < 3; ++i) {  // each is the first choice once
+    for (int i = 0; i < 3; ++i) {  // each backend is the first choice once
       const uint64_t read = scene.submit(1, {"get", "{k}"});
       scene.pass(20ms);
       REQUIRE(scene.call(0, {"set", "{k}", "b"}) == "ok +OK");

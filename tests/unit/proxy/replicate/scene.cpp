@@ -118,7 +118,7 @@ uint64_t Scene::submit(uint32_t index, const redis::ReplicatedCommand& command) 
   proxy.ends[id] = "";
   proxy.coordinator->submit(replicate::OperationId{id}, command, now());
   carry_out(index);
-  settle();
+  deliver_all();
   return id;
 }
 
@@ -144,7 +144,7 @@ void Scene::hold(uint32_t proxy, uint32_t backend) { link(proxy, backend).mode =
 
 void Scene::hold_answers(uint32_t proxy, uint32_t backend) {
   link(proxy, backend).mode = Mode::kAnswersHeld;
-  settle();
+  deliver_all();
 }
 
 void Scene::let_one(uint32_t proxy, uint32_t backend) {
@@ -153,12 +153,12 @@ void Scene::let_one(uint32_t proxy, uint32_t backend) {
   it.mode = Mode::kFlows;
   deliver_one(proxy, backend);
   it.mode = Mode::kHeld;
-  settle();
+  deliver_all();
 }
 
 void Scene::flow(uint32_t proxy, uint32_t backend) {
   link(proxy, backend).mode = Mode::kFlows;
-  settle();
+  deliver_all();
 }
 
 void Scene::cut(uint32_t proxy, uint32_t backend, Fate fate) {
@@ -174,7 +174,7 @@ void Scene::cut(uint32_t proxy, uint32_t backend, Fate fate) {
     proxies_[proxy].coordinator->on_request_lost(message.id, false, now());
     carry_out(proxy);
   }
-  settle();
+  deliver_all();
 }
 
 void Scene::execute_late(uint32_t backend) {
@@ -229,10 +229,10 @@ bool Scene::forward_one() {
   return true;
 }
 
-void Scene::settle() {
+void Scene::deliver_all() {
   int rounds = 0;
   for (bool moves = true; moves;) {
-    ASSERT(++rounds < 10'000);  // or it never comes to an end
+    ASSERT(++rounds < 10'000);  // catches an endless loop
     moves = forward_one();
     for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) {
       for (uint32_t i = 0; i < backends_.size(); ++i) moves |= deliver_one(proxy, i);
@@ -310,7 +310,7 @@ void Scene::pass(Duration time) {
       proxies_[i].coordinator->on_time(now());
       carry_out(i);
     }
-    settle();
+    deliver_all();
   }
   now_ = end;
 }
@@ -402,7 +402,7 @@ void Scene::outdo(uint32_t backend) {
 void Scene::tell(uint32_t proxy) {
   proxies_[proxy].coordinator->adopt(table_, proxies_[proxy].session, now());
   carry_out(proxy);
-  settle();
+  deliver_all();
 }
 
 void Scene::tell_all() {

@@ -1,11 +1,11 @@
-// Scene: proxies with the production coordinator and backends made of the acceptor's model, and a
-// test that decides what becomes of each message between them. Nothing is random.
+// Scene: proxies with the production coordinator, and model backends. The test decides the fate of
+// each message between them. Nothing is random.
 //
-// Links from proxies to backends flow at first: what is asked is answered at once. A link that is
-// held keeps requests, or their answers, in order. Time passes only by pass(). The group is the
-// test: its decisions are made by one function each, and are heard by those who are told.
+// Links from proxies to backends flow at first: each request is answered at once. A held link
+// queues its requests or their answers. Time advances only in pass(). The test plays the group:
+// each decision is one function, and a proxy learns of it only through tell().
 //
-// One slot has the keys, those that begin with "{k}".
+// All keys begin with "{k}", so they are in one slot.
 #pragma once
 
 #include <cstdint>
@@ -26,82 +26,82 @@ namespace quorate::test {
 using base::Duration;
 using replicate::End;
 
-/// What becomes of requests that lie on a link that is cut.
+/// The fate of the queued requests when a link is cut.
 enum class Fate : uint8_t {
-  kNever,     ///< they are not executed
-  kExecuted,  ///< they were; the answers are lost
-  kLate,      ///< they are when execute_late() says so
+  kNever,     ///< the requests are not executed
+  kExecuted,  ///< the requests are executed, but the answers are lost
+  kLate,      ///< execute_late() executes the requests
 };
 
 class Scene {
  public:
-  /// The first `replicas` backends are the slot's members; proxy 0 is its owner, and all know it.
-  /// Collections go in parts from `part_size` on, and each takes kMemoryOfValue.
+  /// The first `replicas` backends hold the slot. All proxies know that proxy 0 owns it.
+  /// `part_size` is Options::part_size; every collection has the size kMemoryOfValue.
   explicit Scene(uint32_t proxies = 2, uint32_t backends = 3, uint32_t replicas = 3,
                  uint64_t part_size = replicate::limits::kPartSize);
 
   // ---- Clients.
 
-  /// Its number; it may end at once.
+  /// Returns the command's id. The command may end at once.
   uint64_t submit(uint32_t proxy, const std::vector<std::string>& words);
-  /// A client's script on this key.
+  /// Submits a client's script on this key.
   uint64_t submit_script(uint32_t proxy, const std::string& key);
-  /// MULTI … EXEC. `watched`: the end of WATCH {k}, or empty.
+  /// Submits MULTI … EXEC. `watched` is the outcome of WATCH {k}, or empty.
   uint64_t submit_transaction(uint32_t proxy, const std::vector<std::vector<std::string>>& commands,
                               const std::string& watched = {});
-  /// Ended: "ok …", "failed …" or "unknown …" with the reply; under way: "".
+  /// Returns "ok …", "failed …" or "unknown …" with the reply, or "" while the command is running.
   std::string end_of(uint64_t id) const;
-  /// submit(), and its end, if it comes without that time passes.
+  /// Returns end_of(submit(…)), without advancing the time.
   std::string call(uint32_t proxy, const std::vector<std::string>& words);
 
   // ---- Links.
 
   void hold(uint32_t proxy, uint32_t backend);
-  /// Requests are executed; what is said of them lies.
+  /// Executes requests, but queues their answers.
   void hold_answers(uint32_t proxy, uint32_t backend);
-  /// Of a link that is held, the first request is executed and answered.
+  /// Executes and answers the first request on a held link.
   void let_one(uint32_t proxy, uint32_t backend);
   bool has_requests(uint32_t proxy, uint32_t backend) {
     return !link(proxy, backend).requests.empty();
   }
-  /// What lies is delivered, in order, and the link flows.
+  /// Delivers the queued messages in order, and lets the link flow again.
   void flow(uint32_t proxy, uint32_t backend);
-  /// The connection is lost, and cannot be made again before flow().
+  /// Drops the connection until flow() is called.
   void cut(uint32_t proxy, uint32_t backend, Fate fate = Fate::kNever);
   void execute_late(uint32_t backend);
-  /// As the proxy's connection to the backend tells it.
+  /// Reports the backend's release to the proxy, as a handshake would.
   void note_release(uint32_t proxy, uint32_t backend, uint32_t release);
-  /// From now on an answer that tells a value takes so long.
+  /// Delays all further answers that contain a value.
   void slow_values(Duration delay) { value_delay_ = delay; }
 
-  /// The proxy's connection to the other one is lost: it forwards nothing there for a second.
+  /// Drops the connection from `proxy` to `other`, which then receives no forwards for a second.
   void lose_peer(uint32_t proxy, uint32_t other);
 
-  /// On the way from this proxy to others there is room for what it forwards, or none.
+  /// Sets whether this proxy's connections to other proxies have room for forwards.
   void give_room(uint32_t proxy, bool room) { proxies_[proxy].has_room = room; }
 
   // ---- Time.
 
   void pass(Duration time);
-  /// Until a sweep has begun, and what its first scans ask has been answered where links flow.
+  /// Advances the time until a sweep has begun and the flowing links have answered its first scans.
   void pass_until_sweeping(uint32_t proxy);
 
-  // ---- The group. Nobody hears of it before tell().
+  // ---- The group. Proxies learn of a decision only through tell().
 
   void give_to(uint32_t proxy);
   void raise_configuration();
-  /// The slot is to have these backends.
+  /// Starts moving the slot to these backends.
   void begin_move(const std::vector<uint32_t>& backends);
   void end_move();
-  /// Another process, and empty.
+  /// Restarts the backend without its data.
   void lose_memory(uint32_t backend);
-  /// What a process that has ended since had asked of this backend comes now: the slot, for itself.
+  /// Delivers a late install from a dead session, which outbids the owner on this backend.
   void outdo(uint32_t backend);
   void tell(uint32_t proxy);
   void tell_all();
   void set_in_touch(uint32_t proxy, bool is) { proxies_[proxy].coordinator->note_in_touch(is); }
 
-  // ---- What can be looked at.
+  // ---- Inspection.
 
   AcceptorModel& backend(uint32_t index) { return backends_[index].model; }
   const replicate::Counters& counters(uint32_t proxy) const {
@@ -112,10 +112,10 @@ class Scene {
   replicate::CopyReport copies(uint32_t proxy) const {
     return proxies_[proxy].coordinator->sweep_progress().copies;
   }
-  /// How many changes have had their messages published.
+  /// Returns the number of writes whose messages were published.
   size_t publications() const { return publications_; }
   uint16_t slot() const { return slot_; }
-  /// What a proxy has wished of this kind, ever.
+  /// Returns the number of wishes of this kind so far.
   size_t wishes(replicate::Output::Wish::Kind kind) const;
   bool is_sweeping(uint32_t proxy) const {
     return proxies_[proxy].coordinator->sweep_progress().is_under_way;
@@ -126,7 +126,7 @@ class Scene {
   struct Message {
     replicate::RequestId id{};
     std::shared_ptr<OwnedRequest> request;
-    std::shared_ptr<OwnedAnswer> answer;  ///< once it has been executed
+    std::shared_ptr<OwnedAnswer> answer;  ///< set once the request has been executed
   };
   struct Link {
     Mode mode = Mode::kFlows;
@@ -147,7 +147,7 @@ class Scene {
     std::unique_ptr<replicate::Coordinator> coordinator;
     cluster::SessionId session{};
     std::map<uint64_t, std::string> ends;
-    bool has_room = true;  ///< for what it forwards
+    bool has_room = true;  ///< see give_room()
   };
   struct Forward {
     uint32_t from = 0;
@@ -170,8 +170,8 @@ class Scene {
   cluster::SlotRun& run();
   uint16_t members_of(const std::vector<uint32_t>& backends);
   void carry_out(uint32_t proxy);
-  /// Until nothing moves.
-  void settle();
+  /// Delivers messages until no more can be delivered.
+  void deliver_all();
   bool deliver_one(uint32_t proxy, uint32_t backend);
   bool forward_one();
 

@@ -1,4 +1,5 @@
-// One server of three with a damaged fence, floor or meta: the other two go on, and it is named.
+// One of three servers has a damaged fence, floor or meta. The other two servers keep serving, and
+// the damaged server is reported.
 #include <doctest/doctest.h>
 
 #include "tests/unit/proxy/replicate/scene.h"
@@ -8,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// "{k}" is "v" everywhere, and the first sweep is over. Backend 0 is the one to be damaged.
+/// "{k}" is "v" on all backends, and the first sweep is over. The tests damage backend 0.
 struct DamageScene : Scene {
   DamageScene() {
     REQUIRE(call(0, {"set", "{k}", "v"}) == "ok +OK");

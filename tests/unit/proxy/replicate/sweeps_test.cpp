@@ -1,4 +1,4 @@
-// What sweeps may conclude, and when: floors, tombstones, slots that move.
+// The conditions under which a sweep raises floors, drops tombstones and ends moves.
 #include <doctest/doctest.h>
 
 #include "tests/unit/proxy/replicate/scene.h"
@@ -15,7 +15,7 @@ TEST_CASE("replicate: what comes late does not bring back what was deleted and f
   const uint64_t id = scene.submit(0, {"set", "{k}", "v"});
   for (uint32_t i = 0; i < 3; ++i) scene.cut(0, i, Fate::kLate);
   for (uint32_t i = 0; i < 3; ++i) scene.flow(0, i);
-  scene.pass(100ms);  // the identical message again
+  scene.pass(100ms);  // the identical request is sent again
   REQUIRE(scene.end_of(id) == "ok +OK");
   REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
   scene.pass(10s);
@@ -32,7 +32,7 @@ TEST_CASE("replicate: a member that was not seen to have a key is not told the f
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.flow(0, 2);
   scene.pass_until_sweeping(0);
-  scene.hold(0, 2);  // it has told its keys; now it is asked for this one
+  scene.hold(0, 2);  // backend 2 has listed its keys; the read of this key is held
   scene.pass(400ms);
   scene.flow(0, 2);
   scene.cut(0, 1);
@@ -44,13 +44,13 @@ TEST_CASE("replicate: a delete is not forgotten where no floor stands for it") {
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.cut(0, 2);
   REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
-  // Floors take memory, forgetting does not.
+  // Raising a floor needs memory; dropping a tombstone does not.
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kOutOfMemory);
   scene.pass(1s);
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kNone);
   scene.cut(0, 1);
   scene.flow(0, 2);
-  // A floor stands against a value, so the owner first waits for the server that has just gone.
+  // A floor contradicts a value, so the owner first waits for the server that has just gone.
   scene.submit(0, {"get", "{k}"});
   scene.pass(1s);
   CHECK(scene.call(0, {"get", "{k}"}) == "ok _");
@@ -62,7 +62,7 @@ TEST_CASE("replicate: a delete that a pass has brought to a member is forgotten 
   REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
   scene.cut(0, 2);
   REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
-  scene.pass(100s);  // passes find the member missing, and rest longer and longer
+  scene.pass(100s);  // the replica stays missing, so the pauses between passes grow
   scene.flow(0, 2);
   REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
   scene.pass(5s);
@@ -99,7 +99,7 @@ TEST_CASE("replicate: a floor is above nothing that is under way") {
   REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
   scene.pass(10ms);
   for (uint32_t i = 0; i < 3; ++i) scene.backend(i).set_nack(acceptor::Nack::kBusy);
-  const uint64_t id = scene.submit(0, {"set", "{k}", "v"});  // it is asked again after 20 ms
+  const uint64_t id = scene.submit(0, {"set", "{k}", "v"});  // the write is retried after 20 ms
   scene.hold_answers(0, 2);
   scene.pass_until_sweeping(0);
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kNone);
@@ -147,7 +147,7 @@ TEST_CASE("replicate: a key is dropped at a former member, also if it took that 
   scene.end_move();
   scene.tell(0);
   scene.pass_until_sweeping(0);
-  scene.let_one(0, 2);  // it has told its keys, and is told to drop this one
+  scene.let_one(0, 2);  // backend 2 lists its keys; the purge of this key is held
   scene.pass(1s);
   REQUIRE(scene.backend(2).metas().contains("{k}"));
   scene.cut(0, 2);
