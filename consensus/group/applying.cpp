@@ -23,7 +23,7 @@ void Group::State::restore(const raft::Snapshot& snapshot) {
   auto map = cluster::decode_map(snapshot.state);
   if (!map || map.value().index != snapshot.head.index) {
     fatal_ = std::string("the snapshot at index ") + std::to_string(snapshot.head.index) +
-             " cannot be read: " + (map ? "it is of another index" : to_string(map.error()));
+             " cannot be read: " + (map ? "its map has a different index" : to_string(map.error()));
     return;
   }
   map_ = std::move(map).value();
@@ -58,7 +58,7 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
     if (mutated(Mutation::kSkipUnknownChange)) return;
     fatal_ = "entry " + std::to_string(entry.index) +
              " is committed and cannot be applied by this program (" + to_string(change.error()) +
-             "): it takes a newer one";
+             "): upgrade quorate";
     return;
   }
   const std::string text = cluster::describe(map_, change.value());

@@ -115,8 +115,8 @@ bool Follower::State::on_message(std::string_view bytes, Instant now) {
   if (link_ != Link::kOpen) return true;
   auto message = decode_voter_message(bytes);
   if (!message) {
-    note(EventKind::kProtocol, voter_ + " sent what cannot be");
-    leave("it sent what cannot be");
+    note(EventKind::kProtocol, voter_ + " sent an invalid message");
+    leave("it sent an invalid message");
     return false;
   }
   if (!std::exchange(heard_anything_, true)) note(EventKind::kFollowing, "follows " + voter_);
@@ -144,7 +144,7 @@ void Follower::State::take_map(const std::string& bytes) {
   if (!decoded) {
     if (decoded.error() == cluster::DecodeError::kUnknownVersion) upgrade_needed_ = true;
     if (upgrade_needed_) {
-      note(EventKind::kUpgradeNeeded, "the map of " + voter_ + " is of a newer program");
+      note(EventKind::kUpgradeNeeded, "the map of " + voter_ + " needs a newer quorate");
     }
     return leave("its map cannot be read");
   }
@@ -193,8 +193,8 @@ bool Follower::State::apply(const FeedEntry& entry) {
   upgrade_needed_ = true;
   note(EventKind::kUpgradeNeeded, "change " + std::to_string(entry.index) + " is not known here (" +
                                       to_string(change.error()) +
-                                      "): this proxy serves on with the map before it");
-  leave("it takes a newer program");
+                                      "): this proxy keeps serving with the previous map");
+  leave("this proxy must be upgraded");
   return false;
 }
 

@@ -59,7 +59,7 @@ bool Group::State::on_message(MemberId from, std::string_view bytes, Instant now
   advance(now);
   const auto message = decode_member_message(bytes);
   if (!message) {
-    note(EventKind::kProtocol, "member " + plain(from) + " sent what cannot be");
+    note(EventKind::kProtocol, "member " + plain(from) + " sent an invalid message");
     return false;
   }
   const auto* of_raft = std::get_if<raft::Message>(&*message);
@@ -119,7 +119,7 @@ bool Group::State::on_observer_message(ConnectionId connection, std::string_view
       detector_.on_traffic(std::get<Traffic>(*message).backend, now);
     }
   }
-  if (!fine) note(EventKind::kProtocol, "an observer sent what cannot be");
+  if (!fine) note(EventKind::kProtocol, "an observer sent an invalid message");
   finish_event();
   return fine;
 }

@@ -268,11 +268,11 @@ class Recoverer {
 
     raft::Term term = snapshot == nullptr ? 0 : snapshot->head.term;
     for (const EntryRef& entry : result_.durable.entries) {
-      if (entry->term < term) return corrupt(first, 0, "the terms of the log fall");
+      if (entry->term < term) return corrupt(first, 0, "the terms in the log decrease");
       term = entry->term;
     }
     if (term > result_.durable.hard_state.term) {
-      return corrupt(first, 0, "the log holds a term that the hard state does not know");
+      return corrupt(first, 0, "the log has a higher term than the hard state");
     }
     return Done{};
   }

@@ -69,7 +69,7 @@ Result<raft::SnapshotRef> decode_snapshot(const std::string& name, std::string_v
   auto configuration = raft::decode_configuration(in.get_bytes());
   const std::string_view state = in.take(in.get<uint64_t>());
   const auto crc = in.get<uint32_t>();
-  if (!in.finished()) return corrupt(name, bytes.size(), "it ends too early or too late");
+  if (!in.finished()) return corrupt(name, bytes.size(), "the file has a wrong size");
   if (crc != raft::crc32c(bytes.substr(0, bytes.size() - 4))) {
     return corrupt(name, 0, "the checksum is wrong");
   }

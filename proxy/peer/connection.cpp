@@ -63,7 +63,7 @@ void Connection::on_bytes(std::string_view bytes, base::Instant now) {
     } else if (state_ == State::kProof && frame->kind == FrameKind::kProof) {
       on_proof(frame->payload, now);
     } else {
-      refuse("something else than the handshake came first", now);
+      refuse("sent another frame before the handshake", now);
     }
   }
   if (decoder_.broken()) end("does not speak the peer protocol, or sent a frame that is too long");
@@ -141,9 +141,9 @@ void Connection::on_proof(std::string_view payload, base::Instant now) {
     return establish();
   }
   if (!restricted_) {
-    refuse("the cluster secret is another one, or one side has none", now);
+    refuse("the cluster secrets differ, or one side has none", now);
   } else if (side_ == Side::kListener) {
-    refuse("observer_secret is another one, or the voter has none", now);
+    refuse("observer_secret differs, or the voter has none", now);
   } else {
     end("has not proved the voter key: it is no voter, or the voters have a new secret");
   }
@@ -192,7 +192,7 @@ void Connection::establish() {
 std::string Connection::problem_with(const Hello& remote) const {
   const Hello& own = local_.hello;
   if (remote.cluster != own.cluster) {
-    return "belongs to cluster \"" + remote.cluster + "\", this one to \"" + own.cluster + "\"";
+    return "belongs to cluster \"" + remote.cluster + "\", not to \"" + own.cluster + "\"";
   }
   if (known(remote.cluster_id) && known(own.cluster_id) && remote.cluster_id != own.cluster_id) {
     return "another cluster of the same name: its id differs";

@@ -42,7 +42,7 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
   // The remaining fields may differ in an unsupported version.
   if (reader.failed() || hello.least_version > kVersion || hello.version < kLeastVersion) {
     return base::Failure{"speaks versions " + std::to_string(hello.least_version) + " to " +
-                         std::to_string(hello.version) + " of the peer protocol, this one " +
+                         std::to_string(hello.version) + " of the peer protocol, expected " +
                          std::to_string(kLeastVersion) + " to " + std::to_string(kVersion)};
   }
   hello.flags = reader.get<uint32_t>();
@@ -55,7 +55,7 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
   // Names must be safe for logs. Extra bytes are allowed, because a later version may add fields.
   if (reader.failed() || !is_plain(hello.cluster, kMaxNameBytes) ||
       !is_plain(hello.name, kMaxNameBytes) || !is_plain(hello.address, kMaxAddressBytes)) {
-    return base::Failure{std::string("sent a hello that cannot be")};
+    return base::Failure{std::string("sent an invalid hello")};
   }
   return hello;
 }

@@ -83,7 +83,7 @@ class Founding(ClusterTest):
         pool = {"backends": [server.address]}
         founder, = self.found("a", pool)
         stranger = self.join("x", [founder], pool, secret="another secret of good length")
-        wait_until(lambda: "the cluster secret is another one" in founder.proxy.log(),
+        wait_until(lambda: "the cluster secrets differ" in founder.proxy.log(),
                    "the founder to refuse it")
         other = self.join("y", [founder], pool, name="elsewhere")
         wait_until(lambda: "belongs to cluster" in founder.proxy.log(), "the founder to refuse it")
@@ -97,7 +97,7 @@ class Founding(ClusterTest):
         pool = {"backends": [server.address]}
         founder, = self.found("a", pool)
         for name, why, differs in (
-                ("o", "the cluster secret is another one", {"secret": "another secret of good length"}),
+                ("o", "the cluster secrets differ", {"secret": "another secret of good length"}),
                 ("p", "belongs to cluster", {"name": "elsewhere"})):
             observer = self.join(name, [founder], pool, role="observer", **differs)
             wait_until(lambda: why in observer.get("/readyz?verbose")[1], "it to say so")

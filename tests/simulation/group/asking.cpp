@@ -31,7 +31,7 @@ void Town::ask(group::Request request) {
   }
 }
 
-/// Drops the requests of a process that has died, and so will report no outcome.
+/// Ends the requests of a process that has died, with an unknown outcome.
 void Town::forget_requests_of(const std::string& at) {
   std::vector<uint64_t> lost;
   for (const auto& [id, asker] : asked_at_) {

@@ -29,7 +29,6 @@ void Town::calm_backend_dies() {
   if (pool == nullptr) return;
   const cluster::Backend* victim = map.find_backend(pool->serial, "b0");
   if (victim == nullptr || victim->state != cluster::BackendState::kUp) return;
-  // A flapping backend has a growing backoff, during which another backend is chosen.
   const std::string address = victim->rules.address;
   const bool hangs = below(2) == 0;
   world_.counted.add(hangs ? Count::kBackendHangs : Count::kBackendKills);

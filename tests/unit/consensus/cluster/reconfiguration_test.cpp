@@ -360,7 +360,7 @@ TEST_CASE("a slot that lost its majority on its way keeps no other slot from mov
 
 TEST_CASE("slots go back if too few of their new members are left") {
   ClusterMap map = map_of(5);
-  // After this drain, d and e are targets of some slots.
+  // After these drains, c, d and e are the targets of all slots.
   done(map, DrainBackend{named(map, "a")});
   done(map, DrainBackend{named(map, "b")});
   const auto changes = next(map);

@@ -200,7 +200,7 @@ TEST_CASE("a committed change that this program does not know ends the member") 
       std::make_shared<const raft::Entry>(raft::Entry{1, 2, raft::Command{newer}}));
   Alone alone(durable);
   REQUIRE(alone.fatal.has_value());
-  CHECK(alone.fatal->find("it takes a newer one") != std::string::npos);
+  CHECK(alone.fatal->find("upgrade quorate") != std::string::npos);
   CHECK(alone.group.take_output().fatal.has_value());
 }
 

@@ -48,13 +48,13 @@ TEST_CASE("members without a secret find each other") {
 TEST_CASE("a dialer with another secret, or none, is refused before it gets a proof") {
   for (const std::string secret : {"another secret", ""}) {
     Pair pair(member(1, secret), member(2));
-    check_refused(pair, "the cluster secret is another one, or one side has none");
+    check_refused(pair, "the cluster secrets differ, or one side has none");
   }
 }
 
 TEST_CASE("a listener without a secret does not serve a dialer that has one") {
   Pair pair(member(1), member(2, ""));
-  check_refused(pair, "the cluster secret is another one, or one side has none");
+  check_refused(pair, "the cluster secrets differ, or one side has none");
 }
 
 TEST_CASE("a listener that does not know the secret is found out by the dialer") {
@@ -91,7 +91,7 @@ TEST_CASE("members of clusters with different names or ids refuse each other") {
   Local stranger = member(1);
   stranger.hello.cluster = "bakery";
   Pair names(stranger, member(2));
-  check_refused(names, "belongs to cluster \"bakery\", this one to \"shop\"");
+  check_refused(names, "belongs to cluster \"bakery\", not to \"shop\"");
 
   Local first = member(1);
   Local second = member(2);
@@ -119,7 +119,7 @@ TEST_CASE("a version that is not spoken here is refused with both versions named
   future.hello.least_version = 7;
   future.hello.version = 9;
   Pair pair(future, member(2));
-  check_refused(pair, "speaks versions 7 to 9 of the peer protocol, this one 3 to 3");
+  check_refused(pair, "speaks versions 7 to 9 of the peer protocol, expected 3 to 3");
   // A newer peer that still supports this version is accepted.
   Local newer = member(1);
   newer.hello.version = 9;
@@ -136,7 +136,7 @@ TEST_CASE("whoever speaks another protocol is cut off, and is owed no memory") {
 
   Connection eager(Side::kListener, local, nonce(1), {}, {});
   eager.on_bytes(encode_frame(FrameKind::kMember, "x"), {});
-  CHECK(eager.problem() == "something else than the handshake came first");
+  CHECK(eager.problem() == "sent another frame before the handshake");
 
   Connection large(Side::kListener, local, nonce(1), {}, {});
   large.on_bytes(encode_frame(FrameKind::kHello, std::string(kMaxHandshakeBytes + 1, 'x')), {});
@@ -233,5 +233,5 @@ TEST_CASE("a hello with control characters in a name is refused") {
   Local odd = member(1);
   odd.hello.name = "m\n1";
   Pair pair(odd, member(2));
-  check_refused(pair, "sent a hello that cannot be");
+  check_refused(pair, "sent an invalid hello");
 }
