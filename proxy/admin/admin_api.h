@@ -54,8 +54,7 @@ class Commands {
   virtual void change(const std::string& body,
                       std::function<void(int status, std::string json)> answer) = 0;
   virtual ReloadOutcome reload() = 0;
-  /// Returns false if the pool is unknown. Ends CLIENT PAUSE in pool `name`, or in all pools for
-  /// "".
+  /// Returns false if the pool is unknown. Ends CLIENT PAUSE; an empty `name` means all pools.
   virtual bool unpause(const std::string& name) = 0;
 };
 

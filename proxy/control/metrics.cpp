@@ -15,9 +15,9 @@ using link::PoolCounters;
 /// A counter of the workers as a metric. One row is enough to have a counter summed and written.
 template <class Counters>
 struct Figure {
-  std::string_view name = {};  ///< empty for another sample of the metric in the row above
-  std::string_view type = {};
-  std::string_view help = {};
+  std::string_view name;  ///< empty for another sample of the metric in the row above
+  std::string_view type;
+  std::string_view help;
   uint64_t Counters::*counter = nullptr;
   const char* label = "";  ///< appended to the labels of the pool or backend
 };

@@ -15,8 +15,7 @@ class Alone final : public Membership {
   Alone(cluster::Nonce cluster, Upcalls upcalls);
 
   /// Defines the file's pools, at the start and at each reload. A pool whose seed has changed is
-  /// recreated with the next epoch and all backends up; the operators' changes to that pool are
-  /// lost.
+  /// recreated with the next epoch and all backends up, and loses the operators' changes.
   void define(const std::vector<cluster::DefinePool>& seeds);
 
   void request(group::Request request, Answer answer) override;

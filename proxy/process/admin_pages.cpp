@@ -80,8 +80,8 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
 AdminPages::Motions AdminPages::motions() {
   Motions all;
   for (const auto& [serial, pool] : from_.topology.map().pools) {
-    if (pool.rules.versioned())
-      all[serial] = reconfiguration_.motion_of(from_.topology.map(), pool);
+    if (!pool.rules.versioned()) continue;
+    all[serial] = reconfiguration_.motion_of(from_.topology.map(), pool);
   }
   return all;
 }

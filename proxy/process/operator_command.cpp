@@ -156,8 +156,8 @@ class Planner {
     command_.consequences.push_back("its name on the ring is " + rules->name +
                                     ": use this name in the configuration file, too");
     std::string problem = add_step(definition);
-    command_.text = fmt::format("{}/{} is at {} instead of {}", pool.rules.name, rules->name,
-                                rules->address, old.rules.address);
+    command_.text = fmt::format("change the address of {}/{} from {} to {}", pool.rules.name,
+                                rules->name, old.rules.address, rules->address);
     return problem;
   }
 
