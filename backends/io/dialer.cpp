@@ -21,7 +21,7 @@ class Dialer::Attempt final : public Stream::Listener {
     uv_timer_start(
         &timer_,
         [](uv_timer_t* timer) {
-          of(timer).why_ = of(timer).resolving_ ? "its name is not resolved in time"
+          of(timer).why_ = of(timer).resolving_ ? "the DNS lookup timed out"
                                                 : "cannot connect: no answer in time";
           of(timer).finish(nullptr);
         },

@@ -22,7 +22,7 @@ Link* Backend::take(LinkKind kind, Flavor flavor, base::Instant now) {
                              [](const Link* link) { return link->state() != LinkState::kClosed; });
   if (usable == lendable.free.rend()) {
     usable = std::find_if(lendable.free.rbegin(), lendable.free.rend(),
-                          [now](const Link* link) { return link->not_before() <= now; });
+                          [now](const Link* link) { return link->times.not_before <= now; });
   }
   if (usable != lendable.free.rend()) {
     Link* link = *usable;
@@ -68,9 +68,9 @@ void Backend::on_failure(Link& link, base::Instant now, base::Random& random) {
   // Half of the backoff is jitter, so that workers and proxies do not reconnect at the same time.
   const int64_t half = std::max<int64_t>(backoff_.count() / 2, 1);
   retry_at_ = now + base::Duration{half + random.between(0, half)};
-  link.set_not_before(retry_at_);
+  link.times.not_before = retry_at_;
   backoff_ = std::min(backoff_ * 2, limits_.reconnect_backoff_max);
-  databases_.clear();
+  databases.clear();
 }
 
 void Backend::on_ready() {
@@ -80,12 +80,12 @@ void Backend::on_ready() {
   backoff_ = limits_.reconnect_backoff;
 }
 
-bool Backend::knows_database(uint16_t database) const {
+bool KnownDatabases::contains(uint16_t database) const {
   return database == 0 || std::ranges::find(databases_, database) != databases_.end();
 }
 
-void Backend::learn_database(uint16_t database) {
-  if (!knows_database(database)) databases_.push_back(database);
+void KnownDatabases::add(uint16_t database) {
+  if (!contains(database)) databases_.push_back(database);
 }
 
 }  // namespace quorate::link

@@ -37,6 +37,26 @@ struct DeferredAsk {
   base::ByteChain bytes;
 };
 
+/// The sessions and reads that wait for a link to one backend.
+struct Waiters {
+  std::deque<base::SlabId> for_side;    ///< sessions that need a free side link
+  std::deque<DeferredAsk> deferred;     ///< reads that need a free side link
+  std::vector<base::SlabId> for_queue;  ///< sessions that need room in a link's request queue
+  std::deque<base::SlabId> for_pin;     ///< sessions that wait until `pinned_opening` has dropped
+  uint32_t pinned_opening = 0;          ///< pinned links that are connecting
+};
+
+/// The Redis databases that a server is known to have. Database 0 always exists.
+class KnownDatabases {
+ public:
+  bool contains(uint16_t database) const;
+  void add(uint16_t database);
+  void clear() { databases_.clear(); }
+
+ private:
+  std::vector<uint16_t> databases_;
+};
+
 class Backend {
  public:
   Backend(uint32_t number, uint32_t pool, std::string label, const PoolLimits& limits)
@@ -80,10 +100,10 @@ class Backend {
   }
 
   /// Ends the backoff of the backend and of all its links.
-  void forgive(base::Instant now) {
+  void end_backoff(base::Instant now) {
     backoff_ = limits_.reconnect_backoff;
     retry_at_ = now;
-    for_each_link([now](Link& link) { link.set_not_before(now); });
+    for_each_link([now](Link& link) { link.times.not_before = now; });
   }
 
   /// Returns the main link for the session at `place`. The link may be closed.
@@ -152,20 +172,10 @@ class Backend {
   /// Frees the retiring links that are closed and that no list refers to.
   void forget_closed();
 
-  bool knows_database(uint16_t database) const;
-  void learn_database(uint16_t database);
-
-  std::deque<base::SlabId>& side_waiters() { return side_waiters_; }
-  std::deque<DeferredAsk>& deferred() { return deferred_; }
-  std::vector<base::SlabId>& queue_waiters() { return queue_waiters_; }
-  /// Returns the sessions that wait until fewer pinned links are connecting.
-  std::deque<base::SlabId>& pin_waiters() { return pin_waiters_; }
-  uint32_t pinned_opening() const { return pinned_opening_; }
-  void on_pinned_opening() { ++pinned_opening_; }
-  void on_pinned_opened() { --pinned_opening_; }
-
   BackendCounters counters;
   Renewal renewal;
+  Waiters waiters;
+  KnownDatabases databases;
   std::string server_version;  ///< from a handshake; empty until known
   std::string last_refusal;    ///< the error that ended the last handshake
 
@@ -219,13 +229,6 @@ class Backend {
   base::Duration backoff_;
   base::Instant retry_at_{};
   base::Instant next_lateness_report_{};
-
-  std::vector<uint16_t> databases_;  // databases known to exist, besides 0
-  std::deque<base::SlabId> side_waiters_;
-  std::deque<DeferredAsk> deferred_;
-  std::vector<base::SlabId> queue_waiters_;
-  std::deque<base::SlabId> pin_waiters_;
-  uint32_t pinned_opening_ = 0;
 };
 
 }  // namespace quorate::link

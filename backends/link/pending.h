@@ -19,23 +19,23 @@ enum class PendingKind : uint8_t {
 struct Pending {
   base::SlabId owner{};
   uint32_t slot = 0;
-  /// Redis: the database it runs in. memcached binary: the client's opaque. memcached text: the
+  /// Redis: the request's database. memcached binary: the client's opaque. memcached text: the
   /// letter of a meta flag that quorate has added, or 0.
   uint32_t detail = 0;
   base::Instant arrival{};
-  uint64_t end = 0;  ///< offset behind its last byte in the connection's requests
+  uint64_t end = 0;  ///< offset behind the request's last byte in the connection's requests
   PendingKind kind = PendingKind::kDiscard;
-  uint8_t shape = 0;           ///< how the reply is changed on its way
-  uint16_t opcode = 0;         ///< the dialect's business
-  bool is_write : 1 = false;   ///< may change data: an unanswered one is `unknown`, never re-sent
-  bool is_retry : 1 = false;   ///< was asked before: not asked a third time
-  bool is_upload : 1 = false;  ///< its bytes stream and are not kept
-  bool is_timed_out : 1 = false;  ///< its client has been told; the reply is still to be dropped
-  /// The server may let it wait until `arrival`, for ever if that is kNever; then only the time
-  /// limit begins. No measure of the server's speed.
+  uint8_t shape = 0;              ///< selects a change to the reply (relay/dialect.h)
+  uint16_t opcode = 0;            ///< defined by the dialect
+  bool is_write : 1 = false;      ///< may change data: never retried; `unknown` if unanswered
+  bool is_retry : 1 = false;      ///< this is the second and last attempt
+  bool is_upload : 1 = false;     ///< the request's bytes stream and are not kept
+  bool is_timed_out : 1 = false;  ///< the client has its error; the reply will be dropped
+  /// The request may block on the server until `arrival` (kNever: without a limit). The timeout
+  /// starts only then, and the request's latency is not recorded.
   bool is_blocking : 1 = false;
-  bool needs_fences : 1 = false;  ///< its form is unknown: it is fenced again if it is sent again
-  uint8_t wrong_types = 0;        ///< redis: wire::ReplyTypes that its reply never has
+  bool needs_fences : 1 = false;  ///< the form is unknown, so a retry needs fences too
+  uint8_t wrong_types = 0;        ///< redis: the wire::ReplyTypes that the reply cannot have
   uint8_t receiver = 0;           ///< kReceiver: the id of a relay::Receiver
 };
 static_assert(sizeof(Pending) == 40);

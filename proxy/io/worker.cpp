@@ -392,7 +392,7 @@ void Worker::BackendSide::on_read(Stream& stream, const char* bytes, size_t coun
   worker_.relay_.on_link_bytes(link, link.carry.put_before(bytes), bytes + count, worker_.now());
   if (!link.wants_reading || link.wants_close) [[unlikely]]
     stream.want_reading(false);
-  stream.read_in_bulk(link.in_large_reply());
+  stream.read_in_bulk(link.framer.in_large_reply());
   if (worker_.core_.turn.has_borrowed()) [[unlikely]] {
     worker_.write_borrowed(worker_.core_.turn.take_borrowed());
   }

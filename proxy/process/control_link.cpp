@@ -19,7 +19,7 @@ std::string unsent_bytes(const link::Link& link) {
 
 bool read_replies(link::Link& link, base::ChunkPool& chunks, std::string_view bytes,
                   const std::function<AfterPiece(const link::ReplyPiece&)>& on_piece) {
-  link.begin_bytes(link.carry.put_before(bytes.data()), bytes.data() + bytes.size());
+  link.framer.begin_bytes(link.carry.put_before(bytes.data()), bytes.data() + bytes.size());
   link::ReplyPiece piece;
   while (true) {
     const auto result = link.next_piece(piece);

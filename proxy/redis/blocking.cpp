@@ -20,7 +20,7 @@ using wire::RedisCommand;
 
 Progress Blocking::block(const Command& command) {
   Session& session = command.session;
-  if (session.input_ended && !session.reads_on()) {
+  if (session.input_ended && !session.is_half_closed()) {
     session.closing = true;
     return kDone;
   }
@@ -45,7 +45,7 @@ Progress Blocking::wait_for_replicas(const Command& command) {
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
   const bool on_one = pool.plan->members.size() == 1;
-  if (session.input_ended && (!on_one || !session.reads_on())) {
+  if (session.input_ended && (!on_one || !session.is_half_closed())) {
     session.closing = true;
     return kDone;
   }
@@ -95,7 +95,7 @@ Progress Blocking::block_on_one(const Command& command, link::Backend& backend) 
     return *stop;
   }
   relay_.requests.select_database(*session.pin, session.database);
-  invalidations_.say_caching(session, *session.pin);
+  invalidations_.send_caching(session, *session.pin);
   if (spec.id == RedisCommand::kWait) forwarder_.send_quietly(session, "PING");
   const base::Instant until = deadline_of(command.raw);
   const bool is_write =

@@ -82,7 +82,7 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
     case ClientQuestion::Kind::kLocate:
       relay_.clients.for_each([&](Session& session) {
         if (!matches(question.filter, session)) return;
-        session.own_subscriber().hears_of_keys = true;
+        session.own_subscriber().is_redirect_target = true;
         answer.place = {.worker = relay_.worker, .session = session.id};
       });
       break;

@@ -34,7 +34,7 @@ Progress Databases::select(const Command& command) {
     if (relay_.pools.plan().backends[backend.number()]->database != 0) {
       return replies_.refuse(session, kOutOfRange);
     }
-    if (!backend.knows_database(database)) {
+    if (!backend.databases.contains(database)) {
       // After a lost SELECT, many clients would continue in the wrong database.
       const bool is_refused = failed_.has(session) && !failed_.is_lost(session);
       const Progress progress = verify(session, backend, database);
@@ -67,20 +67,20 @@ Stop Databases::check_target(const Command& command) {
 Stop Databases::pick(Session& session, link::Backend& backend, Use use, link::Link*& link) {
   const Pick result = relay_.links.pick(session, backend, use, link);
   if (result != Pick::kLink) return replies_.check(session, backend, result);
-  if (session.database != link->database()) [[unlikely]] {
-    if (!backend.knows_database(session.database)) {
+  if (session.database != link->redis.database) [[unlikely]] {
+    if (!backend.databases.contains(session.database)) {
       if (failed_.has(session)) return replies_.refuse_unavailable(session, backend);
       return try_select(session, *link, session.database);
     }
     relay_.requests.select_database(*link, session.database);
   }
   if (session.has_lent) [[unlikely]]
-    invalidations_.say_caching(session, *link);
+    invalidations_.send_caching(session, *link);
   return std::nullopt;
 }
 
 Stop Databases::require(Session& session, link::Backend& backend) {
-  if (backend.knows_database(session.database)) return std::nullopt;
+  if (backend.databases.contains(session.database)) return std::nullopt;
   return verify(session, backend, session.database);
 }
 
@@ -93,7 +93,7 @@ Progress Databases::verify(Session& session, link::Backend& backend, uint16_t da
 Progress Databases::try_select(Session& session, link::Link& link, uint16_t database) {
   std::string command;
   redis::append_select(command, database);
-  link.set_database(link::kOpenDatabase);
+  link.redis.database = link::kOpenDatabase;
   ask(session, link, command, database);
   return Wait::kQuestion;
 }
@@ -102,8 +102,8 @@ void Databases::on_answer(Session* session, link::Link& link, const link::Pendin
                           std::string_view answer) {
   if (answer.starts_with('+')) {
     const auto database = static_cast<uint16_t>(question.detail);
-    if (link.database() == link::kOpenDatabase) link.set_database(database);
-    relay_.backends.of(link).learn_database(database);
+    if (link.redis.database == link::kOpenDatabase) link.redis.database = database;
+    relay_.backends.of(link).databases.add(database);
   } else if (session != nullptr) {
     failed_.on_error(*session, answer);
   }

@@ -33,7 +33,8 @@ RedisDialect::RedisDialect(Core& relay)
       link::Backend& backend =
           relay_.backends.for_only_key(relay_.pools[session.pool], request_.arguments[key]);
       link::Link* link = backend.plain_link(session.flavor, session.id.place);
-      if (link != nullptr && link->has_room() && link->database() == session.database) [[likely]] {
+      if (link != nullptr && link->has_room() && link->redis.database == session.database)
+          [[likely]] {
         session.last_command = static_cast<uint16_t>(spec.id);
         relay_.requests.forward(session, *link, raw.data(), raw.size(),
                                 {.is_write = !spec.flags.has(CommandFlag::kReadonly),

@@ -41,7 +41,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
         Tracking::Change{.options = std::move(options), .prefixes = prefixes});
     ++tracking.version;
   }
-  bool is_anywhere = false;
+  bool is_any_ready = false;
   bool waits = false;
   for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
     Backend& backend = relay_.backends[member];
@@ -49,7 +49,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
     // After a refusal, only wait for the requests that are in flight already.
     if (!tracking.refusal.empty() && !source.is_asked()) continue;
     switch (prepare(session, source)) {
-      case Step::kReady: is_anywhere = true; break;
+      case Step::kReady: is_any_ready = true; break;
       case Step::kAsked:
         session.wait = session::Wait::kQuestion;
         waits = true;
@@ -64,7 +64,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
   }
   if (waits) return Verdict::kWait;
   refusal_ = std::exchange(tracking.refusal, {});
-  if (!refusal_.empty() || !is_anywhere) {
+  if (!refusal_.empty() || !is_any_ready) {
     undo(session);
     return refusal_.empty() ? Verdict::kUnavailable : Verdict::kRefused;
   }
@@ -74,7 +74,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
   if (!std::exchange(tracking.is_on, true)) ++relay_.facts.pool_tracking[session.pool];
   for (Source& source : tracking.sources) {
     const Connection& connection = session.flavor == Flavor::kResp3 ? source.resp3 : source.resp2;
-    if (connection.told != tracking.version) note_deaf(session, source);
+    if (connection.confirmed != tracking.version) mark_untracked(session, source);
   }
   return Verdict::kReady;
 }
@@ -87,7 +87,7 @@ void Invalidations::undo(Session& session) {
   const uint32_t refused = tracking.version--;
   for (Source& source : tracking.sources) {
     for (const Connection* connection : {&source.resp2, &source.resp3}) {
-      if (connection->told == refused) give_up(session, *connection);
+      if (connection->confirmed == refused) give_up(session, *connection);
     }
   }
 }
@@ -129,7 +129,7 @@ Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
   const bool is_resp3 = session.flavor == Flavor::kResp3;
   Connection& connection = is_resp3 ? source.resp3 : source.resp2;
   if (source.is_asked()) return Step::kAsked;
-  if (connection.told == session.tracking->version) return Step::kReady;
+  if (connection.confirmed == session.tracking->version) return Step::kReady;
   if (const Step step = open(session, source, Flavor::kResp3, source.resp3); step != Step::kReady) {
     return step;
   }
@@ -171,7 +171,7 @@ Invalidations::Step Invalidations::open(Session& session, const Source& source, 
 
 void Invalidations::ask_to_track(Session& session, Source& source, Connection& connection) {
   const Tracking& tracking = *session.tracking;
-  const bool adds = tracking.change != nullptr && (connection.told != 0 || !tracking.is_on);
+  const bool adds = tracking.change != nullptr && (connection.confirmed != 0 || !tracking.is_on);
   const TrackingOptions& options =
       tracking.change != nullptr ? tracking.change->options : tracking.options;
   const auto& prefixes = adds ? tracking.change->prefixes : options.prefixes;
@@ -224,17 +224,17 @@ void Invalidations::finish_question(Session& session, const Backend& backend,
 
 void Invalidations::on_tracked(Session& session, Source& source, Connection& connection) {
   const Tracking& tracking = *session.tracking;
-  connection.told = connection.asked;
+  connection.confirmed = connection.asked;
   const auto& options = tracking.change != nullptr ? tracking.change->options : tracking.options;
   if (!options.broadcasts) return;
   // If the client has changed its protocol, the other connection would repeat every invalidation.
   Connection& other = &connection == &source.resp2 ? source.resp3 : source.resp2;
-  if (std::exchange(other.told, 0) != 0) {
+  if (std::exchange(other.confirmed, 0) != 0) {
     bytes_.clear();
     wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
     relay_.requests.forward_quietly(session, *other.link, bytes_, session.database);
   }
-  if (std::exchange(source.is_deaf, false)) invalidate(session, slot_behind(source), {});
+  if (std::exchange(source.is_untracked, false)) invalidate(session, slot_behind(source), {});
 }
 
 Invalidations::Verdict Invalidations::pick(Session& session, const Backend& backend, Link*& link) {
@@ -259,7 +259,7 @@ Invalidations::Verdict Invalidations::pick(Session& session, const Backend& back
 
 // --- CLIENT CACHING ---
 
-void Invalidations::say_caching(Session& session, Link& link) {
+void Invalidations::send_caching(Session& session, Link& link) {
   if (session.tracking == nullptr || !session.tracking->caching) return;
   Source* source = session.tracking->find(link);
   // CLIENT CACHING was sent already if the command had to wait and is dispatched again.
@@ -300,7 +300,7 @@ std::optional<uint32_t> Invalidations::slot_behind(const Source& source) const {
 }
 
 bool Invalidations::on_push(Link& link, const link::ReplyPiece& piece) {
-  if (!link.is_lent() || !link.piece_is_push()) return false;
+  if (!link.is_lent() || !link.framer.piece_is_push()) return false;
   on_invalidation(link, piece);
   return true;
 }
@@ -331,19 +331,19 @@ void Invalidations::on_link_lost(Session& session, const Link& link) {
   if (session.tracking == nullptr) return;
   Source* source = session.tracking->find(link);
   if (source == nullptr) return;
-  const bool heard = source->resp3.link == &link;
-  const Connection lost = std::exchange(heard ? source->resp3 : source->resp2, {});
+  const bool was_resp3 = source->resp3.link == &link;
+  const Connection lost = std::exchange(was_resp3 ? source->resp3 : source->resp2, {});
   source->caching_at.reset();
-  if (heard) {
+  if (was_resp3) {
     source->resp3_id = 0;
     source->held.clear();
     // The invalidations for the RESP2 connection arrived on the lost link, so close both.
     if (source->resp2.link != nullptr) relay_.losses.give_up(*source->resp2.link);
   }
-  if (lost.told == 0 || !session.tracking->is_on) return;
+  if (lost.confirmed == 0 || !session.tracking->is_on) return;
   const auto behind = std::exchange(source->last_slot, std::nullopt);
   if (behind || session.tracking->options.broadcasts) invalidate(session, behind, {});
-  note_deaf(session, *source);
+  mark_untracked(session, *source);
 }
 
 void Invalidations::on_keys_moved(uint32_t pool) {
@@ -358,7 +358,7 @@ void Invalidations::on_keys_moved(uint32_t pool) {
     invalidate(session, last_opened(session), {});
     for (const cluster::BackendId member : relay_.pools[pool].plan->members) {
       Source& source = source_of(session, relay_.backends[member]);
-      if (source.resp3.link == nullptr) note_deaf(session, source);
+      if (source.resp3.link == nullptr) mark_untracked(session, source);
     }
   });
 }
@@ -374,27 +374,27 @@ std::optional<uint32_t> Invalidations::last_opened(const Session& session) {
 
 // --- BCAST ---
 
-void Invalidations::note_deaf(const Session& session, Source& source) {
+void Invalidations::mark_untracked(const Session& session, Source& source) {
   if (!session.tracking->options.broadcasts) return;
-  source.is_deaf = true;
+  source.is_untracked = true;
   const std::pair entry(session.id, source.backend);
-  if (std::ranges::find(deaf_, entry) == deaf_.end()) deaf_.push_back(entry);
+  if (std::ranges::find(untracked_, entry) == untracked_.end()) untracked_.push_back(entry);
   relay_.turn.wake_in(std::chrono::milliseconds(1));
 }
 
 void Invalidations::revive() {
-  bool is_any_there = false;
-  std::erase_if(deaf_, [&](const auto& entry) {
+  bool is_any_available = false;
+  std::erase_if(untracked_, [&](const auto& entry) {
     Session* session = relay_.clients.find(entry.first);
     const Backend& backend = relay_.backends[entry.second];
     if (session == nullptr || session->dead || session->tracking == nullptr) return true;
     if (!session->tracking->options.broadcasts || backend.removed()) return true;
     if (!backend.available()) return false;  // revive() runs again when the backend is ready
-    is_any_there = true;
+    is_any_available = true;
     if (session->tracking->change != nullptr) return false;
     return prepare(*session, source_of(*session, backend)) == Step::kReady;
   });
-  if (is_any_there && !deaf_.empty()) relay_.turn.wake_in(kReviveEvery);
+  if (is_any_available && !untracked_.empty()) relay_.turn.wake_in(kReviveEvery);
 }
 
 // --- invalidations to clients ---
@@ -408,7 +408,7 @@ bool Invalidations::may_leave(const Session& session, std::optional<uint32_t> be
 void Invalidations::invalidate(Session& session, std::optional<uint32_t> behind,
                                std::string_view keys) {
   if (session.dead) return;
-  if (may_leave(session, behind)) return tell(session, keys);
+  if (may_leave(session, behind)) return send(session, keys);
   Tracking& tracking = *session.tracking;
   const uint32_t head = session.slots.head();
   uint32_t slot = behind && session.slots.is_open(*behind) ? *behind : head;
@@ -439,14 +439,14 @@ bool Invalidations::after_event() {
       const std::string keys = std::move(tracking.waiting.front().keys);
       tracking.waiting.pop_front();
       tracking.waiting_bytes -= keys.size();
-      tell(*session, keys);
+      send(*session, keys);
     }
     return true;
   });
   return !waiting_.empty();
 }
 
-void Invalidations::tell(Session& session, std::string_view keys) {
+void Invalidations::send(Session& session, std::string_view keys) {
   const TrackingOptions& options = session.tracking->options;
   if (options.redirect == 0) {
     if (session.flavor != Flavor::kResp3) return;  // RESP2 has no pushes; Redis sends none either
@@ -456,13 +456,13 @@ void Invalidations::tell(Session& session, std::string_view keys) {
     relay_.turn.notices.push_back({.to = options.target,
                                    .from = {.worker = relay_.worker, .session = session.id},
                                    .keys = std::string(keys)});
-  } else if (!tell_target(options.target, keys)) {
+  } else if (!send_to_target(options.target, keys)) {
     on_target_lost(session);
   }
 }
 
 /// Returns false if the target client is gone.
-bool Invalidations::tell_target(const ClientPlace& target, std::string_view keys) {
+bool Invalidations::send_to_target(const ClientPlace& target, std::string_view keys) {
   const Session* session = relay_.clients.find(target.session);
   if (session == nullptr || session->dead || session->closing) return false;
   if (session->flavor == Flavor::kResp3) {
@@ -488,10 +488,10 @@ void Invalidations::on_target_lost(Session& session) {
 }
 
 void Invalidations::on_notice(const Notice& notice) {
-  if (!notice.says_it_is_gone) {
-    if (tell_target(notice.to, notice.keys)) return;
+  if (!notice.target_is_gone) {
+    if (send_to_target(notice.to, notice.keys)) return;
     relay_.turn.notices.push_back(
-        {.to = notice.from, .from = notice.to, .keys = {}, .says_it_is_gone = true});
+        {.to = notice.from, .from = notice.to, .keys = {}, .target_is_gone = true});
     return;
   }
   Session* session = relay_.clients.find(notice.to.session);

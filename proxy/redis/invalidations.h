@@ -61,7 +61,7 @@ class Invalidations final : public QuestionReceiver {
   // kRefused, tracking->refusal has the error.
   Verdict pick(Session& session, const link::Backend& backend, link::Link*& link);
   /// Sends the client's CLIENT CACHING, if any, on `link`. Call this before sending a command.
-  void say_caching(Session& session, link::Link& link);
+  void send_caching(Session& session, link::Link& link);
   /// Ends CLIENT CACHING after its command or transaction was sent or refused.
   void end_caching(Session& session);
 
@@ -105,19 +105,19 @@ class Invalidations final : public QuestionReceiver {
   void on_tracked(Session& session, Source& source, Connection& connection);
   void undo(Session& session);
   void give_up(Session& session, const Connection& connection);
-  void note_deaf(const Session& session, Source& source);
+  void mark_untracked(const Session& session, Source& source);
 
   std::optional<uint32_t> slot_behind(const Source& source) const;
   static bool may_leave(const Session& session, std::optional<uint32_t> behind);
   void invalidate(Session& session, std::optional<uint32_t> behind, std::string_view keys);
-  void tell(Session& session, std::string_view keys);
-  bool tell_target(const session::ClientPlace& target, std::string_view keys);
+  void send(Session& session, std::string_view keys);
+  bool send_to_target(const session::ClientPlace& target, std::string_view keys);
   void on_target_lost(Session& session);
 
   Core& relay_;
   std::vector<base::SlabId> waiting_;  // sessions with waiting invalidations
   // BCAST: the (session, backend) pairs that have no tracking connection now.
-  std::vector<std::pair<base::SlabId, uint32_t>> deaf_;
+  std::vector<std::pair<base::SlabId, uint32_t>> untracked_;
   std::string bytes_;
   std::string refusal_;
 };

@@ -20,7 +20,7 @@ constexpr std::string_view kOwnWords[] = {
     "\"ECHO\" \"QUORATE-",
 };
 
-bool is_of_proxies(std::string_view line) {
+bool is_proxy_request(std::string_view line) {
   constexpr std::string_view kBehindAddress = "] ";
   const size_t at = line.find(kBehindAddress);
   if (at == std::string_view::npos) return false;
@@ -70,7 +70,7 @@ bool Monitors::listen_to_all(Session& session) {
   for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
     Backend& backend = relay_.backends[member];
     if (const Feed* feed = feed_of(session, backend)) {
-      if (!feed->is_told) wait_for_answer();
+      if (!feed->is_confirmed) wait_for_answer();
       continue;
     }
     link::Link* link = nullptr;
@@ -84,7 +84,7 @@ bool Monitors::listen_to_all(Session& session) {
       case PinResult::kPinned: break;
     }
     monitor.feeds.push_back({.link = link, .held = {}});
-    link->expect_lines();
+    link->framer.expect_lines();
     std::string bytes;
     wire::append_command(bytes, {"MONITOR"});
     ask(session, *link, bytes);
@@ -106,7 +106,7 @@ void Monitors::on_answer(Session* session, link::Link& link, const link::Pending
                          std::string_view answer) {
   if (session == nullptr || session->monitor == nullptr) return;
   if (answer.starts_with('+')) {
-    if (Feed* feed = feed_of(*session, relay_.backends.of(link))) feed->is_told = true;
+    if (Feed* feed = feed_of(*session, relay_.backends.of(link))) feed->is_confirmed = true;
   } else if (session->monitor->has_begun) {
     relay_.output.end_session(session->id, answer);
   } else {
@@ -115,7 +115,7 @@ void Monitors::on_answer(Session* session, link::Link& link, const link::Pending
 }
 
 bool Monitors::on_push(link::Link& link, const link::ReplyPiece& piece) {
-  if (!link.is_lent() || link.piece_is_push()) return false;
+  if (!link.is_lent() || link.framer.piece_is_push()) return false;
   Session* session = relay_.clients.find(link.owner);
   if (session == nullptr || session->monitor == nullptr) return false;
   auto& feeds = session->monitor->feeds;
@@ -123,7 +123,7 @@ bool Monitors::on_push(link::Link& link, const link::ReplyPiece& piece) {
   if (feed == feeds.end()) return false;
   if (!session->monitor->has_begun || session->dead || session->closing) return true;
   if (piece.whole()) {
-    if (!is_of_proxies(piece.view())) relay_.output.push(session->id, piece.view());
+    if (!is_proxy_request(piece.view())) relay_.output.push(session->id, piece.view());
     return true;
   }
   feed->held.append(piece.view());
@@ -140,10 +140,10 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   auto& feeds = session.monitor->feeds;
   const auto feed = std::ranges::find(feeds, &link, &Feed::link);
   if (feed == feeds.end()) return;
-  const bool was_told = feed->is_told;
+  const bool was_confirmed = feed->is_confirmed;
   feeds.erase(feed);
   const Backend& backend = relay_.backends[link.backend()];
-  if (!was_told || !session.monitor->has_begun || backend.removed()) return;
+  if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;
   std::string error;
   wire::append_error(
       error, "ERR backend " + backend.label() + " lost: what it is told is not shown any more");

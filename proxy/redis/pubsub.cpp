@@ -48,7 +48,7 @@ Progress PubSub::subscribe(const Command& command, TopicKind kind) {
   }
   session.restrict_commands();
   relay_.output.reply_always(session, text_);
-  subscriptions_.tell_early(session);
+  subscriptions_.send_early_messages(session);
   return kDone;
 }
 
@@ -56,10 +56,10 @@ Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
   Session& session = command.session;
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   const std::string_view what = kUnsubscribed[static_cast<size_t>(kind)];
-  if (session.subscriber != nullptr && !session.subscriber->farewell.empty()) {
+  if (session.subscriber != nullptr && !session.subscriber->unsubscribe_reply.empty()) {
     return finish_unsubscribe(session);
   }
-  if (!subscriptions_.has_heard_all(session)) return waiting(session);
+  if (!subscriptions_.has_received_all(session)) return waiting(session);
   std::vector<std::string> names(command.arguments.begin() + 1, command.arguments.end());
   if (names.empty()) {
     const auto all = subscriptions_.names(session, kind);
@@ -76,7 +76,7 @@ Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
     relay_.output.reply_always(session, text_);
     return kDone;
   }
-  session.subscriber->farewell = text_;
+  session.subscriber->unsubscribe_reply = text_;
   return finish_unsubscribe(session);
 }
 
@@ -158,8 +158,8 @@ void PubSub::append_subscription(const Session& session, std::string_view what,
 
 Progress PubSub::finish_unsubscribe(Session& session) {
   if (subscriptions_.await_removals(session)) return waiting(session);
-  const std::string farewell = std::exchange(session.subscriber->farewell, {});
-  relay_.output.reply_always(session, farewell);
+  const std::string unsubscribe_reply = std::exchange(session.subscriber->unsubscribe_reply, {});
+  relay_.output.reply_always(session, unsubscribe_reply);
   return kDone;
 }
 

@@ -18,7 +18,7 @@ bool QuestionReceiver::ask_any_backend(const Session& session, std::string_view 
   link::Backend& backend = core_.backends.any(core_.pools[session.pool], session);
   link::Link* link = core_.links.for_question(backend);
   if (link == nullptr) return false;
-  ask(session, *link, bytes, link->database());
+  ask(session, *link, bytes, link->redis.database);
   return true;
 }
 

@@ -36,7 +36,7 @@ Progress ReplicaReads::send(const Command& command) {
     if (!replica.available()) continue;
     const link::Link& link = replica.main_link(session.flavor, session.id.place);
     const bool just_failed =
-        link.state() == link::LinkState::kClosed && relay_.turn.now() < link.not_before();
+        link.state() == link::LinkState::kClosed && relay_.turn.now() < link.times.not_before;
     if (!just_failed) return forwarder_.send(command, replica);
   }
   return forwarder_.send(command, *owner);

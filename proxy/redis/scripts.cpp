@@ -60,7 +60,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   std::string question;
   wire::append_command(question, {"SCRIPT", "LOAD", *body});
   loading_[session] = std::move(name);
-  ask(session, *link, question, link->database());
+  ask(session, *link, question, link->redis.database);
   return Wait::kQuestion;
 }
 
@@ -91,14 +91,14 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
   const bool was_loaded = note == loaded_note(relay_.backends[link.backend()]);
   const auto body = relay_.facts.scripts.find(session.pool, name);
   const bool is_alone = session.slots.in_flight() == 1;
-  if (body == nullptr || (pending.is_retry && (was_loaded || !link.follows())) || !is_alone ||
-      link.state() != link::LinkState::kReady) {
+  if (body == nullptr || (pending.is_retry && (was_loaded || !link.redis.follows_redirects)) ||
+      !is_alone || link.state() != link::LinkState::kReady) {
     return false;
   }
   std::string load;
   wire::append_command(load, {"SCRIPT", "LOAD", *body});
   const auto database = static_cast<uint16_t>(pending.detail);
-  relay_.requests.forward_quietly(session, link, load, link.database());
+  relay_.requests.forward_quietly(session, link, load, link.redis.database);
   relay_.requests.select_database(link, database);
   relay_.requests.forward_again(link, pending, bytes);
   note_of(relay_.backends[link.backend()], name) = loaded_note(relay_.backends[link.backend()]);

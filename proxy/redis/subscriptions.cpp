@@ -22,7 +22,7 @@ constexpr std::array<std::string_view, session::kTopicKinds> kUnsubscribe = {
 
 size_t index_of(session::TopicKind kind) { return static_cast<size_t>(kind); }
 
-bool is_of_keyspace(std::string_view channel) {
+bool is_keyspace_channel(std::string_view channel) {
   return channel.starts_with("__keyspace@") || channel.starts_with("__keyevent@");
 }
 
@@ -83,7 +83,7 @@ Subscriptions::Topic& Subscriptions::find_or_add(uint32_t pool, Kind kind, std::
 bool Subscriptions::is_broadcast(uint32_t pool, std::string_view channel,
                                  const Backend& from) const {
   PoolRuntime& runtime = relay_.pools[pool];
-  if (!runtime.plan->by_slot || is_of_keyspace(channel)) return false;
+  if (!runtime.plan->by_slot || is_keyspace_channel(channel)) return false;
   return &relay_.backends.for_key(runtime, channel) != &from;
 }
 
@@ -96,7 +96,7 @@ bool Subscriptions::belongs(const Topic& topic, const Backend& backend) const {
 
 bool Subscriptions::comes_from_everywhere(const Topic& topic) const {
   return topic.kind == Kind::kPattern ||
-         (topic.kind == Kind::kChannel && is_of_keyspace(topic.name));
+         (topic.kind == Kind::kChannel && is_keyspace_channel(topic.name));
 }
 
 bool Subscriptions::has_home(const Topic& topic, const Backend& backend) const {
@@ -212,13 +212,13 @@ bool Subscriptions::add(Session& session, Kind kind, std::string_view name) {
   return is_new;
 }
 
-void Subscriptions::tell_early(Session& session) {
+void Subscriptions::send_early_messages(Session& session) {
   const auto early = std::exchange(session.subscriber->early, {});
   session.subscriber->early_bytes = 0;
   for (const std::string& message : early) relay_.output.push(session.id, message);
 }
 
-bool Subscriptions::has_heard_all(Session& session) {
+bool Subscriptions::has_received_all(Session& session) {
   if (session.subscriber == nullptr || !session.subscriber->any()) return true;
   Subscriber& subscriber = *session.subscriber;
   if (!std::exchange(subscriber.has_pinged, true)) {
@@ -312,7 +312,7 @@ bool Subscriptions::open_feed(Backend& backend) {
   if (link.state() != LinkState::kClosed) return true;
   Feed& feed = feed_of(backend);
   // Sessions that waited for the lost connection get an error and do not wait again.
-  if (relay_.turn.now() < link.not_before() || relay_.turn.now() == feed.lost_at) return false;
+  if (relay_.turn.now() < link.times.not_before || relay_.turn.now() == feed.lost_at) return false;
   relay_.backends.open(link);
   for (const auto& topic : topics_) {
     if (topic == nullptr || topic->pool != backend.pool() || !belongs(*topic, backend)) continue;
@@ -361,7 +361,7 @@ void Subscriptions::send(Backend& backend, Feed& feed,
 }
 
 bool Subscriptions::on_push(link::Link& link, const link::ReplyPiece& piece) {
-  if (!link.is_feed() || link.piece_is_push()) return false;
+  if (!link.is_feed() || link.framer.piece_is_push()) return false;
   on_piece(link, piece);
   return true;
 }
@@ -382,7 +382,7 @@ void Subscriptions::check_timeouts(Backend& backend) {
   if (link.state() == LinkState::kClosed) {
     if (!backend.available()) return;
     revive(backend);
-    return relay_.turn.wake_in(link.not_before() - relay_.turn.now());
+    return relay_.turn.wake_in(link.times.not_before - relay_.turn.now());
   }
   const Feed& feed = feed_of(backend);
   const base::Duration timeout = backend.limits().wait_limit();
@@ -397,13 +397,13 @@ void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
   feed = Feed{};
   feed.lost_at = relay_.turn.now();
   for (const auto& [number, id] : waiters) relay_.clients.on_answer(id);
-  if (misses) tell_missing(backend);
+  if (misses) close_affected_subscribers(backend);
   if (!backend.available()) return;
   constexpr base::Duration kSoon = std::chrono::milliseconds(1);
-  relay_.turn.wake_in(std::max(backend.feed().not_before() - relay_.turn.now(), kSoon));
+  relay_.turn.wake_in(std::max(backend.feed().times.not_before - relay_.turn.now(), kSoon));
 }
 
-void Subscriptions::tell_missing(const Backend& backend) {
+void Subscriptions::close_affected_subscribers(const Backend& backend) {
   const std::string error =
       "ERR backend " + backend.label() + " lost: messages may have been missed";
   for (const auto& topic : topics_) {

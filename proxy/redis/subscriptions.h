@@ -56,10 +56,10 @@ class Subscriptions final : public Receiver {
   /// Returns false if the session was not subscribed.
   bool remove(Session& session, Kind kind, std::string_view name);
   /// Sends the messages that arrived while SUBSCRIBE waited. Call this after the reply.
-  void tell_early(Session& session);
+  void send_early_messages(Session& session);
   /// Returns true if all messages published so far have arrived. Otherwise sets session.wait. Call
   /// this before remove().
-  bool has_heard_all(Session& session);
+  bool has_received_all(Session& session);
   /// Returns true, and sets session.wait, if a backend has not confirmed a remove() yet.
   bool await_removals(Session& session);
   /// Returns the session's topics. The views are valid until the next call to this class.
@@ -120,7 +120,7 @@ class Subscriptions final : public Receiver {
   void on_answered(Feed& feed, std::string_view error);
   void on_feed_reply(Feed& feed, const link::Backend& backend, std::string_view reply);
   void deliver(Topic& topic, std::string_view message);
-  void tell_missing(const link::Backend& backend);
+  void close_affected_subscribers(const link::Backend& backend);
   void end_subscribers(Topic& topic, std::string_view error);
 
   Core& relay_;

@@ -232,8 +232,8 @@ void Transactions::show_as_empty(Session& session, std::string_view exec) {
   link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);
   link::Link* link = relay_.links.for_question(any);
   if (link == nullptr) return;
-  relay_.requests.forward_quietly(session, *link, session.transaction->multi, link->database());
-  relay_.requests.forward_quietly(session, *link, exec, link->database());
+  relay_.requests.forward_quietly(session, *link, session.transaction->multi, link->redis.database);
+  relay_.requests.forward_quietly(session, *link, exec, link->redis.database);
 }
 
 std::optional<std::string> Transactions::queueing_error(const Command& command) {
@@ -322,7 +322,7 @@ Stop Transactions::begin_on(Session& session, link::Backend& backend) {
   if (!transaction.open || transaction.begun) return std::nullopt;
   transaction.begun = true;
   scripts_.load_queued(session);
-  invalidations_.say_caching(session, *session.pin);
+  invalidations_.send_caching(session, *session.pin);
   relay_.requests.forward_quietly(session, *session.pin, transaction.multi, session.database);
   for (const std::string& command : transaction.queued) {
     relay_.requests.forward_quietly(session, *session.pin, command, session.database);

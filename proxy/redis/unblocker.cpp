@@ -42,7 +42,7 @@ void Unblocker::unblock(Session& session, bool with_error) {
   link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
   // Without a second link or the pinned link's client ID, only closing the link ends the command.
   // The client then gets an "outcome unknown" error.
-  if (link == nullptr || pin->client_id() == 0) return relay_.lent.lose_pin(session);
+  if (link == nullptr || pin->redis.client_id == 0) return relay_.lent.lose_pin(session);
   ask_to_unblock(session, *link, with_error);
 }
 
@@ -64,7 +64,7 @@ void Unblocker::stop_waiting(Session& session) {
       pin->state() == link::LinkState::kReady || pin->state() == link::LinkState::kRetiring;
   if (!is_open) return;  // the end of the handshake calls this function again
   link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
-  if (link == nullptr || pin->client_id() == 0) return relay_.clients.kill(session);
+  if (link == nullptr || pin->redis.client_id == 0) return relay_.clients.kill(session);
   ask_to_unblock(session, *link, true);
 }
 
@@ -81,7 +81,7 @@ void Unblocker::ask_to_unblock(Session& session, link::Link& link, bool with_err
   // A late CLIENT UNBLOCK must not hit the link's next user.
   if (!session.holds_pin && session.tracking == nullptr) pin.retire();
   text_.clear();
-  wire::append_command(text_, {"CLIENT", "UNBLOCK", std::to_string(pin.client_id()),
+  wire::append_command(text_, {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id),
                                with_error ? "ERROR" : "TIMEOUT"});
   ask(session, link, text_, slot_of_waiting(session), with_error ? 1 : 0);
 }

@@ -35,7 +35,7 @@ Progress VersionedBlocking::block(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
-  if (session.input_ended && !session.reads_on()) {
+  if (session.input_ended && !session.is_half_closed()) {
     session.closing = true;
     return kDone;
   }

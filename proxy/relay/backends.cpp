@@ -15,7 +15,7 @@ using link::Pending;
 Backends::~Backends() {
   for_each([this](Backend& backend) {
     backend.for_each_link([this](Link& link) { link.close(chunks_); });
-    for (auto& deferred : backend.deferred()) deferred.bytes.clear(chunks_);
+    for (auto& deferred : backend.waiters.deferred) deferred.bytes.clear(chunks_);
   });
 }
 
@@ -31,7 +31,7 @@ bool Backends::adopt(const std::shared_ptr<const BackendPlan>& plan) {
     backend->set_limits(pool_limits);
     if (backend->removed()) backend->set_added_again();
     // A new server process was admitted, so the failures of the old process do not count.
-    if (before->run_id != plan->run_id) backend->forgive(turn_.now());
+    if (before->run_id != plan->run_id) backend->end_backoff(turn_.now());
   }
   const bool was_ejected = backend->ejected();
   backend->set_ejected(plan->state == cluster::BackendState::kEjected);
@@ -74,9 +74,9 @@ bool Backends::is_replica(const Backend& backend) const {
 
 void Backends::open(Link& link) {
   link.open(turn_.now(), ++openings_);
-  link.set_follows(pool_of(link).plan->follows_servers);
+  link.redis.follows_redirects = pool_of(link).plan->follows_servers;
   turn_.links_to_open.push_back(&link);
-  if (link.kind() == link::LinkKind::kPinned) of(link).on_pinned_opening();
+  if (link.kind() == link::LinkKind::kPinned) ++of(link).waiters.pinned_opening;
   turn_.wake_at(turn_.now() + table_[link.backend()]->limits().connect_timeout);
 }
 
@@ -111,15 +111,15 @@ base::Instant Backends::deadline_of(const Pending& pending, const Link& link) co
   // Without a request_timeout a command waits as long as its connection brings replies.
   if (rules.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
       link.wants_reading) {
-    return std::max(pending.arrival, link.heard()) + limit;
+    return std::max(pending.arrival, link.times.last_received) + limit;
   }
   if (!link.is_lent()) {
-    return std::clamp(link.progress(), pending.arrival, pending.arrival + patience) + limit;
+    return std::clamp(link.times.progress, pending.arrival, pending.arrival + patience) + limit;
   }
   if (!link.wants_reading) limit = std::max(limit, patience);
   // The command may block without a limit, so only the progress of its reply counts.
-  if (pending.arrival == base::kNever) return link.progress() + limit;
-  return std::max(pending.arrival, link.progress()) + limit;
+  if (pending.arrival == base::kNever) return link.times.progress + limit;
+  return std::max(pending.arrival, link.times.progress) + limit;
 }
 
 void Backends::report(uint32_t backend, LinkEvent::Kind kind, LinkLoss loss) {
@@ -142,7 +142,7 @@ link::Flavor Backends::first_flavor(const Backend& backend) const {
 
 bool Backends::ensure_open(Link& link) {
   if (link.state() != LinkState::kClosed) return true;
-  if (turn_.now() < link.not_before()) return false;
+  if (turn_.now() < link.times.not_before) return false;
   open(link);
   return true;
 }

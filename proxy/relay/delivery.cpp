@@ -47,9 +47,9 @@ void Delivery::retry_postponed(Session& session) {
 void Delivery::deliver_large(Link& link, Pending& pending, Session& session,
                              const ReplyPiece& piece) {
   if (piece.first) {
-    note_large_reply(session,
-                     link.announced() != SIZE_MAX ? link.announced() : limits::kHeldReplyBytes);
-    const bool is_too_large = link.announced() > limits::kHeldReplyBytes;
+    note_large_reply(session, link.framer.announced() != SIZE_MAX ? link.framer.announced()
+                                                                  : limits::kHeldReplyBytes);
+    const bool is_too_large = link.framer.announced() > limits::kHeldReplyBytes;
     if (!link.is_lent() && ((is_too_large && links_.retry_on_side(link, pending, session)) ||
                             postpone(link, pending, session))) {
       pending.kind = PendingKind::kDiscard;

@@ -123,7 +123,7 @@ class Delivery {
     losses_.drop(link, LinkLoss::kUnwanted);
     return;
   }
-  if (!backend.queue_waiters().empty() && link.pendings().size() <= limits::kPendingPerLink / 2)
+  if (!backend.waiters.for_queue.empty() && link.pendings().size() <= limits::kPendingPerLink / 2)
       [[unlikely]] {
     links_.wake_queue_waiters(backend);
   }

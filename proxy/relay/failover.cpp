@@ -72,7 +72,7 @@ void Failover::close_waiting_links(Backend& backend) {
 
 void Failover::look_for_readonly(Link& link, std::string_view replies) {
   if (link.pendings().empty() || link.state() != LinkState::kReady) return;
-  if (link.in_large_reply()) return;  // the bytes may begin in the middle of a value
+  if (link.framer.in_large_reply()) return;  // the bytes may begin in the middle of a value
   const PoolPlan& plan = *backends_.pool_of(link).plan;
   const bool is_plain =
       plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers && !plan.versioned();
@@ -89,7 +89,7 @@ void Failover::look_for_readonly(Link& link, std::string_view replies) {
 }
 
 void Failover::reconnect_now(Backend& backend) {
-  backend.forgive(turn_.now());
+  backend.end_backoff(turn_.now());
   if (!backend.down()) return;
   // An attempt from the time of the outage may never be answered.
   for (Link* link : open_links_of(backend)) {
@@ -102,8 +102,9 @@ void Failover::reconnect_now(Backend& backend) {
 
 void Failover::abandon_links(Backend& backend) {
   const auto links = open_links_of(backend);
-  const bool answers_here = std::ranges::any_of(
-      links, [this](const Link* link) { return link->heard() + link::kLateReply > turn_.now(); });
+  const bool answers_here = std::ranges::any_of(links, [this](const Link* link) {
+    return link->times.last_received + link::kLateReply > turn_.now();
+  });
   if (answers_here || backend.down()) return;
   close_waiting_links(backend);
   backend.set_down(turn_.now());

@@ -14,7 +14,7 @@ void Handshakes::begin(Link& link) {
                                       .readonly = server.says_readonly};
   const auto greeting = dialects_.of(link.flavor()).greeting(link, credentials);
   link.on_connected(chunks_, greeting.bytes, greeting.replies);
-  turn_.wake_at(link.since() + backends_.of(link).limits().busy_timeout);
+  turn_.wake_at(link.times.opened + backends_.of(link).limits().busy_timeout);
   turn_.attend(link);
 }
 
@@ -27,7 +27,7 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
     return losses_.drop(link, LinkLoss::kGreeting);
   }
   if (!verdict.server_version.empty()) backend.server_version = verdict.server_version;
-  if (verdict.client_id != 0) link.set_client_id(verdict.client_id);
+  if (verdict.client_id != 0) link.redis.client_id = verdict.client_id;
   link.greeting_answered();
   if (link.greeting_replies_left() == 0) on_ready(backend, link);
 }
@@ -43,7 +43,7 @@ void Handshakes::on_ready(Backend& backend, Link& link) {
   ++backend.counters.connected;
   turn_.attend(link);
   if (link.kind() == link::LinkKind::kPinned) {
-    backend.on_pinned_opened();
+    --backend.waiters.pinned_opening;
     links_.wake_pin_waiters(backend);
     Session* owner = clients_.find_live(link.owner);
     if (owner != nullptr && owner->wait == Wait::kBlocked) {

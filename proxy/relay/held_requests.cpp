@@ -102,7 +102,7 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
   const Fenced fenced(fences_, *link, pending.needs_fences);
   if (asking) {
     requests_.append(*link, kAsking);
-    requests_.expect(*link, {.detail = link->database(), .arrival = turn_.now()});
+    requests_.expect(*link, {.detail = link->redis.database, .arrival = turn_.now()});
   }
   turn_.copy_borrowed(*link, chunks_);
   link->requests().append(chunks_, bytes);

@@ -66,7 +66,7 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
     if (&lent == session.pin) session.set_pin(nullptr);
     return;
   }
-  if (session.monitor != nullptr && lent.expects_lines()) return;
+  if (session.monitor != nullptr && lent.framer.expects_lines()) return;
   if (backend.renewal.is_stale(lent.opening())) return losses_.drop(lent, LinkLoss::kUnwanted);
   if (&lent == session.pin) {
     session.set_pin(nullptr);
@@ -81,13 +81,13 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
   fences_.on_given_back(lent);
   backend.give_back(lent);
   links_.serve_side_waiters(backend);
-  if (!backend.pin_waiters().empty()) [[unlikely]]
+  if (!backend.waiters.for_pin.empty()) [[unlikely]]
     links_.wake_pin_waiters(backend);
 }
 
 void LentLinks::reclaim_stalled(Backend& backend, const std::vector<Link*>& links) {
   // Each waiting client takes one connection away at most.
-  size_t waiting = backend.side_waiters().size() + backend.deferred().size();
+  size_t waiting = backend.waiters.for_side.size() + backend.waiters.deferred.size();
   for (Link* lent : links) {
     Session* holder = lent->is_lent() ? clients_.find(lent->owner) : nullptr;
     if (holder == nullptr) continue;
@@ -107,10 +107,12 @@ void LentLinks::reclaim_stalled(Backend& backend, const std::vector<Link*>& link
 
 bool LentLinks::reclaim(Session& holder, Link& lent, bool is_needed) {
   const bool is_unread = !lent.wants_reading;
-  const base::Duration stalled = turn_.now() - (is_unread ? lent.progress() : holder.last_input);
+  const base::Duration stalled =
+      turn_.now() - (is_unread ? lent.times.progress : holder.last_input);
   if (!is_needed && stalled < kStallWhenNotNeeded) return false;
-  const bool cannot_fit = lent.in_large_reply() && lent.announced() != SIZE_MAX &&
-                          lent.announced() > pools_[holder.pool].plan->limits.max_client_output;
+  const bool cannot_fit =
+      lent.framer.in_large_reply() && lent.framer.announced() != SIZE_MAX &&
+      lent.framer.announced() > pools_[holder.pool].plan->limits.max_client_output;
   if (is_unread && !holder.buffers_lent && !cannot_fit) {
     holder.buffers_lent = true;
     output_.update_flow(holder, lent);

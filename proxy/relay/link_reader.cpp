@@ -15,7 +15,7 @@ using link::ReplyPiece;
 void LinkReader::read(Link& link, const char* begin, const char* end) {
   backends_[link.backend()].counters.reply_bytes +=
       static_cast<size_t>(end - begin) - link.carry.size();
-  link.note_heard(turn_.now());
+  link.times.last_received = turn_.now();
   if (link.kind() == link::LinkKind::kPinned) [[unlikely]]  // EXEC has errors inside its reply
     failover_.look_for_readonly(link, {begin, static_cast<size_t>(end - begin)});
   turn_.allow_borrowing(true);
@@ -40,7 +40,8 @@ void LinkReader::resume(Link& link) {
     return guard_.close_out_of_step(link, "a reply with the wrong type, key or opaque");
   if (*piece.bytes == '-' && intercept_error(link, piece)) [[unlikely]]
     return;
-  if (link.follows() && !held_.empty() && hold_if_overtaking(link, piece)) [[unlikely]]
+  if (link.redis.follows_redirects && !held_.empty() && hold_if_overtaking(link, piece))
+      [[unlikely]]
     return;
   if (!piece.is_plain || link.pendings().front().kind != PendingKind::kClient) [[unlikely]]
     return delivery_.deliver(link, piece);
@@ -50,7 +51,7 @@ void LinkReader::resume(Link& link) {
 }
 
 void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
-  link.begin_bytes(begin, end);
+  link.framer.begin_bytes(begin, end);
   const uint64_t opening = link.opening();
   ReplyPiece piece;
   while (link.wants_reading) {
@@ -64,9 +65,9 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
     }
     if (link.state() == LinkState::kHandshake) [[unlikely]] {
       handshakes_.on_reply(link, piece);
-    } else if (link.piece_is_push() || link.pendings().empty()) [[unlikely]] {
+    } else if (link.framer.piece_is_push() || link.pendings().empty()) [[unlikely]] {
       // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.
-      if (receivers_.offer_push(link, piece) || link.piece_is_push()) continue;
+      if (receivers_.offer_push(link, piece) || link.framer.piece_is_push()) continue;
       return guard_.close_out_of_step(link, "a reply that nobody waits for");
     } else {
       on_reply(link, piece);
@@ -75,7 +76,7 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
       return;
   }
   link.end_bytes(chunks_);
-  if (link.in_large_reply()) [[unlikely]]
+  if (link.framer.in_large_reply()) [[unlikely]]
     on_incomplete_reply(link);
 }
 
@@ -84,7 +85,8 @@ bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
     losses_.give_up(link);
     return true;
   }
-  if (link.follows() && dialects_.of(link.flavor()).redirect(link, piece)) return true;
+  if (link.redis.follows_redirects && dialects_.of(link.flavor()).redirect(link, piece))
+    return true;
   if (piece.whole()) failover_.look_for_readonly(link, piece.view());
   return false;
 }
@@ -105,7 +107,7 @@ bool LinkReader::hold_if_overtaking(Link& link, const ReplyPiece& piece) {
 }
 
 void LinkReader::on_incomplete_reply(Link& link) {
-  link.note_progress(turn_.now());
+  link.times.progress = turn_.now();
   // New requests get a new link, so that they do not wait behind a large reply that is dropped.
   Backend& backend = backends_.of(link);
   if (!link.is_lent() && link.takes_requests() && !link.pendings().empty() &&

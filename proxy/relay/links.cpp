@@ -46,7 +46,7 @@ PinResult Links::lend(const Session& session, Backend& backend, link::Flavor fla
     return just_failed ? PinResult::kUnavailable : PinResult::kAllLent;
   }
   if (free->state() == LinkState::kClosed) {
-    if (backend.pinned_opening() >= limits::kPinnedOpening) {
+    if (backend.waiters.pinned_opening >= limits::kPinnedOpening) {
       backend.give_back(*free);
       return PinResult::kWait;
     }
@@ -77,9 +77,9 @@ bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) 
   const bool later_write = session.has_write_after(pending.slot);
   Backend& backend = backends_.of(link);
   // A session has one side link, so it retries at only one backend at a time.
-  const auto here = std::ranges::count_if(backend.deferred(), [&](const link::DeferredAsk& ask) {
-    return ask.pending.owner == session.id;
-  });
+  const auto here = std::ranges::count_if(
+      backend.waiters.deferred,
+      [&](const link::DeferredAsk& ask) { return ask.pending.owner == session.id; });
   const bool is_aside_elsewhere =
       session.deferred != here ||
       (session.side != nullptr &&
@@ -98,7 +98,7 @@ bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) 
   // The session's next commands must wait, because earlier reads may still move to the side link.
   session.keeps_order = true;
   clients_.check_stalls_soon();
-  backend.deferred().push_back(std::move(ask));
+  backend.waiters.deferred.push_back(std::move(ask));
   serve_side_waiters(backend);
   return true;
 }
@@ -106,27 +106,27 @@ bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) 
 bool Links::waits_for(Session& session, Link& link) {
   if (link.has_room()) [[likely]]
     return false;
-  backends_.of(link).queue_waiters().push_back(session.id);
+  backends_.of(link).waiters.for_queue.push_back(session.id);
   session.wait = Wait::kBackend;
   return true;
 }
 
 void Links::wait_to_open(Session& session, Backend& backend) {
-  backend.pin_waiters().push_back(session.id);
+  backend.waiters.for_pin.push_back(session.id);
   if (!session.has_steps()) session.wait = Wait::kBackend;
 }
 
 void Links::wake_queue_waiters(Backend& backend) {
-  for (const base::SlabId session : backend.queue_waiters()) clients_.on_room(session);
-  backend.queue_waiters().clear();
+  for (const base::SlabId session : backend.waiters.for_queue) clients_.on_room(session);
+  backend.waiters.for_queue.clear();
 }
 
 void Links::wake_pin_waiters(Backend& backend) {
-  const uint32_t opening = backend.pinned_opening();
+  const uint32_t opening = backend.waiters.pinned_opening;
   uint32_t room = limits::kPinnedOpening > opening ? limits::kPinnedOpening - opening : 1;
-  while (!backend.pin_waiters().empty() && (room > 0 || !backend.available())) {
-    Session* session = clients_.find_live(backend.pin_waiters().front());
-    backend.pin_waiters().pop_front();
+  while (!backend.waiters.for_pin.empty() && (room > 0 || !backend.available())) {
+    Session* session = clients_.find_live(backend.waiters.for_pin.front());
+    backend.waiters.for_pin.pop_front();
     if (session == nullptr) continue;
     if (session->has_steps()) {
       clients_.schedule(*session);
@@ -140,8 +140,8 @@ void Links::wake_pin_waiters(Backend& backend) {
 }
 
 void Links::serve_side_waiters(Backend& backend) {
-  while (!backend.deferred().empty()) {
-    link::DeferredAsk& ask = backend.deferred().front();
+  while (!backend.waiters.deferred.empty()) {
+    link::DeferredAsk& ask = backend.waiters.deferred.front();
     Session* session = clients_.find_live(ask.pending.owner);
     if (session != nullptr) {
       Link* side = session->side;
@@ -164,17 +164,17 @@ void Links::serve_side_waiters(Backend& backend) {
       if (session->wait != Wait::kNone) clients_.resume_if_possible(*session);
     }
     ask.bytes.clear(chunks_);
-    backend.deferred().pop_front();
+    backend.waiters.deferred.pop_front();
   }
-  while (!backend.side_waiters().empty()) {
-    Session* session = clients_.find(backend.side_waiters().front());
+  while (!backend.waiters.for_side.empty()) {
+    Session* session = clients_.find(backend.waiters.for_side.front());
     if (session != nullptr && session->wait == Wait::kSideLink) {
       if (!backend.has_free(link::LinkKind::kSide, session->flavor)) return;
       clients_.resume(*session);  // the session takes the link when it runs
-      backend.side_waiters().pop_front();
+      backend.waiters.for_side.pop_front();
       return;  // the next session is served when that link is given back
     }
-    backend.side_waiters().pop_front();
+    backend.waiters.for_side.pop_front();
   }
 }
 
@@ -216,7 +216,7 @@ Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& l
     if (session.side == nullptr || session.deferred != 0) return wait(Wait::kAnswered);
     if (session.side->backend() == backend.number() && session.side->flavor() == session.flavor) {
       // A long pipeline gives the link back when other sessions need a side link.
-      const bool is_needed = !backend.side_waiters().empty() || !backend.deferred().empty();
+      const bool is_needed = !backend.waiters.for_side.empty() || !backend.waiters.deferred.empty();
       if (is_needed && session.slots.in_flight() != 0) return wait(Wait::kAnswered);
       chosen = session.side;
     } else if (large) {
@@ -250,7 +250,7 @@ Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& l
 
 bool Links::queue_for_side(Session& session, Backend& backend) {
   const bool just_failed = backend.has_free(link::LinkKind::kSide, session.flavor);
-  if (just_failed || backend.side_waiters().size() >= limits::kSideWaiters) {
+  if (just_failed || backend.waiters.for_side.size() >= limits::kSideWaiters) {
     return false;
   }
   if (session.side_deadline == turn_.now()) {
@@ -260,7 +260,7 @@ bool Links::queue_for_side(Session& session, Backend& backend) {
   }
   session.side_deadline = turn_.now() + backend.limits().side_wait();
   clients_.check_stalls_soon();
-  backend.side_waiters().push_back(session.id);
+  backend.waiters.for_side.push_back(session.id);
   return true;
 }
 

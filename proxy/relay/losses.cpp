@@ -20,7 +20,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
 
   if (turn_.borrowed().link == &link) turn_.take_borrowed();
   const bool may_retry = served && state != LinkState::kRetiring && !link.is_lent() &&
-                         backend.available() && turn_.now() >= link.not_before();
+                         backend.available() && turn_.now() >= link.times.not_before;
   std::vector<Pending> again;
   base::ByteChain bytes;
   end_requests(link, may_retry, again, bytes);
@@ -43,7 +43,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
   } else if (!again.empty()) {
     requeue(link, again, bytes);
   } else if (backend.available() && backend.limits().preconnect &&
-             turn_.now() >= link.not_before()) {
+             turn_.now() >= link.times.not_before) {
     backends_.open(link);
   }
 
@@ -51,24 +51,24 @@ void Losses::drop(Link& link, LinkLoss loss) {
   if (backend.down()) turn_.wake_at(backend.retry_at());
   links_.serve_side_waiters(backend);
   links_.wake_queue_waiters(backend);
-  if (!backend.pin_waiters().empty()) links_.wake_pin_waiters(backend);
+  if (!backend.waiters.for_pin.empty()) links_.wake_pin_waiters(backend);
 }
 
 void Losses::record(Link& link, LinkLoss loss, bool served) {
   Backend& backend = backends_.of(link);
   const bool was_down = backend.down();
   if (served) --backend.counters.connected;
-  if (!served && link.kind() == link::LinkKind::kPinned) backend.on_pinned_opened();
+  if (!served && link.kind() == link::LinkKind::kPinned) --backend.waiters.pinned_opening;
   // A link that no session has waited for may time out on a busy server. That is not a failure.
   const bool was_ahead_of_need =
       !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};
   if (was_ahead_of_need) {
-    link.set_not_before(turn_.now() + backend.limits().reconnect_backoff_max);
+    link.times.not_before = turn_.now() + backend.limits().reconnect_backoff_max;
   } else if (loss != LinkLoss::kUnwanted) {
     ++(served ? backend.counters.connections_lost : backend.counters.connect_failures);
     // Healthy servers close connections, too (idle time-outs, CLIENT KILL). A pause is needed only
     // if the next connection may end as quickly.
-    const base::Duration age = turn_.now() - link.since();
+    const base::Duration age = turn_.now() - link.times.opened;
     const bool was_useful = loss == LinkLoss::kClosed &&
                             (link.has_answered() || age >= backend.limits().reconnect_backoff);
     if (!served || (age < kYoungLink && !was_useful))
@@ -129,7 +129,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
 
   cancel_partial_reply(link);
 
-  const bool is_of_replica = link.follows() && backends_.is_replica(backend);
+  const bool is_of_replica = link.redis.follows_redirects && backends_.is_replica(backend);
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
@@ -191,15 +191,15 @@ void Losses::lose_lent(Session& session, Link& lent) {
 }
 
 void Losses::refuse_waiters(Backend& backend) {
-  auto deferred = std::move(backend.deferred());
-  backend.deferred().clear();
+  auto deferred = std::move(backend.waiters.deferred);
+  backend.waiters.deferred.clear();
   for (link::DeferredAsk& ask : deferred) {
     ask.bytes.clear(chunks_);
     if (Session* session = clients_.find_live(ask.pending.owner)) --session->deferred;
     end_request(backend, ask.pending, RequestEnd::kNotExecuted);
   }
-  auto waiters = std::move(backend.side_waiters());
-  backend.side_waiters().clear();
+  auto waiters = std::move(backend.waiters.for_side);
+  backend.waiters.for_side.clear();
   for (const base::SlabId id : waiters) {
     Session* session = clients_.find(id);
     if (session != nullptr && session->wait == Wait::kSideLink) clients_.resume(*session);

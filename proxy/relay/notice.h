@@ -11,8 +11,8 @@ namespace quorate::relay {
 struct Notice {
   session::ClientPlace to;
   session::ClientPlace from;
-  std::string keys;              ///< the changed keys as a RESP array; empty means all keys
-  bool says_it_is_gone = false;  ///< the target `from` is gone; `to` is the tracking client
+  std::string keys;             ///< the changed keys as a RESP array; empty means all keys
+  bool target_is_gone = false;  ///< the target `from` is gone; `to` is the tracking client
 };
 
 }  // namespace quorate::relay

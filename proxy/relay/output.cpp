@@ -59,7 +59,7 @@ void Output::stream(Link& link, Session& session, uint32_t slot, std::string_vie
     fill_slot(session, slot, bytes.data(), bytes.size(), last);
   }
   link.mark_partly_delivered();
-  link.note_progress(turn_.now());
+  link.times.progress = turn_.now();
   if (link.is_lent() && !session.dead) update_flow(session, link);
 }
 
@@ -127,7 +127,7 @@ void Output::note_large_value(Session& session, uint64_t size) {
 void Output::update_flow(Session& session, Link& lent) {
   const size_t most = lent.wants_reading ? session.pacing.high_water() : session.pacing.low_water();
   bool wants = session.output.size() <= most;
-  const bool in_reply = lent.in_large_reply() && !lent.pendings().empty();
+  const bool in_reply = lent.framer.in_large_reply() && !lent.pendings().empty();
   // A tracking link is read between replies, so that invalidations do not pile up on the server.
   if (!in_reply && session.tracking != nullptr) wants = true;
   if (wants && in_reply) {
@@ -140,7 +140,7 @@ void Output::update_flow(Session& session, Link& lent) {
             pools_[session.pool].plan->limits.max_client_output;
   }
   if (wants == lent.wants_reading) return;
-  lent.note_progress(turn_.now());
+  lent.times.progress = turn_.now();
   lent.wants_reading = wants;
   turn_.attend(lent);
   if (!wants) {
@@ -148,7 +148,7 @@ void Output::update_flow(Session& session, Link& lent) {
     if (clients_.stalls(lent)) turn_.wake_at(backends_.deadline_of(lent.pendings().front(), lent));
     return;
   }
-  lent.note_heard(turn_.now());
+  lent.times.last_received = turn_.now();
   turn_.wake_at(turn_.now() + backends_.of(lent).first_check());
   if (!lent.carry.empty()) {
     backends_.resume_later(lent);
@@ -203,7 +203,7 @@ void Output::on_sent_while_paced(Session& session, size_t count) {
   // A client that reads the replies of a long pipeline is not idle.
   session.last_input = turn_.now();
   session.for_each_lent([&](Link& lent) {
-    if (lent.in_large_reply() || !lent.wants_reading) lent.note_progress(turn_.now());
+    if (lent.framer.in_large_reply() || !lent.wants_reading) lent.times.progress = turn_.now();
     update_flow(session, lent);
   });
   pace(session);

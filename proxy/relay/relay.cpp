@@ -144,8 +144,8 @@ void Relay::on_link_sent(link::Link& link, size_t count, base::Instant now) {
   link.on_sent(core_.chunks, count);
   core_.fences.on_sent(link);
   link::Backend& backend = core_.backends.of(link);
-  if (!backend.queue_waiters().empty() && link.requests().unsent() <= limits::kOutputHighWater / 2)
-      [[unlikely]] {
+  if (!backend.waiters.for_queue.empty() &&
+      link.requests().unsent() <= limits::kOutputHighWater / 2) [[unlikely]] {
     core_.links.wake_queue_waiters(backend);
     run_ready_work();
   }

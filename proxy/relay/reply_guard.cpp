@@ -29,11 +29,11 @@ link::ReadResult ReplyGuard::next_piece(Link& link, link::ReplyPiece& piece) {
     const Fence& fence = link.fences.in_flight.front();
     const uint32_t replies_before = fence.position - link.popped();
     Outcome outcome = Outcome::kClosed;
-    if (fence.held != 0 && fence.held == replies_before && !link.in_large_reply()) {
+    if (fence.held != 0 && fence.held == replies_before && !link.framer.in_large_reply()) {
       outcome = hold(link);
     } else {
       const link::ReadResult result = link.next_piece(piece);
-      if (result != link::ReadResult::kPiece || link.piece_is_push()) return result;
+      if (result != link::ReadResult::kPiece || link.framer.piece_is_push()) return result;
       if (replies_before == 0) {
         outcome = on_fence_reply(link, piece);
       } else if (link.speaks_resp() && piece.whole() && fence.is_answered_by(piece.view())) {

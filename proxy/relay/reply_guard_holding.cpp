@@ -90,7 +90,7 @@ size_t ReplyGuard::find_reply(const Link& link, const Fence& fence, std::string_
 
 /// The unread bytes of the link belong to replies that the first fence holds.
 ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
-  const std::string_view unread = link.unread();
+  const std::string_view unread = link.framer.unread();
   if (unread.empty()) return Outcome::kWait;
   const Fence fence = link.fences.in_flight.front();
   if (!link.fences.held) {  // most often the fence comes in the same read, and nothing is copied
@@ -101,7 +101,7 @@ ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
   HeldReplies& held = *link.fences.held;
   const size_t searched = held.bytes.size();
   held.bytes.append(unread);
-  link.read_from(unread.substr(unread.size()));
+  link.framer.read_from(unread.substr(unread.size()));
   if (const size_t size = find_reply(link, fence, held.bytes, searched); size != kNoFenceReply) {
     const bool is_cut = held.is_cut;
     read_held_again(link, held);
@@ -119,7 +119,7 @@ ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
     close_out_of_step(link, "a fence was not answered");
     return Outcome::kClosed;
   }
-  if (held.is_cut || held.bytes.size() > limits::kReadBytes) link.note_progress(turn_.now());
+  if (held.is_cut || held.bytes.size() > limits::kReadBytes) link.times.progress = turn_.now();
   return limit_held(link, held);
 }
 
@@ -127,7 +127,7 @@ ReplyGuard::Outcome ReplyGuard::hold(Link& link) {
 void ReplyGuard::read_held_again(Link& link, HeldReplies& held) {
   released_ = std::move(held.bytes);
   link.fences.held.reset();
-  link.read_from(released_);
+  link.framer.read_from(released_);
   turn_.allow_borrowing(false);
   fences_.start_interval();  // the bytes are freed at the end of the interval
 }
@@ -137,10 +137,11 @@ ReplyGuard::Outcome ReplyGuard::release(Link& link, size_t size, bool is_cut) {
   const uint32_t count = std::exchange(link.fences.in_flight.front().held, 0);
   if (size > limits::kReadBytes) note_large_reply(link, size);
   if (!is_cut) {
-    if (are_replies(link.flavor(), link.unread().substr(0, size), count)) return Outcome::kGoOn;
+    if (are_replies(link.flavor(), link.framer.unread().substr(0, size), count))
+      return Outcome::kGoOn;
     report(link, "not one reply for each command between two fences", 0);
   }
-  link.read_from(link.unread().substr(size));
+  link.framer.read_from(link.framer.unread().substr(size));
   const uint64_t opening = link.opening();
   for (uint32_t i = 0; i < count; ++i) {
     const link::Pending pending = link.pendings().front();

@@ -44,7 +44,7 @@ void Requests::forward_again(Link& link, Pending pending, std::string_view bytes
 }
 
 void Requests::select_database(Link& link, uint16_t database) {
-  if (link.database() == database) [[likely]]
+  if (link.redis.database == database) [[likely]]
     return;
   std::string& text = scratch_;
   text.clear();
@@ -55,7 +55,7 @@ void Requests::select_database(Link& link, uint16_t database) {
                 .arrival = turn_.now(),
                 .kind = PendingKind::kDiscard,
                 .wrong_types = kWrongForSelect});
-  link.set_database(database);
+  link.redis.database = database;
 }
 
 void Requests::copy_front(Link& link, const Pending& pending, std::string& bytes) {

@@ -34,9 +34,10 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   auto& pendings = link.pendings();
   if (link.state() == LinkState::kConnecting || link.state() == LinkState::kHandshake) {
     // A busy server's host accepts the connection, and the greeting waits as a command does.
-    base::Instant deadline = link.state() == LinkState::kConnecting
-                                 ? link.since() + rules.connect_timeout
-                                 : std::max(link.since(), link.heard()) + rules.busy_timeout;
+    base::Instant deadline =
+        link.state() == LinkState::kConnecting
+            ? link.times.opened + rules.connect_timeout
+            : std::max(link.times.opened, link.times.last_received) + rules.busy_timeout;
     if (!pendings.empty() && pendings.front().arrival != base::kNever) {
       deadline = std::min(deadline, backends_.deadline_of(pendings.front(), link));
     }
@@ -91,7 +92,7 @@ void Timeouts::expire_request(Backend& backend, Link& link, Pending& pending, bo
 
 void Timeouts::expire_deferred(Backend& backend) {
   const base::Duration timeout = backend.limits().side_wait();
-  auto& deferred = backend.deferred();
+  auto& deferred = backend.waiters.deferred;
   while (!deferred.empty()) {
     const Pending pending = deferred.front().pending;
     if (pending.arrival + timeout > turn_.now()) return turn_.wake_at(pending.arrival + timeout);
@@ -107,7 +108,7 @@ void Timeouts::expire_deferred(Backend& backend) {
 }
 
 void Timeouts::expire_side_waiters(Backend& backend) {
-  auto& waiters = backend.side_waiters();
+  auto& waiters = backend.waiters.for_side;
   for (; !waiters.empty(); waiters.pop_front()) {
     Session* session = clients_.find_live(waiters.front());
     if (session == nullptr || session->wait != Wait::kSideLink) continue;
@@ -117,7 +118,7 @@ void Timeouts::expire_side_waiters(Backend& backend) {
   }
   // A client that was woken for a free connection may not have taken it.
   links_.serve_side_waiters(backend);
-  if (!waiters.empty() || !backend.deferred().empty()) clients_.check_stalls_soon();
+  if (!waiters.empty() || !backend.waiters.deferred.empty()) clients_.check_stalls_soon();
 }
 
 void Timeouts::watch_silence(Backend& backend, const Link& link) {

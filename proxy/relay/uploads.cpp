@@ -30,7 +30,7 @@ size_t Uploads::consume(Session& session, const char* begin, const char* end) {
   session::LargeInput& large = *session.large;
   if (large.sink == Sink::kLink && large.link->requests().unsent() > limits::kOutputHighWater) {
     session.wait = Wait::kBackend;
-    backends_.of(*large.link).queue_waiters().push_back(session.id);
+    backends_.of(*large.link).waiters.for_queue.push_back(session.id);
     return 0;
   }
   const auto part = dialects_.of(session).feed_large(session, begin, end);

@@ -222,12 +222,12 @@ struct Session : link::Channel, Detours {
   bool is_blocked() const { return wait == Wait::kBlocked || wait == Wait::kPaused; }
   /// Returns true if the client has ended its input but can still read replies. Returns false if
   /// the client is gone, or if the proxy ended the input to shut down.
-  bool reads_on() const { return has_left && io != nullptr; }
+  bool is_half_closed() const { return has_left && io != nullptr; }
   bool is_subscribed() const { return subscriber != nullptr && subscriber->any(); }
   /// Returns true if the client may receive a push at any time.
   bool listens() const {
     return is_subscribed() || tracking != nullptr || monitor != nullptr ||
-           (subscriber != nullptr && subscriber->hears_of_keys);
+           (subscriber != nullptr && subscriber->is_redirect_target);
   }
   bool versioned() const { return cluster::versioned(consistency); }
   /// Returns true for a subscribed RESP2 client. Such a client may run few commands, because

@@ -27,16 +27,16 @@ struct Subscriber {
   size_t early_bytes = 0;
   /// The requests that an UNSUBSCRIBE waits for, as (backend, request number on its feed). First
   /// these are PINGs, which flush all messages published earlier. Then they are the UNSUBSCRIBEs,
-  /// after which the client gets its reply, `farewell`.
+  /// after which the client gets its reply, `unsubscribe_reply`.
   std::vector<std::pair<uint32_t, uint64_t>> unconfirmed;
   bool has_pinged = false;
-  std::string farewell;
+  std::string unsubscribe_reply;
   /// The slot of the last message that was queued behind replies. Later messages must not overtake
   /// it.
   uint32_t queued_slot = 0;
   bool has_queued = false;
   /// Another client has named this client in CLIENT TRACKING ON REDIRECT.
-  bool hears_of_keys = false;
+  bool is_redirect_target = false;
   /// The time when the unsent output rose above the soft limit for subscribers.
   base::Instant slow_since = base::kNever;
 

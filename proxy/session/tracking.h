@@ -30,9 +30,9 @@ struct TrackingOptions {
 struct Tracking {
   struct Connection {
     link::Link* link = nullptr;
-    uint32_t told = 0;      ///< the `version` that the backend has confirmed, or 0
-    uint32_t asked = 0;     ///< the `version` that was last sent to the backend
-    bool is_asked = false;  ///< a setup request is in flight
+    uint32_t confirmed = 0;  ///< the `version` that the backend has confirmed, or 0
+    uint32_t asked = 0;      ///< the `version` that was last sent to the backend
+    bool is_asked = false;   ///< a setup request is in flight
   };
   /// The session's connections to one backend.
   struct Source {
@@ -42,7 +42,7 @@ struct Tracking {
     uint64_t resp3_id = 0;  ///< the backend's CLIENT ID for `resp3`; 0 until known
     std::optional<uint32_t> last_slot;   ///< slot of the last reply from this backend
     std::optional<uint64_t> caching_at;  ///< request offset just behind CLIENT CACHING
-    bool is_deaf = false;                ///< BCAST: this backend sends no invalidations now
+    bool is_untracked = false;           ///< BCAST: this backend sends no invalidations now
     std::string held;                    ///< a message that arrives in pieces
 
     bool is_asked() const { return resp2.is_asked || resp3.is_asked; }
@@ -69,12 +69,12 @@ struct Tracking {
   std::deque<Invalidation> waiting;
   size_t waiting_bytes = 0;
   std::unique_ptr<Change> change;
-  std::string
-      refusal;  /// Records that `link` has brought a reply, or a part of a reply, for `slot`.
+  std::string refusal;  ///< the error for the current command, without its "-"
+
+  /// Records that `link` has brought a reply, or a part of a reply, for `slot`.
   void note_reply(const link::Link& link, uint32_t slot) {
     if (Source* source = find(link)) source->last_slot = slot;
   }
-  ///< the error for the current command, without its "-"
 
   Source* find(const link::Link& link) {
     for (Source& source : sources) {
@@ -87,8 +87,8 @@ struct Tracking {
 struct Monitor {
   struct Feed {
     link::Link* link = nullptr;
-    bool is_told = false;  ///< the backend has confirmed MONITOR
-    std::string held;      ///< a line that arrives in pieces
+    bool is_confirmed = false;  ///< the backend has confirmed MONITOR
+    std::string held;           ///< a line that arrives in pieces
   };
   std::vector<Feed> feeds;
   std::string refusal;     ///< a backend's error, without its "-"

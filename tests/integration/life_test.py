@@ -460,7 +460,7 @@ class Log(Life):
 
         wait_until(lambda: len(whys()) == 2, "both to be probed")
         self.assertRegex(whys()["nobody.invalid:1"],
-                         "^nobody.invalid does not resolve: |^its name is not resolved in time$|^no answer")
+                         "^nobody.invalid does not resolve: |^the DNS lookup timed out$|^no answer")
         self.assertEqual(whys()[closed], "cannot connect: connection refused")
 
     def test_a_file_is_opened_again_on_sighup(self):

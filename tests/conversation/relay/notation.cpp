@@ -19,8 +19,6 @@ namespace {
 
 constexpr size_t kLongRun = 24;
 
-bool is_resp(Flavor flavor) { return flavor == Flavor::kResp2 || flavor == Flavor::kResp3; }
-
 int hex(char c) {
   if (c >= '0' && c <= '9') return c - '0';
   return c >= 'a' && c <= 'f' ? c - 'a' + 10 : 0;
@@ -293,7 +291,7 @@ std::string encode_request(Flavor flavor, std::string_view text) {
 
 std::vector<std::string> show_requests(Flavor flavor, std::string_view bytes) {
   if (flavor == Flavor::kMemcachedBinary) return show_binaries(bytes);
-  if (!is_resp(flavor)) return show_lines(bytes);
+  if (!link::is_resp(flavor)) return show_lines(bytes);
   std::vector<std::string> lines;
   wire::Request request;
   while (!bytes.empty()) {
@@ -318,7 +316,7 @@ std::vector<std::string> show_requests(Flavor flavor, std::string_view bytes) {
 
 std::vector<std::string> show_replies(Flavor flavor, std::string_view bytes) {
   if (flavor == Flavor::kMemcachedBinary) return show_binaries(bytes);
-  if (!is_resp(flavor)) return show_lines(bytes);
+  if (!link::is_resp(flavor)) return show_lines(bytes);
   std::vector<std::string> lines;
   while (!bytes.empty()) {
     wire::ReplyScanner scanner;
