@@ -147,8 +147,8 @@ class Worker {
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
   relay::RedisDialect redis_{core_};
-  relay::MemcachedTextDialect memcached_text_{core_};
-  relay::MemcachedBinaryDialect memcached_binary_{core_};
+  memcached::TextDialect memcached_text_{core_};
+  memcached::BinaryDialect memcached_binary_{core_};
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   std::vector<ListenHandle*> listeners_;
   std::vector<std::unique_ptr<const std::string>> addresses_;  // sessions point to these

@@ -1,22 +1,23 @@
-// MemcachedBinaryDialect: what memcached's binary requests mean to the relay. Quiet ones travel in
-// their loud form; replies get the client's opcode back, or are hidden. Requests with a key travel
-// with an opaque of quorate's own, as clients often use the same one; replies get the client's
-// back.
+// BinaryDialect: frames and dispatches memcached's binary requests.
+//
+// A quiet request is sent in its loud form; the reply gets the client's opcode back, or is hidden.
+// A request with a key is sent with a new opaque, because clients often use one opaque for all
+// requests; the reply gets the client's opaque back.
 #pragma once
 
 #include <string>
 #include <string_view>
-#include <vector>
 
-#include "backends/wire/memcached_binary.h"
-#include "proxy/memcached/dialect.h"
-#include "proxy/relay/core.h"
+#include "proxy/memcached/binary_broadcasts.h"
+#include "proxy/memcached/binary_replies.h"
+#include "proxy/memcached/common_dialect.h"
+#include "proxy/memcached/sasl_logins.h"
 
-namespace quorate::relay {
+namespace quorate::memcached {
 
-class MemcachedBinaryDialect final : public MemcachedDialect {
+class BinaryDialect final : public CommonDialect {
  public:
-  explicit MemcachedBinaryDialect(Core& relay) : MemcachedDialect(relay), relay_(relay) {}
+  explicit BinaryDialect(relay::Core& relay) : CommonDialect(relay), relay_(relay) {}
 
   size_t step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
@@ -24,29 +25,29 @@ class MemcachedBinaryDialect final : public MemcachedDialect {
   void refuse_held(Session&) override {}
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
-                  RequestEnd end) override;
-  void render_join(const Session& session, const Join& join, base::ByteChain& out) override;
+                  relay::RequestEnd end) override;
+  void render_join(const Session& session, const relay::Join& join, base::ByteChain& out) override;
 
  private:
-  static constexpr uint8_t kReopcode = kOwnShapes;  // Pending::opcode and detail are the client's
+  /// The shape of every request: Pending::opcode and detail hold the client's opcode and opaque.
+  static constexpr uint8_t kReopcode = relay::kOwnShapes;
 
-  size_t begin_large(Session& session);
-  size_t answer(Session& session);
-  bool refuse_unknown_client(Session& session);
-  bool log_in(Session& session, std::string_view data);
-  bool dispatch(Session& session, const char* frame);
-  bool to_one(Session& session, link::Backend& backend, const char* frame);
-  bool to_all(Session& session, JoinKind kind, const char* frame);
-  bool say(Session& session, wire::BinaryStatusCode status, std::string_view text);
-  bool refuse(Session& session, const link::Backend& backend);
+  /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
+  size_t reject(Session& session);
+  Progress begin_large(Session& session);
+  Progress dispatch(Session& session, const char* frame);
+  Progress to_one(Session& session, link::Backend& backend, const char* frame);
+  /// Returns the bytes for the backend: the client's `frame`, or a rewritten request.
   std::string_view forwarded_form(const char* frame);
-  RequestTraits traits() const;
-  void render_stats(const Join& join, const std::vector<std::string_view>& replies);
+  relay::RequestTraits traits() const;
 
-  Core& relay_;
-  wire::BinaryRequest request_;
+  relay::Core& relay_;
+  wire::BinaryRequest request_;  // the request being dispatched
   std::string text_;
   uint32_t last_opaque_ = 0;
+  BinaryReplies replies_{relay_};
+  SaslLogins logins_{relay_, replies_};
+  BinaryBroadcasts broadcasts_{relay_, replies_};
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::memcached

@@ -1,9 +1,8 @@
-// Broadcast: a memcached command for all backends of a pool, stats or flush_all, and what becomes
-// of it where some of them are unavailable. The others get it all the same: what only reads leaves
-// out who does not answer; of what changes something the client hears who was not reached.
+// Broadcast: sends one memcached command, such as stats or flush_all, to all backends of a pool.
 //
-// A backend whose keys have other owners while it is ejected counts for nothing. Called by the
-// memcached dialects.
+// If some backends are unavailable, the others still get the command. The reply to a read leaves
+// the missing backends out, and the reply to a write names a backend that was not reached. An
+// ejected backend whose keys have moved to other backends does not count as missing.
 #pragma once
 
 #include <string_view>
@@ -12,32 +11,34 @@
 #include "proxy/relay/core.h"
 #include "proxy/relay/join.h"
 
-namespace quorate::relay {
+namespace quorate::memcached {
+
+using session::Session;
 
 class Broadcast {
  public:
-  explicit Broadcast(Core& relay) : relay_(relay) {}
+  explicit Broadcast(relay::Core& relay) : relay_(relay) {}
 
-  /// kUnavailable: none of the backends can be reached.
-  Pick pick(Session& session, bool is_write);
-  /// One to be named if none can be reached. REQUIRES: pick() said so.
+  /// Returns kUnavailable if no backend can be reached. Chooses a link to each backend.
+  relay::Pick pick(Session& session, bool is_write);
+  /// Returns the backend to name in the error. REQUIRES: pick() returned kUnavailable.
   const link::Backend& first() const { return *recipients_.front().backend; }
 
-  /// REQUIRES: pick() said kLink.
-  Join& open(Session& session, JoinKind kind, bool is_write, bool is_silent);
-  void send(Session& session, Join& join, std::string_view bytes, bool needs_fences);
+  /// Returns a new join for the replies. REQUIRES: pick() returned kLink.
+  relay::Join& open(Session& session, relay::JoinKind kind, bool is_write, bool is_silent);
+  void send(Session& session, relay::Join& join, std::string_view bytes, bool needs_fences);
 
  private:
   struct Recipient {
     link::Backend* backend;
-    link::Link* link;  ///< nullptr: it is unavailable
+    link::Link* link;  ///< nullptr if the backend is unavailable
   };
 
-  Core& relay_;
+  relay::Core& relay_;
   std::vector<Recipient> recipients_;
 };
 
-/// What those backends said that answered.
-std::vector<std::string_view> replies_of(const Join& join);
+/// Returns the replies of the backends that answered.
+std::vector<std::string_view> replies_of(const relay::Join& join);
 
-}  // namespace quorate::relay
+}  // namespace quorate::memcached

@@ -6,12 +6,11 @@
 
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::memcached {
 
 namespace {
 
-// Of one process, or the same for all: a sum would say nothing. Of "items:3:age" the last word
-// counts.
+// Values whose sum has no meaning. A name such as "items:3:age" is matched by its last word.
 constexpr auto kNotAdded = std::to_array<std::string_view>(
     {"pid", "uptime", "time", "version", "libevent", "pointer_size", "hash_power_level",
      "accepting_conns", "chunk_size", "chunks_per_page", "age", "age_hot", "age_warm", "age_cold",
@@ -62,7 +61,7 @@ bool PrefixSum::add(std::string_view line) {
   if (!line.starts_with("PREFIX ")) return false;
   line.remove_prefix(7);
   std::array<uint64_t, kCounts.size()> counts{};
-  for (size_t i = kCounts.size(); i-- > 0;) {  // from behind: only the prefix may hold anything
+  for (size_t i = kCounts.size(); i-- > 0;) {  // backwards, because the prefix may hold any text
     const size_t at = line.rfind(kCounts[i]);
     if (at == std::string_view::npos) return false;
     const auto count = base::parse_integer<uint64_t>(line.substr(at + kCounts[i].size()));
@@ -87,4 +86,4 @@ void PrefixSum::append(std::string& out) const {
   }
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::memcached

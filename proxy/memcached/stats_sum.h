@@ -1,5 +1,5 @@
-// StatsSum: the statistics of several memcached servers, told as if they were one: counts are added
-// up, settings and the like are the first server's, names keep the order in which they first came.
+// StatsSum: merges the statistics of several memcached servers. Counters are added up; settings and
+// similar values come from the first server. Names keep the order of their first appearance.
 #pragma once
 
 #include <array>
@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-namespace quorate::relay {
+namespace quorate::memcached {
 
 class StatsSum {
  public:
@@ -18,7 +18,7 @@ class StatsSum {
     std::string value;
   };
 
-  /// `topic` is what was asked for ("", "settings", "items", …): settings are not added up.
+  /// `topic` is the argument of stats ("", "settings", "items", …). Settings are not added up.
   explicit StatsSum(std::string_view topic) : adds_up_(topic != "settings") {}
 
   void add(std::string_view name, std::string_view value);
@@ -30,10 +30,10 @@ class StatsSum {
   std::map<std::string, size_t> places_;
 };
 
-/// The same for "stats detail dump": lines "PREFIX foo get 2 hit 1 set 1 del 0", without line end.
+/// Merges the lines of "stats detail dump", such as "PREFIX foo get 2 hit 1 set 1 del 0".
 class PrefixSum {
  public:
-  /// False: it is no such line.
+  /// Returns false if `line`, given without its line end, is not a PREFIX line.
   bool add(std::string_view line);
   /// Appends a line with its line end for each prefix.
   void append(std::string& out) const;
@@ -50,4 +50,4 @@ class PrefixSum {
   std::map<std::string, size_t> places_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::memcached

@@ -138,8 +138,8 @@ class RelayLoop {
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
   relay::RedisDialect redis_{core_};
-  relay::MemcachedTextDialect memcached_text_{core_};
-  relay::MemcachedBinaryDialect memcached_binary_{core_};
+  memcached::TextDialect memcached_text_{core_};
+  memcached::BinaryDialect memcached_binary_{core_};
   uint64_t last_number_ = 0;
   uint64_t last_client_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Socket>> sockets_;

@@ -1,14 +1,15 @@
-// MemcachedDialect: the login and the backend handshake, which the text and binary dialects share.
+// CommonDialect: the login and the backend handshake, which the text and binary dialects share.
 #pragma once
 
 #include "backends/memcached/handshake.h"
 #include "proxy/relay/core.h"
+#include "proxy/relay/progress.h"
 
-namespace quorate::relay {
+namespace quorate::memcached {
 
-class MemcachedDialect : public Dialect {
+class CommonDialect : public relay::Dialect {
  public:
-  explicit MemcachedDialect(Core& relay) : pools_(relay.pools) {}
+  explicit CommonDialect(relay::Core& relay) : pools_(relay.pools) {}
 
   void begin(Session& session) final {
     const auto& users = pools_[session.pool].plan->users;
@@ -23,8 +24,17 @@ class MemcachedDialect : public Dialect {
     return memcached::judge_greeting_reply(link.flavor(), reply);
   }
 
+ protected:
+  /// Returns true if the command is done. Otherwise makes the session wait.
+  static bool apply(Session& session, relay::Progress progress) {
+    if (progress.is_done()) [[likely]]
+      return true;
+    session.wait = progress.wait();
+    return false;
+  }
+
  private:
-  const Pools& pools_;
+  const relay::Pools& pools_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::memcached

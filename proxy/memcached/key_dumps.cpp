@@ -1,0 +1,104 @@
+#include "proxy/memcached/key_dumps.h"
+
+#include <memory>
+#include <utility>
+
+#include "backends/wire/memcached_reply.h"
+
+namespace quorate::memcached {
+
+Progress KeyDumps::begin(Session& session, const wire::TextRequest& request) {
+  const bool is_raw = request.verb == wire::TextVerb::kRawDump;
+  if (session.slots.in_flight() != 0) {
+    if (is_raw) return session::Wait::kAnswered;
+    // memcached gives this error too, because it hands the connection to its crawler thread.
+    return replies_.finish(session, "ERROR cannot pipeline other commands before metadump");
+  }
+  const auto& members = relay_.pools[session.pool].plan->members;
+  for (const cluster::BackendId member : members) {
+    const link::Backend& backend = relay_.backends[member];
+    if (!backend.available()) return replies_.refuse(session, backend, false);
+  }
+  auto dump = std::make_unique<session::Dump>();
+  wire::append_canonical(request, dump->request);
+  dump->backends.assign(members.begin(), members.end());
+  dump->is_raw = is_raw || request.words[0] == "mgdump";
+  session.dump = std::move(dump);
+  session.dump->slot = session.slots.open();
+  session.wait = session::Wait::kAnswered;  // holds back the next command
+  ++relay_.pools[session.pool].counters.commands;
+  next_step(session);
+  return kDone;
+}
+
+void KeyDumps::next_step(Session& session) {
+  if (session.pin != nullptr) return;  // the previous part is still streaming
+  const session::Dump& dump = *session.dump;
+  link::Backend& backend = relay_.backends[dump.backends[dump.next]];
+  text_.clear();
+  switch (relay_.links.pin(session, backend, 1)) {
+    case relay::PinResult::kPinned:
+      return relay_.requests.send(
+          *session.pin, dump.request, *this,
+          {.owner = session.id, .slot = dump.slot, .arrival = base::kNever, .is_blocking = true});
+    case relay::PinResult::kWait: return;
+    case relay::PinResult::kUnavailable:
+      wire::append_text_unavailable(backend.label(), text_);
+      break;
+    case relay::PinResult::kAllLent:
+      text_.append("SERVER_ERROR ").append(relay::Links::all_lent(backend)).append("\r\n");
+      break;
+  }
+  fail(session, text_);
+}
+
+void KeyDumps::on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) {
+  Session* session = relay_.clients.find_live(pending.owner);
+  if (session == nullptr || session->dump == nullptr) {
+    pending.kind = link::PendingKind::kDiscard;
+    return;
+  }
+  const uint32_t slot = session->dump->slot;
+  const auto part = read_piece(*session, piece);
+  if (part.ends) session->dump.reset();
+  const bool shown_ends = part.ends && part.error.empty();
+  if (!part.shown.empty()) relay_.output.stream(link, *session, slot, part.shown, shown_ends);
+  if (session->dead) return;
+  if (!part.error.empty()) {
+    relay_.output.fill_slot(*session, slot, part.error.data(), part.error.size(), true);
+  } else if (piece.last && !part.ends) {
+    relay_.clients.schedule(*session);
+  }
+}
+
+void KeyDumps::on_no_reply(link::Backend& backend, const link::Pending& pending,
+                           relay::RequestEnd end) {
+  Session* session = relay_.clients.find_live(pending.owner);
+  if (session == nullptr || session->dump == nullptr) return;
+  std::string error;
+  TextReplies::append_end(error, backend, end);
+  fail(*session, error);
+}
+
+KeyDumps::DumpPart KeyDumps::read_piece(Session& session, const link::ReplyPiece& piece) {
+  session::Dump& dump = *session.dump;
+  const link::Backend& backend = relay_.backends[dump.backends[dump.next]];
+  const bool is_last_server = dump.next + 1 == dump.backends.size();
+  const auto part = wire::cut_dump(piece.view(), piece.last, is_last_server);
+  dump.has_begun = dump.has_begun || !part.shown.empty();
+  if (piece.last) ++dump.next;
+  text_.clear();
+  if (!part.refusal.empty() && dump.has_begun) {
+    text_.append("SERVER_ERROR backend ").append(backend.label()).append(": ");
+  }
+  text_.append(part.refusal);
+  return {.shown = part.shown, .error = text_, .ends = part.ends};
+}
+
+void KeyDumps::fail(Session& session, std::string_view error) {
+  const auto dump = std::move(session.dump);
+  ++relay_.pools[session.pool].counters.own_errors;
+  relay_.output.fill_slot(session, dump->slot, error.data(), error.size(), true);
+}
+
+}  // namespace quorate::memcached

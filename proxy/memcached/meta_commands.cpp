@@ -1,0 +1,59 @@
+#include "proxy/memcached/meta_commands.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "consensus/base/text.h"
+#include "proxy/memcached/text_request.h"
+
+namespace quorate::memcached {
+
+using wire::TextVerb;
+
+namespace {
+
+/// Returns the letter of a flag that identifies the reply, or 0 if no flag is needed or possible.
+char flag_to_add(const wire::TextRequest& request) {
+  if (request.verb != TextVerb::kMetaGet && request.verb != TextVerb::kMetaArithmetic) return 0;
+  const auto has = [&request](char letter) {
+    return std::any_of(request.words.begin() + 1, request.words.end(),
+                       [letter](std::string_view word) { return word.starts_with(letter); });
+  };
+  const bool has_room =
+      request.words.size() + 2 < limits::kMemcachedMetaFlags &&
+      request.line_size + limits::kMemcachedOpaqueBytes < limits::kMemcachedLineBytes;
+  if (!has_room || has('k')) return 0;
+  if (!request.key_is_base64) return 'k';
+  return has('O') ? '\0' : 'O';  // a base64 key may come back with line ends
+}
+
+}  // namespace
+
+Progress MetaCommands::send(Session& session, const wire::TextRequest& request, const char* frame) {
+  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request.key());
+  link::Link* link = nullptr;
+  const auto use = request.has_foreign_flag ? relay::Use::kLarge : relay::Use::kAny;
+  switch (relay_.links.pick(session, backend, use, link)) {
+    case relay::Pick::kWait: return session.wait;
+    case relay::Pick::kUnavailable: return replies_.refuse(session, backend, false);
+    case relay::Pick::kLink: break;
+  }
+  if (request.has_foreign_flag) link->fences.ran_unknown = true;
+  relay::RequestTraits checked = traits_of(request);
+  const char flag = flag_to_add(request);
+  std::string_view bytes;
+  if (flag == 0) {
+    bytes = forwarded_form(request, frame, text_);
+  } else {
+    text_.clear();
+    wire::append_canonical(request, text_);
+    text_.replace(text_.size() - 2, 2, {' ', flag});
+    if (flag == 'O') base::append_number(text_, ++last_opaque_);
+    bytes = text_.append("\r\n");
+    checked.detail = static_cast<unsigned char>(flag);
+  }
+  relay_.requests.forward(session, *link, bytes.data(), bytes.size(), checked);
+  return kDone;
+}
+
+}  // namespace quorate::memcached

@@ -1,0 +1,32 @@
+#include "proxy/memcached/text_replies.h"
+
+#include "backends/wire/memcached_reply.h"
+
+namespace quorate::memcached {
+
+void TextReplies::send(Session& session, std::string_view line) {
+  text_.assign(line).append("\r\n");
+  relay_.output.reply(session, text_);
+}
+
+Progress TextReplies::refuse(Session& session, const link::Backend& backend, bool silently) {
+  if (silently) return kDone;
+  text_.clear();
+  wire::append_text_unavailable(backend.label(), text_);
+  relay_.output.reply_own_error(session, text_);
+  return kDone;
+}
+
+void TextReplies::append_end(std::string& out, const link::Backend& backend,
+                             relay::RequestEnd end) {
+  switch (end) {
+    case relay::RequestEnd::kNotExecuted:
+      return wire::append_text_unavailable(backend.label(), out);
+    case relay::RequestEnd::kTimedOut:
+      out.append("SERVER_ERROR backend ").append(backend.label()).append(" timed out\r\n");
+      return;
+    case relay::RequestEnd::kUnknown: return wire::append_text_indeterminate(backend.label(), out);
+  }
+}
+
+}  // namespace quorate::memcached

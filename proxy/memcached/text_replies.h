@@ -1,0 +1,37 @@
+// TextReplies: the replies that the proxy itself gives in memcached's text protocol.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "proxy/relay/core.h"
+#include "proxy/relay/progress.h"
+
+namespace quorate::memcached {
+
+using relay::kDone;
+using relay::Progress;
+using session::Session;
+
+class TextReplies {
+ public:
+  explicit TextReplies(relay::Core& relay) : relay_(relay) {}
+
+  /// Replies with `line` and a line end.
+  void send(Session& session, std::string_view line);
+  /// Like send(), and returns kDone.
+  Progress finish(Session& session, std::string_view line) {
+    send(session, line);
+    return kDone;
+  }
+  /// Replies that the backend is unavailable, unless `silently` is set. Returns kDone.
+  Progress refuse(Session& session, const link::Backend& backend, bool silently);
+  /// Appends the error for a request that ended without a reply.
+  static void append_end(std::string& out, const link::Backend& backend, relay::RequestEnd end);
+
+ private:
+  relay::Core& relay_;
+  std::string text_;
+};
+
+}  // namespace quorate::memcached
