@@ -153,7 +153,7 @@ void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan) {
 void Worker::hand_over() {
   mailbox_.post([this] {
     handing_over_ = true;
-    relay_.handle(now(), [this] { redis_.replication().hand_over(); });
+    relay_.handle(now(), [this] { redis_.replication().pools().hand_over(); });
   });
 }
 
@@ -213,7 +213,7 @@ void Worker::take_forwards(std::vector<relay::Forward> forwards) {
     relay_.handle(now(), [&] {
       for (relay::Forward& forward : forwards) {
         relay::join(forward);
-        redis_.replication().on_forward(forward);
+        redis_.replication().forwards().on_forward(forward);
         base::release(forward.bytes);
       }
     });
@@ -230,13 +230,13 @@ void Worker::take_notices(std::vector<relay::Notice> notices) {
 
 void Worker::lose_peer(cluster::SessionId session) {
   mailbox_.post([this, session] {
-    relay_.handle(now(), [&] { redis_.replication().on_peer_lost(session); });
+    relay_.handle(now(), [&] { redis_.replication().forwards().on_peer_lost(session); });
   });
 }
 
 void Worker::avoid_peer(cluster::SessionId session) {
   mailbox_.post([this, session] {
-    relay_.handle(now(), [&] { redis_.replication().on_peer_absent(session); });
+    relay_.handle(now(), [&] { redis_.replication().forwards().on_peer_absent(session); });
   });
 }
 
@@ -254,10 +254,10 @@ void Worker::report(std::function<void(control::WorkerReport)> answer) {
       if (plan.pools[id] == nullptr) continue;
       report.pools.push_back({.id = id,
                               .counters = core_.pools[id].counters,
-                              .replication = redis_.replication().counters(id),
-                              .alarms = redis_.replication().alarms(id),
-                              .owned_slots = redis_.replication().owned_slots(id),
-                              .sweep = redis_.replication().sweep_progress(id)});
+                              .replication = redis_.replication().pools().counters(id),
+                              .alarms = redis_.replication().pools().alarms(id),
+                              .owned_slots = redis_.replication().pools().owned_slots(id),
+                              .sweep = redis_.replication().pools().sweep_progress(id)});
     }
     for (cluster::BackendId id = 0; id < plan.backends.size(); ++id) {
       const link::Backend* backend = core_.backends.find(id);
@@ -441,7 +441,7 @@ void Worker::flush() {
   publisher_.publish();
   arm_timer();
   now_is_known_ = false;
-  if (handing_over_ && !redis_.replication().owns_slots()) [[unlikely]] {
+  if (handing_over_ && !redis_.replication().pools().owns_slots()) [[unlikely]] {
     handing_over_ = false;
     upcalls_.on_handed_over(number_);
   }

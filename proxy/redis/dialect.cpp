@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backends/redis/handshake.h"
+#include "backends/redis/identity.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_write.h"
@@ -133,13 +134,13 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
 
 link::Greeting RedisDialect::greeting(const link::Link& link,
                                       const link::Credentials& credentials) {
-  return is_versioned(relay_, link) ? Replication::greeting(credentials)
+  return is_versioned(relay_, link) ? redis::replica_greeting(credentials)
                                     : redis::greeting(link.flavor(), credentials);
 }
 
 link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::string_view reply) {
   if (!is_versioned(relay_, link)) return redis::judge_greeting_reply(link.flavor(), reply);
-  return replication_.judge_greeting(relay_.backends.plan_of(link.backend()), link, reply);
+  return replication_.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link, reply);
 }
 
 Pick RedisDialect::pick_tracked(Session& session, link::Backend& backend, link::Link*& link) {

@@ -22,7 +22,7 @@ Progress LocalCommands::run(const Command& command) {
       return kDone;
     case RedisCommand::kTime: {
       const int64_t now =
-          (session.versioned() ? replication_.now().wall : relay_.turn.wall_time()).count();
+          (session.versioned() ? replication_.pools().now().wall : relay_.turn.wall_time()).count();
       wire::append_array(text_, 2);
       wire::append_bulk(text_, std::to_string(now / 1'000'000));
       wire::append_bulk(text_, std::to_string(now % 1'000'000));

@@ -22,7 +22,7 @@ void Publications::send(const Receiver& receiver) {
       if (link == nullptr) return relay_.turn.wake_in(replicate::limits::kRetryDelay);
       std::string command;
       wire::append_command(command, {message->command, message->channel, message->payload});
-      send_versioned(relay_, receiver, *link, command, {}, 1);  // no question: its reply is dropped
+      send_versioned(relay_, receiver, *link, command, {}, 1);  // no owner: the reply is dropped
       sent_of_front_ = waiting_.front().size() - rest.size();
     }
     bytes_ -= waiting_.front().size();

@@ -90,7 +90,7 @@ void VersionedBlocking::try_to_pop(Session& session) {
   }
   if (relay_.turn.now() < blocked.again_at) return;
   blocked.is_asked = true;
-  if (replication_.try_to_pop(session, blocked.pops[blocked.next])) return;
+  if (replication_.operations().try_to_pop(session, blocked.pops[blocked.next])) return;
   blocked.is_asked = false;
   pause(session);
 }
@@ -146,7 +146,7 @@ void VersionedBlocking::pause(Session& session) {
   blocked.again_at = std::min(relay_.turn.now() + length, blocked.deadline);
   if (blocked.unblock != BlockedCommand::Unblock::kNo) return relay_.clients.schedule(session);
   for (const redis::ReplicatedCommand& pop : blocked.pops) {
-    replication_.sleep(session.id, pop.key(), blocked.again_at);
+    replication_.key_waiters().add(session.id, pop.key(), blocked.again_at);
   }
 }
 

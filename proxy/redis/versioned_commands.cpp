@@ -27,7 +27,7 @@ Progress VersionedCommands::submit(const Command& command) {
 
 Progress VersionedCommands::submit_operation(Session& session,
                                              redis::ReplicatedCommand& operation) {
-  const bool is_submitted = replication_.submit(session, operation);
+  const bool is_submitted = replication_.operations().submit(session, operation);
   if (operation.size() > replicate::limits::kWarmBytes) base::release(operation);
   return done_if(is_submitted, session);
 }
@@ -43,11 +43,12 @@ Progress VersionedCommands::split(const Command& command) {
     return replies_.refuse(session,
                            "ERR more keys than max_split has room for: say it in several commands");
   }
-  if (!replication_.has_room_for_parts(session, keys.size())) return waiting(session);
+  if (!replication_.multi_key().has_room(session, keys.size())) return waiting(session);
   Join& join = relay_.joins.open(session, elements ? JoinKind::kValues : JoinKind::kParts,
                                  static_cast<uint32_t>(keys.size()), false);
   join.is_write = !elements && spec.id != RedisCommand::kExists && spec.id != RedisCommand::kTouch;
-  replication_.submit_each(session, join.id, elements ? *wire::find_command("GET") : spec, keys);
+  replication_.multi_key().submit_each(session, join.id,
+                                       elements ? *wire::find_command("GET") : spec, keys);
   return kDone;
 }
 
@@ -58,7 +59,7 @@ Progress VersionedCommands::list(const Command& command) {
   if (const auto error = replicate::Listing::parse(command.arguments, wanted)) {
     return replies_.refuse(session, *error);
   }
-  if (!replication_.list(session, std::move(wanted))) return waiting(session);
+  if (!replication_.listings().begin(session, std::move(wanted))) return waiting(session);
   if (session.slots.in_flight() != 0) session.wait = Wait::kAnswered;
   return kDone;
 }

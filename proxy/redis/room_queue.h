@@ -1,0 +1,34 @@
+// RoomQueue: sessions that wait until a limit has room again, in order of arrival.
+#pragma once
+
+#include <algorithm>
+#include <deque>
+
+#include "proxy/relay/clients.h"
+
+namespace quorate::relay {
+
+/// Returns how much of `limit` is free, or 0 if `taken` exceeds the limit.
+inline size_t room_left(size_t limit, size_t taken) { return limit - std::min(limit, taken); }
+
+class RoomQueue {
+ public:
+  /// Makes the session wait. Its command is dispatched again after wake().
+  void add(Session& session) {
+    session.wait = Wait::kBackend;
+    sessions_.push_back(session.id);
+  }
+  /// Resumes the `count` sessions that have waited longest.
+  void wake(Clients& clients, size_t count) {
+    for (; count > 0 && !sessions_.empty(); --count) {
+      const base::SlabId session = sessions_.front();
+      sessions_.pop_front();
+      clients.on_room(session);
+    }
+  }
+
+ private:
+  std::deque<base::SlabId> sessions_;
+};
+
+}  // namespace quorate::relay
