@@ -17,7 +17,7 @@ using raft::Status;
 
 namespace {
 
-/// What is on disk after one more order.
+/// Applies one write order to the simulated disk.
 void apply(Durable& disk, const Persist& order) {
   if (order.hard_state) disk.hard_state = *order.hard_state;
   if (order.snapshot != nullptr) {
@@ -159,7 +159,7 @@ void Group::connection_lost(MemberId id, MemberId other) {
   after_event(id);
 }
 
-/// Carries out what the core wants until it wants nothing more.
+/// Carries out the core's output until no output is left.
 void Group::after_event(MemberId id) {
   Member& member = members_.at(id);
   while (true) {

@@ -1,7 +1,8 @@
-// A group of members whose every step is taken by hand: each message, each write, each time-out.
-// Keeps a transcript of what happened. The state machine is the list of applied commands.
+// Group: Raft members that a test drives step by step: each message, each write, each timeout. The
+// group keeps a transcript. The state machine is the list of applied commands.
 //
-// The core under test is the real one; disk and network are made of what its Output says. After
+// The Raft core is real; disk and network are simulated from its Output. The core's invariants are
+// checked after every event, and every message goes through the codec.
 // every event the core's invariants are checked, and every message passes the codec.
 #pragma once
 
@@ -29,41 +30,42 @@ class Group {
 
   void start_founder(MemberId id, const raft::Configuration& configuration);
   void start_empty(MemberId id);
-  /// With these terms as its log: entry 1 is the configuration, the others commands named after
-  /// their term and index.
+  /// Starts a member whose log entries have these terms. Entry 1 is the configuration; the other
+  /// entries are commands named after their term and index.
   void start_with_log(MemberId id, const raft::Configuration& configuration,
                       const std::vector<Term>& terms, Term current_term);
-  /// Loses all that is not on its disk.
+  /// Stops the member and drops all state that is not on its disk.
   void crash(MemberId id);
   void restart(MemberId id);
 
   // ---- Events.
 
-  /// Lets the time pass until this member wants on_time, and tells only this member.
+  /// Advances the clock to the member's next deadline, and calls on_time on this member only.
   void time_out(MemberId id);
-  /// Lets the time pass, without telling anybody.
+  /// Advances the clock without notifying any member.
   void pass(base::Duration duration) { now_ += duration; }
-  /// Lets the time pass for everybody, with messages delivered at once.
+  /// Advances the clock for all members, and delivers messages at once.
   void run(base::Duration duration);
   void propose(MemberId id, const std::string& command);
   void change(MemberId id, const raft::Change& change);
   void transfer(MemberId id, MemberId target);
   void read(MemberId id);
-  /// The state machine's state becomes a snapshot.
+  /// Takes a snapshot of the member's state machine.
   void snapshot(MemberId id);
   void connection_lost(MemberId id, MemberId other);
 
   // ---- Network and disk.
 
-  /// Delivers what is under way now from one member to another.
+  /// Delivers the messages now in flight from one member to another.
   void deliver(MemberId from, MemberId to);
-  /// Delivers what is under way now.
+  /// Delivers all messages now in flight.
   void deliver();
-  /// Delivers until nothing is under way.
+  /// Delivers messages until no message is in flight.
   void settle();
   void drop(MemberId from, MemberId to);
-  /// Everything under way arrives twice; and the last first.
+  /// Duplicates the messages in flight from one member to another.
   void repeat(MemberId from, MemberId to);
+  /// Reverses the order of the messages in flight from one member to another.
   void reverse(MemberId from, MemberId to);
   void drop();
   void cut(MemberId from, MemberId to) { cuts_.insert({from, to}); }
@@ -72,7 +74,7 @@ class Group {
   void hold_disk(MemberId id);
   void release_disk(MemberId id);
 
-  // ---- What happened.
+  // ---- Results.
 
   std::string take_transcript() { return std::exchange(transcript_, {}); }
   void line(const std::string& text) { transcript_ += text + "\n"; }

@@ -1,7 +1,7 @@
 // Runs conversations: text files of commands, each followed by the transcript that is expected.
 //
 //   raft_conversations FILE...            compares; prints the differences
-//   raft_conversations --rewrite FILE...  writes what happened into the files; review it as code
+//   raft_conversations --rewrite FILE...  updates the transcripts; review the diff like code
 //
 // In a file: `#` begins a comment; a paragraph is one or more commands, a line `----`, and the
 // expected lines up to a blank line. Each file begins with a fresh group. The commands:
@@ -10,9 +10,9 @@
 //   start 4                         a member with an empty disk
 //   log 1 term 8: 1 1 4 4           restart with this log (terms) in this term
 //   crash 1 · restart 1
-//   timeout 1                       time passes until 1 wants on_time, and only 1 is told
-//   pass 300                        milliseconds pass, nobody is told
-//   run 300                         milliseconds pass for everybody, messages are delivered at once
+//   timeout 1                       time passes until 1's next deadline; only 1 is notified
+//   pass 300                        milliseconds pass; no member is notified
+//   run 300                         milliseconds pass for all members; messages arrive at once
 //   propose 1 text · read 1 · transfer 1 2 · snapshot 1 · unreachable 1 2
 //   change 1 add 4 | join 4 | promote 4 | remove 2 ...
 //   deliver [1 2] · settle · drop [1 2] · repeat 1 2 · reverse 1 2
@@ -208,7 +208,7 @@ class Script {
   Configuration configuration_;
 };
 
-/// Commands, and what is expected of them.
+/// Commands and their expected transcript.
 struct Paragraph {
   std::vector<std::string> before;  ///< comments and blank lines
   std::vector<std::string> commands;

@@ -1,4 +1,4 @@
-// How the transcript says things: one short line a message, an entry, a configuration, an outcome.
+// Formats messages, entries, configurations and outcomes for the transcript, one short line each.
 #pragma once
 
 #include <string>

@@ -10,14 +10,14 @@
 
 namespace quorate::conversation {
 
-/// Returns what a correct server answers to `fence`.
+/// Returns a correct server's reply to `fence`.
 std::string reply_to(const link::Fence& fence, std::string_view server_version);
 
 class FenceAnswers {
  public:
-  /// Removes new fences from what the relay has sent, and answers those whose turn it is.
+  /// Removes new fences from the relay's output, and answers the fences that are next in order.
   void take_from(simulation::Socket& socket, std::string_view server_version);
-  /// Returns `bytes`, which the backend says next, with the fences' replies at their places.
+  /// Returns `bytes`, the backend's next replies, with the replies to fences inserted.
   std::string mix_into(link::Flavor flavor, std::string_view bytes);
 
  private:

@@ -84,7 +84,8 @@ uint64_t read_big_endian(std::string_view bytes) {
   return value;
 }
 
-/// "set key=k value=v": a request; with "reply" behind the opcode, a reply ("status=n").
+/// Encodes a request such as "set key=k value=v", or a reply ("status=n") if the word "reply"
+/// follows the opcode.
 std::string encode_binary(std::string_view text) {
   std::string key;
   std::string value;

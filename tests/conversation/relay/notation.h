@@ -13,22 +13,21 @@ namespace quorate::conversation {
 std::string unescape(std::string_view text);
 std::string escape(std::string_view bytes);
 
-/// Words between blanks; "a word in quotes" may hold some. Escapes are undone.
+/// Returns the unescaped words of `text`. A word in double quotes may contain spaces.
 std::vector<std::string> words_of(std::string_view text);
 
-/// What a client types: a RESP array of the words, or a memcached line with CR LF. A binary one is
-/// "OPCODE key=k value=v extras=\x.. opaque=n cas=n", the parts in any order.
+/// Returns a client's request: a RESP array of the words, or a memcached line with CR LF. A binary
+/// request is written "OPCODE key=k value=v extras=\x.. opaque=n cas=n", with fields in any order.
 std::string encode_request(link::Flavor flavor, std::string_view text);
 
-/// Requests as a backend got them, and replies as a client got them, one a line; what is no whole
-/// frame is shown as it is.
+/// Returns one line for each request that a backend received. An incomplete frame is shown raw.
 std::vector<std::string> show_requests(link::Flavor flavor, std::string_view bytes);
 std::vector<std::string> show_replies(link::Flavor flavor, std::string_view bytes);
 
-/// What a backend says that answers the greeting: `count` replies, the last one with its version.
-/// `client_id`: what the server calls the connection.
+/// Returns a backend's `count` replies to the handshake. The last reply has the server's version.
+/// `client_id` is the server's id of the connection.
 std::string greeting_replies(link::Flavor flavor, uint32_t count, uint64_t client_id);
-/// What a feed says, as an array of RESP2: "message x hello", "subscribe x 1".
+/// Encodes a feed message, such as "message x hello" or "subscribe x 1", as a RESP2 array.
 std::string encode_message(std::string_view text);
 
 }  // namespace quorate::conversation

@@ -1,6 +1,6 @@
-// Plays the conversations of tests/conversation/relay/*.txt and compares what follows each line
-// with what is written below it, indented. With QUORATE_REWRITE=1 it writes down what follows now;
-// the difference is reviewed like code.
+// Plays the conversations of tests/conversation/relay/*.txt and compares the output of each line
+// with the indented lines below it. QUORATE_REWRITE=1 writes the actual output into the files;
+// review the diff like code.
 //
 //   relay_conversations DIRECTORY [FILE …]
 #include <algorithm>
@@ -21,7 +21,7 @@ using quorate::conversation::Stage;
 constexpr std::string_view kCase = "==== ";
 constexpr std::string_view kIndent = "    ";
 
-// Where a failed assertion is to be looked for.
+// The current case and line, printed when an assertion fails.
 std::string playing;
 
 void tell_where(int) {
@@ -36,7 +36,7 @@ std::vector<std::string> lines_of(const std::filesystem::path& path) {
   return lines;
 }
 
-/// The file as it would be, if all that follows is what follows now.
+/// Returns the file's lines, with the expected output replaced by the actual output.
 std::vector<std::string> play(const std::vector<std::string>& lines, size_t& cases) {
   std::vector<std::string> played;
   std::optional<Stage> stage;

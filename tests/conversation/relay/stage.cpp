@@ -63,7 +63,7 @@ std::vector<std::string> Stage::perform(std::string_view line) {
 }
 
 bool Stage::understand(std::string_view line) {
-  // "1/3>> text": who speaks ends at the first < or >.
+  // The sender's name ends at the first < or >, as in "1/3>> text".
   const size_t arrow = line.find_first_of("<>");
   const size_t blank = line.find(' ');
   if (arrow != std::string_view::npos && arrow < blank) {
@@ -189,7 +189,7 @@ void Stage::make_pool(std::string_view text) {
   }
 }
 
-// --- who speaks ---
+// --- input from clients and backends ---
 
 Socket* Stage::client(uint64_t number) {
   const auto found = clients_.find(number);
@@ -322,7 +322,7 @@ void Stage::let_pass(base::Duration duration) {
   loop_->advance_to(target);
 }
 
-// --- what follows ---
+// --- output ---
 
 void Stage::pump() {
   bool busy = true;
@@ -394,7 +394,7 @@ void Stage::answer_dials() {
       }
     } else if (Socket* socket = loop_->connected(dial)) {
       std::string name = name_for(*socket);
-      // The one it replaces is still busy.
+      // The replaced connection is still in use.
       if (Socket* old = socket_named(name)) seen_[old->number].name += "'";
       seen_[socket->number] = {name, socket->link->flavor(), false};
       say(name + " connects");
@@ -419,7 +419,7 @@ void Stage::answer_greetings() {
 
 void Stage::answer_fences() {
   if (shows_fences_) return;
-  // The fence behind a client of a lent link is sent at once, so that no case has to wait for it.
+  // The fence after a client's use of a lent link is sent at once, so that no case has to wait.
   loop_->for_each_socket([&](Socket& socket) {
     if (socket.link != nullptr && socket.link->unsent() > 0)
       loop_->core().turn.attend(*socket.link);
@@ -431,7 +431,7 @@ void Stage::answer_fences() {
   });
 }
 
-// Backends in the order of their names, then clients.
+// Collects the output to backends, sorted by name, then the output to clients.
 void Stage::collect() {
   std::vector<Socket*> sockets;
   loop_->for_each_socket([&](Socket& socket) {

@@ -1,27 +1,27 @@
-// Stage: where one conversation is played. Understands the lines of a case one by one and tells
-// what each of them led to.
+// Stage: plays one conversation line by line, and returns the output of each line.
 //
 //   pool redis A B C key=value …  a pool of these backends; again: a new plan. A!keep and A!rehash
 //                                 are ejected. Keys a, b, c (and tags {a} …) belong to A, B, C
 //   1> GET a | SET b 2            client 1 sends, in one read; it connects when first named
-//   1/3> GET a                    the same, three bytes at a time
-//   1>> *1\r\n                    these bytes, and no line end behind them
+//   1/3> GET a                    client 1 sends three bytes at a time
+//   1>> *1\r\n                    client 1 sends exactly these bytes, without an added line end
 //   A< $1\r\nx | +OK              backend A's connection answers; A/3<, A<< likewise
-//   A~< subscribe x 1             its feed says: an array of these words, the last one a number
-//   A~< message x hello           if the first is about (un)subscribing
+//   A~< subscribe x 1             A's feed sends an array of these words; the last word of a
+//   A~< message x hello           subscribe or unsubscribe message is a number
 //   A< +OK | FENCE 1              with fences=shown: the right reply to the first fence in flight
 //   1 ends · breaks · takes 100 · takes nothing · takes all        A likewise
-//   A refuses · hangs · accepts · is silent    what becomes of its next connections
+//   A refuses · hangs · accepts · is silent    the outcome of the next connections to A
 //   news A answers · unreachable · readonly · replaced    from the control thread (BackendNews)
 //   time 500ms
 //   together … apart              the events between them happen in one turn of the loop
 //   drain
 //   show                          counters that are not zero
 //
-// A backend's connections are called A; those of RESP3 A3, of the binary protocol Ab; side links
-// A+1, A+2 …; a second main one A:2. One that was replaced and still serves is A'. A pinned one is
-// A*1, the feed A~. Greetings are answered on their own (CLIENT ID: 100 and more), unless a backend
-// "is silent". So are fences, which are not shown, unless the pool says fences=shown.
+// Connection names: A is the main connection to backend A, and A:2 the second main connection. A3
+// uses RESP3 and Ab the binary protocol. A+1, A+2 … are side links, A*1 is pinned, A~ is the feed,
+// and A' is replaced but still in use. The stage answers handshakes (CLIENT ID counts from 100)
+// unless the backend "is silent". The stage also answers and hides fences, unless the pool has
+// fences=shown.
 #pragma once
 
 #include <map>
@@ -42,7 +42,7 @@ class Stage {
   Stage();
   ~Stage();
 
-  /// Performs one line; what followed, a line each. A line it does not understand is answered so.
+  /// Returns the output lines of performing `line`, or an error line if `line` is not understood.
   std::vector<std::string> perform(std::string_view line);
 
  private:
@@ -76,7 +76,7 @@ class Stage {
   std::string backend_password_;
   uint16_t backend_database_ = 0;
   std::unique_ptr<simulation::RelayLoop> loop_;
-  std::map<uint64_t, uint64_t> clients_;  // the script's number -> the socket's
+  std::map<uint64_t, uint64_t> clients_;  // client number in the case -> socket number
   std::map<uint64_t, Seen> seen_;         // by the socket's number
   std::map<uint64_t, FenceAnswers> fences_;
   std::map<char, Welcome> welcomes_;
