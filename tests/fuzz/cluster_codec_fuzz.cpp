@@ -1,7 +1,8 @@
-// The cluster map and its changes as bytes: whatever arrives is refused, or is well-formed: it
-// survives its own bytes, and applying it breaks nothing.
+// Fuzzes the codec of the cluster map and its changes. An input is either refused or well-formed. A
+// well-formed value survives encoding and decoding, and is safe to apply.
 //
-// The first byte chooses: a change, applied to a map with one of everything; or a map.
+// The first byte selects a map or a change. A change is applied to a map with one item of each
+// kind.
 #include <cstdint>
 #include <string_view>
 

@@ -1,5 +1,5 @@
-// What reads, joins and rewrites the replies of servers, each part by itself. Nothing may throw or
-// overflow, and whole replies must give exactly one whole reply.
+// Fuzzes each function that reads, joins or rewrites server replies. No function may throw or
+// overflow, and complete replies must give exactly one complete reply.
 //
 // An input is the replies of up to four servers, separated by "`".
 #include <algorithm>
@@ -99,7 +99,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   sum_stats(texts);
   merge_info(texts);
   rewrite(texts.front());
-  // A connection hands on only what is framed as RESP.
+  // A connection passes on only valid RESP frames.
   if (!std::all_of(texts.begin(), texts.end(), is_one_reply)) return 0;
   ASSERT(is_one_reply(relay::without_secrets(texts.front())));
   for (const JoinKind kind : {JoinKind::kElements, JoinKind::kFirst, JoinKind::kSum,

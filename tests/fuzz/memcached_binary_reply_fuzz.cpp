@@ -1,4 +1,4 @@
-// memcached binary replies: any cut gives the same ends.
+// Fuzzes memcached binary replies. Reply boundaries must not depend on how the input is split.
 #include "backends/wire/memcached_binary.h"
 #include "tests/fuzz/stream.h"
 

@@ -1,4 +1,5 @@
-// memcached binary requests: any cut gives the same requests; the loud form is read as itself.
+// Fuzzes memcached binary requests. The parsed requests must not depend on how the input is split,
+// and the non-quiet form of a request must parse back unchanged.
 #include "backends/wire/memcached_binary.h"
 #include "tests/fuzz/stream.h"
 
@@ -9,7 +10,7 @@ namespace {
 
 constexpr MemcachedLimits kLimits{.value = 200'000};
 
-/// Takes `left` bytes off the stream. False: it ends first.
+/// Returns false if the stream ends early. Takes `left` bytes from the stream.
 bool take(fuzz::Stream& stream, int64_t left, std::string* into) {
   while (left > 0) {
     const auto part = static_cast<size_t>(std::min<int64_t>(left, stream.end() - stream.begin()));

@@ -1,4 +1,5 @@
-// memcached text and meta replies: any cut gives the same ends; the hits of a list can be walked.
+// Fuzzes memcached text and meta replies. Reply boundaries must not depend on how the input is
+// split, and the hits of a retrieval must be safe to iterate.
 #include "backends/wire/memcached_match.h"
 #include "backends/wire/memcached_reply.h"
 #include "tests/fuzz/stream.h"

@@ -1,5 +1,5 @@
-// memcached text and meta requests: any cut gives the same requests; what goes to a backend is
-// plain, one line, and means the same when it is read again.
+// Fuzzes memcached text and meta requests. The parsed requests must not depend on how the input is
+// split. A forwarded request must be one plain line that parses back with the same meaning.
 #include "backends/wire/memcached_text.h"
 #include "tests/fuzz/stream.h"
 
@@ -10,7 +10,7 @@ namespace {
 
 constexpr MemcachedLimits kLimits{.value = 200'000};
 
-/// The line that a backend gets, checked.
+/// Returns the line that a backend gets, after checking the line.
 std::string forwarded_line(const TextRequest& request, std::string_view line) {
   std::string canonical;
   append_canonical(request, canonical);
@@ -26,7 +26,7 @@ std::string forwarded_line(const TextRequest& request, std::string_view line) {
   const MemcachedStatus status =
       frame_text_request(again.data(), again.data() + again.size(), kLimits, read);
   ASSERT(status == MemcachedStatus::kComplete || status == MemcachedStatus::kLarge);
-  // (a word that holds a control character is never taken for plain)
+  // A word with a control character never counts as plain.
   const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' '; };
   const auto controls = std::count_if(canonical.begin(), canonical.end(), is_control);
   ASSERT(read.as_is || controls > 2 || canonical.size() > limits::kMemcachedLineBytes);
@@ -36,7 +36,7 @@ std::string forwarded_line(const TextRequest& request, std::string_view line) {
   return canonical;
 }
 
-/// Reads a data block to its end. False: the stream ends first, or the block is broken.
+/// Returns false if the stream ends early or the block is malformed. Reads one data block.
 bool read_data(fuzz::Stream& stream, int64_t size, fuzz::Story& story) {
   TextDataScanner scanner(size);
   while (true) {
@@ -49,7 +49,7 @@ bool read_data(fuzz::Stream& stream, int64_t size, fuzz::Story& story) {
   }
 }
 
-/// Reads a long retrieval to its end. False: the stream ends first.
+/// Returns false if the stream ends early. Reads all keys of a long retrieval.
 bool read_keys(fuzz::Stream& stream, const TextRequest& request, fuzz::Story& story) {
   for (const std::string_view key : request.keys) (story.back() += ' ') += key;
   stream.consume(request.size);
@@ -62,7 +62,7 @@ bool read_keys(fuzz::Stream& stream, const TextRequest& request, fuzz::Story& st
     if (!progress.answer.empty()) story.back() = progress.answer;  // for the line as a whole
     if (progress.done) return true;
     if (!stream.wait()) {
-      story.pop_back();  // how many keys were told depends on the cut
+      story.pop_back();  // the number of reported keys depends on the split
       return false;
     }
   }

@@ -1,7 +1,9 @@
-// Arbitrary bytes at either end of a connection between members, before the handshake and after it:
-// nothing is read past its end, no frame outgrows its bound, and how bytes are cut changes nothing.
-// No frame passes without its tag. The first byte chooses: 1 the dialer, 2 after the handshake,
-// 128 after it: bytes that are not put into records; before it: with observer_secret.
+// Fuzzes both ends of a connection between members, before and after the handshake. No read may
+// pass the end of a buffer, and no frame may exceed its limit or be accepted without its tag. The
+// result must not depend on how the input is split.
+//
+// The first byte holds flags: 1 selects the dialer, and 2 starts after the handshake. Flag 128
+// sends raw bytes instead of records after the handshake, and selects observer_secret before it.
 #include <algorithm>
 #include <cstdint>
 #include <string>

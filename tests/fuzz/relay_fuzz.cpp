@@ -1,11 +1,11 @@
-// The whole relay between hostile clients and hostile servers: it must not throw, fail an
-// assertion or touch foreign memory. This reaches every dialect's shape() and render_join().
+// Fuzzes the whole relay with hostile clients and servers. The relay must not throw, fail an
+// assertion or access invalid memory. The inputs reach every dialect's shape() and render_join().
 //
 // The first byte of an input chooses the pool. Steps follow, separated by "`". The first byte of a
 // step says what happens:
 //
 //   a, b   a client sends the rest of the step
-//   A, B   a backend sends it, on a connection that waits for a reply, else on its newest one
+//   A, B   a backend sends the rest, on a connection that awaits a reply or else on the newest
 //   +      the last sender sends 70,000 more bytes, which makes a large command or reply
 //   x      the last sender closes its connection
 //   t      three seconds pass
@@ -87,7 +87,7 @@ class Scene {
     if (socket != nullptr && !socket->ended) socket->to_relay.append(bytes);
   }
 
-  /// Turns the loop until it has read all that it wants. Every connection is accepted and greeted.
+  /// Runs the loop until the relay stops reading. Accepts every connection and its handshake.
   void settle() {
     for (bool is_busy = true; is_busy;) {
       is_busy = false;

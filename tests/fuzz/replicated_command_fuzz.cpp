@@ -1,5 +1,5 @@
-// Commands of replicated pools: any words of a client, any bytes that a peer forwards, and any
-// answer of a replica. Nothing may throw, overflow or fail an assertion.
+// Fuzzes commands of replicated pools: a client's arguments, a peer's forwarded bytes and a
+// replica's reply. The code must not throw, overflow or fail an assertion.
 //
 // An input is a command (inline, or as a peer forwards it), then "`", then a replica's answer.
 #include <algorithm>

@@ -1,4 +1,5 @@
-// RESP replies: any cut gives the same ends, and RESP2 the same ones as hiredis' reader.
+// Fuzzes RESP replies. Reply boundaries must not depend on how the input is split, and for RESP2
+// must match the boundaries that hiredis finds.
 #include <hiredis/hiredis.h>
 
 #include "backends/wire/resp_reply.h"
@@ -29,10 +30,11 @@ fuzz::Story tell(fuzz::Stream& stream) {
   }
 }
 
-/// Where hiredis sees replies end; "broken" where it gives up (RESP3, and what it reads strictly).
+/// Returns the reply boundaries that hiredis finds, with "broken" where hiredis fails (on RESP3, or
+/// because hiredis is stricter).
 fuzz::Story tell_by_hiredis(std::string_view bytes) {
   fuzz::Story story;
-  redisReader* reader = redisReaderCreateWithFunctions(nullptr);  // ends alone, no objects
+  redisReader* reader = redisReaderCreateWithFunctions(nullptr);  // builds no reply objects
   redisReaderFeed(reader, bytes.data(), bytes.size());
   while (true) {
     void* reply = nullptr;
@@ -47,7 +49,7 @@ fuzz::Story tell_by_hiredis(std::string_view bytes) {
   return story;
 }
 
-/// Both read the same until one of them gives up.
+/// Asserts that both parsers agree until either parser fails.
 void compare(fuzz::Story ours, fuzz::Story theirs) {
   const bool stopped =
       (!ours.empty() && ours.back() == "broken") || (!theirs.empty() && theirs.back() == "broken");

@@ -1,4 +1,5 @@
-// RESP requests: any cut gives the same commands, small ones framed whole and large ones followed.
+// Fuzzes RESP requests, both small (framed whole) and large (streamed). The parsed commands must
+// not depend on how the input is split.
 #include "backends/wire/resp_request.h"
 #include "tests/fuzz/stream.h"
 
@@ -9,7 +10,7 @@ namespace {
 
 constexpr RequestLimits kLimits{.count = 1'000'000, .bulk = 200'000};
 
-/// Follows a large command to its end. False: an error, or the stream ends first.
+/// Returns false on an error or if the stream ends early. Reads a large command to its end.
 bool follow(fuzz::Stream& stream, const Request& request, fuzz::Story& story) {
   const int64_t left = request.declared_count - static_cast<int64_t>(request.arguments.size());
   story.back().append(stream.begin(), request.size);
@@ -21,7 +22,7 @@ bool follow(fuzz::Stream& stream, const Request& request, fuzz::Story& story) {
     stream.consume(progress.consumed);
     if (progress.done) return true;
     if (!progress.error.empty()) {
-      story.back() = progress.error;  // how much was told before depends on the cut
+      story.back() = progress.error;  // the progress before an error depends on the split
       return false;
     }
     if (!stream.wait()) {
@@ -50,7 +51,7 @@ fuzz::Story tell(fuzz::Stream& stream) {
         break;
       case RequestStatus::kComplete: {
         ASSERT(request.size > 0 && !request.arguments.empty());
-        // An array by its bytes, as a large one is told; an inline command by its arguments.
+        // An array is recorded as bytes, like a large command; an inline command as its arguments.
         std::string told(stream.begin(), request.is_inline ? 0 : request.size);
         for (const std::string_view argument : request.arguments) {
           if (request.is_inline) (told += '|') += argument;

@@ -1,8 +1,8 @@
-// What every codec's fuzz target shares: a stream of bytes that arrives in pieces, through a buffer
-// of the size a worker has. The whole stream at once and any cut of it must tell the same story.
+// Stream: the input of the codec fuzzers. Bytes arrive in pieces, through a buffer as large as a
+// worker's. A codec must give the same result for the whole stream and for any split.
 //
-// Each view handed out is a heap block of its exact size, so that ASan sees the first byte read
-// beyond it. The first byte of an input seeds the cuts.
+// Each returned view is a heap block of its exact size, so that ASan catches any read past the end.
+// The first byte of an input seeds the split.
 #pragma once
 
 #include <algorithm>
@@ -19,12 +19,12 @@
 
 namespace quorate::fuzz {
 
-/// What happened, in a form that does not depend on how bytes were cut.
+/// A codec's results, in a form that does not depend on how the input was split.
 using Story = std::vector<std::string>;
 
 class Stream {
  public:
-  /// Everything at once, as far as the buffer goes.
+  /// Delivers all bytes at once, up to the buffer size.
   explicit Stream(std::string_view bytes) : bytes_(bytes), arrived_(bytes.size()) {}
   Stream(std::string_view bytes, uint64_t seed) : bytes_(bytes), random_(seed), cuts_(true) {}
 
@@ -45,8 +45,8 @@ class Stream {
     stale_ = true;
   }
 
-  /// More bytes arrive. False: there are none. Bytes that fill the whole buffer and say nothing
-  /// are a bug: the connection would hang.
+  /// Returns false if no bytes are left; otherwise delivers more bytes. A full buffer without
+  /// progress is a bug: the connection would hang.
   bool wait() {
     refresh();
     if (arrived_ == bytes_.size()) {
@@ -80,7 +80,7 @@ class Stream {
   std::unique_ptr<char[]> window_;
 };
 
-/// Runs `tell` over the stream whole and cut, and wants the same story.
+/// Runs `tell` on the whole stream and on the split stream, and asserts equal results.
 template <class Tell>
 int check_every_cut(const uint8_t* data, size_t size, Tell&& tell) {
   if (size == 0) return 0;
