@@ -1,11 +1,12 @@
-// Seeds: what the simulations' programs have in common. Each brings what runs one world; here is
-// one seed run or many, and said what happened, and how to repeat what went wrong.
+// Seeds: the command line that all simulation programs share. Each program supplies a function that
+// runs one world. Seeds runs one or many seeds, and prints the results and the command that repeats
+// a failure.
 //
 //   PROGRAM --seed N [--verbose]       one world; the last line: `seed=… trace=…` and the counts
-//   PROGRAM --seeds COUNT [--from N]   many; the last line is their sum
-//       [--twice]                      each a second time: the trace must be the same
+//   PROGRAM --seeds COUNT [--from N]   many worlds; the last line has the totals
+//       [--twice]                      runs each seed twice; the traces must be equal
 //       [--traces]                     a line for each seed, to be compared between compilers
-//       [--allow-zero]                 what never happened is no failure
+//       [--allow-zero]                 a count of zero is not a failure
 #pragma once
 
 #include <malloc.h>
@@ -23,23 +24,23 @@
 
 namespace quorate::seeds {
 
-/// What came of one world.
+/// The result of one world.
 struct Outcome {
   std::string setting{};
-  std::string violation{};  ///< empty: none
+  std::string violation{};  ///< empty if all checks passed
   uint64_t trace = 0;
-  uint64_t events = 0;             ///< 0: not counted
-  std::vector<uint64_t> counts{};  ///< as Simulation::names has them
+  uint64_t events = 0;             ///< 0 if events are not counted
+  std::vector<uint64_t> counts{};  ///< in the order of Simulation::names
 };
 
 struct Simulation {
   std::function<Outcome(uint64_t seed, bool verbose)> run;
-  std::span<const std::string_view> names;  ///< of what is counted
-  std::string repeat;                       ///< a command; " SEED=n" follows
-  std::string options{};                    ///< those that `take` knows, for the usage
-  /// Takes an option of its own, and its value if it has one. False: there is none of that name.
+  std::span<const std::string_view> names;  ///< names of the counts
+  std::string repeat;                       ///< command that repeats a run, without " SEED=n"
+  std::string options{};                    ///< usage text for the options of `take`
+  /// Returns false if the option is unknown. Parses a program-specific option and its value.
   std::function<bool(std::string_view option, const char* value, bool& took_value)> take{};
-  /// Says what else was measured, before the last line.
+  /// Prints additional measurements before the last line.
   std::function<void()> report{};
 };
 
@@ -55,11 +56,11 @@ class Program {
                    argv[0], simulation_.options.c_str());
       return 2;
     }
-    // The next world takes the memory of the last: to give it back in between and to be given it
-    // again took three quarters of the time.
+    // Each world reuses the previous world's memory. Returning memory to the kernel between worlds
+    // took three quarters of the run time.
     mallopt(M_MMAP_THRESHOLD, kMostKept);
     mallopt(M_TRIM_THRESHOLD, kMostKept);
-    // An ASSERT ends the process; say first which seed it was.
+    // A failed ASSERT aborts the process, so the handler prints the seed.
     std::signal(SIGABRT, [](int) {
       the_->say_how_to_repeat();
       std::fflush(stdout);
@@ -81,7 +82,7 @@ class Program {
                 outcome.violation.c_str());
     say_how_to_repeat();
   }
-  static unsigned long long number(uint64_t value) { return value; }  // as printf wants it
+  static unsigned long long number(uint64_t value) { return value; }  // for printf's %llu
 
   std::string listed(uint64_t events, const std::vector<uint64_t>& counts) const {
     std::string text = events > 0 ? " events=" + std::to_string(events) : "";
@@ -167,13 +168,13 @@ class Program {
     return true;
   }
 
-  static constexpr int kMostKept = 32 << 20;  ///< bytes; the most that malloc lets one say
+  static constexpr int kMostKept = 32 << 20;  ///< bytes; the largest threshold that malloc accepts
 
   static inline Program* the_ = nullptr;
   const Simulation& simulation_;
   uint64_t from_ = 1;
   uint64_t seeds_ = 1;
-  uint64_t seed_ = 0;  ///< the one that runs
+  uint64_t seed_ = 0;  ///< the current seed
   bool one_ = false;
   bool verbose_ = false;
   bool twice_ = false;

@@ -19,11 +19,12 @@ struct BackendSpec {
   uint16_t database = 0;
 };
 
-/// Settings as the configuration has them by default.
+/// Returns the configuration's default pool settings.
 relay::PoolPlan default_settings(cluster::Protocol protocol);
 
-/// One pool. A backend's id is its letter's place in the alphabet; those that are left out are
-/// gone. With one, two, three or four of them in a row from A on, key "a" is A's, "b" is B's …
+/// Returns a plan with one pool of only the listed backends. A backend's id is its letter's
+/// position in the alphabet. With up to four consecutive backends from A, key "a" belongs to A, key
+/// "b" to B, and so on.
 std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& settings,
                                                     const std::vector<BackendSpec>& backends);
 

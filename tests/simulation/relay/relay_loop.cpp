@@ -56,7 +56,7 @@ RelayLoop::~RelayLoop() = default;
 
 void RelayLoop::advance_to(base::Instant now) {
   ASSERT(now >= now_);
-  // The worker's timer counts whole milliseconds, and at least one.
+  // The worker's timer counts whole milliseconds and waits at least 1 ms.
   while (core_.turn.next_deadline() <= now) {
     const auto due = std::max(core_.turn.next_deadline(), now_) + std::chrono::milliseconds(1);
     if (due > now) break;
@@ -143,7 +143,7 @@ void RelayLoop::on_read(Socket& socket, std::string bytes) {
   const size_t carried = channel.carry.size();
   ASSERT(carried <= kRoomForCarry);
   counters.carried += carried > 0 ? 1 : 0;
-  // A block of its exact size, gone afterwards: whoever keeps a view of it is found out by ASan.
+  // The block has its exact size and is freed after the read, so that ASan catches dangling views.
   const auto buffer = std::make_unique<char[]>(carried + bytes.size());
   if (carried > 0) std::memcpy(buffer.get(), channel.carry.data(), carried);
   std::memcpy(buffer.get() + carried, bytes.data(), bytes.size());
@@ -214,7 +214,7 @@ void RelayLoop::make_room(Socket& socket, size_t bytes) {
   if (socket.open && socket.is_writing()) go_on_writing(socket);
 }
 
-// What the kernel would do: it takes the bytes from where they were said to be, now.
+// Reads the bytes from their original addresses only now, as the kernel would.
 void RelayLoop::go_on_writing(Socket& socket) {
   std::string bytes;
   for (const auto& span : socket.writing) bytes.append(span.bytes, span.size);
@@ -256,7 +256,7 @@ void RelayLoop::flush() {
            !core_.turn.links_to_open.empty() || redis_.replication().has_output());
   for (const relay::LinkEvent& event : core_.turn.events) events.push_back(event);
   core_.turn.events.clear();
-  // One worker: what it says is what all say.
+  // The only worker's answer is the complete answer.
   std::vector<relay::Gathering> gatherings;
   gatherings.swap(core_.turn.gatherings);
   for (const auto& gathering : gatherings) {
@@ -354,7 +354,7 @@ void RelayLoop::close_session(Session& session) {
   close(socket);
 }
 
-// --- the whole ---
+// --- the whole relay ---
 
 void RelayLoop::adopt(std::shared_ptr<const relay::ServingPlan> plan) {
   relay_.adopt(std::move(plan), now_);
@@ -362,7 +362,7 @@ void RelayLoop::adopt(std::shared_ptr<const relay::ServingPlan> plan) {
 
 void RelayLoop::drain() { relay_.drain(now_); }
 
-// --- what must hold between two turns ---
+// --- invariants between turns ---
 
 void RelayLoop::check_invariants() {
   using session::Wait;

@@ -1,13 +1,12 @@
-// RelayLoop: proxy/io's Worker without libuv, for tests: it drives one Relay exactly as the worker
-// does (one buffer with room for a carry in front, one write per channel and turn, what a socket
-// does not take is handed over and counted as the worker counts it), between sockets that are two
-// strings and a number of bytes that still fit.
+// RelayLoop: drives one Relay in tests exactly as proxy/io's Worker does, but without libuv. The
+// loop has one read buffer with room for carried bytes in front, and writes once per channel and
+// turn. Bytes that a socket does not accept are queued and counted as in the worker. A socket is
+// two strings and a count of free bytes.
 //
-// Decides nothing and draws nothing at random: whoever uses it says which socket has bytes, how
-// many of them are read, how many fit, and when a turn of the loop ends (flush()). Several events
-// in one turn are possible, as they are in a worker.
+// The loop makes no decisions and no random draws. The caller chooses which socket has bytes, how
+// many bytes are read and written, and when a turn ends (flush()). A turn may have several events.
 //
-// Checks what the worker would assert, and that bytes handed to a socket do not change under it.
+// The loop checks the worker's assertions, and that queued bytes do not change before the write.
 #pragma once
 
 #include <map>
@@ -22,50 +21,50 @@
 
 namespace quorate::simulation {
 
-/// One socket of the relay's, and the peer on the other side of it.
+/// One socket of the relay, together with its peer.
 struct Socket {
   uint64_t number = 0;
   bool is_client = false;
-  base::SlabId session{};      ///< a client's
-  link::Link* link = nullptr;  ///< a backend's; nullptr once closed
+  base::SlabId session{};      ///< set for a client socket
+  link::Link* link = nullptr;  ///< set for a backend socket; nullptr once closed
   uint32_t backend = 0;
   uint64_t opening = 0;
 
-  std::string to_relay;    ///< the peer sent it, the relay has not read it yet
-  bool ended = false;      ///< behind to_relay the peer has ended its side
+  std::string to_relay;    ///< bytes sent by the peer and not yet read by the relay
+  bool ended = false;      ///< the peer's end of stream follows `to_relay`
   bool broken = false;     ///< the next read fails
-  std::string from_relay;  ///< arrived at the peer, which takes it from here
+  std::string from_relay;  ///< bytes received by the peer and not yet consumed
   size_t room = SIZE_MAX;  ///< bytes that the socket still takes
-  bool open = true;        ///< false: the relay has closed it
+  bool open = true;        ///< false once the relay has closed the socket
   bool reading = false;    ///< the relay wants to read
 
-  /// Handed over, not taken by the socket yet: the worker's uv_write.
+  /// Queued bytes that the socket has not accepted yet, like the worker's uv_write.
   struct Span {
     const char* bytes;
     size_t size;
   };
   std::vector<Span> writing;
-  std::string writing_copy;  ///< what `writing` said when it was handed over
-  size_t written = 0;        ///< of `writing`
+  std::string writing_copy;  ///< contents of `writing` when the write was queued
+  size_t written = 0;        ///< bytes of `writing` already accepted
   std::string owned;         ///< a backend's `writing` points here
   bool is_writing() const { return !writing_copy.empty(); }
   bool readable() const { return open && reading && (broken || ended || !to_relay.empty()); }
 };
 
-/// A connection the relay wants.
+/// A connection attempt that the relay has requested.
 struct Dial {
   uint32_t backend = 0;
   uint64_t opening = 0;
-  link::Link* link = nullptr;  ///< for its name only: it may be closed and opened again by now
+  link::Link* link = nullptr;  ///< used only for its name: the link may have been reopened
 };
 
-/// What happened, for who counts how often interesting things do.
+/// Event counts that show which paths a test has covered.
 struct LoopCounters {
   uint64_t borrowed = 0;        ///< pieces written without a copy
-  uint64_t through_kept = 0;    ///< of them, those that the socket did not take whole
-  uint64_t session_writes = 0;  ///< handed to libuv, as the socket was full
+  uint64_t through_kept = 0;    ///< borrowed pieces that the socket did not accept whole
+  uint64_t session_writes = 0;  ///< client writes queued because the socket was full
   uint64_t link_writes = 0;
-  uint64_t carried = 0;  ///< reads with something in front
+  uint64_t carried = 0;  ///< reads that began with carried bytes
   uint64_t flushes = 0;
 };
 
@@ -79,25 +78,25 @@ class RelayLoop {
   relay::Relay& relay() { return relay_; }
   relay::Core& core() const { return core_; }
   base::Instant now() const { return now_; }
-  /// Time only grows. Deadlines that pass are told one by one, each followed by a flush.
+  /// Moves the clock forward. Fires the expired deadlines one by one, and flushes after each.
   void advance_to(base::Instant now);
   base::Instant next_deadline() const { return core().turn.next_deadline(); }
 
   Socket& accept(uint32_t pool);
-  /// Connections asked for since the last call, in order.
+  /// Returns the connection attempts requested since the last call, in order.
   std::vector<Dial> take_dials() { return std::exchange(dials_, {}); }
-  /// nullptr: the relay has given it up meanwhile.
+  /// Returns the new socket, or nullptr if the relay has abandoned the attempt.
   Socket* connected(const Dial& dial);
   void refused(const Dial& dial);
 
-  /// One read of at most `at_most` bytes, or the end. False: the relay does not read, or there is
-  /// nothing.
+  /// Returns false if the relay is not reading or the socket has no input. Otherwise delivers up to
+  /// `at_most` bytes, or the end of the stream.
   bool read(Socket& socket, size_t at_most = SIZE_MAX);
-  /// The socket takes `bytes` more.
+  /// Lets the socket accept `bytes` more bytes.
   void make_room(Socket& socket, size_t bytes);
   void adopt(std::shared_ptr<const relay::ServingPlan> plan);
   void drain();
-  /// The end of a turn: what the relay left is carried out.
+  /// Ends a turn and carries out the relay's output.
   void flush();
 
   /// Forgets a socket that the relay has closed.
@@ -109,11 +108,11 @@ class RelayLoop {
   }
   size_t socket_count() const { return sockets_.size(); }
 
-  /// Asserts what must hold between any two turns.
+  /// Asserts the invariants that hold between turns.
   void check_invariants();
 
   LoopCounters counters;
-  std::vector<relay::LinkEvent> events;  ///< since somebody cleared them
+  std::vector<relay::LinkEvent> events;  ///< events collected until the caller clears the list
 
  private:
   static constexpr size_t kMostBuffers = 64;
