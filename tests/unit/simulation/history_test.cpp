@@ -1,4 +1,4 @@
-// The checker of the replicate simulation, against one that tries every order of a few operations.
+// Compares the replicate simulation's checker with a brute-force checker on short histories.
 #include "tests/simulation/replicate/history.h"
 
 #include <doctest/doctest.h>
@@ -18,7 +18,7 @@ std::string bulk(const std::string& text) {
   return "$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
 }
 
-/// A string, a list or nothing, by what Redis' documentation says of each command.
+/// A model of one key (a string, a list or absent) that follows Redis' documentation.
 struct Register {
   bool is_there = false;
   bool expires = false;
@@ -86,7 +86,7 @@ bool some_order_fits(const std::vector<Event>& events, uint32_t done, const Regi
   return is_whole || (value.expires && some_order_fits(events, done, {}));
 }
 
-/// What some register has shown, and sometimes a reply of which that is not true.
+/// Returns a random history of a register, sometimes with a wrong reply.
 std::vector<Event> draw(base::Random& random) {
   constexpr Verb kOfStrings[] = {Verb::kGet,         Verb::kGet,         Verb::kSet,
                                  Verb::kSetExpiring, Verb::kSetIfAbsent, Verb::kAppend,
@@ -137,7 +137,7 @@ TEST_CASE("history: what no order of the operations explains is a violation, and
 }
 
 TEST_CASE("history: many operations with unknown ends do not make the search long") {
-  // Of each of thirty writes nobody knows the end; then one value is seen, and another one.
+  // Thirty writes have an unknown outcome. Then reads see two different values.
   History history;
   const auto add = [&history](uint32_t client, Verb verb, int text, Known known, int64_t us,
                               const std::string& reply) {
