@@ -1,12 +1,14 @@
-"""What a suite is known to end with differently: a line each in NAME_expected.txt beside NAME.py, where "*"
-stands for anything, and a line that begins with "#" says why."""
+"""Checks a suite's differences against the expected differences.
+
+NAME_expected.txt, beside NAME.py, lists one difference per line. "*" matches any text, and a line
+that begins with "#" gives the reason."""
 
 import fnmatch
 import os
 
 
 def judge(script, differences):
-    """Prints what differs and is not expected to. Returns the exit code: 0 if nothing is."""
+    """Returns the exit code: 0 if all differences are expected. Prints unexpected differences."""
     with open(os.path.splitext(os.path.abspath(script))[0] + "_expected.txt") as file:
         expected = [line.strip() for line in file if line.strip() and not line.startswith("#")]
 

@@ -1,12 +1,11 @@
-"""memcached's own tests, t/*.t, against memcached and against quorate in front of one and of three, and
-memccapable's capability tests. Prints a table of the files that differ, and each assertion that does
-not hold through quorate and does without; fails if one of these is not expected
-(memcached_suite_expected.txt).
+"""Runs memcached's own tests (t/*.t) and memccapable against memcached, and against quorate with
+one and with three backends. Prints a table of the files that differ, and each assertion that fails
+only through quorate. Fails if a difference is not in memcached_suite_expected.txt.
 
     memcached_suite.py --sources FOLDER [--file NAME …] [--target direct one three]
 
-Each file has its time; TLS, SASL's own library, extstore's disk and the servers' internals are what
-the files themselves leave out or ask for.
+Each file has a time limit. The files themselves decide whether to test TLS, the SASL library,
+extstore's disk and server internals.
 """
 
 import argparse
@@ -27,11 +26,11 @@ import sources  # noqa: E402
 HERE = os.path.dirname(os.path.abspath(__file__))
 LINE = re.compile(r"^(ok|not ok) (\d+)(?: - (.*))?$")
 BACKENDS = {"direct": 0, "one": 1, "three": 3}
-LISTENS_EVERYWHERE = "stats-conns.t"  # starts a server on 0.0.0.0: only when it is asked for
+LISTENS_EVERYWHERE = "stats-conns.t"  # listens on 0.0.0.0, so runs only on request
 
 
 def prepare(tree):
-    """What the tests expect their own build to have made."""
+    """Creates the files that the tests expect from a memcached build."""
     program = os.path.join(tree, "memcached-debug")
     if not os.path.lexists(program):
         os.symlink(os.path.join(HERE, "memcached_behind_quorate"), program)
@@ -53,8 +52,8 @@ def run_file(tree, name, target, seconds):
             text = (late.stdout or b"").decode(errors="replace") + "\nTIMEOUT\n"
         finally:
             with contextlib.suppress(ProcessLookupError):
-                os.killpg(test.pid, signal.SIGKILL)  # its servers, too
-            for left in glob.glob(f"/tmp/*.{test.pid}.*"):  # their files
+                os.killpg(test.pid, signal.SIGKILL)  # also kills the test's servers
+            for left in glob.glob(f"/tmp/*.{test.pid}.*"):  # files left by the servers
                 os.unlink(left)
     ends = {}
     for line in text.splitlines():
@@ -65,8 +64,9 @@ def run_file(tree, name, target, seconds):
 
 
 def differences(name, target, direct, through, text):
-    """Where `through` is worse than `direct`, both as of run_file(): a line for each assertion that does
-    not hold, and one if the file stops, before its end (some have more assertions one time than another)."""
+    """Returns a line for each assertion that fails only in `through`, and a line if the file stops
+    early. `direct` and `through` are results of run_file(). The number of assertions in some files
+    varies between runs."""
     lines = [f"{target}: {name}: not ok {number}: {what}" for number, (good, what) in direct.items()
              if good and not through.get(number, (True,))[0]]
     missing = [number for number, (good, _) in direct.items() if good and number not in through]
@@ -76,7 +76,7 @@ def differences(name, target, direct, through, text):
 
 
 def capabilities(target):
-    """How many of memccapable's tests pass, and which do not."""
+    """Returns how many of memccapable's tests pass, and which tests fail."""
     stage = type("Stage", (harness.Test,), {"runTest": lambda self: None})()
     stage.setUp()
     try:

@@ -1,10 +1,10 @@
-"""redis-py's own tests: the same files against redis-server itself, and against quorate over one and over
-three of them. Prints a table of the files, and each test that does not end through quorate as it ends
-without; fails if one of these is not expected (redis_py_suite_expected.txt).
+"""Runs redis-py's own tests against redis-server, and against quorate with one and with three
+backends. Prints a table of the files, and each test whose result differs through quorate. Fails if
+a difference is not in redis_py_suite_expected.txt.
 
     redis_py_suite.py --sources FOLDER [--file NAME …] [--target direct one three]
 
-Left out are tests that are about Redis Cluster, modules, TLS, replicas, or no server at all.
+Tests of Redis Cluster, modules, TLS and replicas are skipped, as are tests that use no server.
 """
 
 import argparse
@@ -45,7 +45,7 @@ class Stage(harness.Test):
 
 
 def run_file(tree, name, target, folder, log):
-    """{test: (how it ended, in its words)}; the transcript goes to `log`."""
+    """Returns {test: (result, message)}. Writes the transcript to `log`."""
     stage = Stage()
     stage.setUp()
     try:
@@ -54,7 +54,7 @@ def run_file(tree, name, target, folder, log):
         address = servers[0].address
         if BACKENDS[target]:
             users = "user default on nopass ~* &* +@all"
-            # Names of their own, so that each key is at the same place in every run.
+            # Fixed backend names put each key on the same server in every run.
             backends = [{"address": one.address, "name": str(n)} for n, one in enumerate(servers)]
             address = stage.quorate({"p": {"backends": backends, "users": users}},
                                     workers=2).address()
@@ -88,7 +88,7 @@ def main():
     arguments.add_argument("--target", nargs="+", default=list(BACKENDS), choices=list(BACKENDS))
     arguments.add_argument("--logs", help="a folder for the transcripts")
     given = arguments.parse_args()
-    # bookworm's own source package may be gone from mirrors; the client of today is used as well.
+    # Mirrors may no longer have bookworm's source package, and sid has the current client.
     tree = sources.fetch("python-redis", given.sources, "sid", "redis-py")
     if tree is None:
         return 1

@@ -1,11 +1,10 @@
-"""Redis' own test suite in its external-server mode: the same units against redis-server itself, and
-against quorate over one and over three of them. Prints a table of the units, and each test that
-does not end through quorate as it ends without; fails if one of these is not expected
-(redis_suite_expected.txt).
+"""Runs Redis' own test suite, in its external-server mode, against redis-server, and against
+quorate with one and with three backends. Prints a table of the units, and each test whose result
+differs through quorate. Fails if a difference is not in redis_suite_expected.txt.
 
     redis_suite.py --sources FOLDER [--unit NAME …] [--target direct one three]
 
-Each unit has servers of its own, and a time: a test that says nothing for that long ends it.
+Each unit has its own servers, and is stopped if a test prints nothing within the time limit.
 """
 
 import argparse
@@ -31,10 +30,10 @@ replybufsize cluster-scripting""".split()
 
 BACKENDS = {"direct": 0, "one": 1, "three": 3}
 
-# Over several backends PING is the proxy's own, and the first four wait for its -BUSY. When they fail
-# their script goes on for ever, and with it whatever comes behind. The next two have DEBUG and FLUSHDB
-# in a MULTI, which are refused, and leave that open; the last waits for as many invalidations as one
-# server sends.
+# Tests to skip with several backends. The first four wait for -BUSY in reply to PING, which the
+# proxy answers itself; their script then runs for ever and blocks later tests. The next two send
+# DEBUG and FLUSHDB inside MULTI, are refused, and leave the transaction open. The last test expects
+# the number of invalidations that a single server sends.
 NOT_OVER_SEVERAL = ["/script timeout", "/^Timedout", "/test function kill$", "/kill not working on",
                     "/notification of lazy expired keys", "/flushdb tracking invalidation",
                     "/able to evacuate enough keys"]
@@ -49,14 +48,14 @@ class Stage(harness.Test):
 
 
 def run_unit(tree, unit, target, seconds):
-    """({test: how it ended}, the whole transcript)."""
+    """Returns ({test: result}, the whole transcript)."""
     stage = Stage()
     stage.setUp()
     try:
         count = BACKENDS[target]
         servers = []
         for number in range(max(1, count)):
-            folder = stage.path(f"server-{number}")  # of its own: they save there
+            folder = stage.path(f"server-{number}")  # each server saves to its own folder
             os.mkdir(folder)
             servers.append(stage.redis("--enable-debug-command", "yes", "--enable-protected-configs",
                                        "yes", "--enable-module-command", "yes", "--dir", folder))
@@ -92,7 +91,7 @@ def run_unit(tree, unit, target, seconds):
         stage.doCleanups()
     ends = {}
     seen = collections.Counter()
-    for line in text.split("The End")[0].splitlines():  # what failed is told again behind it
+    for line in text.split("The End")[0].splitlines():  # failures are repeated after "The End"
         found = LINE.match(line)
         if not found:
             continue
@@ -103,7 +102,7 @@ def run_unit(tree, unit, target, seconds):
             name = name.split(" in tests/")[0]
         else:
             name = f"({how})"
-        seen[name] += 1  # some run twice: once as scripts, once as functions
+        seen[name] += 1  # some tests run twice: with scripts and with functions
         ends[name if seen[name] == 1 else f"{name} (run {seen[name]})"] = how
     return ends, text
 

@@ -1,5 +1,5 @@
-"""Where third-party test suites come from: Debian's source packages, fetched into a folder of the
-build and never into the repository. Nothing on the system is changed: apt gets its own lists."""
+"""Fetches third-party test suites from Debian's source packages into a build folder, never into the
+repository. The system is not changed: apt gets its own package lists."""
 
 import os
 import re
@@ -31,13 +31,13 @@ def _apt(folder, suite, *words):
 
 
 def fetch(package, folder, suite="bookworm", name=None):
-    """The unpacked original source of a Debian package, which calls itself `name` if not as the
-    package; None if it cannot be had."""
-    folder = os.path.abspath(folder)  # apt is run in it
+    """Returns the folder with a Debian package's unpacked upstream source, or None if the source is
+    unavailable. `name` is the upstream name, if that differs from `package`."""
+    folder = os.path.abspath(folder)  # apt runs in this folder
     os.makedirs(folder, exist_ok=True)
 
     def unpacked():
-        version = re.compile(re.escape(name or package) + r"-\d")  # and not of redis-py, for redis
+        version = re.compile(re.escape(name or package) + r"-\d")  # "redis" must not match redis-py
         found = [one for one in os.listdir(folder) if version.match(one)
                  and os.path.isdir(os.path.join(folder, one))]
         return os.path.join(folder, found[0]) if found else None
@@ -51,7 +51,7 @@ def fetch(package, folder, suite="bookworm", name=None):
         return unpacked()
     if not original():
         _apt(folder, suite, "update")
-        # What Debian adds is not needed: the original alone will do.
+        # The upstream archive is enough; Debian's patches are not needed.
         said = _apt(folder, suite, "source", "--download-only", package).stderr
         if not original():
             print(f"{package}: cannot be fetched: {said.strip()}")
