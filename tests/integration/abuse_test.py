@@ -1,7 +1,7 @@
-"""Whatever clients send, in whatever pieces, and whenever they leave: the process lives, and a client
-beside them that behaves gets its own right answers. Backends come and go meanwhile.
+"""Clients send arbitrary bytes in arbitrary pieces and disconnect at any time, while backends come
+and go. The proxy must survive, and a well-behaved client must get its own correct replies.
 
-Seeded: QUORATE_SEED repeats what is sent.
+QUORATE_SEED repeats the input of a run.
 """
 
 import os
@@ -18,7 +18,7 @@ SIZES = [0, 1, 5, 100, 16_000, 65_530, 66_000, 140_000, 1_200_000]
 
 
 class Redis:
-    """Streams of commands that mean something, and of bytes that do not."""
+    """Generates streams of valid commands and garbage."""
 
     WORDS = ["MULTI", "EXEC", "DISCARD", "UNWATCH", "RESET", "PING", "HELLO 3", "HELLO 2", "HELLO 9",
              "CLIENT ID", "CLIENT LIST", "CLIENT REPLY OFF", "CLIENT REPLY ON", "CLIENT REPLY SKIP",
@@ -118,9 +118,9 @@ class Abuse(harness.Test):
                         waits = chance.random() < 0.7
                         client.shutdown(socket.SHUT_WR if waits else socket.SHUT_RDWR)
                     except OSError:
-                        pass  # closed, as it well may
-                    reader.join()  # until all is answered, if it waits
-        except Exception as problem:  # told by the main thread
+                        pass  # the proxy may close the connection
+                    reader.join()  # if `waits`, until all replies have arrived
+        except Exception as problem:  # reported by the main thread
             problems.append(problem)
 
     @staticmethod
@@ -157,7 +157,7 @@ class Abuse(harness.Test):
         self.addCleanup(good.close)
 
         def behave(turn):
-            # A neighbour may FLUSHALL, but nobody else has this key.
+            # Another client may send FLUSHALL, but no other client writes this key.
             answers = good.ask_all([("SET", "good", turn), ("ECHO", f"{turn}"), ("GET", "good")])
             self.assertEqual(answers[:2], [b"OK", b"%d" % turn])
             self.assertIn(answers[2], (None, b"%d" % turn))

@@ -1,10 +1,10 @@
-// The acceptor's scripts on a real redis-server against AcceptorModel: the same random questions to
-// both, the answers equal in every field. What the simulator believes of backends rests on this.
+// Compares the acceptor's scripts on a real redis-server with AcceptorModel, the simulator's
+// backend. Both get the same random requests, and the answers must be equal in every field.
 //
 //   acceptor_differential_test [--operations n] [--seed s]
 //
-// Versions, bases, terms and floors are drawn from so few that every answer occurs; at the end it
-// is counted which did, and one that never came is a failure.
+// Versions, bases, terms and floors come from small ranges, so that every kind of answer occurs.
+// The test fails if a kind of answer never occurred.
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -39,11 +39,11 @@ constexpr const char* kAnswers[] = {"OK",   "DUP",     "NOFENCE", "STALE", "CFG"
                                     "OLD",  "OLDSEQ",  "NEED",    "TORN",  "ERR",
                                     "NACK", "FOREIGN", "BROKEN"};
 
-/// One question, with all it points to.
+/// One request, with the strings that its views point to.
 struct Asked {
   Request request;
   std::string key, arguments, payload, other_payload, recorded, cursor;
-  bool unordered = false;  // a reply whose elements may come in any order
+  bool unordered = false;  // the reply's elements may come in any order
 };
 
 std::string described(const Request& request) {
@@ -86,7 +86,7 @@ class Comparison {
     }
   }
 
-  /// The model has no sorted sets. Their scores have to arrive as they are, bit for bit.
+  /// Checks that a copy keeps scores bit for bit. The model has no sorted sets.
   void copy_sorted_set() {
     const Target source{kPool, 1, {1, 1}, "source"};
     const Target copy{kPool, 1, {1, 1}, "copy"};
@@ -153,7 +153,7 @@ class Comparison {
     }
   }
 
-  /// Whether each answer that can be was given.
+  /// Returns true if every possible kind of answer has occurred.
   bool all_seen() const {
     const std::map<std::string, std::vector<AnswerKind>> expected = {
         {"admit", {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kForeign}},
@@ -209,7 +209,7 @@ class Comparison {
     if (!holds) fail(what);
   }
 
-  // ---- What happens to servers.
+  // ---- Server events.
 
   void disturb() {
     switch (random_.below(40)) {
@@ -244,7 +244,7 @@ class Comparison {
       default: break;
     }
   }
-  /// One batch under this nack, then as before.
+  /// Runs one batch while the server refuses with `nack`, then restores the server's settings.
   void nack(Nack nack) {
     model_.set_nack(nack);
     ask_batch();
@@ -253,7 +253,7 @@ class Comparison {
     model_.set_nack(Nack::kNone);
   }
 
-  // ---- Questions.
+  // ---- Requests.
 
   void ask_batch() {
     std::vector<Asked> asked;
@@ -261,7 +261,7 @@ class Comparison {
     std::string bytes;
     size_t replies = 0;
     Puts together;
-    std::vector<size_t> companies;  // how many travel together, one behind the other
+    std::vector<size_t> companies;  // sizes of the groups of requests that are sent together
     const auto send = [&] {
       if (together.size() == 0) return;
       together.encode(bytes);
@@ -269,7 +269,7 @@ class Comparison {
       together.clear();
       ++replies;
     };
-    // In a batch nobody has seen the answers yet; bases and versions are guessed from before.
+    // Bases and versions are guessed from the state before the batch, as no answer is known yet.
     for (size_t i = 0; i < kBatch; ++i) {
       asked.emplace_back();
       const bool joins = together.size() > 0 && random_.chance_ppm(700'000);
@@ -321,7 +321,7 @@ class Comparison {
                     static_cast<uint16_t>(random_.below(3)),
                     1 + static_cast<uint32_t>(random_.below(2)));
   }
-  /// Mostly what is installed.
+  /// Returns a term, usually the slot's installed term.
   Term likely_term(uint16_t slot) {
     const Term installed = model_.floor_of(slot);
     return random_.chance_ppm(900'000) && installed != Term{} ? installed : some_term();
@@ -390,7 +390,7 @@ class Comparison {
     Target& target = asked.request.target;
     target.pool = kPool;
     target.slot = static_cast<uint16_t>(random_.below(kSlotsUsed));
-    // A key is of one slot, as in life.
+    // A key always belongs to the same slot, as in production.
     target.slot = static_cast<uint16_t>(asked.key[1] % kSlotsUsed);
     target.incarnation = model_.incarnation() ? model_.incarnation() : cluster::Nonce{9, 9};
     if (random_.chance_ppm(20'000)) target.incarnation = {3, random_.below(3)};
@@ -467,7 +467,7 @@ class Comparison {
     }
     asked.request.what = full;
   }
-  /// One that may travel with the string before it.
+  /// Draws a request that can be sent together with the string write `before`.
   void draw_companion(const Asked& before, Asked& asked) {
     asked.key = some_key();
     Target& target = asked.request.target = before.request.target;
@@ -489,8 +489,8 @@ class Comparison {
     }
     asked.request.what = delta;
   }
-  /// A part of a copy, or its end; mostly of the one under way. Its number says of which type it
-  /// is.
+  /// Draws a part or the end of a copy, usually of the copy in progress. The copy's number
+  /// determines its type.
   void draw_copy(Asked& asked) {
     const uint16_t slot = asked.request.target.slot;
     const auto [begun, staged] = model_.copy_of(slot);
@@ -541,7 +541,7 @@ class Comparison {
     asked.request.what = read;
   }
 
-  /// Lets the request view what it was drawn with.
+  /// Points the request's views at the strings in `asked`.
   void bind(Asked& asked) {
     asked.request.target.key = asked.key;
     if (auto* full = std::get_if<Full>(&asked.request.what)) {
@@ -610,11 +610,11 @@ class Comparison {
   Random random_;
   OwnServer server_;
   AcceptorModel model_;
-  std::string received_;  // what the last answer about a sorted set views
+  std::string received_;  // storage for the views of the last sorted-set answer
   std::vector<Dump> dumps_;
   std::map<std::string, std::vector<uint64_t>> seen_;
   uint64_t counter_ = 10;
-  uint32_t count_ = 0;  // of bulks in the arguments that are being drawn
+  uint32_t count_ = 0;  // bulk strings in the arguments being drawn
   ReplyFrom reply_from_ = ReplyFrom::kCommand;
 };
 

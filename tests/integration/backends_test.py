@@ -1,8 +1,9 @@
-"""Backends that die, freeze, slow down, answer nothing or refuse: their own commands get a prompt and
-honest error, those of the others do not notice, and all is well again when they are.
+"""Backends die, freeze, slow down, stay silent or refuse connections. Commands for a failed backend
+get a prompt and accurate error, other commands are unaffected, and service resumes when the backend
+recovers.
 
-Promptness is shown by order, not by a clock: a request_timeout of an hour never comes to anybody's
-help, one of a fraction of a second ends what nobody else would.
+The tests check order, not elapsed time. A request_timeout of an hour proves that an error needs no
+timeout. A short request_timeout is used where only a timeout can end the request.
 """
 
 import contextlib
@@ -18,7 +19,7 @@ QUICK = {"reconnect_backoff": "5ms", "reconnect_backoff_max": "20ms", "probe_int
 
 
 class Text:
-    """A memcached connection, one line asked and one answered."""
+    """A memcached connection for one-line requests and replies."""
 
     def __init__(self, address):
         self.socket = connect(address)
@@ -140,7 +141,7 @@ class Backends(harness.Test):
                 self.assertEqual(client.ask("SET", f"k{i}", f"{number}.{i}"), b"OK")
                 self.assertEqual(client.ask("GET", f"k{i}"), f"{number}.{i}".encode())
 
-    # -- never there -----------------------------------------------------------------------------
+    # -- unreachable from the start --------------------------------------------------------------
 
     def test_one_that_accepts_and_never_answers(self):
         silent = Silent()
@@ -253,7 +254,7 @@ class Backends(harness.Test):
                 with self.assertRaises(EOFError):
                     while True:
                         told.append(client.read())
-                # All there is to say of the others, or less if the backend is not known to be lost.
+                # The earlier commands get replies, or fewer if the failure is not detected yet.
                 self.assertEqual(told, [b"v", b"OK"][:min(len(told), len(commands))])
         servers[0].start()
 
@@ -296,7 +297,7 @@ class Backends(harness.Test):
     # -- addresses -------------------------------------------------------------------------------
 
     def test_names_are_resolved_again_when_a_connection_is_made_again(self):
-        # "localhost" has an address of each family: the one that answers now is found.
+        # "localhost" has an IPv4 and an IPv6 address. The proxy finds the address that works now.
         port = free_port()
         server = self.spawn(["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "",
                              "--dir", self.folder], self.path("localhost.log"))
@@ -332,7 +333,7 @@ class Backends(harness.Test):
         redis.start()
         self.serves(client, "a")
 
-    # -- and nothing is left behind --------------------------------------------------------------
+    # -- leaks -----------------------------------------------------------------------------------
 
     def test_descriptors_and_memory_do_not_grow_with_failures(self):
         fake = FakeRedis()

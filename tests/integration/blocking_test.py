@@ -1,4 +1,4 @@
-"""Blocking commands through quorate: what is popped is popped once, by somebody who gets it."""
+"""Blocking commands through quorate: each popped element reaches exactly one client."""
 
 import collections
 import random
@@ -109,7 +109,7 @@ class OneBackend(harness.Test):
             seen = sorted(int(client.read()[1]) for client in clients)
             self.assertEqual(seen, list(range(count)))
             self.assertEqual(other.ask("LLEN", "queue"), 0)
-            # One more than there are connections is told why.
+            # A client beyond the limit of pinned connections gets an error with the reason.
             fewer = self.quorate({"p": {"backends": [server.address], "pinned_connections": 2}}, 1)
             blocked = [Resp(fewer.address()) for _ in range(3)]
             clients.extend(blocked)
@@ -282,7 +282,7 @@ class ManyBackends(harness.Test):
         wait_until(lambda: self.listed().count(b"flags=b") == 6, "all to be blocked")
         self.assertEqual(self.proxy.end(), 0)
         for client in clients:
-            # Or, if its connection was still being made: certainly not executed.
+            # The reply is "unavailable" (not executed) if the connection was still being opened.
             self.assertRegex(client.read(), b"UNBLOCKED|unavailable")
             self.assertTrue(client.at_end())
 

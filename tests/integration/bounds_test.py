@@ -1,6 +1,6 @@
-"""What clients may cost that ask for much and take it slowly, or never, and many that only wait: memory
-stays bounded, and nobody else is delayed. (10,000 subscribers: pubsub_test.py; values of 512 MiB:
-streaming_test.py.)
+"""Memory stays bounded and other clients are not delayed when clients read large replies slowly or
+never, or when many clients only wait. See pubsub_test.py for 10,000 subscribers, and
+streaming_test.py for values of 512 MiB.
 """
 
 import resource
@@ -62,7 +62,7 @@ class Bounds(harness.Test):
         before = peak(proxy)
         slow.send("GET", "big")
         self.assertEqual(slow.file.readline(), b"$%d\r\n" % HUNDRED)
-        for n in range(HUNDRED // MiB):  # others come between any two pieces
+        for n in range(HUNDRED // MiB):  # other requests run between any two pieces
             self.assertEqual(fast.ask_all([("SET", "k", n), ("GET", "k")]), [b"OK", b"%d" % n])
             self.assertEqual(slow.file.read(MiB), PIECE)
         self.assertEqual(slow.file.read(2), b"\r\n")
@@ -115,7 +115,8 @@ class Bounds(harness.Test):
         self.assertLess(peak(proxy) - before, 16 * MiB)
 
     def test_one_that_asks_for_ever_and_never_reads(self):
-        """Of a backend, of the proxy itself, of several backends: it is closed at max_client_output."""
+        """The client is closed at max_client_output, whether the replies come from one backend,
+        from the proxy itself or from several backends."""
         proxy, _ = self.redis_pool(3, workers=1)
         fast = self.client(proxy)
         for n in range(10):

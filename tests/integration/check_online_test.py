@@ -1,5 +1,5 @@
-"""`quorate check --online` accepts each kind of pool that `quorate run` serves, and says what is wrong
-with the others."""
+"""`quorate check --online` accepts each kind of pool that `quorate run` serves, and reports the
+problem with any other pool."""
 
 import harness
 from harness import HOST, QUORATE, free_port, run, wait_until
@@ -8,7 +8,7 @@ from resp import Resp
 
 class CheckOnline(harness.Test):
     def check(self, server, **settings):
-        """{address: state} of a pool with this one backend."""
+        """Returns {address: state} for a pool with this one backend."""
         pool = {"backends": [server], "request_timeout": "60s", **settings}
         done = run(QUORATE, "check", "--online", self.config({"p": pool}))
         states = {row[1]: row[-1] for row in (line.split("\t") for line in done.stdout.splitlines())}

@@ -1,6 +1,5 @@
-"""What the tests of clusters share: members that are founded, join, follow, are killed and come back,
-each with its own configuration and data directory, all with one pool "p" in front of the same
-servers."""
+"""Helpers for cluster tests: found a cluster, and add, kill and restart members. Each member has
+its own configuration and data directory. All members serve a pool "p" with the same servers."""
 
 import json
 import os
@@ -14,7 +13,7 @@ SECRET = "a secret that all members have"
 
 
 class Member:
-    """A proxy of the cluster: started and ended as often as one likes."""
+    """A proxy of the cluster. A test may start and stop the proxy repeatedly."""
 
     def __init__(self, test, name, cluster, pools):
         self.test = test
@@ -48,7 +47,7 @@ class Member:
         return self
 
     def kill(self):
-        """kill -9."""
+        """Kills the proxy with SIGKILL."""
         self.proxy.expects_end = True
         self.proxy.kill()
 
@@ -77,15 +76,15 @@ class Member:
         return self.proxy.backend_state(address, pool)
 
     def members(self):
-        """{name: row} as the leader has it; empty if no leader answers."""
+        """Returns the leader's member list as {name: row}; empty if no leader answers."""
         return {row["name"]: row for row in json.loads(self.get("/api/v1/members")[1])["members"]}
 
     def cli(self, *words):
         return run(QUORATE, *words, "--admin", self.admin, env=self.test.env)
 
     def change(self, timeout=10, **body):
-        """(status, answer) of a change through the admin port; status 0: no answer, None: nobody
-        was asked."""
+        """Returns (status, reply) for a change sent to the admin port. The status is 0 if no reply
+        came, and None if the request was not sent."""
         port = self.admin.rsplit(":", 1)[1]
         try:
             with open(os.path.join(self.test.folder, "quorate", f"admin-{port}.token")) as file:
@@ -98,7 +97,7 @@ class Member:
         except urllib.error.HTTPError as error:
             try:
                 return error.code, json.loads(error.read())
-            except (OSError, ValueError):  # it died while it answered
+            except (OSError, ValueError):  # the proxy died during the reply
                 return 0, {}
         except urllib.error.URLError as error:
             return None if isinstance(error.reason, ConnectionRefusedError) else 0, {}
@@ -107,15 +106,15 @@ class Member:
 
 
 class ClusterTest(Test):
-    # Elections take as long as everything else does under a sanitizer.
+    # Election times scale with PATIENCE, because sanitizer builds are slow.
     TIMES = {"election_timeout": f"{int(250 * PATIENCE)}ms",
              "heartbeat_interval": f"{int(50 * PATIENCE)}ms",
              "probe_timeout": f"{int(250 * PATIENCE)}ms"}
-    other_pools = {}  # of every member, beside "p"
-    workers = 1       # of every member
+    other_pools = {}  # pools that every member has besides "p"
+    workers = 1       # workers per member
 
     def member(self, member_name, pool=None, **cluster):
-        """Not started. `pool`: settings of the pool "p"."""
+        """Returns a member that is not started yet. `pool` has the settings of the pool "p"."""
         observer = cluster.get("role") == "observer"
         settings = {"member": member_name, "secret": SECRET, **self.TIMES, **cluster}
         if not observer:
@@ -124,8 +123,8 @@ class ClusterTest(Test):
         return Member(self, member_name, settings, {"p": pool, **self.other_pools})
 
     def found(self, names, pool, links=None, **cluster):
-        """Members that found a cluster, running and ready. With `links` they reach each other only
-        through those."""
+        """Returns the founders of a new cluster, running and ready. If `links` is given, all
+        traffic between members goes through `links`."""
         listen = {name: f"{HOST}:{free_port()}" for name in names}
         known = {name: links.front(name, address) if links else address
                  for name, address in listen.items()}
@@ -145,7 +144,7 @@ class ClusterTest(Test):
         return member
 
     def leader(self, members):
-        """The running member that leads, once there is one that all the others name."""
+        """Returns the leader, once all running members agree on it."""
         def agreed():
             running = [one for one in members if one.runs()]
             standings = {one.name: one.standing() for one in running}

@@ -1,4 +1,4 @@
-"""What operators ask of a cluster, and do to it, from any of its proxies."""
+"""Operator commands that query or change a cluster work through any of its proxies."""
 
 import json
 import time
@@ -39,10 +39,10 @@ class Commands(ClusterTest):
         self.assertEqual(rows[victim]["share"], 0)
         self.assertAlmostEqual(sum(row["share"] for row in rows.values()), 1, 3)
         self.assertEqual({row["epoch"] for row in rows.values()}, {self.leader(self.voters).epoch()})
-        # As a table, for people.
+        # The default output is a table.
         lines = self.ok(self.observer.cli("ring", "show")).splitlines()
         self.assertEqual(len([line for line in lines if "ejected" in line]), 1)
-        # In band, by everybody, the same.
+        # Every proxy gives the same answer on its client port.
         for key in ("k1", "k2", "k3"):
             routes = [Resp(one.proxy.address()).ask("QUORATE", "ROUTE", key) for one in self.members]
             self.assertEqual(routes[1:], routes[:-1])
@@ -66,7 +66,7 @@ class Commands(ClusterTest):
     def test_a_backend_is_added_drained_and_removed_through_an_observer(self):
         new = self.redis()
         self.ok(self.observer.cli("backend", "add", new.address))
-        self.wait_for_state(new.address, "up")  # once a majority has seen it answer
+        self.wait_for_state(new.address, "up")  # needs a health check by a majority
         client = Resp(self.voters[1].proxy.address())
         for i in range(100):
             self.assertEqual(client.ask("SET", f"k{i}", "v"), b"OK")
@@ -82,7 +82,7 @@ class Commands(ClusterTest):
     def test_member_list_is_the_leaders_whoever_is_asked(self):
         leader = self.leader(self.voters)
         for one in self.members:
-            # At first the backends' processes become known: a few changes more.
+            # A few more changes follow at first, which record the backends' process identities.
             wait_until(lambda one=one: {row["behind"] for row in self.json_of(one, "member", "list")}
                        == {0}, "all to have everything")
             rows = {row["name"]: row for row in self.json_of(one, "member", "list")}
@@ -120,7 +120,7 @@ class Commands(ClusterTest):
         wait_until(lambda: {rules(one) for one in self.members} == {(50, 3, 2, 3)}, "all to know")
         table = self.ok(self.observer.cli("pool", "list")).splitlines()
         self.assertIn("50ms", table[0].split("\t"))
-        # And it is judged so: of two that fail one may go.
+        # The setting takes effect: only one of two failed backends may be ejected.
         for server in self.servers[:2]:
             server.kill()
 

@@ -1,5 +1,5 @@
-"""Backends and members die under load: all proxies change their rings together, and nothing that was
-acknowledged is lost."""
+"""Backends and members die under load. All proxies change their rings together, and no acknowledged
+change is lost."""
 
 import json
 import time
@@ -44,7 +44,7 @@ class Backends(ClusterTest):
         after = {one.epoch() for one in members}
         self.assertEqual(len(after), 1)
         self.assertGreater(min(after), max(before))
-        # All look for a key in one place.
+        # All proxies route a key to the same backend.
         clients[0].ask("SET", "shared", "x")
         self.assertEqual([client.ask("GET", "shared") for client in clients], [b"x"] * 4)
         servers[0].start()
@@ -53,7 +53,7 @@ class Backends(ClusterTest):
         self.assertEqual(len({one.epoch() for one in members}), 1)
 
     def test_one_proxys_bad_luck_ejects_nobody(self):
-        # A voter that sees a backend fail alone: it is frozen only for that long.
+        # The backend is frozen so briefly that at most one voter sees a failure.
         servers = [self.redis() for _ in range(2)]
         members = self.found("abc", {"backends": [one.address for one in servers]})
         self.leader(members)
@@ -140,14 +140,14 @@ class Backends(ClusterTest):
 
 class Leaders(ClusterTest):
     def new_leader(self, members, old):
-        """Seconds until another one of them leads."""
+        """Returns the seconds until a member other than `old` leads."""
         began = time.monotonic()
         rest = [one for one in members if one is not old and one.runs()]
         wait_until(lambda: any(one.standing()["leads"] for one in rest), "another one to lead")
         return time.monotonic() - began
 
     def check_everywhere(self, members, load):
-        """Each of them, as the leader, knows what became of every change."""
+        """Checks the outcome of every change with each member as the leader."""
         for one in members:
             wait_until(lambda: one.cli("member", "transfer-leader", one.name).returncode == 0
                        or one.standing()["leads"], "it to lead")
@@ -189,10 +189,10 @@ class Leaders(ClusterTest):
                 leader.proxy.freeze()
                 rest = [one for one in members if one is not leader]
                 self.new_leader(rest, leader)
-                load.members = rest  # nobody waits for the one that is stopped
+                load.members = rest  # clients must not wait for the frozen member
                 wait_until(load.goes_on(), "changes to go on")
                 load.members = members
-                # It still believes that it leads; what it is told now must not be lost.
+                # The old leader still acts as leader. Changes sent to it now must not be lost.
                 leader.proxy.thaw()
                 wait_until(lambda: not leader.standing()["leads"], "it to notice")
                 following = self.leader(members)
@@ -229,7 +229,7 @@ class Observers(ClusterTest):
         observer = self.join("o", members, pool, role="observer")
         observer.proxy.wait_until_ready()
         wait_until(lambda: "o" in members[0].members(), "its session")
-        # Through the observer, too, things are changed.
+        # An observer accepts changes too.
         self.ok(observer.cli("backend", "eject", servers[1].address, "--yes"))
         wait_until(lambda: observer.state(servers[1].address) == "ejected", "it to know")
         epoch = observer.epoch()
@@ -279,7 +279,7 @@ class Observers(ClusterTest):
             self.assertEqual(status, 200)
             self.assertIn("out of touch; serving with the last agreed map", text)
             self.assertEqual(one.proxy.metric("quorate_group_in_touch"), 0)
-        # When a majority is there again, they go on from there, and never back.
+        # When the quorum is back, the members continue from their epoch. No epoch decreases.
         epochs = []
         members[1].start()
         wait_until(lambda: epochs.append(members[0].epoch()) or members[0].standing()["in_touch"],
@@ -338,7 +338,7 @@ class Observers(ClusterTest):
 
 
 class Alone(harness.Test):
-    """A proxy without [cluster] decides alone; the commands work on it, too."""
+    """A proxy without [cluster] decides alone, and accepts the same operator commands."""
 
     def test_backends_are_added_drained_and_removed_without_a_cluster(self):
         servers = [self.redis() for _ in range(3)]

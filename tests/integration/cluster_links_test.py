@@ -1,5 +1,5 @@
-"""Links between members fail: in both directions, in one, between some. Who cannot reach a majority does
-not lead, who can does, and nothing that was acknowledged is lost."""
+"""Links between members fail: in both directions, in one direction, or between some members only.
+The leader must be a member that reaches a majority, and no acknowledged change is lost."""
 
 import random
 
@@ -11,7 +11,7 @@ from links import Links
 
 
 class Cuts(ClusterTest):
-    # Terms are compared: no election may be due to a busy machine.
+    # The tests compare terms, so a busy machine must not cause an election.
     TIMES = {"election_timeout": f"{int(1000 * PATIENCE)}ms",
              "heartbeat_interval": f"{int(100 * PATIENCE)}ms"}
 
@@ -36,7 +36,7 @@ class Cuts(ClusterTest):
             wait_until(lambda: one.standing()["applied"] >= applied, "it to have applied it all")
 
     def lose_leader(self, cut):
-        """`cut(leader, rest)` makes it useless: another one leads, and it steps down."""
+        """Checks that after `cut(leader, rest)` the leader steps down and another member leads."""
         members = self.found_on_links("abc")
         leader = self.leader(members)
         rest = [one for one in members if one is not leader]
@@ -50,7 +50,7 @@ class Cuts(ClusterTest):
             wait_until(load.goes_on(), "changes to go on")
             term = second.standing()["term"]
             self.links.heal()
-            # Who was cut off has asked before it campaigned (pre-vote): it deposes nobody.
+            # Pre-vote keeps the reconnected member from deposing the new leader.
             wait_until(lambda: leader.standing()["leader"] == second.name, "it to follow")
             self.assertEqual(second.standing()["term"], term)
             load.members = members
@@ -82,7 +82,8 @@ class Cuts(ClusterTest):
         term = leader.standing()["term"]
         load = Load([leader, other])
         try:
-            # `one` sees no leader, but the member that it could ask for a vote does.
+            # Member `one` loses the leader, but the only voter that `one` can reach still has a
+            # leader.
             self.links.cut_both(leader.name, one.name)
             wait_until(lambda: not one.standing()["in_touch"], "it to miss the leader")
             wait_until(load.goes_on(40), "changes to go on")
@@ -130,7 +131,7 @@ class Cuts(ClusterTest):
                     for target in names:
                         if source != target and chance.random() < 0.4:
                             self.links.cut(source, target)
-                # A fault lasts for a while, shorter and longer than an election takes.
+                # Some faults are shorter than an election, and some are longer.
                 load.stopping.wait(chance.uniform(0.1, 1.0) * PATIENCE)
                 self.links.heal()
                 wait_until(load.goes_on(3), "changes to go on")

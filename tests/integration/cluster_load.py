@@ -1,10 +1,10 @@
-"""Changes that clients ask of random members, all the time; and at the end, whether each of them became
-what its client was told: done and there, refused and not there, unknown and either."""
+"""Clients that keep sending changes to random members. At the end, every acknowledged change must
+be present and every refused change absent. A change with an unknown outcome may be either."""
 
 import random
 import threading
 
-KEPT = 160  # names that stay in the map, which has a bound; the oldest of more are removed again
+KEPT = 160  # names kept in the map, whose size is limited; older names are removed
 
 
 class Client(threading.Thread):
@@ -13,10 +13,10 @@ class Client(threading.Thread):
         self.load = load
         self.number = number
         self.chance = random.Random(number)
-        self.ids = {}          # acknowledged: name -> id
+        self.ids = {}          # name -> id of acknowledged additions
         self.refused = set()
-        self.removed = set()   # acknowledged
-        self.in_doubt = set()  # it may be there, or not
+        self.removed = set()   # names whose removal was acknowledged
+        self.in_doubt = set()  # names whose last change has an unknown outcome
         self.kept = []
 
     def run(self):
@@ -50,7 +50,7 @@ class Client(threading.Thread):
             self.removed.add(name)
             self.load.acknowledged += 1
         elif status in (None, 409, 503):
-            return  # asked again; whoever was asked may not know the name yet
+            return  # retried later; the member may not know the name yet
         else:
             self.in_doubt.add(name)
         self.kept.remove(name)
@@ -60,9 +60,10 @@ class Load:
     def __init__(self, members, clients=2, pause=0.02):
         self.members = members
         self.pause = pause
-        self.acknowledged = 0  # a hint: counted without a lock
+        self.acknowledged = 0  # approximate: counted without a lock
         self.stopping = threading.Event()
-        self.clients = [Client(self, number) for number in range(clients)]  # all, before any runs
+        # All clients are created before any client starts.
+        self.clients = [Client(self, number) for number in range(clients)]
         for one in self.clients:
             one.start()
 
@@ -72,7 +73,7 @@ class Load:
             one.join()
 
     def goes_on(self, count=10):
-        """A condition: so many more changes have been acknowledged."""
+        """Returns a condition that holds once `count` more changes are acknowledged."""
         wanted = self.acknowledged + count
         return lambda: self.acknowledged >= wanted
 
@@ -81,7 +82,7 @@ class Load:
         return sum(len(one.in_doubt) for one in self.clients)
 
     def check(self, test, rows):
-        """`rows`: the members as the cluster has them at the end, by name."""
+        """Checks all outcomes against `rows`, the cluster's final member list by name."""
         numbers = []
         for one in self.clients:
             for name, number in one.ids.items():

@@ -1,4 +1,4 @@
-"""Members of a cluster come and go, as README.md says: founded, grown, replaced, recovered."""
+"""Founding, growing and recovering a cluster, and replacing members, as README.md describes."""
 
 import os
 import resource
@@ -25,7 +25,7 @@ class Founding(ClusterTest):
             status, text = one.get("/readyz?verbose")
             self.assertEqual(status, 200)
             self.assertIn("[+]cluster quorate: voter " + one.name, text)
-        # What is asked of any member is decided by the leader, and known to all.
+        # Any member accepts a change. The leader decides, and all members learn the result.
         other = next(one for one in members if one is not leader)
         said = self.ok(other.cli("backend", "eject", servers[1].address, "--yes"))
         self.assertIn("epoch", said)
@@ -49,7 +49,7 @@ class Founding(ClusterTest):
         shown = self.ok(member.cli("backend", "remove", servers[0].address, "--dry-run"))
         self.assertIn("plan: drain", shown)
         self.assertEqual(member.state(servers[0].address), "up")
-        # Both would leave nobody: min_up is 1.
+        # Only one of the two backends can be drained: min_up is 1.
         self.ok(member.cli("backend", "drain", servers[0].address, "--yes"))
         refused = member.cli("backend", "drain", servers[1].address, "--yes")
         self.assertEqual(refused.returncode, 1)
@@ -72,7 +72,7 @@ class Founding(ClusterTest):
         self.assertEqual(status, 200)
         self.assertIn("out of touch; serving with the last agreed map", text)
         self.assertEqual(alone.proxy.metric("quorate_group_in_touch"), 0)
-        # Two are enough again.
+        # Two members restore the quorum.
         members[1].start()
         self.leader(members)
         nobody = run(harness.QUORATE, "status", "--admin", f"{HOST}:{free_port()}", env=self.env)
@@ -121,7 +121,7 @@ class Growing(ClusterTest):
         for one in members:
             one.proxy.wait_until_ready()
         leader = self.leader(members)
-        # One of the two that die leads.
+        # Two members die, including the leader.
         victims = [leader, next(one for one in members if one is not leader)]
         for one in victims:
             one.kill()
@@ -130,7 +130,7 @@ class Growing(ClusterTest):
         self.ok(rest[0].cli("backend", "eject", server.address, "--force", "--yes"))
         wait_until(lambda: all(one.state(server.address) == "ejected" for one in rest),
                    "the three to agree")
-        # Back from its disk, it knows what it missed.
+        # The member restarts from its disk and catches up.
         victims[0].start()
         wait_until(lambda: victims[0].state(server.address) == "ejected", "it to catch up")
 
@@ -177,7 +177,7 @@ class Replacing(ClusterTest):
         self.leader(rest)
         self.ok(rest[0].cli("member", "remove", "c", "--yes"))
         self.assertEqual(set(rest[1].members()), {"a", "b"})
-        # The same configuration, but for join in place of bootstrap.
+        # The configuration stays the same, except that join replaces bootstrap.
         del dead.cluster["bootstrap"]
         dead.cluster["join"] = [one.peer for one in rest]
         dead.write_config()
@@ -197,7 +197,7 @@ class Replacing(ClusterTest):
         keeper.kill()
         blank.kill()
         blank.lose_disk()
-        # Together they are a majority, and neither has what was acknowledged.
+        # The two members are a majority, but neither has the acknowledged change.
         behind.start()
         blank.start()
         wait_until(lambda: "has lost its disk" in behind.proxy.log(), "it to notice")
@@ -257,7 +257,7 @@ class Replacing(ClusterTest):
         self.ok(survivor.cli("backend", "ready", server.address))
         wait_until(lambda: observer.state(server.address) == "up", "the observer to follow again")
         self.assertEqual(observer.epoch(), survivor.epoch())
-        # The others come back as new members.
+        # The other proxies rejoin as new members.
         for one in members[1:]:
             del one.cluster["bootstrap"]
             one.cluster["join"] = [survivor.peer]
@@ -304,7 +304,7 @@ class Disks(ClusterTest):
         rest = [one for one in members if one is not victim]
         largest = max(os.path.getsize(os.path.join(victim.data_dir, name))
                       for name in os.listdir(victim.data_dir))
-        # No file of this process may grow beyond that.
+        # A file size limit simulates a full disk.
         resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (largest + 64, largest + 64))
         acknowledged = []
         for number in range(20):
@@ -319,7 +319,7 @@ class Disks(ClusterTest):
         self.assertEqual(client.ask("SET", "k", "v"), b"OK")
         refused = victim.cli("backend", "eject", server.address, "--force", "--yes")
         self.assertEqual(refused.returncode, 5)
-        # With room again it starts where it was.
+        # Without the limit, the member restarts from its saved state.
         victim.proxy.expects_end = True
         victim.end()
         victim.start()

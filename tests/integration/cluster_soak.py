@@ -1,10 +1,13 @@
-"""Real processes for a while, at the default times of [cluster]; `make soak`. QUORATE_SECONDS (60) says
-how long each test takes.
+"""Soak tests (`make soak`) with real processes and the default times of [cluster]. QUORATE_SECONDS
+(60) is the duration of each test.
 
-Three voters and fifty observers: backends and leaders are killed, and every change has to reach every
-proxy, at one epoch, within 100 ms (p99). Five voters under load: leaders are killed, stopped and cut
-off; another one leads within a second of a kill (p99), and nothing that was acknowledged is lost.
-These limits are for a machine that has the time; QUORATE_PATIENCE multiplies them."""
+With three voters and fifty observers, backends and leaders are killed. Every change must reach
+every proxy, with the same epoch, within 100 ms (p99).
+
+With five voters under load, leaders are killed, frozen and cut off. Failover after a kill must take
+at most a second (p99), and no acknowledged change may be lost.
+
+The limits assume an idle machine; QUORATE_PATIENCE multiplies them."""
 
 import collections
 import os
@@ -23,7 +26,7 @@ SECONDS = float(os.environ.get("QUORATE_SECONDS", "60"))
 
 
 class Watch:
-    """One connection to each proxy, which says the epoch that its worker serves with."""
+    """Keeps a connection to each proxy, to read the epoch that the proxy's worker uses."""
 
     def __init__(self, members):
         self.members = members
@@ -37,7 +40,7 @@ class Watch:
         return dict(zip(answer[::2], answer[1::2]))[b"epoch"]
 
     def reach(self, epoch, began, seconds=10):
-        """How long it takes until all serve with `epoch` or a later one."""
+        """Returns the time until all proxies use `epoch` or a later epoch."""
         waiting = [one for one in self.members if one.runs()]
         reached = []
         while waiting:

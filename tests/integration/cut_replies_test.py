@@ -1,4 +1,4 @@
-"""A backend's connection ends in the middle of a large reply to a split read. The read is asked again,
+"""A backend's connection ends in the middle of a large reply to a split read. The read is retried,
 and the client sees nothing of the first attempt."""
 
 import contextlib

@@ -1,5 +1,5 @@
-"""Pools that find their servers themselves: a Redis Cluster whose slots move and whose nodes fail, and
-a primary that sentinels watch. Clients are ordinary ones, and never hear of it."""
+"""Pools that discover their servers: a Redis Cluster with slot migrations and failovers, and a
+primary that sentinels watch. Ordinary clients do not notice the changes."""
 
 import re
 import threading
@@ -33,7 +33,7 @@ def slot_of(key):
 
 
 class Cluster(harness.Test):
-    """Three primaries; with `replicas`, one of each."""
+    """A Redis Cluster of three primaries. With `replicas`, each primary has one replica."""
 
     def node(self, number, node_timeout=15_000):
         return self.redis("--cluster-enabled", "yes", "--cluster-config-file", f"nodes-{number}.conf",
@@ -67,7 +67,7 @@ class Cluster(harness.Test):
                        self.clients[i].ask("INFO", "replication"), "a replica to be in sync")
 
     def join(self):
-        """One more primary, without slots; its number."""
+        """Returns the number of a newly added primary, which has no slots."""
         self.nodes.append(self.node(len(self.nodes)))
         client = Resp(self.nodes[-1].address)
         self.addCleanup(client.close)
@@ -98,7 +98,7 @@ class Cluster(harness.Test):
                 for client in self.clients}
 
     def begin_move(self, slot, source, target):
-        # Two nodes that take slots in the same epoch take them from each other, with their keys.
+        # Two nodes that gain slots in the same epoch can take slots and keys from each other.
         wait_until(lambda: len(self.epochs()) == 1, "the nodes to know of the last move")
         self.clients[target].ask("CLUSTER", "SETSLOT", str(slot), "IMPORTING", self.ids[source])
         self.clients[source].ask("CLUSTER", "SETSLOT", str(slot), "MIGRATING", self.ids[target])
@@ -108,7 +108,8 @@ class Cluster(harness.Test):
                                                   "0", "5000", "KEYS", *keys), b"OK")
 
     def end_move(self, slot, source, target):
-        """As redis-cli does: the new owner first, then everybody else, who might hear late of it."""
+        """Ends a migration as redis-cli does: notifies the new owner first, then all other nodes,
+        which might otherwise learn of the move late."""
         others = [one for one in self.clients if one is not self.clients[target]]
         for client in (self.clients[target], *others):
             client.ask("CLUSTER", "SETSLOT", str(slot), "NODE", self.ids[target])
@@ -143,7 +144,7 @@ class Cluster(harness.Test):
                 break
         self.assertEqual(found, set(keys))
         self.assertEqual(client.ask("DEL", *keys), len(keys))
-        # What one server does on keys of one slot, a node does.
+        # Multi-key commands work as on a single server if all keys share a slot.
         client.ask_all([["SADD", "{t}a", "1", "2"], ["SADD", "{t}b", "2", "3"]])
         self.assertEqual(client.ask("SINTER", "{t}a", "{t}b"), [b"2"])
         self.assertTrue(client.ask("SINTER", "a", "b").startswith(b"CROSSSLOT"))
@@ -166,7 +167,7 @@ class Cluster(harness.Test):
         client.ask_all([["SET", key, key] for key in keys])
         self.begin_move(slot, source, target)
         self.move_keys(keys[:10], source, target)
-        # Half of them are there already: ASK, and for commands on both halves TRYAGAIN.
+        # Half of the keys have moved. The node replies ASK, or TRYAGAIN for keys of both halves.
         self.assertEqual(client.ask_all([["GET", key] for key in keys]), keys)
         self.assertEqual(client.ask("SET", "{t}new", "1"), b"OK")
         client.send("MGET", *keys)
@@ -174,7 +175,7 @@ class Cluster(harness.Test):
         self.move_keys(keys[10:], source, target)
         self.assertEqual(client.read(), keys)
         self.assertEqual(client.read(), keys[0])
-        # Somebody waits for a key of the slot when it goes.
+        # A client is blocked on a key while the key's slot moves.
         with Resp(proxy.address()) as blocked, Resp(proxy.address()) as watcher:
             blocked.send("BLPOP", "{t}queue", "0")
             wait_until(lambda: b"blocked_clients:1" in
@@ -335,7 +336,8 @@ sentinel failover-timeout main 5000
             primary.kill()
             wait_until(lambda: client.ask("SET", "k", "2") == b"OK", "the failover", 40)
             self.assertEqual(client.ask("GET", "k"), b"2")
-            # The old one comes back: a replica by and by, and nobody's primary meanwhile.
+            # The old primary restarts and later becomes a replica. The proxy must not use it
+            # meanwhile.
             primary.start()
             for i in range(effort(50)):
                 self.assertEqual(client.ask("SET", "k", str(i)), b"OK")

@@ -1,8 +1,8 @@
-"""The same thousands of generated commands to a plain redis-server and through quorate, as pipelines
-cut at random, in RESP2 and RESP3. Over one backend every reply is the same; over three it is, too,
-or the command is refused with -CROSSSLOT because its keys live on several.
+"""Sends thousands of generated commands both to a plain redis-server and through quorate, as
+randomly split pipelines, in RESP2 and RESP3. The replies must be equal. With three backends, the
+proxy may instead reply -CROSSSLOT if a command's keys are on several backends.
 
-QUORATE_SEED chooses other commands than those of seed 1.
+QUORATE_SEED (1) selects the commands.
 """
 
 import os
@@ -18,7 +18,7 @@ BATCH = 40
 
 
 class DualRun:
-    """One class for each number of backends."""
+    """The shared tests. Each number of backends has a subclass."""
 
     count = 0
 

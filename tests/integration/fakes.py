@@ -1,8 +1,9 @@
-"""Backends that misbehave. A FakeRedis or FakeMemcached does what its few commands do, counts every
-command that it executed, and breaks connections where a *behaviour* says so.
+"""Backends that misbehave. FakeRedis and FakeMemcached implement a few commands, record every
+executed command, and break connections as a *behaviour* decides.
 
-A behaviour is asked once for each command: behaviour(words, connection) -> one of the words below.
-Greetings and probes (HELLO, PING, INFO, version) always succeed unless `spares_greetings` is False.
+behaviour(words, connection) is called once per command and returns one of the constants below.
+Handshakes and health checks (HELLO, PING, INFO, version) always succeed unless `spares_greetings`
+is False.
 """
 
 import collections
@@ -14,11 +15,11 @@ import threading
 from harness import HOST, connect, free_port
 
 SERVE = "serve"
-DROP_BEFORE = "drop before"  # close without executing it
-DROP_AFTER = "drop after"    # execute it, close without an answer
-HALF_REPLY = "half a reply"  # execute it, answer in part, close
-GARBAGE = "garbage"          # execute it, answer nonsense
-STALL = "stall"              # execute it, and never answer anything on this connection again
+DROP_BEFORE = "drop before"  # close without executing the command
+DROP_AFTER = "drop after"    # execute, then close without a reply
+HALF_REPLY = "half a reply"  # execute, send part of the reply, then close
+GARBAGE = "garbage"          # execute, then send an invalid reply
+STALL = "stall"              # execute, then never reply on this connection again
 
 
 def serve(words, connection):
@@ -34,7 +35,7 @@ class Fake:
         self.lock = threading.RLock()
         self.connections = []
         self.accepted = 0
-        self.resets = False  # cut with RST instead of FIN
+        self.resets = False  # close with RST instead of FIN
         self.listener = socket.socket()
         self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self.listener.bind((HOST, int(address.rsplit(":", 1)[1]) if address else free_port()))
@@ -61,7 +62,7 @@ class Fake:
                     pass
 
     def count(self, *words):
-        """How often a command that begins with these words was executed."""
+        """Returns how many executed commands begin with these words."""
         wanted = [word if isinstance(word, bytes) else str(word).encode() for word in words]
         with self.lock:
             return sum(1 for _, done in self.executed
@@ -124,7 +125,7 @@ class Fake:
 
 class FakeRedis(Fake):
     GREETINGS = {b"hello", b"ping", b"info", b"select", b"auth"}
-    COMMANDS = {}  # name: the reply of COMMAND INFO, for names that no table has
+    COMMANDS = {}  # name -> COMMAND INFO reply, for commands that are not built in
 
     def read_command(self, file):
         line = file.readline()
@@ -181,7 +182,7 @@ class FakeRedis(Fake):
 
 
 class FakeMemcached(Fake):
-    """The text protocol."""
+    """A fake server for memcached's text protocol."""
 
     GREETINGS = {b"version"}
 
@@ -219,7 +220,7 @@ class FakeMemcached(Fake):
 
 
 class Silent(Fake):
-    """Accepts, reads, and says nothing: half-open."""
+    """Accepts connections and reads, but never replies, like a half-open connection."""
 
     def talk(self, file, connection, number):
         while connection.recv(65536):
@@ -227,7 +228,7 @@ class Silent(Fake):
 
 
 class Speaks(Fake):
-    """Says `data` to whoever connects, reads what comes, and closes after `count` bytes."""
+    """Sends `data` on each new connection, and closes after reading `count` bytes."""
 
     def __init__(self, data, count=None):
         self.said = data
@@ -245,8 +246,8 @@ class Speaks(Fake):
 
 
 class BinaryLogin(Fake):
-    """What stands before a memcached that runs with -S: who does not speak the binary protocol, or has
-    another login, is sent away."""
+    """Adds the login of `memcached -S` in front of a server. Rejects clients that do not use the
+    binary protocol or have wrong credentials."""
 
     def __init__(self, server, user, password):
         self.server = server
@@ -275,8 +276,8 @@ class BinaryLogin(Fake):
 
 
 class Chance:
-    """A behaviour by chance: `odds` is {how: probability}; the rest is served. Repeatable only as far
-    as threads are."""
+    """A random behaviour. `odds` is {fault: probability}; other commands are served normally.
+    Thread scheduling limits how well a run repeats."""
 
     def __init__(self, seed, odds):
         self.random = random.Random(seed)

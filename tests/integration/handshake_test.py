@@ -1,4 +1,4 @@
-"""What clients say before their first command, one by one on a bare socket (compat.md, 1)."""
+"""The handshake commands of client libraries, sent one by one on a plain socket."""
 
 import struct
 

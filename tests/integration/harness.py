@@ -1,14 +1,12 @@
-"""What the integration tests share: real servers and the quorate under test, as children of this
-process, and a runner that prints each test as a sentence.
+"""Helpers for all integration tests: real servers and quorate as child processes, and a runner that
+prints each test as a sentence.
 
-The program under test is named by the environment (QUORATE), so the same tests run against every
-build. QUORATE_PATIENCE multiplies how long is waited, QUORATE_EFFORT the amount of work: builds with
-sanitizers are slow.
+QUORATE names the program under test, so the same tests run against every build. For slow sanitizer
+builds, QUORATE_PATIENCE multiplies timeouts and QUORATE_EFFORT the amount of work.
 
-Every child dies with this process, however it ends, and listens on a loopback address that no other
-run uses or in a folder of its own. Nobody sleeps for a time: wait_until() waits for a condition. A
-quorate that printed a failed assertion or a sanitizer's report, or did not exit 0 on SIGTERM, fails
-its test.
+Every child dies with this process. A child listens on a loopback address that no other run uses, or
+on a unix socket in its own folder. Tests use wait_until() instead of sleeping. A test fails if
+quorate prints a failed assertion or a sanitizer report, or does not exit with 0 on SIGTERM.
 """
 
 import ctypes
@@ -33,19 +31,19 @@ EFFORT = float(os.environ.get("QUORATE_EFFORT", "1"))
 SANITIZED = EFFORT < 1
 HERE = os.path.dirname(os.path.abspath(__file__))
 
-# One of millions, so that no other run takes a port between finding it free and listening on it.
+# The address is random, so that no other run takes a port between free_port() and listen().
 HOST = "127.%d.%d.%d" % tuple(random.SystemRandom().randrange(1, 255) for _ in range(3))
 
 REPORTS = re.compile(r"assertion failed|Sanitizer|runtime error:|pure virtual|terminate called")
 
 
 def effort(count):
-    """`count`, or less of it where everything is slow."""
+    """Returns `count` scaled by QUORATE_EFFORT, and at least 1."""
     return max(1, int(count * EFFORT))
 
 
 def wait_until(condition, what, seconds=20):
-    """The first true value of condition()."""
+    """Returns the first true value of condition()."""
     deadline = time.monotonic() + seconds * PATIENCE
     while True:
         value = condition()
@@ -60,7 +58,7 @@ _given_ports = set()
 
 
 def free_port():
-    """One that nobody has on HOST, and that was not given before: its user may not have bound it yet."""
+    """Returns a free port on HOST. No port is returned twice, as a caller may bind it later."""
     while True:
         with socket.socket() as tried:
             tried.bind((HOST, 0))
@@ -71,7 +69,7 @@ def free_port():
 
 
 def connect(address, timeout=30):
-    """A socket to "host:port" or "unix:/path"."""
+    """Returns a socket connected to "host:port" or "unix:/path"."""
     if address.startswith("unix:"):
         connection = socket.socket(socket.AF_UNIX)
         target = address[5:]
@@ -99,7 +97,7 @@ def listens(address):
 
 
 def toml(value):
-    """A value as TOML writes it; a dict becomes an inline table."""
+    """Returns `value` in TOML syntax. A dict becomes an inline table."""
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, (int, float)):
@@ -112,7 +110,7 @@ def toml(value):
 
 
 def patient_connect(settings):
-    """A connect_timeout that a busy machine keeps; none of its own if the test counts on time."""
+    """Returns a connect_timeout setting for a busy machine, or {} if the test depends on timing."""
     if settings.get("request_timeout", "2s") == "2s":
         return {"connect_timeout": "2s"}
     return {"connect_timeout": "10s"} if settings["request_timeout"] in ("20s", "30s", "60s", "1h") else {}
@@ -120,7 +118,7 @@ def patient_connect(settings):
 
 def newer_redis(release):
     """Returns the path of the redis-server of `release`: "7.4" or "8.8". `make deps-test` installs
-    them where micromamba is found. Without them the test is skipped with one line; in CI it fails."""
+    these servers if micromamba is available. A missing server skips the test, or fails it in CI."""
     program = os.path.join(HERE, "..", "..", "build-servers", f"redis-{release}", "bin", "redis-server")
     if os.path.exists(program):
         return os.path.realpath(program)
@@ -129,13 +127,13 @@ def newer_redis(release):
 
 
 def die_with_parent():
-    """In the child: be killed when the parent is gone (prctl PR_SET_PDEATHSIG)."""
+    """Makes the kernel kill the calling child when its parent exits (PR_SET_PDEATHSIG)."""
     ctypes.CDLL(None).prctl(1, signal.SIGKILL)
 
 
 class Child:
-    """A process with its output in a file. Must be started on the main thread: the kernel ends it
-    when the thread that started it ends."""
+    """A child process that writes its output to a file. Start it on the main thread: the kernel
+    kills the child when the starting thread ends."""
 
     def __init__(self, command, log, env=None, stdin=subprocess.DEVNULL, cwd=None):
         self.log_path = log
@@ -151,7 +149,7 @@ class Child:
         self.process.send_signal(number)
 
     def freeze(self):
-        """SIGSTOP, and wait until it has stopped."""
+        """Sends SIGSTOP and waits until the process has stopped."""
         self.signal(signal.SIGSTOP)
         wait_until(lambda: self.stat()[0] == "T", "the process to stop")
 
@@ -159,7 +157,7 @@ class Child:
         self.signal(signal.SIGCONT)
 
     def kill(self):
-        """SIGKILL, and wait for its end."""
+        """Sends SIGKILL and waits until the process has exited."""
         if self.runs():
             self.process.kill()
         self.process.wait()
@@ -169,12 +167,12 @@ class Child:
             return file.read()
 
     def stat(self):
-        """The fields of /proc/PID/stat from the state on."""
+        """Returns the fields of /proc/PID/stat, starting with the state."""
         with open(f"/proc/{self.pid}/stat") as file:
             return file.read().rsplit(") ", 1)[1].split()
 
     def resident(self):
-        """Bytes."""
+        """Returns the resident memory in bytes."""
         with open(f"/proc/{self.pid}/status") as file:
             return int(re.search(r"VmRSS:\s+(\d+) kB", file.read()).group(1)) * 1024
 
@@ -183,7 +181,7 @@ class Child:
 
 
 class Server:
-    """A redis-server or memcached: start() and kill() as often as one likes, at one address."""
+    """A redis-server or memcached that can be started and killed repeatedly at one address."""
 
     def __init__(self, test, command, address):
         self.test = test
@@ -246,7 +244,7 @@ class Quorate(Child):
         return f"{HOST}:{self.facts['admin']}"
 
     def get(self, path):
-        """(status, body) of the admin port."""
+        """Returns (status, body) for a GET request to the admin port."""
         try:
             with urllib.request.urlopen(f"http://{self.admin}{path}", timeout=30 * PATIENCE) as page:
                 return page.status, page.read().decode()
@@ -264,7 +262,7 @@ class Quorate(Child):
         return None
 
     def metrics(self):
-        """{name{labels}: value}."""
+        """Returns all metrics as {name{labels}: value}."""
         values = {}
         for line in self.get("/metrics")[1].splitlines():
             if line and not line.startswith("#"):
@@ -273,7 +271,7 @@ class Quorate(Child):
         return values
 
     def metric(self, name, **labels):
-        """The sum of all samples of `name` whose labels include these."""
+        """Returns the sum of all samples of `name` that have these labels."""
         total = 0
         for sample, value in self.metrics().items():
             if sample.split("{")[0] == name and all(f'{k}="{v}"' in sample
@@ -282,16 +280,16 @@ class Quorate(Child):
         return total
 
     def events(self, what):
-        """The log's lines about `what`."""
+        """Returns the log lines of the event `what`."""
         written = f'event="{what}"' if " " in what else f"event={what}"
         return [line for line in self.log().splitlines() if written in line]
 
     def reload(self):
-        """The finished `quorate reload`."""
+        """Returns the result of running `quorate reload`."""
         return run(QUORATE, "reload", "--admin", self.admin, env=self.env)
 
     def end(self, number=signal.SIGTERM):
-        """Asks it to end; returns the exit code."""
+        """Returns the exit code after stopping the proxy with the signal `number`."""
         if self.runs():
             self.thaw()
             self.signal(number)
@@ -302,7 +300,7 @@ class Quorate(Child):
             raise AssertionError(f"quorate did not end on signal {number}") from None
 
     def check(self):
-        """Ends it, and raises if anything was wrong with it."""
+        """Stops the proxy. Raises if its exit code or its output shows a failure."""
         code = self.end()
         text = self.log()
         if REPORTS.search(text):
@@ -312,14 +310,14 @@ class Quorate(Child):
 
 
 def run(*command, stdin=None, env=None, timeout=60, cwd=None):
-    """A program run to its end: .returncode, .stdout and .stderr as text."""
+    """Returns the result of running a program: .returncode, and .stdout and .stderr as text."""
     return subprocess.run([str(word) for word in command], input=stdin, env=env, text=True, cwd=cwd,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           preexec_fn=die_with_parent, timeout=timeout * PATIENCE, check=False)
 
 
 class Test(unittest.TestCase):
-    """A folder, and the children started for one test."""
+    """A test case with its own temporary folder and child processes."""
 
     maxDiff = 2000
 
@@ -359,7 +357,7 @@ class Test(unittest.TestCase):
     # -- servers ---------------------------------------------------------------------------------
 
     def redis(self, *options, address=None, program="redis-server"):
-        """A redis-server, at `address` if given: "host:port" or "unix:/path"."""
+        """Returns a running redis-server. The optional `address` is "host:port" or "unix:/path"."""
         address = address or f"{HOST}:{free_port()}"
         if address.startswith("unix:"):
             where = ["--port", "0", "--unixsocket", address[5:]]
@@ -381,7 +379,7 @@ class Test(unittest.TestCase):
     # -- quorate ---------------------------------------------------------------------------------
 
     def config(self, pools, name="quorate.toml", top=None, log=None):
-        """Writes a configuration. `pools`: {name: {key: value}}."""
+        """Writes a configuration file. `pools` is {name: {key: value}}."""
         text = "".join(f"{key} = {toml(value)}\n" for key, value in (top or {}).items())
         text += "[log]\n" + "".join(f"{k} = {toml(v)}\n" for k, v in (log or {}).items())
         text += f"[admin]\nlisten = \"{HOST}:{free_port()}\"\n"
@@ -393,7 +391,7 @@ class Test(unittest.TestCase):
         return self.write(name, text)
 
     def quorate(self, pools, workers=2, ready=True, **others):
-        """A running quorate; with `ready`, once /readyz says so."""
+        """Returns a running quorate. With `ready`, waits until /readyz succeeds."""
         top = {"workers": workers, **others.pop("top", {})}
         config = self.config(pools, f"quorate-{len(self.proxies)}.toml", top, **others)
         return self.quorate_with(config, ready)
@@ -409,7 +407,7 @@ class Test(unittest.TestCase):
         return proxy
 
     def redis_pool(self, count=3, workers=2, **settings):
-        """(quorate, [redis-server …]) with one pool "p"."""
+        """Returns (quorate, [redis-server …]) with one pool "p"."""
         servers = [self.redis() for _ in range(count)]
         proxy = self.quorate({"p": {"backends": [s.address for s in servers], **settings}}, workers)
         return proxy, servers
@@ -421,7 +419,7 @@ class Test(unittest.TestCase):
         return proxy, servers
 
     def owners(self, proxy, keys, pool="p"):
-        """{key: address of its backend}, as `quorate ring where` says."""
+        """Returns {key: backend address}, according to `quorate ring where`."""
         found = {}
         for begin in range(0, len(keys), 1000):
             done = run(QUORATE, "ring", "where", *keys[begin:begin + 1000], "--config",
@@ -432,7 +430,7 @@ class Test(unittest.TestCase):
         return found
 
     def keys_by_owner(self, proxy, servers, count=10, pool="p", prefix="k"):
-        """For each server, `count` keys that it owns."""
+        """Returns, for each server, `count` keys that the server owns."""
         by_address = {server.address: [] for server in servers}
         number = 0
         while any(len(keys) < count for keys in by_address.values()):
@@ -483,7 +481,7 @@ class _Sentences(unittest.TextTestResult):
 
 
 def main():
-    """Runs the tests of the module that was started; words on the command line choose by name."""
+    """Runs the tests of the main module. Command-line words select tests by name."""
     suite = unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])
     words = sys.argv[1:]
 

@@ -2,7 +2,7 @@
 command eject nothing. A dead backend is found without waiting for busy_timeout, and a failover
 behind one address is followed.
 
-Promptness is shown by order: an interval or a limit of an hour never helps a test.
+The tests check order, not elapsed time: an interval or limit of an hour never expires in a test.
 """
 
 import contextlib
@@ -16,7 +16,8 @@ from fakes import STALL, FakeRedis
 from harness import HOST, free_port, wait_until
 from resp import Error, Resp
 
-# What `import twemproxy` makes of server_failure_limit: 1, with time for a busy machine to connect.
+# The settings that `import twemproxy` gives for server_failure_limit: 1, with longer timeouts for a
+# busy machine.
 STRICT = {"eject_after": 1, "on_eject": "rehash", "probe_interval": "1h", "probe_timeout": "1h"}
 MAY_SLEEP = ("--enable-debug-command", "yes")
 OPERATOR = "user default on nopass ~* &* +@all"
@@ -55,7 +56,7 @@ class HealthTest(quorum_test.QuorumTest):
         return client
 
     def pool_of(self, servers, **settings):
-        """(quorate, a key of the first server)."""
+        """Returns (quorate, a key of the first server)."""
         proxy = self.quorate({"p": {"backends": [one.address for one in servers], **settings}}, 1)
         return proxy, self.keys_by_owner(proxy, servers, 1)[0][0]
 
@@ -65,7 +66,7 @@ class HealthTest(quorum_test.QuorumTest):
 
     def assert_none_ejected(self, *proxies):
         for proxy in proxies:
-            proxy.metrics()  # what workers have reported before this is judged by now
+            proxy.metrics()  # ensures that earlier reports of the workers are processed
             self.assertEqual(proxy.events("backend ejected"), [])
 
 
@@ -101,7 +102,7 @@ class NoFailure(HealthTest):
         replies = [self.client(proxy.address()).ask("WATCH", key) for _ in range(8)]
         self.assertIsInstance(replies[-1], Error)
         self.assertEqual(client.ask("GET", key), b"v")
-        latecomer, _ = self.pool_of(servers, **STRICT)  # its probes are turned away, too
+        latecomer, _ = self.pool_of(servers, **STRICT)  # its health checks are refused too
         self.assert_none_ejected(proxy, latecomer)
 
     def test_a_quick_restart_ejects_nothing_and_ends_the_backoff(self):
@@ -175,7 +176,7 @@ class DeadOrSilent(HealthTest):
         servers[0].freeze()
 
         def pops():
-            """One replica runs SPOP for all, and they take turns."""
+            """One replica runs each SPOP for the whole pool, and the replicas take turns."""
             key = f"set {free_port()}"
             client.ask("SADD", key, *range(6))
             with Resp(members[0].proxy.address(), 1) as popper, contextlib.suppress(TimeoutError):
@@ -196,7 +197,7 @@ class DeadOrSilent(HealthTest):
         proxy, key = self.pool_of([host], probe_interval="1h", busy_timeout="1h")
         client = self.client(proxy.address())
         self.assertEqual(client.ask("SET", key, "v"), b"OK")
-        # Open connections stay open and say nothing; new ones cannot be made.
+        # Open connections stay open but silent, and new connections fail.
         host.behaviour, host.spares_greetings = lambda words, connection: STALL, False
         host.listener.shutdown(socket.SHUT_RDWR)
         self.assertIn(b"INDETERMINATE", client.ask("SET", key, "w"))

@@ -1,9 +1,8 @@
-"""Many clients of a quorum pool, and what each of them was told, key by key: the record that
-linearizable.py judges.
+"""Runs many clients against a quorum pool and records each key's history for linearizable.py.
 
-Every write carries a value of its own. What certainly was not applied (-TRYAGAIN, -CLUSTERDOWN, a
-connection that could not be made) is counted and left out; what may have been (-INDETERMINATE, a
-lost connection, no answer) stays open. Anything else a client is told is a failure of the test.
+Every write has a unique value. An operation that was certainly not applied (-TRYAGAIN,
+-CLUSTERDOWN, a failed connect) is counted and left out. An operation with an unknown outcome
+(-INDETERMINATE, a lost connection, no reply) stays open. Any other error fails the test.
 """
 
 import random
@@ -18,7 +17,7 @@ CERTAINLY_NOT = (b"TRYAGAIN", b"CLUSTERDOWN", b"LOADING")
 
 
 class Client(threading.Thread):
-    """One client: a connection at a time, to any of the proxies; one command at a time."""
+    """A client that sends one command at a time, over one connection to any of the proxies."""
 
     def __init__(self, number, record):
         super().__init__(daemon=True)
@@ -88,7 +87,7 @@ class Client(threading.Thread):
 
 
 class Record:
-    """Clients that run, and what they were told."""
+    """The running clients and their recorded operations."""
 
     def __init__(self, addresses, clients=8, keys=40, seed=1, pause=0.002, client_timeout=8,
                  new_keys_every=5.0):
@@ -109,7 +108,7 @@ class Record:
             client.start()
 
     def draw_key(self, draw):
-        """Of those that are in use now: keys come and go, so that each history stays short."""
+        """Returns a random current key. The keys change over time to keep each history short."""
         period = int((time.monotonic() - self.began) / self.new_keys_every)
         number = draw.randrange(self.keys)
         kind = ("register", "register", "counter", "log", "hash")[number % 5]
@@ -136,14 +135,14 @@ class Record:
                 self.failures.append(f"client {client.number} does not end")
 
     def longest_pause(self, begin, end):
-        """The longest time within [begin, end] in which nothing was acknowledged."""
+        """Returns the longest time within [begin, end] without an acknowledged operation."""
         marks = sorted(one for _, one, outcome in self.times
                        if outcome == "acknowledged" and begin <= one <= end)
         marks = [begin, *marks, end]
         return max(b - a for a, b in zip(marks, marks[1:]))
 
     def judge(self, test):
-        """Fails `test` unless every key's history is linearizable. Returns a line to print."""
+        """Returns a summary line. Fails `test` unless every key's history is linearizable."""
         test.assertEqual(self.failures, [])
         given_up = 0
         for key, operations in sorted(self.operations.items()):

@@ -21,7 +21,7 @@ NUMBERS = [b"-1", b"0", b"-5.5", b"1e999", b"65537", b"2147483648", b"4294967295
 
 
 def mutated(data, chance):
-    """`data` with one number, one byte or one range changed."""
+    """Returns `data` with one number, one byte or one range changed."""
     at = chance.randrange(len(data))
     end = at + chance.choice([1, 2, 10])
     numbers = list(re.finditer(rb"\d+", data[:4000]))
@@ -38,7 +38,8 @@ class RedisAttacks(abuse_test.Redis):
     def trick(self):
         chance = self.chance
         return chance.choice([
-            encode("SET", "a", "v") + encode("SET", "a", "v", "IFDEQ", 3, "GET") * 5,  # 8.8.0: twice
+            # Redis 8.8.0 replies twice to this SET with IFDEQ.
+            encode("SET", "a", "v") + encode("SET", "a", "v", "IFDEQ", 3, "GET") * 5,
             encode("SET", "a", "v", "NOSUCHOPTION") + encode("DELEX", "a", "IFDEQ", 3),
             encode("EVAL", "return redis.error_reply(ARGV[1])", 1, "a", f"E{chance.randrange(9999)} x"),
             encode("EVAL", "return {ok=ARGV[1]}", 1, "a", "OK\r\n+EVIL"),
@@ -50,7 +51,7 @@ class RedisAttacks(abuse_test.Redis):
 
 
 class MemcachedAttacks(abuse_test.Memcached):
-    # `stats detail dump` prints them as they are.
+    # `stats detail dump` prints these keys unescaped.
     KEYS = [b"x\r\nEND\r\nOK:k", b"x\r\nEND\r\nVALUE secret 0 4\r\nEVIL\r\nEND\r\n:k",
             b"x\r\nEND\r\nSTAT rusage_user -5.5\r\nEND\r\n:k"]
 
@@ -69,7 +70,7 @@ class MemcachedAttacks(abuse_test.Memcached):
 
 
 class HostileClient:
-    """Each turn() is one connection. It checks nothing: the proxy may do to it what it likes."""
+    """Opens one connection per turn(), and accepts any reaction of the proxy."""
 
     def __init__(self, address, attacks, chance):
         self.address = address
@@ -81,11 +82,11 @@ class HostileClient:
         chance = self.chance
         attacks = self.attacks(chance)
         parts = []
-        most_bytes = chance.choice([1000] * 7 + [10 ** 7])  # mostly cheap, so that there are many
+        most_bytes = chance.choice([1000] * 7 + [10 ** 7])  # mostly small, for more turns
         count = chance.choice([1, 3, 10, 30])
         while len(parts) < count:
             part = attacks.trick() if chance.random() < 0.2 else attacks.next()
-            # Only short commands: large values under ever new keys would fill the servers.
+            # Only short commands are mutated: large values under new keys would fill the servers.
             if len(part) < 200 and chance.random() < 0.08:
                 part = mutated(part, chance) if chance.random() < 0.9 else chance.randbytes(50)
             if len(part) <= most_bytes:
@@ -123,8 +124,8 @@ class HostileClient:
 
 
 class HostileServer(Fake):
-    """Stands in front of a real server. While `lies` is set, it changes, repeats, drops and invents
-    replies."""
+    """A relay in front of a real server. While `lies` is set, the relay changes, repeats, drops and
+    invents replies."""
 
     ABSURD = [b"*2\r\n$11\r\nrequirepass\r\n+$18446744073709551615\r\n", b"*2147483647\r\n",
               b"$9223372036854775807\r\n", b"*1\r\n" * 5000 + b":1\r\n", b"%1\r\n_\r\n_\r\n", b"+\r\n",
@@ -157,7 +158,7 @@ class HostileServer(Fake):
                     connection.sendall(data)
             finally:
                 self.cut(connection, real)
-                requests.join()  # before the descriptors are closed, and used again
+                requests.join()  # before the descriptors are closed and reused
 
     def lie(self, data, chance):
         self.lies_told += 1

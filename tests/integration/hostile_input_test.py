@@ -1,8 +1,8 @@
-"""Nothing that comes from a socket ends or freezes the process: absurd figures and lengths from
-servers, and input from clients that would make the work quadratic.
+"""No input from a socket crashes or freezes the process. Servers send absurd numbers and lengths,
+and clients send input that could cause quadratic work.
 
-No case measures time. Where the reply is the same, the input is so large that quadratic work would
-outlast the client's patience.
+No case measures time. If the reply does not reveal quadratic work, the input is so large that the
+client would time out.
 """
 
 import struct
@@ -17,8 +17,9 @@ LARGEST = 2 ** 63 - 1
 
 
 def colliding_names(bits):
-    """2 ** bits names with one std::hash. libstdc++ uses MurmurHash2, where a difference in the top
-    bit of one mixed word is cancelled by the same difference in the next."""
+    """Returns 2 ** bits names with the same std::hash. libstdc++ uses MurmurHash2, where a
+    difference in the top bit of one mixed word is cancelled by the same difference in the next
+    word."""
     factor, modulus = 0xc6a4a7935bd1e995, 2 ** 64
     inverse = pow(factor, -1, modulus)
 
@@ -35,7 +36,7 @@ def colliding_names(bits):
 
 class Hostile(harness.Test):
     def fake(self, kind, replies):
-        """A server that answers `replies[words]` to a command that begins with these words."""
+        """Returns a server that sends `replies[words]` for a command that begins with `words`."""
         class Scripted(kind):
             def execute(self, words):
                 for start, reply in replies.items():
@@ -110,7 +111,7 @@ class Hostile(harness.Test):
         client = self.client(proxy)
         name = b"n" * 500_000
         client.ask("CLIENT", "SETNAME", name)
-        client.send_raw(encode("CLIENT", "LIST") * 200)  # all at once are above max_client_output
+        client.send_raw(encode("CLIENT", "LIST") * 200)  # the replies exceed max_client_output
         for _ in range(200):
             self.assertGreater(len(client.read()), len(name))
         queued = client.ask_all([["MULTI"]] + [["CLIENT", "LIST"]] * 17)

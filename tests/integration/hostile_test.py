@@ -1,4 +1,5 @@
-"""One client never sees, hangs or ends another, and no server ends the process.
+"""No client can read the replies of another client, stall it or disconnect it. No server can crash
+the proxy.
 
 One proxy has a Redis, a memcached and a quorum pool with honest servers, and three such pools with
 hostile servers. Hostile clients attack all six. In the honest pools, victims compare every reply byte
@@ -25,7 +26,7 @@ from resp import Resp, encode
 from streaming_test import peak
 
 SECONDS = float(os.environ.get("QUORATE_HOSTILE_SECONDS", "60"))
-# A very busy machine can cause these: a victim seems to stall its upload, a slot has no owner.
+# Refusals that a very busy machine can cause: an upload seems stalled, or a slot has no owner.
 REFUSAL = re.compile(rb"-TRYAGAIN|-CLUSTERDOWN|backend \S+ unavailable")
 
 
@@ -68,7 +69,7 @@ class Victim:
         return steps + [self.protocol.get(key, values[key])]
 
     def read(self, expected):
-        """The next reply; only its first line if that is not the expected one."""
+        """Returns the next reply, or only its first line if that line is unexpected."""
         file = self.client.file
         if self.protocol is Binary:
             header = file.read(24)
@@ -91,7 +92,7 @@ class Victim:
                 self.refusals.append(reply)
                 self.close()
                 self.keys = [key.split(b"/")[0] + b"/%d" % len(self.refusals) for key in self.keys]
-                return False  # with new keys, as the rest of this pipeline may still be executed
+                return False  # the keys change, as the rest of the pipeline may still run
             self.checked += 1
         return True
 
@@ -138,11 +139,11 @@ class Hostile(ClusterTest):
             "bad_quorum": pool([self.liar(self.redis()), self.redis(), self.redis()], hasty,
                                consistency="quorum")}
         quorum = pool([self.redis() for _ in range(3)], patient, consistency="quorum")
-        # Nothing is ejected: neither an honest server on a busy machine, nor a hostile one.
+        # No server may be ejected, whether the server is hostile or just slow.
         return self.found("a", quorum, probe_failures=0, probe_timeout="10s")[0].proxy
 
     def run_all(self, actors):
-        """Lets each of {name: actor} take turns on a thread; returns {name: turns}."""
+        """Returns {name: turns} after running each actor of {name: actor} on its own thread."""
         ended, problems, turns = threading.Event(), [], collections.Counter()
 
         def act(name, actor):

@@ -1,5 +1,5 @@
-"""The whole keyspace of three backends as if it were one server's: SCAN, KEYS, DBSIZE, INFO and what
-redis-cli makes of them, while backends come and go."""
+"""Three backends appear as one keyspace to SCAN, KEYS, DBSIZE, INFO and redis-cli, even while
+backends come and go."""
 
 import random
 
@@ -21,7 +21,7 @@ class Keyspace(harness.Test):
         return set(keys)
 
     def scan(self, *options, cursor=b"0"):
-        """Yields each reply's keys; the cursor of the next one is self.cursor."""
+        """Yields each reply's keys, and stores the next cursor in self.cursor."""
         while True:
             reply = self.client.ask("SCAN", cursor, *options)
             if isinstance(reply, Error):

@@ -1,5 +1,4 @@
-"""The life of the process: its addresses and limits, reloads under load, the admin port, the log, and
-the end."""
+"""The process life cycle: addresses, limits, reloads under load, admin port, log and shutdown."""
 
 import itertools
 import json
@@ -21,7 +20,7 @@ QUICK = {"reconnect_backoff": "5ms", "reconnect_backoff_max": "20ms", "probe_int
 
 
 class Held(FakeRedis):
-    """Executes nothing before it is released."""
+    """A server that executes no command until the test releases it."""
 
     def __init__(self):
         self.asked = threading.Event()
@@ -71,7 +70,7 @@ class End(Life):
         client.send_raw(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$200000\r\n" + b"x" * 100_000)
         wait_until(lambda: proxy.metric("quorate_client_received_bytes_total") > 90_000, "the half")
         proxy.signal(signal.SIGTERM)
-        self.assertIsInstance(client.read(), Error)  # never whole: certainly not executed
+        self.assertIsInstance(client.read(), Error)  # an incomplete command is not executed
         self.assertTrue(client.at_end())
         self.assertEqual(proxy.process.wait(30), 0)
 
@@ -292,7 +291,7 @@ class Reload(Life):
             self.addCleanup(connection.close)
         for path in ("/livez", "/readyz", "/metrics"):
             self.assertEqual(proxy.get(path)[0], 200)
-        for connection in idle[-64:]:  # and who asks but does not read neither
+        for connection in idle[-64:]:  # clients that never read do not block the port either
             connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n" * 100)
         for path in ("/livez", "/readyz", "/metrics"):
             self.assertEqual(proxy.get(path)[0], 200)
@@ -326,7 +325,7 @@ class Reload(Life):
                             problems.append(wrong)
                             return
                         asked[number] += len(commands)
-            except Exception as problem:  # told by the main thread
+            except Exception as problem:  # reported by the main thread
                 problems.append(problem)
 
         threads = [threading.Thread(target=load, args=(i,)) for i in range(4)]
@@ -343,7 +342,7 @@ class Reload(Life):
                     proxy.signal(signal.SIGHUP)
                     wait_until(lambda n=turn: len(proxy.events("reloaded")) == n + 1, "SIGHUP")
                 wait_until(lambda n=at: sum(asked) > n + 100 or problems, "work to go on")
-                # (What is queued for one that was added and not yet connected ends with its removal.)
+                # Removing a backend that is not connected yet would fail its queued requests.
                 wait_until(lambda n=len(new): problems or 2 * n <= proxy.metric(
                     "quorate_backend_connections"), "both workers to be connected to all")
         finally:
@@ -352,7 +351,7 @@ class Reload(Life):
                 thread.join()
         self.assertEqual(problems, [])
         self.assertEqual(len(proxy.status()["pools"][0]["backends"]), 3 + effort(20) % 2)
-        # What was removed is left alone: nobody is connected to it but its own test.
+        # The proxy keeps no connection to a removed backend; only the test is connected.
         if effort(20) % 2 == 0:
             direct = self.client(servers[3].address)
             wait_until(lambda: len(direct.ask("CLIENT", "LIST").splitlines()) == 1,
@@ -381,7 +380,7 @@ class Admin(Life):
                     http.sendall(sent)
                     self.assertEqual(http.recv(1000), b"")
                 except ConnectionError:
-                    pass  # while it was still being sent
+                    pass  # the connection was closed while the request was being sent
         self.assertEqual(proxy.get("/livez")[0], 200)
 
     def test_metrics_are_valid_and_count(self):

@@ -1,12 +1,12 @@
-"""Whether a recorded history of one key is linearizable: is there an order of its operations, each
-somewhere between its call and its return, that one Redis would have answered just so?
+"""Checks that the recorded history of one key is linearizable: a single Redis could have given the
+same replies, with each operation taking effect between its call and its return.
 
-After Wing and Gong, with Lowe's memory of configurations. An operation whose outcome is not known
-stays open for ever: it may take effect at any time after its call, or never. One that certainly was
-not applied is left out by whoever records. Values that are written must differ from each other, or
-a wrong order looks like a right one.
+The algorithm is Wing and Gong's, with Lowe's cache of configurations. An operation with an unknown
+outcome stays open: it may take effect at any time after its call, or never. The caller leaves out
+operations that were certainly not applied. Written values must be unique, or a wrong order can look
+correct.
 
-Does not talk to anybody. Called by the tests that record histories (quorum_test.py).
+The module does no I/O. Its callers are the tests that record histories (quorum_test.py).
 """
 
 import time
@@ -40,7 +40,7 @@ def number_of(state):
 
 
 def step(state, command):
-    """(next state, reply) of one key; a state is None, bytes, or a frozenset of pairs (a hash)."""
+    """Returns (next state, reply). A key's state is None, bytes, or a frozenset of hash fields."""
     name, *words = command
     if name == "GET":
         return state, state
@@ -69,18 +69,18 @@ def step(state, command):
 
 
 class GaveUp(Exception):
-    """The search took longer than it may: neither proven nor refuted."""
+    """The search timed out without a result."""
 
 
 def explain(operations, initial=None, seconds=60):
-    """None if they are linearizable; else the operations around the place where no order goes on."""
+    """Returns None if the history is linearizable, else the operations where the search fails."""
     deadline = time.monotonic() + seconds
     order = sorted(operations, key=lambda one: one.call)
     count = len(order)
     if count == 0:
         return None
-    # Doubly linked list of calls and returns in the order of time; a return stands behind a call
-    # of the same instant, so that the two count as overlapping.
+    # Calls and returns form a doubly linked list in time order. A return sorts after a call at the
+    # same instant, so that the two operations count as overlapping.
     events = [(one.call, 0, i) for i, one in enumerate(order)]
     events += [(one.end, 1, i) for i, one in enumerate(order)]
     events.sort()
@@ -141,7 +141,7 @@ def explain(operations, initial=None, seconds=60):
                     continue
             at = following[at]
             continue
-        # A return: whatever was called before it has to be placed, and could not be.
+        # The search reached the return of an operation that could not be placed.
         if done > best:
             best, stuck_at = done, owners[at] if at != size else None
         if not stack:

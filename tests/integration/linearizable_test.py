@@ -1,4 +1,4 @@
-"""The checker itself: what one Redis could have answered passes, what it could not does not."""
+"""The linearizability checker accepts exactly the histories that a single Redis could produce."""
 
 import random
 import unittest
@@ -55,14 +55,14 @@ class Verdicts(unittest.TestCase):
                             if one.command[0] == "APPEND" and one.result is not UNKNOWN]
             if not acknowledged or state is None:
                 continue
-            # An append that was acknowledged and is in no later value.
+            # The final read lacks an acknowledged append.
             lost = draw.choice(acknowledged).command[1]
             operations.append(Operation(1e9, 1e9 + 1, ("GET",), state.replace(lost, b"")))
             self.assertIsNotNone(explain(operations), seed)
 
     @staticmethod
     def run_register(draw):
-        """Takes effect at an instant between call and end."""
+        """Returns a history in which each operation takes effect between its call and its end."""
         plan = []
         clock = {client: 0.0 for client in range(5)}
         for number in range(60):

@@ -1,9 +1,9 @@
-"""The links between members of a cluster, which a test may cut: in front of each peer port stands a
-relay, and everybody dials that. Who dialed is in the first frame (its hello), so that each direction
-between two members can be cut alone.
+"""Links between cluster members that a test can cut. Members dial a relay in front of each peer
+port. The first frame (the hello) names the dialer, so each direction between two members can be cut
+separately.
 
-A cut is one that nobody is told of: bytes are not lost but held, as TCP does over a network that
-drops packets, and new connections are accepted and say nothing. On heal() what was held arrives, late.
+A cut is silent. Bytes are held, as TCP holds them when a network drops packets. New connections are
+accepted but get no data. heal() delivers the held bytes.
 """
 
 import selectors
@@ -19,7 +19,7 @@ HELD = 4 << 20
 
 
 def dialer_of(data):
-    """The name in the hello that begins `data`; None: more bytes are needed."""
+    """Returns the name in the hello at the start of `data`, or None if more bytes are needed."""
     if len(data) < 5:
         return None
     length, kind = struct.unpack_from("<IB", data)
@@ -28,7 +28,7 @@ def dialer_of(data):
     if len(data) < 4 + length:
         return None
     at = 5 + len(MAGIC) + 2 + 2 + 4 + 16 + 8 + 32  # versions, flags, cluster id, member, nonce
-    for _ in range(2):  # the cluster's name, the member's
+    for _ in range(2):  # the cluster name, then the member name
         size, = struct.unpack_from("<I", data, at)
         text = data[at + 4:at + 4 + size]
         at += 4 + size
@@ -42,15 +42,15 @@ class Way:
         self.source = source
         self.target = target
         self.pending = bytearray()
-        self.ended = False  # the source has
+        self.ended = False  # the source has closed its side
 
 
 class Pair:
     """A connection through the relay: the dialer's and the member's sockets."""
 
     def __init__(self, dialed, member, owner):
-        self.member = member  # who is dialed
-        self.dialer = None    # not known until its hello is here
+        self.member = member  # the dialed member
+        self.dialer = None    # unknown until the hello arrives
         self.ways = (Way(dialed, owner), Way(owner, dialed))
 
     def names(self, way):
@@ -68,15 +68,16 @@ class Links:
         self.wake.setblocking(False)
         self.woken.setblocking(False)
         self.closing = False
-        self.cut_bytes = 0  # how much has been held
+        self.cut_bytes = 0  # total bytes held by cuts
         self.thread = threading.Thread(target=self._run, daemon=True)
         self.thread.start()
 
-    # -- What a test does.
+    # Methods for tests.
 
     def front(self, name, address, dialers=None):
-        """Where the others are to dial `name`, whose peer port is at `address`. With `dialers`, who
-        dialed is not in a hello but known by its host: {host: name}."""
+        """Returns the address to dial for member `name`, whose peer port is at `address`. If
+        `dialers` ({host: name}) is given, the source host identifies the dialer instead of a
+        hello."""
         listener = socket.socket()
         listener.bind((HOST, free_port()))
         listener.listen(128)
@@ -87,7 +88,7 @@ class Links:
         return "%s:%d" % listener.getsockname()
 
     def cut(self, source, target):
-        """Nothing more gets from `source` to `target`; the other way stays open."""
+        """Blocks traffic from `source` to `target`. The other direction stays open."""
         with self.lock:
             self.cuts.add((source, target))
         self._nudge()
@@ -110,7 +111,7 @@ class Links:
         self._nudge()
         self.thread.join()
 
-    # -- The relay's thread.
+    # The relay's thread.
 
     def _nudge(self):
         try:
@@ -148,7 +149,7 @@ class Links:
             return pair.names(way) in self.cuts
 
     def _watch(self):
-        """Reads from whom it may, waits for whom it has something for."""
+        """Watches the sockets that may be read and the sockets that have bytes to write."""
         wanted = {self.woken: selectors.EVENT_READ}
         with self.lock:
             listeners = list(self.owners)
@@ -180,7 +181,7 @@ class Links:
         host, port = address.rsplit(":", 1)
         owner = socket.socket()
         try:
-            owner.connect((host, int(port)))  # on loopback: at once, or refused
+            owner.connect((host, int(port)))  # does not block on loopback
         except OSError:
             owner.close()
             dialed.close()
@@ -210,7 +211,7 @@ class Links:
 
     @staticmethod
     def _read(way):
-        """False: the connection is broken."""
+        """Returns False if the connection is broken."""
         try:
             while not way.ended and len(way.pending) < HELD:
                 data = way.source.recv(65536)

@@ -1,5 +1,5 @@
-"""Memcached clients as users have them, unchanged, through pools of one and of three backends: pylibmc
-(text and binary), pymemcache and libmemcached's tools, each doing a round of what applications do."""
+"""Unmodified memcached clients run typical commands through pools of one and of three backends:
+pylibmc (text and binary), pymemcache and libmemcached's tools."""
 
 import os
 import threading
@@ -14,7 +14,7 @@ from harness import effort, run
 
 
 class Pools:
-    """One quorate in front of as many servers as `count` says, for a class of tests."""
+    """The shared tests, for one quorate in front of `count` servers."""
 
     count = 0
 
@@ -51,7 +51,7 @@ class Pools:
 
     def test_pylibmc_add_replace_append_and_counters(self):
         for binary, client in self.each_pylibmc():
-            if binary:  # which is how pylibmc puts it
+            if binary:  # pylibmc raises only with the binary protocol
                 with self.assertRaises(pylibmc.NotFound):
                     client.replace("k", "x")
             else:
@@ -220,7 +220,7 @@ class ThroughThreeBackends(Pools, harness.Test):
 
 
 class Users(harness.Test):
-    """Who is not known gets nothing but the way in, as from memcached -S and memcached -Y."""
+    """An unauthenticated client can only log in, as with memcached -S and memcached -Y."""
 
     def setUp(self):
         super().setUp()
@@ -293,7 +293,7 @@ class Users(harness.Test):
 
 
 class Backends(harness.Test):
-    """What becomes of a pool when one of its servers is dead, or does not know quorate."""
+    """Pools with a server that is dead or rejects quorate's login."""
 
     def test_stats_and_flush_all_without_a_dead_one(self):
         proxy, servers = self.memcached_pool(3, workers=1, eject_after=0)
@@ -322,7 +322,7 @@ class Backends(harness.Test):
         harness.wait_until(lambda: proxy.events("backend down"), "it to be refused")
         for line in proxy.events("backend down"):
             self.assertIn('pool=wrong', line)
-            # What the server says of the login, or of what came with it in one piece.
+            # The server's error refers to the login, or to a command sent in the same write.
             self.assertRegex(line, 'why="CLIENT_ERROR (authentication failure|unauthenticated)"')
 
 

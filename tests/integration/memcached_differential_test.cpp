@@ -1,10 +1,11 @@
-// The memcached codecs against a real memcached, twice asked: directly, and through the smallest
-// relay that the codecs allow (frame, answer or forward, one reply each, hide).
+// Tests the memcached codecs against a real memcached. Each request is sent directly and through a
+// minimal relay built from the codecs (frame, answer or forward, read one reply, hide quiet
+// replies).
 //
-// Sessions that only hold requests for a backend go to two servers, one per way, which therefore
-// live through the same; what comes out must be the same bytes. Requests that the codec answers
-// itself are compared with what the server says; where the codec closes, its answer must be the
-// beginning of the server's. Known deviations are listed where they are left out.
+// Sessions with only forwarded requests use one server per path, so both servers have the same
+// state. The replies must be equal byte for byte. The codec's own replies are compared with the
+// server's. If the codec closes the connection, its reply must be a prefix of the server's reply.
+// Known deviations are described where the test skips them.
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
 #include <doctest/doctest.h>
 #include <unistd.h>
@@ -31,12 +32,12 @@ namespace {
 struct Outcome {
   std::string bytes;
   bool closed = false;
-  bool answered = false;  // the codec said something itself
+  bool answered = false;  // the codec replied itself
   bool forwarded = false;
   bool unfinished = false;  // a data block to be dropped has not ended
 };
 
-/// One connection to a backend that is never closed: whatever loses count shows in what follows.
+/// A backend connection that is never closed, so that a miscounted reply breaks later requests.
 class Backend {
  public:
   explicit Backend(const MemcachedServer& server) : descriptor_(server.connect()) {}
@@ -82,7 +83,7 @@ void forward(const TextRequest& request, std::string_view frame, Backend& backen
   if (!hides_reply(request, scanner.kind())) outcome.bytes += reply;
 }
 
-/// Drops a refused data block. False: it ends elsewhere than it should.
+/// Returns false if the block does not end at its declared length. Drops a refused data block.
 bool drop(const TextRequest& request, std::string_view bytes, size_t& at, Outcome& outcome) {
   TextDataScanner scanner(request.value_size);
   const std::string_view rest = bytes.substr(at);
@@ -210,7 +211,7 @@ class Generator {
     }
   }
 
-  /// No time that runs out while the test does: the two servers' seconds do not tick together.
+  /// Returns a time that does not expire during the test: the servers' clocks tick separately.
   std::string time() {
     switch (random_.below(16)) {
       case 0: return "x";
@@ -230,7 +231,7 @@ class Generator {
     for (uint64_t i = 0; i < count; ++i) words.push_back(key());
   }
 
-  /// Pushes the length, gives the data block.
+  /// Returns a data block, and appends its length to `words`.
   std::string add_value(std::vector<std::string>& words) {
     std::string value;
     const uint64_t size = random_.below(12);
@@ -251,8 +252,8 @@ class Generator {
     const uint64_t count = random_.chance_ppm(50'000) ? random_.below(25) : random_.below(5);
     bool creates = false;
     for (uint64_t i = 0; i < count; ++i) {
-      // Not t and l: the two servers' seconds do not tick together. Not the letters that later
-      // servers know: 1.6.18 refuses them, as the relay's backend then does.
+      // Flags t and l are left out because the servers' clocks tick separately. Flags of newer
+      // servers are left out because 1.6.18 refuses them on both paths.
       std::string flag = pick({"k",
                                "v",
                                "c",
@@ -290,7 +291,7 @@ class Generator {
                                "Lx"});
       if (flag == "F" || flag == "C" || flag == "J" || flag == "D") flag += number();
       creates |= flag[0] == 'N';
-      // memcached shows the reply of a quiet ma that created its number; the relay cannot tell.
+      // memcached replies to a quiet ma that creates its key. The relay cannot detect that case.
       if (verb == "ma" && flag == "q" && creates) continue;
       if (verb == "ma" && flag[0] == 'N' &&
           std::find(words.begin(), words.end(), "q") != words.end()) {
@@ -322,11 +323,11 @@ class Generator {
   base::Random random_;
 };
 
-/// What a `me` or a `mg` shows of ages and of a server's own memory.
+/// Returns true if the reply shows item ages or memory details, which differ between servers.
 bool shows_ages(std::string_view bytes) { return bytes.find("ME ") != std::string_view::npos; }
 
-/// The codec closes on what the server takes for a storage command: a length that wraps around 32
-/// bits, or a number where only "noreply" belongs. Nobody else reads such a line that way.
+/// Returns true for a malformed line that memcached accepts as a storage command, while the codec
+/// closes the connection: a length that overflows 32 bits, or a number in place of "noreply".
 bool reads_otherwise(const TextRequest& request) {
   if (!is_storage(request.verb) || !request.closes) return false;
   const size_t length_at = request.verb == TextVerb::kMetaSet ? 1 : 3;
@@ -353,7 +354,7 @@ bool starts_as(std::string_view whole, std::string_view beginning) {
 TEST_CASE("text: through the relay a client sees what the server says") {
   const MemcachedServer direct;
   const MemcachedServer behind;
-  const MemcachedServer scratch;  // for what only the server would execute
+  const MemcachedServer scratch;  // for requests that only the server would execute
   Backend backend(behind);
   Generator generator(20231);
   int compared = 0;
@@ -362,23 +363,23 @@ TEST_CASE("text: through the relay a client sees what the server says") {
     const std::string bytes = generator.text_request();
     CAPTURE(session);
     CAPTURE(bytes);
-    // A dry run tells whether the codec answers: its answers do not depend on any state.
+    // A dry run shows whether the codec replies itself, as its replies do not depend on state.
     TextRequest request;
     const MemcachedStatus status =
         frame_text_request(bytes.data(), bytes.data() + bytes.size(), {}, request);
     if (status != MemcachedStatus::kComplete || request.size != bytes.size()) {
-      if (status == MemcachedStatus::kComplete) continue;  // bytes behind: another request's
+      if (status == MemcachedStatus::kComplete) continue;  // the rest belongs to another request
       const Outcome outcome = relay_text(bytes, backend);
-      // (the server is silent until it has dropped the whole block)
+      // The server sends no reply until it has dropped the whole block.
       if (outcome.forwarded || (outcome.unfinished && !outcome.closed)) continue;
       ++answered;
       if (reads_otherwise(request)) continue;
       if (outcome.closed) {
-        // (the server waits for the whole of a data block before it complains about its end)
+        // The server waits for the whole data block before it reports a bad ending.
         CHECK(starts_as(scratch.say(bytes + "zzzz\r\n"), outcome.bytes));
       } else if (request.swallows && request.noreply) {
-        // The server stays silent about the command and says ERROR to its data; the codec says
-        // nothing to a client that wants nothing said.
+        // The server sends no reply to the command, but ERROR for its data. The codec sends nothing
+        // after noreply.
         CHECK(is_all_errors(scratch.say(bytes)));
         CHECK(is_all_errors(outcome.bytes));
       } else {
@@ -386,7 +387,7 @@ TEST_CASE("text: through the relay a client sees what the server says") {
       }
       continue;
     }
-    if (request.verb == TextVerb::kStats && request.words.empty()) continue;  // each server's own
+    if (request.verb == TextVerb::kStats && request.words.empty()) continue;  // stats differ
     const Outcome outcome = relay_text(bytes, backend);
     const std::string said = direct.say(bytes);
     if (shows_ages(said)) {
@@ -417,7 +418,7 @@ TEST_CASE("text: a canonical form draws the same reply as what it stands for") {
     std::string canonical;
     append_canonical(request, canonical);
     canonical += "hi\r\n";
-    // A fresh server each, so that even cas unique numbers are the same.
+    // Each path gets a fresh server, so that even the CAS values are equal.
     const MemcachedServer other;
     const MemcachedServer fresh;
     CHECK(fresh.say(each.original) == other.say(canonical));
@@ -547,7 +548,7 @@ std::string binary_request(Generator& generator) {
     case 4: extras = std::string(7, '\0') + '\2' + std::string(8, '\0') + "\xff\xff\xff\xff"; break;
     default: extras = std::string(3, '\0') + "\5" + std::string(4, '\0'); break;
   }
-  // The one shape that fits, mostly; else whatever comes.
+  // The request usually has the right shape for its opcode, and sometimes a random shape.
   BinaryRequest framed;
   for (const std::string& k : {key, std::string{}}) {
     for (const std::string& v : {value, std::string{}}) {
@@ -582,13 +583,13 @@ TEST_CASE("binary: through the relay a client sees what the server says") {
     const bool sasl = request.loud == BinaryOpcode::kSaslList ||
                       request.loud == BinaryOpcode::kSaslAuth ||
                       request.loud == BinaryOpcode::kSaslStep;
-    // Its numbers are each server's own.
+    // Statistics differ between servers.
     if (request.loud == BinaryOpcode::kStat && request.key.empty()) continue;
     const Outcome outcome = relay_binary(bytes, backend);
     if (status == MemcachedStatus::kAnswered) {
       ++answered;
-      // memcached drops too much behind an unknown command with extras or a key, and too little
-      // behind GAT, TOUCH and STAT with a value: the codec answers, or closes.
+      // memcached drops too many bytes after an unknown command with extras or a key, and too few
+      // after GAT, TOUCH and STAT with a value. The codec replies itself or closes the connection.
       const bool has_key = bytes[2] != 0 || bytes[3] != 0 || bytes[4] != 0;
       const bool takes_rest =
           request.loud == BinaryOpcode::kGat || request.loud == BinaryOpcode::kGatK ||

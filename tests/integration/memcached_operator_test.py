@@ -1,5 +1,5 @@
-"""What operates memcached, through pools of one and of two backends: lru_crawler, whose lists of all keys
-stream, and what `operator_commands` lets through."""
+"""memcached's operator commands through pools of one and of two backends: lru_crawler with its
+streamed key lists, and the commands that `operator_commands` allows."""
 
 import socket
 
@@ -8,8 +8,8 @@ from harness import connect, effort, wait_until
 from streaming_test import MiB, peak
 
 
-# memcached 1.6.18 may lock up if "metadump hash" begins while its table of keys grows, as it does
-# above 98,304 and 196,608 keys: this is neither, on one server or on two.
+# memcached 1.6.18 may hang if "metadump hash" starts while the hash table grows, which happens at
+# 98,304 and 196,608 keys. This count avoids both sizes, on one server and on two.
 MANY = 150_000
 
 
@@ -30,7 +30,7 @@ class Client:
         return self.file.readline().decode().rstrip("\r\n")
 
     def lines(self):
-        """Up to the line that ends a list."""
+        """Returns the lines up to the end of a list."""
         lines = []
         while not lines or not lines[-1].startswith(("END", "BUSY", "SERVER_ERROR", "ERROR")):
             line = self.file.readline()
@@ -80,7 +80,7 @@ class Pools:
         self.assertEqual(lines[-1], "END")
         self.assertCountEqual(keys_of(lines), keys)
         self.until_idle()
-        lines = client.list("lru_crawler metadump all")  # may miss what the server moves meanwhile
+        lines = client.list("lru_crawler metadump all")  # may miss items that the server is moving
         self.assertEqual(lines[-1], "END")
         self.assertEqual(len(set(keys_of(lines)) - set(keys)), 0)
         self.assertEqual(client.ask("get nothing"), "END")
@@ -153,7 +153,7 @@ class Pools:
             self.assertEqual(fast.ask(f"incr {n} 1"), "NOT_FOUND")
         self.assertEqual(fast.ask("lru_crawler metadump all"),
                          "BUSY currently processing crawler request")
-        self.assertEqual(len(slow.lines()), len(keys))  # and END, but for the first
+        self.assertEqual(len(slow.lines()), len(keys))  # includes END, but not the first key
         print(f"      peak {before >> 20} MiB before, {peak(self.proxy) >> 20} at most")
         self.assertLess(peak(self.proxy) - before, 16 * MiB)
 
@@ -192,7 +192,7 @@ class Pools:
             self.assertEqual(client.ask(asked), said)
 
     def give_leave(self):
-        # (with one LRU for each class, which is what cachedump lists)
+        # no_modern gives each slab class a single LRU, which cachedump lists.
         self.proxy, self.servers = self.memcached_pool(self.count, options=["-o", "no_modern"],
                                                        operator_commands=True)
 
@@ -217,7 +217,7 @@ class Pools:
     def test_a_key_that_looks_like_the_end_of_a_list_reaches_nobody_else(self):
         self.give_leave()
         client = self.client()
-        # "x [1 b; 0 s]\r\nEND\r\nVALUE y": as a meta command has it
+        # The key is "x [1 b; 0 s]\r\nEND\r\nVALUE y" in base64.
         self.assertEqual(client.ask("ms eCBbMSBiOyAwIHNdDQpFTkQNClZBTFVFIHk= 1 b\r\nv"), "HD")
         for _ in range(10):
             client.list("stats cachedump 1 0")

@@ -50,8 +50,8 @@ MemcachedServer::MemcachedServer() {
     if (getppid() != parent) _exit(1);  // the test died before the line above
     const passwd* user = getpwuid(geteuid());
     if (std::freopen("/dev/null", "w", stderr) == nullptr) _exit(1);
-    // No background threads: a number that one of them looks at grows by a copy instead of in
-    // place, and then loses the blanks behind it.
+    // Background threads are off. While such a thread holds a counter, memcached updates a copy
+    // instead of the item itself, and the copy loses the trailing spaces.
     execlp("memcached", "memcached", "-s", path_.c_str(), "-u", user->pw_name, "-t", "1", "-o",
            "no_lru_maintainer,no_lru_crawler", static_cast<char*>(nullptr));
     _exit(127);
@@ -94,7 +94,7 @@ std::string MemcachedServer::say(std::string_view bytes) const {
 void send_all(int descriptor, std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t sent = send(descriptor, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-    if (sent <= 0) return;  // the server hung up: what it said before is still to be read
+    if (sent <= 0) return;  // the server closed; its earlier replies can still be read
     bytes.remove_prefix(static_cast<size_t>(sent));
   }
 }

@@ -1,4 +1,4 @@
-// A memcached of one test's own: on a unix socket in a folder of its own, gone with the test.
+// A private memcached for one test, on a unix socket in a temporary folder. Ends with the test.
 #pragma once
 
 #include <sys/types.h>
@@ -15,10 +15,10 @@ class MemcachedServer {
   MemcachedServer& operator=(const MemcachedServer&) = delete;
   ~MemcachedServer();
 
-  /// A new connection's descriptor.
+  /// Returns the descriptor of a new connection.
   int connect() const;
 
-  /// What the server says to `bytes` on a connection of their own, until it closes.
+  /// Returns the server's replies to `bytes` on a new connection, read until the server closes.
   std::string say(std::string_view bytes) const;
 
  private:
@@ -28,7 +28,7 @@ class MemcachedServer {
 };
 
 void send_all(int descriptor, std::string_view bytes);
-/// Appends what arrives next. False: the other side closed.
+/// Returns false if the peer has closed. Appends the next received bytes to `bytes`.
 bool receive(int descriptor, std::string& bytes);
 
 }  // namespace quorate::test

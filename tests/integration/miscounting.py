@@ -1,7 +1,7 @@
 """A server that duplicates, drops and invents replies, and victims that check every reply.
 
-Miscounting stands before a real Redis or memcached. A request that holds the name of a fault
-(in its key, for instance) is executed, and its reply is spoiled in that way."""
+Miscounting is a relay in front of a real Redis or memcached. A request that contains the name of a
+fault (in its key, for instance) is executed, and the fault is applied to the reply."""
 
 import math
 import struct
@@ -10,7 +10,8 @@ import threading
 from fakes import Fake, FakeRedis
 from resp import Resp, encode
 
-FAULTS = (b"@twice", b"@never", b"@invent", b"@late")  # late: again, before the next reply
+# @late repeats a reply just before the next reply.
+FAULTS = (b"@twice", b"@never", b"@invent", b"@late")
 
 
 def exactly(file, count):
@@ -21,7 +22,7 @@ def exactly(file, count):
 
 
 class Redis:
-    """A protocol: how requests are written, and how requests and replies are read."""
+    """Encodes requests, and reads requests and replies, in the Redis protocol."""
 
     pool = "redis"
 
@@ -92,7 +93,7 @@ def packet(magic, opcode, key=b"", extras=b"", value=b""):
 
 
 class Binary:
-    """Every client uses the opaque 0."""
+    """memcached's binary protocol. Every client uses the opaque 0."""
 
     pool = "memcached"
 
@@ -126,7 +127,7 @@ class Miscounting(Fake):
     def talk(self, file, connection, number):
         protocol = self.protocol
         if protocol is Binary and file.peek(1)[:1] != b"\x80":
-            protocol = Text  # of the probes
+            protocol = Text  # health checks use the text protocol
         late = b""
         with Resp(self.server.address) as server:
             try:

@@ -1,5 +1,5 @@
-"""npm's clients, unchanged, through pools of one and of three backends. `make deps-test` installs them
-from clients/package-lock.json; nothing is fetched here."""
+"""Runs unmodified npm clients through pools of one and of three backends. `make deps-test` installs
+the clients from clients/package-lock.json; this test downloads nothing."""
 
 import os
 import sys
@@ -8,7 +8,7 @@ import harness
 from harness import HERE, run
 
 CLIENTS = os.path.join(HERE, "clients")
-MISSING = 77  # what ctest calls skipped
+MISSING = 77  # the exit code that ctest reports as skipped
 
 
 class NpmClients(harness.Test):

@@ -1,8 +1,8 @@
-"""What the proxy says of a write is true, whatever happens to its connection: answered means executed
-once, "unavailable" means never executed, "outcome unknown" means at most once. Backends that count
-what they executed, and whose connections break by chance, are the judges.
+"""The proxy reports the true outcome of every write, even when connections fail. A normal reply
+means executed once, "unavailable" means never, and "outcome unknown" means at most once. Fake
+backends record the executed commands and break connections at random.
 
-The chances are seeded (QUORATE_SEED repeats them, as far as threads are repeatable).
+QUORATE_SEED repeats the random choices, but not the thread scheduling.
 """
 
 import collections
@@ -16,23 +16,23 @@ from fakes import (DROP_AFTER, DROP_BEFORE, GARBAGE, HALF_REPLY, STALL, Chance, 
 from harness import connect, effort
 from resp import Error, Resp, encode
 
-KEYS = 12  # of each client at a time
+KEYS = 12  # keys per client at a time
 SEED = int(os.environ.get("QUORATE_SEED", random.SystemRandom().randrange(10 ** 6)))
 
 
 class Operation:
-    """One command that a client sent, and what it was told."""
+    """One command that a client sent, and its reply."""
 
     def __init__(self, number, words, tokens, key, reads):
-        self.number = number  # in the order in which this client sent them
+        self.number = number  # position among this client's commands
         self.words = words
-        self.tokens = tokens  # what it writes, each written by nobody else
+        self.tokens = tokens  # the unique values that the command writes
         self.key = key
         self.reads = reads
         self.reply = None
 
     def ended(self):
-        """OK, "unavailable", "unknown", "timed out" (a read), or "closed": nothing was said of it."""
+        """Returns OK, "unavailable", "unknown", "timed out" (a read), or "closed" (no reply)."""
         if self.reply is None:
             return "closed"
         if isinstance(self.reply, Error) or self.reply.startswith(b"SERVER_ERROR"):
@@ -47,7 +47,7 @@ class Operation:
 
 
 class Client:
-    """Sends operations in pipelines, on keys that nobody else uses."""
+    """Sends operations in pipelines, on keys that no other client uses."""
 
     def __init__(self, name, seed, count, address):
         self.name = name
@@ -70,9 +70,9 @@ class Client:
     def run(self):
         try:
             while len(self.operations) < self.count:
-                self.connections += 1  # and other keys: what the last one left open may come late
+                self.connections += 1  # changes the keys too: unanswered writes may run late
                 self.talk()
-        except BaseException as problem:  # told by the main thread
+        except BaseException as problem:  # reported by the main thread
             self.problem = problem
 
     def next_batch(self):
@@ -83,7 +83,7 @@ class Client:
         return batch
 
     def may_close(self, operation, data):
-        """A connection may be closed in one case: of a large value, a part was passed on already."""
+        """Asserts the only valid reason for a close: part of a large value was already sent."""
         assert operation.reads and data, f"closed instead of a reply to {operation.words[:2]}"
 
 
@@ -163,7 +163,7 @@ class MemcachedClient(Client):
 
 class Outcomes(harness.Test):
     def check(self, fake_class, client_class, odds, resets=False, clients=6, count=700, **settings):
-        """Runs clients through three such backends, and compares what was said with what was done."""
+        """Runs clients against three fake backends, and compares replies with executed commands."""
         print(f"      seed {SEED}", flush=True)
         backends = [fake_class(Chance(f"{SEED}:{i}", odds)) for i in range(3)]
         for backend in backends:
@@ -192,7 +192,7 @@ class Outcomes(harness.Test):
         return ended
 
     def compare(self, clients, backends):
-        executed = collections.Counter()  # token: how often
+        executed = collections.Counter()  # token: number of executions
         log = {}       # key: its tokens, in the order in which they were executed
         for backend in backends:
             for _, words in backend.executed:
@@ -221,9 +221,9 @@ class Outcomes(harness.Test):
         return ends
 
     def compare_order(self, client, log, writer):
-        """Writes on a key were executed in the order sent, but for those whose outcome was called
-        unknown: what was sent before the connection was lost may be executed at any time. A read saw
-        every write before it that was answered, and none that was sent after it."""
+        """Checks that the writes to a key ran in the order sent. A write with an unknown outcome is
+        exempt and may run at any time. A read must see every earlier acknowledged write, and no
+        later write."""
         for key in {one.key for one in client.operations if one.key}:
             done = [(how, token, writer[token]) for how, token in log.get(key, [])]
             numbers = [write.number for _, _, write in done if write.ended() == "OK"]

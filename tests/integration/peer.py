@@ -23,7 +23,8 @@ def frame(kind, payload):
 
 
 class Peer:
-    """Raises PermissionError if the handshake is refused. `restricted`: `secret` is observer_secret."""
+    """A connection to a peer port. Raises PermissionError if the handshake is refused. With
+    `restricted`, `secret` is the observer_secret."""
 
     def __init__(self, address, secret, member=0, restricted=False):
         self.socket = connect(address)
@@ -67,7 +68,7 @@ class Peer:
             self.socket.sendall(frame(RECORD, part + tag))
 
     def receive(self, kind, prefix=b""):
-        """The payload of the next frame of this kind that begins with `prefix`."""
+        """Returns the payload of the next frame of this kind that begins with `prefix`."""
         while True:
             end = 4 + int.from_bytes(self.received[:4], "little")
             if len(self.received) < end:

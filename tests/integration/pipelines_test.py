@@ -1,6 +1,6 @@
-"""Clients that write a whole pipeline before they read, as redis-py, redis-rb, phpredis and Jedis do:
-they get every reply, and little is held for them. Clients that never read do not keep the side
-connections.
+"""Some clients write a whole pipeline before they read, as redis-py, redis-rb, phpredis and Jedis
+do. Such clients get every reply, and the proxy buffers little data. Clients that never read do not
+keep the side connections.
 """
 
 import socket
@@ -23,13 +23,13 @@ def bulk(value):
 
 
 def binary(magic, opcode, key=b"", extras=b"", value=b"", opaque=0):
-    """A frame of memcached's binary protocol."""
+    """Returns a frame of memcached's binary protocol."""
     body = extras + key + value
     return struct.pack(">BBHBBHIIQ", magic, opcode, len(key), len(extras), 0, 0, len(body), opaque,
                        0) + body
 
 
-# A step is (request, expected reply). Each protocol makes them for a set and for a get.
+# A step is (request, expected reply). Each protocol class builds steps for a set and a get.
 class Redis:
     @staticmethod
     def set(key, value):
@@ -61,7 +61,7 @@ class Meta:
 
 
 class Binary:
-    """For servers without CAS values (memcached -C)."""
+    """Steps for servers without CAS values (memcached -C)."""
 
     @staticmethod
     def set(key, value):
@@ -73,18 +73,18 @@ class Binary:
 
 
 def of_keys(make, value, count=10):
-    """A step for each of `count` keys. Their values differ."""
+    """Returns a step for each of `count` keys, each with a different value."""
     return [make(b"k%d" % i, value + b"%d" % i) for i in range(count)]
 
 
 def joined(steps):
-    """Many small steps as one, which is faster to write and to compare."""
+    """Returns the steps merged into one step, which is faster to write and to compare."""
     return [(b"".join(step[0] for step in steps), b"".join(step[1] for step in steps))]
 
 
 class Pipelines(ClusterTest):
     def pool(self, protocol=Redis, backends=1, unix=True, **settings):
-        """A proxy. A unix socket is the harder case: the kernel holds little for it."""
+        """Returns a proxy. A unix socket is the harder case, as its kernel buffers are small."""
         settings = {**PATIENT, **settings}
         if unix:
             settings["listen"] = "unix:" + self.path(f"proxy-{len(self.proxies)}")

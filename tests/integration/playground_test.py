@@ -1,5 +1,5 @@
-"""The first minute: `quorate playground` shows a command going through each kind of pool, every line
-that it prints to type next works as printed, and nothing of it outlives it.
+"""`quorate playground` shows a command going through each kind of pool. Every suggested command
+works as printed, and the playground leaves nothing behind.
 """
 
 import json
@@ -13,7 +13,7 @@ from harness import QUORATE, run, wait_until
 
 
 def lives(pid):
-    """A process that has not ended; one that ended and was not waited for has."""
+    """Returns True if the process is running. A zombie counts as ended."""
     try:
         with open(f"/proc/{pid}/stat") as file:
             return file.read().rsplit(") ", 1)[1][0] not in "ZX"

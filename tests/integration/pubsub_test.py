@@ -1,4 +1,4 @@
-"""Publish and subscribe through quorate, as clients see it with one Redis server."""
+"""Publish and subscribe work through quorate as with a single Redis server."""
 
 import resource
 import threading
@@ -18,7 +18,7 @@ def message(channel, payload):
 
 
 class OneBackend(harness.Test):
-    """What is said to a subscriber is, byte for byte, what the server itself says."""
+    """A subscriber receives the same bytes through the proxy as directly from the server."""
 
     CONVERSATIONS = [
         [["SUBSCRIBE", "a", "b", "a"], ["PING"], ["PING", "x"], ["GET", "k"], ["CLIENT", "GETNAME"],
@@ -139,7 +139,7 @@ class ManyBackends(harness.Test):
                                            if channels[n % len(channels)] == channel])
 
     def test_a_message_arrives_wherever_it_is_published(self):
-        """PUBLISH in a transaction, in a script, and straight to a backend."""
+        """Sends PUBLISH in a transaction, in a script, and directly to a backend."""
         pubsub = self.client().pubsub(ignore_subscribe_messages=True)
         pubsub.subscribe("channel")
         self.assertIsNone(pubsub.get_message(timeout=10))

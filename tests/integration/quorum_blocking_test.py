@@ -1,5 +1,5 @@
-"""Blocking pops of a pool with consistency = "quorum": what is popped is popped once, by somebody who gets
-it, through whichever proxy it was pushed."""
+"""Blocking pops in a pool with consistency = "quorum": each popped element reaches exactly one
+client, no matter which proxy received the push."""
 
 import collections
 import socket
@@ -85,11 +85,11 @@ class BlockingPops(QuorumTest):
                     with Resp(pusher.proxy.address()) as client:
                         self.assertEqual(client.ask(*push), 1)
                     self.assertIn(b"x", waiter.read())
-            # Not before its time, and not much later.
+            # The timeout is neither early nor much too late.
             begin = time.monotonic()
             self.assertIsNone(waiter.ask("BLPOP", "q", "0.3"))
             self.assertGreaterEqual(time.monotonic() - begin, 0.3)
-            # What is behind it in a pipeline comes behind it.
+            # Later commands of a pipeline wait for the blocking command.
             self.assertEqual(waiter.ask_all([("BLPOP", "q", "0.05"), ("RPUSH", "q", "y"),
                                              ("BLPOP", "q", "0"), ("PING",)]),
                              [None, 1, [b"q", b"y"], b"PONG"])
@@ -164,7 +164,7 @@ class BlockingPops(QuorumTest):
             waiter.send("BLPOP", "q", "0")
             self.wait_for(members, 1)
             other.ask("SET", "q", "x")
-            time.sleep(0.3)  # it has looked
+            time.sleep(0.3)  # lets the blocked command see the string
             other.ask("DEL", "q")
             other.ask("RPUSH", "q", "y")
             self.assertEqual(waiter.read(), [b"q", b"y"])

@@ -1,9 +1,9 @@
-"""Commands of a pool with consistency = "quorum": the same thousands of generated commands to a plain
-redis-server and through two proxies to a pool of three replicas, as pipelines, in RESP2 and RESP3. Every
-reply is the same, or the pool refuses the command with an error that names the mode. And what clients
-build on a server that is alone: locks, optimistic transactions.
+"""Commands in a pool with consistency = "quorum". Thousands of generated commands go to a plain
+redis-server and, through two proxies, to three replicas, as pipelines in RESP2 and RESP3. The
+replies must be equal, or the pool must refuse with an error that names the mode. Other tests cover
+locks and optimistic transactions.
 
-QUORATE_SEED chooses other commands than those of seed 1.
+QUORATE_SEED (1) selects the commands.
 """
 
 import json
@@ -30,13 +30,13 @@ class DualRun(QuorumTest):
         with Resp(plain.address) as server:
             self.shas = [server.ask("SCRIPT", "LOAD", script).decode() for script in SCRIPTS[:4]]
             server.ask("SCRIPT", "FLUSH")
-        with Resp(members[0].proxy.address()) as client:  # what serves() has written
+        with Resp(members[0].proxy.address()) as client:  # removes the keys that serves() wrote
             client.ask("DEL", *client.ask("KEYS", "*"))
         asked = refused = 0
         for kind in TYPES:
             if ONLY and kind not in ONLY.split(","):
                 continue
-            if kind == "transactions":  # what a refusal does to one has tests of its own
+            if kind == "transactions":  # refusals inside a transaction have their own tests
                 continue
             for protocol in (2, 3):
                 with self.subTest(kind, protocol=protocol):
@@ -83,8 +83,8 @@ class DualRun(QuorumTest):
 
     @staticmethod
     def same(words, want, got):
-        """Of an error in a script, where in the script it was is told by a server only. The proxy takes
-        a script as it is: who runs it is told what is wrong."""
+        """Returns True if the replies match. Only a server reports the position of an error in a
+        script. The proxy loads a script unchecked, and reports errors when the script runs."""
         if want.startswith(b"-ERR Error compiling script") and words[0].upper() == b"SCRIPT":
             return got.startswith(b"$40\r\n")
         if want.startswith(b"-") and b" script: " in want:
@@ -122,7 +122,7 @@ class OnOneKey(QuorumTest):
                     other.ask(*between)
                 self.assertEqual(one.ask_all([("MULTI",), ("INCR", "k"), ("EXEC",)]),
                                  [b"OK", b"QUEUED", done], between)
-            # Pipelined; and forgotten again.
+            # WATCH works in a pipeline, and can be cancelled.
             self.assertEqual(one.ask_all([("WATCH", "k"), ("MULTI",), ("INCR", "k"), ("EXEC",)])[-1],
                              [2])
             self.assertEqual(one.ask_all([("WATCH", "k"), ("INCR", "k"), ("MULTI",), ("INCR", "k"),
@@ -201,7 +201,7 @@ class OnOneKey(QuorumTest):
                 reply = one.ask_all([("MULTI",), ("LPUSH", "l", "y"), ("EXEC",)])[-1]
                 self.assertIn(b"the value takes", reply)
             self.assertEqual(other.ask("LLEN", "l"), size)
-            # What all replicas do by themselves goes on, and makes room.
+            # Commands that each replica applies by itself still work, and can shrink the value.
             self.assertEqual(client.ask("RPUSH", "l", "y"), size + 1)
             self.assertEqual(client.ask("LTRIM", "l", "0", "9"), b"OK")
             self.assertEqual(other.ask("EVAL", "return redis.call('LPUSH', KEYS[1], 'y')", "1", "l"), 11)
@@ -217,7 +217,7 @@ class OnOneKey(QuorumTest):
                              [[b"a", b"b"]])
             script = "return redis.call('GeoRadius', KEYS[1], 15, 37, 200, 'km', unpack(ARGV))"
             self.assertEqual(client.ask("EVAL", script, "1", "geo"), [b"a", b"b"])
-            for target in ("geo", "other", "~q:f:1"):  # the last is what the servers' fences are in
+            for target in ("geo", "other", "~q:f:1"):  # the last key holds the servers' fences
                 for option in ("STORE", "STOREDIST"):
                     reply = client.ask("GEORADIUS", "geo", *near, option, target)
                     self.assertIn(MODE if target != "~q:f:1" else b"the proxy's own", reply)
@@ -248,7 +248,7 @@ class OnOneKey(QuorumTest):
                                          client.ask_raw("EVAL", script, "1", "k"))
                         self.assertEqual(client.ask("PING"), b"PONG")
                 self.assertEqual(client.ask("GET", "k"), b"x")
-                # The largest time there is.
+                # This expiry time is the largest possible.
                 self.assertEqual(client.ask("PEXPIREAT", "k", 2 ** 63 - 1), 1)
                 self.assertEqual(client.ask("EVAL", "return redis.call('GET', KEYS[1])", "1", "k"), b"x")
                 self.assertEqual(client.ask("PEXPIRETIME", "k"), 2 ** 63 - 1)
@@ -300,11 +300,11 @@ class OnOneKey(QuorumTest):
         with Resp(members[0].proxy.address()) as client:
             for i in range(50):
                 client.ask("SET", f"k{i}", "x")
-            for server in servers:  # the last one may have been admitted only now
+            for server in servers:  # the last server may have been admitted only now
                 with Resp(server.address) as direct:
                     harness.wait_until(lambda direct=direct: direct.ask("DBSIZE") > 100, "copies")
             told = client.ask("INFO", "keyspace").split(b"db0:keys=")[1].split(b",")[0]
-            self.assertAlmostEqual(int(told), client.ask("DBSIZE"), delta=5)  # some are on their way
+            self.assertAlmostEqual(int(told), client.ask("DBSIZE"), delta=5)  # writes are in flight
 
     def test_more_than_one_key_is_refused_with_the_name_of_the_mode(self):
         members, _ = self.quorum(proxies="a")
@@ -404,7 +404,7 @@ class OnOneKey(QuorumTest):
                             lock.reacquire()
                         inside.remove(number)
                         rounds.append(number)
-            except Exception as error:  # a thread's failure is the test's
+            except Exception as error:  # a failure in a thread fails the test
                 failures.append(error)
 
         threads = [threading.Thread(target=work, args=(i,)) for i in range(6)]
@@ -415,7 +415,7 @@ class OnOneKey(QuorumTest):
         self.assertEqual(failures, [])
         self.assertEqual(max(most), 1)
         self.assertEqual(len(rounds), 6 * effort(15))
-        # One whose time is over is somebody else's, and is not given back by the first.
+        # Another client can take an expired lock, and the first holder cannot release it.
         host, port = members[0].proxy.address().rsplit(":", 1)
         client = redis.Redis(host=host, port=int(port))
         first = client.lock("short", timeout=0.2)

@@ -1,5 +1,5 @@
-"""Commands and replies of many MiB in a pool with consistency = "quorum", through each proxy: most of
-them have to go to another one, the owner of the slot, and back. Meanwhile others are served as ever.
+"""Commands and replies of many MiB in a pool with consistency = "quorum", through each proxy. Most
+commands are forwarded to the proxy that owns the slot. Other clients are served normally meanwhile.
 """
 
 import threading
@@ -80,7 +80,7 @@ class LargeValues(QuorumTest):
         return [one.proxy.log().count("member connected") for one in members]
 
     def same(self, got, want):
-        """Says what is wrong without printing all of it."""
+        """Fails if the values differ, without printing the whole values."""
         if got != want:
             self.fail(f"{got[:200]!r} … of {len(got)} bytes" if got else repr(got))
 

@@ -1,5 +1,5 @@
-"""What applications build locks from, in a pool with consistency = "quorum": WATCH, scripts and
-transactions that publish, and times to live on machines whose clocks are wrong."""
+"""The building blocks of locks in a pool with consistency = "quorum": WATCH, scripts and
+transactions that publish, and expiry on machines with wrong clocks."""
 
 import os
 import time
@@ -11,7 +11,7 @@ from resp import Error, Resp
 
 MODE = b'consistency is "quorum"'
 
-# These two send the same commands, with the same KEYS, as Redisson's RLock does.
+# These two scripts send the same commands, with the same KEYS, as Redisson's RLock.
 LOCK = """
 local lock, holder, lease = KEYS[1], ARGV[1], ARGV[2]
 if redis.call('exists', lock) > redis.call('hexists', lock, holder) then
@@ -72,7 +72,7 @@ class Publish(LocksTest):
         listener.ask("SSUBSCRIBE", "c")
 
         def heard(key):
-            """Returns the messages so far. A last one takes the same way, through the key's owner."""
+            """Returns the messages so far. An end marker follows them through the key's owner."""
             self.assertEqual(transact(client, ("TYPE", key), ("PUBLISH", "c", "end"))[1], 0)
             return [(one[0], one[2]) for one in iter(listener.read, [b"message", b"c", b"end"])]
 
@@ -101,7 +101,7 @@ class Publish(LocksTest):
             self.assertEqual(client.ask("EVAL", channel_first, 2, "c", "k", message), [b"2"])
             self.assertEqual(heard("k"), [(b"message", message)])
 
-        # What is refused changes nothing and publishes nothing.
+        # A refused command changes nothing and publishes nothing.
         two_keys = "redis.call('incr', KEYS[1]) redis.call('publish', 'c', 1) redis.pcall('incr', KEYS[2])"
         for key, value in (("k", b"2"), ("absent", None)):
             self.assertIn(MODE, client.ask("EVAL", two_keys, 2, key, "l"))

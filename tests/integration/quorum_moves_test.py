@@ -1,5 +1,5 @@
-"""Backends of a quorum pool come, go, lose their memory and are replaced, under load: slots move with
-their keys, clients notice nothing, and afterwards every replica has the same."""
+"""Backends of a quorum pool are added, removed, emptied and replaced under load. Slots move with
+their keys, clients notice nothing, and all replicas are equal afterwards."""
 
 import itertools
 
@@ -20,7 +20,7 @@ class MovesTest(QuorumTest):
         return {"slots": {"in_place": 0, "total": 4096, "moving": 0}, "owned_slots": 0}, {}
 
     def settled(self, members):
-        """Whether the members agree that every slot is in its place, and every backend up."""
+        """Returns True if all members report that no slot has to move and every backend is up."""
         for member in members:
             if not member.runs():
                 continue
@@ -41,13 +41,13 @@ class MovesTest(QuorumTest):
                 f"{one.name}: {self.replication(one)}" for one in running)) from None
 
     def come_back(self, server, members):
-        """Starts it, empty, and waits until the group knows that it is another process."""
+        """Starts the server empty, and waits until the cluster has detected the restart."""
         server.start()
         wait_until(lambda: any(one.state(server.address) == "joining" for one in members
                                if one.runs()), "the group to notice", 30)
 
     def contents(self, server):
-        """{key: (meta, value)} of a backend, as it is stored."""
+        """Returns the raw contents of a backend as {key: (meta, value)}."""
         found = {}
         with Resp(server.address) as client:
             cursor = b"0"
@@ -64,7 +64,7 @@ class MovesTest(QuorumTest):
                     return found
 
     def differences(self, servers, replicas=3):
-        """Keys that not all of as many servers have alike, and those that somebody has too many."""
+        """Returns the keys that do not have exactly `replicas` identical copies."""
         everywhere = {}
         for server in servers:
             for key, state in self.contents(server).items():
@@ -73,7 +73,8 @@ class MovesTest(QuorumTest):
                 if len(states) != replicas or len(set(states)) != 1}
 
     def wait_until_the_same(self, servers, replicas=3, seconds=60):
-        """Nobody writes any more: sweeps mend what differs, and drop what is somewhere else."""
+        """Waits until sweeps have repaired all differences and dropped misplaced copies. The load
+        must be stopped."""
         def same():
             self.left = self.differences(servers, replicas)
             return not self.left
@@ -84,7 +85,7 @@ class MovesTest(QuorumTest):
             self.fail(f"{len(self.left)} keys differ: " + "\n".join(rows))
 
     def judge(self, record, members, share=0.99):
-        """Ends the load; linearizable, and nearly everything was acknowledged."""
+        """Stops the load. Checks linearizability, and the `share` of acknowledged operations."""
         self.settle(record)
         total, acknowledged = record.count(), record.count("acknowledged")
         self.assertGreaterEqual(acknowledged / total, share)
@@ -205,7 +206,7 @@ class Moves(MovesTest):
             for key in keys:
                 self.assertEqual(client.ask("SET", key, "old"), b"OK")
             self.wait_until_the_same(servers)
-            # Two of three are there again, but empty.
+            # Two of the three servers restart empty.
             for server in servers[:2]:
                 server.kill()
             for server in servers[:2]:
@@ -213,7 +214,7 @@ class Moves(MovesTest):
             wait_until(lambda: self.replication(members[0])[0]["slots"]["frozen"] == 4096,
                        "the slots to be frozen", 30)
             self.assertTrue(client.ask("GET", keys[0]).startswith(b"CLUSTERDOWN"))
-            # Not before it is known that these have nothing.
+            # Recovery has to wait until the cluster knows that these servers are empty.
             wait_until(lambda: "4096 of 4096 slots: acknowledged writes that no remaining copy" in
                        members[1].cli("pool", "recover", "--dry-run").stdout, "the plan")
             self.ok(members[1].cli("pool", "recover", "--yes"))
@@ -221,7 +222,7 @@ class Moves(MovesTest):
             self.assertEqual([client.ask("GET", key) for key in keys], [b"old"] * len(keys))
             self.wait_until_settled(members)
             self.wait_until_the_same(servers)
-            # Two are gone for good, and nobody has noticed that they were emptied.
+            # Two servers are gone for good, and the cluster has not seen them empty.
             for server in servers[1:]:
                 server.kill()
             self.assertEqual(members[0].cli("pool", "recover", "--yes").returncode, 1)
@@ -229,7 +230,7 @@ class Moves(MovesTest):
                                    servers[2].address))
             wait_until(serves, "the pool to serve")
             self.assertEqual([client.ask("GET", key) for key in keys], [b"old"] * len(keys))
-            # None has anything.
+            # No server has any data left.
             servers[0].kill()
             for server in servers:
                 server.start()
@@ -244,14 +245,14 @@ class Moves(MovesTest):
     def test_servers_that_all_evicted_keys_are_not_emptied_and_what_none_has_whole_is_lost(self):
         members, servers = self.quorum(proxies="a")
         proxy = members[0].proxy
-        # A key's name says what each server evicts of it: nothing, the value, the meta, or both.
+        # Each letter of a key gives the part that one server evicts: nothing, value, meta or both.
         keys = ["".join(one) for one in itertools.product("-vmb", repeat=3)]
         with Resp(members[0].proxy.address()) as client:
             for key in keys:
                 self.assertEqual(client.ask("SET", key, "x"), b"OK")
                 self.assertEqual(client.ask("HSET", key + "h", "f", "x"), 1)
             self.wait_until_the_same(servers)
-            proxy.freeze()  # so that no sweep mends one server before the next one evicts
+            proxy.freeze()  # no sweep may repair a server before all servers have evicted
             for number, server in enumerate(servers):
                 with Resp(server.address) as direct:
                     for key in keys + [key + "h" for key in keys]:
@@ -263,7 +264,8 @@ class Moves(MovesTest):
                     wait_until(lambda direct=direct: b",expires=0," in direct.ask("INFO", "keyspace"),
                                "these to be evicted")
                     direct.ask("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 0)
-                    direct.ask("CLIENT", "KILL", "TYPE", "normal")  # a new connection notices
+                    # A new connection detects the eviction.
+                    direct.ask("CLIENT", "KILL", "TYPE", "normal")
             proxy.thaw()
             wait_until(lambda: all(one["state"] == "joining" for one in
                                    self.replication(members[0])[1].values()),
@@ -281,7 +283,8 @@ class Moves(MovesTest):
                 self.assertEqual((client.ask("GET", key), client.ask("HGET", key + "h", "f")),
                                  (left, left), key)
                 self.assertEqual(client.ask("APPEND", key, "y"), 2 if left else 1, key)
-        lost = [key for key in keys if "-" not in key and "v" in key]  # a meta tells of these
+        # A remaining meta shows that these keys existed.
+        lost = [key for key in keys if "-" not in key and "v" in key]
         for key in lost:
             wait_until(lambda key=key: f'newest value" pool=p key={key}\n' in proxy.log(),
                        f"{key} to be named")
@@ -316,7 +319,7 @@ class Moves(MovesTest):
             self.assertEqual(client.ask("HGET", "h", "f"), b"v")
             self.wait_until_settled(members)
             self.wait_until_the_same(servers)
-            # One alone that comes back is emptied, as the others have everything.
+            # A single restarted server is emptied, because the other servers have all data.
             servers[0].kill()
             self.come_back(servers[0], members)
             self.wait_until_settled(members)
@@ -357,7 +360,7 @@ class Links3(MovesTest):
             self.go_on(record, 0.5)
         self.wait_until_settled(members)
         self.go_on(record)
-        # Who is cut off cannot forward, and says so.
+        # A proxy that is cut off cannot forward commands, and replies with errors.
         self.judge(record, members, 0.5)
         self.wait_until_the_same([*servers, new])
 
@@ -440,7 +443,7 @@ class Workers(MovesTest):
         clients = [Resp(members[2].proxy.address()) for _ in range(8)]
         for client in clients:
             self.addCleanup(client.close)
-        for member in members[:2]:  # and with them the majority of the group
+        for member in members[:2]:  # the cluster loses its quorum too
             member.kill()
         for client in clients:
             for i in range(20):

@@ -44,7 +44,7 @@ class ReplyCutter:
 
 class OwnersTest(MovesTest):
     def fences(self, server):
-        """{slot: (term number, session, highest counter)}"""
+        """Returns {slot: (term number, session, highest counter)}."""
         with Resp(server.address) as client:
             fields = client.ask("HGETALL", FENCE)
         return {int(slot): tuple(map(int, text.replace(b"|", b":").split(b":")))
@@ -55,7 +55,7 @@ class OwnersTest(MovesTest):
                                for one in members) == 4096, "all slots to be owned and swept", 60)
 
     def write_key(self, client, server, key):
-        """Sets the key to "v". Returns its slot and the term, "T:S"."""
+        """Returns the key's slot and term ("T:S") after setting the key to "v"."""
         self.assertEqual(client.ask("SET", key, "v"), b"OK")
         with Resp(server.address) as direct:
             meta = wait_until(lambda: direct.ask("GET", f"~q:m:{key}"), "the server to have it")
@@ -78,7 +78,8 @@ class Replies(OwnersTest):
                 with Resp(members[0].proxy.address()) as client:
                     client.ask("HELLO", protocol)
                     wait_until(lambda: client.ask("SADD", "s", MARK) == 0, "a member to pop")
-                    # A repair of the set may use up the cut: then the command has its own reply.
+                    # A repair of the set may consume the cut. The command then gets its normal
+                    # reply.
                     cuts.release()
                     *_, reply, after = client.ask_all([*commands, ("ECHO", "next")])
                     self.assertRegex(repr(reply), f"INDETERMINATE|{MARK.decode()}", commands)
@@ -111,7 +112,7 @@ class Owners(OwnersTest):
             with Resp(server.address) as client:
                 client.ask_all([("HSET", FENCE, slot, f"{term}:{other}|0")
                                 for slot, term in taken.items()])
-        for member in members:  # reads show some of the fences to the owner; nobody writes
+        for member in members:  # the owner sees some of the fences through reads alone
             with Resp(member.proxy.address()) as client:
                 client.ask_all([("GET", i) for i in range(200)])
 
@@ -188,7 +189,7 @@ class SlowWitness(OwnersTest):
             self.wait_for_owners([member])
             slot, term = self.write_key(client, slow, "k")
         member.end()
-        member.start()  # the next owner cannot know how far this one has counted
+        member.start()  # the next owner does not know the previous owner's counter
         wait_until(lambda: self.serves(member), "the pool to serve", 30)
         self.wait_for_owners([member])
         client, reader = (self.enterContext(Resp(member.proxy.address())) for _ in range(2))

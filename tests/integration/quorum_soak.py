@@ -1,10 +1,13 @@
-"""A quorum pool under everything at once, for a while; `make soak`. QUORATE_SECONDS (600) says how long.
+"""Soak test (`make soak`) of a quorum pool under all kinds of faults. QUORATE_SECONDS (600) is the
+duration.
 
-Five servers, three proxies, many clients: servers are killed and come back empty, or are frozen; proxies
-are killed, frozen, cut off from each other; backends are added, replaced and removed meanwhile. Never
-more at a time than the pool says to survive. Every history is linearizable, nothing acknowledged is
-lost, afterwards every replica has the same; and the zero is not won by refusing: 90 % of all operations
-are acknowledged, 99 % where nothing is wrong, and no more are unknown than were in flight at a fault."""
+The test has five servers, three proxies and many clients. Servers are frozen, or killed and
+restarted empty. Proxies are killed, frozen and partitioned. Backends are added, replaced and
+removed. Simultaneous faults never exceed the number that the pool tolerates.
+
+Every history must be linearizable, no acknowledged write may be lost, and all replicas must end up
+equal. The pool must also stay available: 90 % of all operations are acknowledged, and 99 % between
+faults. Unknown outcomes must not outnumber the operations in flight at the faults."""
 
 import os
 import random

@@ -1,5 +1,5 @@
-"""consistency = "quorum" on real servers and real proxies: what was acknowledged is there, whatever
-dies, and no read is stale. Histories of many clients are recorded and judged key by key."""
+"""Tests consistency = "quorum" on real servers and proxies: acknowledged writes survive crashes,
+and no read is stale. Histories of many clients are recorded and checked key by key."""
 
 import json
 import threading
@@ -14,8 +14,8 @@ from resp import Error, Resp
 
 class QuorumTest(ClusterTest):
     def quorum(self, backends=3, replicas=3, proxies="abc", options=(), **settings):
-        """Proxies that found a cluster with a quorum pool that serves; its servers. In their options
-        "{}" is a server's number."""
+        """Returns (members, servers) of a new cluster whose quorum pool is ready. In the server
+        `options`, "{}" is replaced by the server's number."""
         servers = [self.redis(*[one.format(i) for one in options]) for i in range(backends)]
         pool = {"backends": [one.address for one in servers], "consistency": "quorum",
                 "replicas": replicas, **settings}
@@ -25,7 +25,7 @@ class QuorumTest(ClusterTest):
 
     @staticmethod
     def serves(member):
-        """Whether a write and a read go through this proxy, for keys of many slots."""
+        """Returns True if writes and reads succeed through this proxy, for keys of many slots."""
         try:
             with Resp(member.proxy.address(), 5) as client:
                 return all(client.ask("SET", f"~{member.name}{i}", "x") == b"OK" and
@@ -40,7 +40,7 @@ class QuorumTest(ClusterTest):
         return record
 
     def go_on(self, record, seconds=1.0):
-        """Until so much time has passed and something was acknowledged meanwhile."""
+        """Waits until `seconds` have passed and more operations have been acknowledged."""
         begin, count = time.monotonic(), record.count("acknowledged")
         wait_until(lambda: time.monotonic() - begin > seconds and
                    (record.count("acknowledged") > count + 20 or record.failures),
@@ -90,7 +90,7 @@ class Commands(QuorumTest):
             self.assertEqual(set(scanned(client, "MATCH", "key:*", "COUNT", 50)), keys)
             self.assertEqual(set(client.ask("KEYS", "key:*")), keys)
             self.assertEqual(scanned(client, "TYPE", "hash", "COUNT", 1000), [b"other"])
-            # Those that serves() wrote are there too.
+            # The count includes the keys that serves() wrote.
             self.assertEqual(client.ask("DBSIZE"), len(client.ask("KEYS", "*")))
             self.assertIn(client.ask("RANDOMKEY"), client.ask("KEYS", "*"))
 
@@ -121,7 +121,7 @@ class Commands(QuorumTest):
     def test_large_values_leave_no_memory_behind(self):
         members, _ = self.quorum(proxies="a")
         (proxy,) = [member.proxy for member in members]
-        with Resp(proxy.address()) as client:  # what is swept now and then, among the large ones
+        with Resp(proxy.address()) as client:  # small keys keep sweeps busy between large writes
             client.ask_all([("SET", i, i) for i in range(5000)])
         value = b"x" * (4 << 20)
 

@@ -1,5 +1,5 @@
-"""A server of a quorum pool is filled from servers of other versions. A server that cannot take a
-key is not counted as filled, and every proxy says which key and why."""
+"""A server of a quorum pool resyncs from servers of other Redis versions. If the server rejects a
+key, the resync stays incomplete, and every proxy reports the key and the reason."""
 
 import harness
 from harness import newer_redis, wait_until
@@ -26,7 +26,7 @@ WRITES = [
     ("XGROUP", "CREATECONSUMER", "stream", "group", "idle" * 20),
     ("XREADGROUP", "GROUP", "group", "ann", "COUNT", 3, "STREAMS", "stream", ">"),
     ("XCLAIM", "stream", "group", 7, 0, f"{2**40}-0"),
-    ("XDEL", "stream", f"{2**40 + 1}-1"),  # it stays pending
+    ("XDEL", "stream", f"{2**40 + 1}-1"),  # the entry stays pending
     ("XGROUP", "CREATE", "empty stream", "group", "$", "MKSTREAM"),
     *[("PEXPIREAT", key, 4_000_000_000_000) for key in ("set", "stream", "large list")],
 ]
@@ -38,7 +38,7 @@ def fields(flat):
 
 
 def stream_of(client, key):
-    """What XINFO tells of a stream in every version."""
+    """Returns the XINFO fields of a stream that every Redis version reports."""
     info = fields(client.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0))
     groups = [(group[b"name"], group[b"last-delivered-id"], group[b"entries-read"], group[b"pending"],
                [(one[b"name"], one[b"seen-time"], one[b"pending"])
@@ -49,7 +49,7 @@ def stream_of(client, key):
 
 
 def values_at(server):
-    """{key: (type and expiry in its meta, value)} of KEYS, read at the server itself."""
+    """Returns {key: (type and expiry in its meta, value)} for KEYS, read directly from `server`."""
     with Resp(server.address) as client:
         readers = {
             b"none": lambda key: None,
@@ -65,7 +65,7 @@ def values_at(server):
 
 
 class VersionsTest(MovesTest):
-    TIMES = {**MovesTest.TIMES, "moving_slots": 4096}  # servers are filled sooner
+    TIMES = {**MovesTest.TIMES, "moving_slots": 4096}  # speeds up the resync
 
     def write(self, member, *commands):
         with Resp(member.proxy.address()) as client:
@@ -73,7 +73,7 @@ class VersionsTest(MovesTest):
                 self.assertNotIsInstance(client.ask(*words), Error, words[:2])
 
     def restart(self, server, members, program="redis-server", options=()):
-        """Returns the empty server that takes its place, once every member knows of it."""
+        """Returns the empty replacement of `server`, once every member has detected the restart."""
         def run_ids():
             return {self.replication(one)[1][server.address].get("run_id") for one in members}
         before = run_ids()
@@ -88,7 +88,7 @@ class VersionsTest(MovesTest):
                        f"{member.name} to tell {texts}", 30)
 
     def expect_refusal(self, server, members, why):
-        """Every member tells `why`, and the server does not count as filled."""
+        """Checks that every member reports `why`, and that the resync stays incomplete."""
         self.wait_until_told(members, f"[!]pool p: copies fail at {server.address}: ", why)
         for member in members:
             replication, backends = self.replication(member)
@@ -122,7 +122,7 @@ class Versions(VersionsTest):
 
         change(1, "7.4")
         change(2, "7.4")
-        change(0, "7.0")  # it dies before its turn, and only newer servers can fill it
+        change(0, "7.0")  # dies before its upgrade, and must resync from newer servers
         self.wait_until_told(members, "[!]pool p: server versions differ: ",
                              f"{servers[0].address} runs 7.0.", f"{servers[1].address} runs 7.4.")
         self.assertRegex(self.ok(members[0].cli("backend", "list")), rf"{servers[1].address}.*\s7\.4\.")

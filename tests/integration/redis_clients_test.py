@@ -1,5 +1,5 @@
-"""Redis clients as users have them, unchanged, through pools of one and of three backends: redis-cli,
-redis-benchmark and Python's redis, each doing a round of what applications do."""
+"""Unmodified Redis clients run typical commands through pools of one and of three backends:
+redis-cli, redis-benchmark and Python's redis."""
 
 import os
 import pty
@@ -16,7 +16,7 @@ from resp import Resp, encode
 
 
 class Pools:
-    """One quorate in front of as many servers as `count` says, for a class of tests."""
+    """The shared tests, for one quorate in front of `count` servers."""
 
     count = 0
 
@@ -86,7 +86,7 @@ class Pools:
         self.assertIn('"hello"', text)
 
     def terminal(self, *options, until, typed=b""):
-        """What redis-cli prints on a terminal, as soon as it is what is waited for."""
+        """Returns redis-cli's output on a terminal, as soon as the output satisfies `until`."""
         ours, theirs = pty.openpty()
         child = subprocess.Popen(["redis-cli", "-h", self.host, "-p", str(self.port), *options],
                                  stdin=theirs, stdout=theirs, stderr=theirs,

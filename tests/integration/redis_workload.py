@@ -1,10 +1,10 @@
-"""Generated Redis commands, type by type, for tests that ask two servers the same.
+"""Generates Redis commands for each data type, for tests that compare two servers.
 
-A template line says what a command may look like:
-    <key>        a placeholder: see Workload            [a b]   perhaps
+A template line describes the forms of a command:
+    <key>        a placeholder: see Workload            [a b]   optional
     {a|b c|}     one of these                           (a b)+  once to four times
-The same seed gives the same commands. What two servers could answer differently without either being
-wrong (a clock, a random choice) is not asked for, or compared loosely: see same().
+Equal seeds give equal commands. Replies that depend on a clock or a random choice are avoided, or
+compared loosely: see same().
 """
 
 import random
@@ -384,12 +384,12 @@ UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", "HKEYS", "HVALS
              "SSCAN", "ZSCAN", "SPOP", "FUNCTION", "SORT", "SORT_RO"}
 # Replies that depend on the clock: numbers may differ by two seconds.
 TIMED = {"TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME", "XINFO", "XPENDING", "TIME", "OBJECT"}
-# Chosen at random: only the number of elements is told.
+# Replies with random content: only the number of elements is compared.
 RANDOM = {"SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "LOLWUT"}
 
 
 def parse_template(text):
-    """Nested lists: ("word", w) | ("choice", [sequence …]) | ("maybe", s) | ("repeat", s)."""
+    """Returns nested lists of ("word", w), ("choice", [s …]), ("maybe", s) and ("repeat", s)."""
     tokens = re.findall(r"\)\+|[\[\]{}()|]|<[^>]+>|[^\s\[\]{}()|<]+|<", text)
     position = 0
 
@@ -420,7 +420,7 @@ def parse_template(text):
 
 
 class Workload:
-    """Commands of one type as lists of bytes. `shas`, `dump`: what a server told before."""
+    """Generates commands of one type as lists of bytes. `shas` and `dump` come from a server."""
 
     def __init__(self, kind, seed, shas, dump, tagged_only=False, may_spoil=True):
         self.random = random.Random(f"{kind} {seed}")
@@ -460,13 +460,13 @@ class Workload:
                 words.append("(")
             else:
                 words.append(what)
-        # "(" before an id is one word with it
+        # A "(" and the following id form one argument.
         for i in range(len(words) - 1, 0, -1):
             if words[i - 1] == "(" and isinstance(words[i], str):
                 words[i - 1:i + 1] = ["(" + words[i]]
 
     def spoil(self, words):
-        """Something is wrong with it: an argument missing, one too many, one of the wrong kind."""
+        """Returns the command with a missing, extra or invalid argument."""
         words = list(words)
         place = self.random.randrange(len(words))
         how = self.random.randrange(4)
@@ -596,7 +596,7 @@ class Workload:
 # -- comparing -----------------------------------------------------------------------------------
 
 class _Reader:
-    """A raw reply as a tree: (type and first line, [children])."""
+    """Parses a raw reply into a tree: (type and first line, [children])."""
 
     def __init__(self, raw):
         self.raw, self.at = raw, 0
@@ -640,7 +640,7 @@ def _close(one, other):
 
 
 def same(words, one, other):
-    """Whether two raw replies to the command mean the same, given what it may vary in."""
+    """Returns True if two raw replies to the command are equal, apart from allowed variation."""
     if one == other:
         return True
     name = words[0].decode("latin-1").upper()

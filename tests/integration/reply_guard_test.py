@@ -1,5 +1,5 @@
-"""One client never gets another's reply: not through a fault of a real server, and not through a
-server that miscounts. tests/conversation/relay/fences.txt has the exact orders of events."""
+"""A client never gets another client's reply, even if a real server has a bug or a server sends too
+many or too few replies. tests/conversation/relay/fences.txt has the exact orders of events."""
 
 import base64
 import itertools
@@ -35,7 +35,7 @@ class Guarded(harness.Test):
         return victims
 
     def finish(self, victims):
-        """Stops them once each has had a few more replies, or was closed."""
+        """Stops each victim after it has received a few more replies or was disconnected."""
         for victim in victims:
             enough = victim.replies + 5
             wait_until(lambda: victim.replies >= enough or victim.was_closed, "replies")
@@ -125,8 +125,8 @@ class RealServers(Guarded):
 
 
 class LentConnections(Guarded):
-    """The fence between two clients of a lent connection leaves with the second client's request.
-    It must not change the server's answer to that request."""
+    """The fence between two clients of a lent connection is sent with the second client's request.
+    The fence must not change the server's reply to that request."""
 
     LARGE = b"v" * 200_000
 
@@ -203,13 +203,13 @@ class UnknownForms(Guarded):
 
 class PlainCommands(Guarded):
     def each_fault(self, protocol):
-        """Yields the victims of each fault, once the proxy has noticed it."""
+        """Yields the victims of each fault, once the proxy has detected the fault."""
         server = self.miscounting(protocol)
         self.serve(protocol, server)
         for fault in FAULTS:
             with Client(server.server.address, protocol) as direct:
                 direct.say(protocol.set(fault, b"secret"))
-            server.faults_left = 1  # the read may be asked again
+            server.faults_left = 1  # the read may be retried
             before = self.proxy.metric(MISMATCHES)
             victims = self.victims()
             self.client().say(protocol.get(fault))

@@ -1,5 +1,5 @@
-"""RESP2 and RESP3 over a socket, plainly: what was sent is what was asked for, and replies can be had
-as values or as the very bytes."""
+"""A minimal RESP2 and RESP3 client. The client sends only the given commands, and returns replies
+as values or as raw bytes."""
 
 from harness import connect
 
@@ -25,8 +25,8 @@ def encode(*words):
 
 
 class Resp:
-    """One client connection. Replies are read with a time limit; the end of the connection raises
-    EOFError. `seen`: the first line of the reply that was read last, or began to be."""
+    """One client connection. Reads have a timeout, and raise EOFError if the connection ends.
+    `seen` is the first line of the latest reply, even if that reply is incomplete."""
 
     def __init__(self, address, timeout=30):
         self.socket = connect(address, timeout)
@@ -53,7 +53,7 @@ class Resp:
         return self.read()
 
     def ask_all(self, commands):
-        """A pipeline: replies in order."""
+        """Returns the replies to `commands`, which are sent as one pipeline."""
         self.socket.sendall(b"".join(encode(*words) for words in commands))
         return [self.read() for _ in commands]
 
@@ -112,7 +112,7 @@ class Resp:
         raise AssertionError(f"not RESP: {line!r}")
 
     def read_raw(self):
-        """One reply, byte for byte."""
+        """Returns the raw bytes of one reply."""
         line = self._line()
         kind, rest = line[:1], line[1:-2]
         if kind in b"$=!" and rest != b"-1":
@@ -128,7 +128,7 @@ class Resp:
         return self.read_raw()
 
     def at_end(self):
-        """True if the server has closed the connection; waits for it or for more bytes."""
+        """Returns True if the server has closed the connection. Waits for the close or for data."""
         try:
             return self.file.read(1) == b""
         except ConnectionError:

@@ -144,7 +144,7 @@ class Passwords(harness.Test, Clients):
             self.assertEqual(connection.recv(100), b"END\r\n")
 
     def test_a_name_with_a_zero_byte_is_no_command(self):
-        # A server compares names up to the zero byte, once the hash of the whole name fits.
+        # A server compares names only up to a zero byte, once the hash of the whole name matches.
         proxy, _ = self.redis_pool(1)
         replies = self.client(proxy.address()).ask_all(
             [(f"config\0{i}", "get", "masterauth") for i in range(2000)])

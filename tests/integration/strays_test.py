@@ -1,5 +1,5 @@
-"""Strays are the copies that a change of the ring leaves on their old servers. They are counted, told
-by plans, and deleted on request, so that old values do not come back."""
+"""Strays are the copies that a ring change leaves on their old servers. The proxy counts strays,
+reports them in plans and deletes them on request, so that old values do not come back."""
 
 import base64
 import json

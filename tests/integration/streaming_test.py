@@ -1,5 +1,5 @@
-"""Large values pass through without being held, and delay nobody: not the client beside, not the
-backend's other commands. Who delays whom is judged by the order in which things end, never by time.
+"""Large values are streamed, not buffered, and delay neither other clients nor other commands to
+the same backend. The tests check the order of completion, never elapsed time.
 """
 
 import re
@@ -15,7 +15,7 @@ PIECE = bytes(range(256)) * 4096  # 1 MiB
 
 
 def peak(proxy):
-    """The most memory that the process has ever had, in bytes."""
+    """Returns the peak memory of the process in bytes."""
     with open(f"/proc/{proxy.pid}/status") as file:
         return int(re.search(r"VmHWM:\s+(\d+) kB", file.read()).group(1)) * 1024
 
@@ -69,7 +69,7 @@ class Streaming(harness.Test):
         self.assertLess(peak(proxy) - before, 24 * MiB)
 
     def test_a_stalled_upload_delays_nobody(self):
-        # One worker and one connection: everybody shares what there is to share.
+        # All clients share one worker and one connection.
         proxy, _ = self.redis_pool(1, workers=1, request_timeout="1h", side_connections=1)
         stalled, fast = self.client(proxy), self.client(proxy)
         stalled.send_raw(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n" % (4 * MiB) + PIECE)

@@ -1,5 +1,5 @@
-"""CLIENT TRACKING and MONITOR through pools of one and of several backends. What counts is what a client
-that caches would keep: never a value that has changed."""
+"""CLIENT TRACKING and MONITOR through pools of one and of several backends. A caching client must
+never keep a stale value."""
 
 import random
 import select
@@ -12,7 +12,7 @@ ALLOWED = "user default on nopass ~* &* +@all"
 
 
 class Cache:
-    """A RESP3 connection and what it has read, until it is told that it has changed."""
+    """A RESP3 connection that caches each value until an invalidation arrives."""
 
     def __init__(self, address, *options):
         self.client = Resp(address)
@@ -39,7 +39,7 @@ class Cache:
             self.invalidate(one)
 
     def send(self, reads):
-        """`reads`: a list of keys for each GET, MGET or transaction, which are told apart by it."""
+        """Sends `reads`, a list of (kind, keys). The kind selects GET, MGET or a transaction."""
         parts = []
         for kind, keys in reads:
             if kind == "exec":
@@ -67,7 +67,7 @@ class Cache:
 
 
 class Waiting(Resp):
-    """Tells what has come, and waits for nothing."""
+    """A connection that returns the messages received so far, without blocking."""
 
     def here(self):
         said = []
@@ -84,7 +84,7 @@ class Waiting(Resp):
 
 
 class Ordering(harness.Test):
-    """Every round some backend is slow: replies of the others wait for it, and meanwhile all keys change."""
+    """In each round one backend is slow and holds up the other replies, while all keys change."""
 
     def setUp(self):
         super().setUp()
@@ -105,7 +105,7 @@ class Ordering(harness.Test):
         self.assertEqual(set(said), {b"OK"})
 
     def slow_down(self, number):
-        """A backend that answers nothing for a few milliseconds."""
+        """Makes a backend unresponsive for a few milliseconds."""
         direct = Resp(self.servers[number % 3].address)
         self.addCleanup(direct.close)
         direct.send("DEBUG", "SLEEP", "0.005")
@@ -132,7 +132,7 @@ class Ordering(harness.Test):
             self.write_all(number)
             for cache, one in zip(caches, reads):
                 cache.take(one)
-                # What these answer comes behind all that was told before.
+                # The replies to these reads arrive after all earlier invalidations.
                 cache.read(*[keys[0] for keys in self.by_owner])
                 stale = {k: v for k, v in cache.kept.items() if v != f"{k} {number}".encode()}
                 self.assertEqual(stale, {})
@@ -157,7 +157,7 @@ class Ordering(harness.Test):
             self.write_all(number)
 
             def nothing_is_stale():
-                # First what has changed; what is here by then on the other connection may be older.
+                # Invalidations are read first. Replies on the other connection may be older.
                 changed = [key.decode() for message in listener.here() for key in message[2]]
                 for value in client.here():
                     kept[left.pop(0)] = value
@@ -220,7 +220,8 @@ class LostBackends(harness.Test):
         self.assertEqual((bystander.read(keys[1]), bystander.flushed), ([None], 0))
 
     def test_keys_that_move_back_to_a_backend_are_invalid(self):
-        """While it is ejected its keys are another's, who will hear of no change once it is back."""
+        """Another backend serves the ejected backend's keys, but sees no writes after the
+        return."""
         proxy, servers = self.redis_pool(3, workers=1, on_eject="rehash", eject_after=1,
                                          probe_interval="100ms", probe_timeout="100ms")
         key = self.keys_by_owner(proxy, servers, 1)[0][0]
@@ -246,7 +247,7 @@ class LostBackends(harness.Test):
         servers[0].kill()
         self.assertEqual(cache.client.read(), Push([b"invalidate", None]))
         servers[0].start()
-        self.assertEqual(cache.client.read(), Push([b"invalidate", None]))  # it says nothing itself
+        self.assertEqual(cache.client.read(), Push([b"invalidate", None]))  # sent by the proxy
         for key, server in zip(keys, servers):
             with Resp(server.address) as direct:
                 direct.ask("SET", key, "x")

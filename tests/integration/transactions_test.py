@@ -1,4 +1,4 @@
-"""Transactions as client libraries write them, in one piece, over one and over three real backends."""
+"""Transactions sent in one write, as client libraries do, over one and three real backends."""
 
 import hashlib
 
@@ -23,11 +23,11 @@ class Transactions:
         self.addCleanup(self.client.close)
 
     def execute(self, *commands):
-        """The reply of EXEC."""
+        """Returns the reply to EXEC after running `commands` in a transaction."""
         return self.client.ask_all([["MULTI"], *commands, ["EXEC"]])[-1]
 
     def forget_scripts(self):
-        """Behind the proxy's back, as if by a restart."""
+        """Flushes the scripts directly on the servers, as a restart would."""
         for server in self.servers:
             with Resp(server.address) as direct:
                 direct.ask("SCRIPT", "FLUSH")

@@ -1,4 +1,4 @@
-"""What the peer port and the admin port refuse, and where passwords are sent."""
+"""Access control on the peer port and the admin port, and the addresses that receive passwords."""
 
 import struct
 
@@ -29,7 +29,7 @@ def open_session(nonce, member=0, coordinator=False):
 
 
 def forged_forward(name, key):
-    """A transaction of one command, for session 1, with the highest term that a slot can have."""
+    """Returns a one-command transaction for session 1, with the highest possible slot term."""
     header = struct.pack("<IIIIHQQI", 0, 0, 1, 1, 0, 1, (1 << 48) - 1, 99)
     words = b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in (b"N2", name, key))
     return header + struct.pack("<BBHIIIB", 1, 4, 0, 2, 0, 0, 0) + words
@@ -164,7 +164,7 @@ class SlotTerms(QuorumTest):
 
 
 class Listener(FakeRedis):
-    """Keeps every word that it is sent, greetings too."""
+    """Records every received word, including handshakes."""
 
     def __init__(self):
         self.words = set()

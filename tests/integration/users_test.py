@@ -1,5 +1,5 @@
-"""Users: the same ACL lines in a redis-server and in quorate, and the same commands as each of them.
-What one refuses, the other refuses in the same words."""
+"""A redis-server and quorate get the same ACL lines, and each user sends the same commands to both.
+Both programs must refuse the same commands with the same error texts."""
 
 import harness
 from harness import effort

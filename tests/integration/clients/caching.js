@@ -1,5 +1,5 @@
-// Client-side caching: node caching.js MODULE HOST PORT. node-redis does it itself; with ioredis an
-// application does, which is told on a second connection.
+// Client-side caching: node caching.js MODULE HOST PORT. node-redis has a built-in cache. With
+// ioredis the application keeps the cache and receives invalidations on a second connection.
 'use strict';
 const assert = require('node:assert/strict');
 
@@ -14,7 +14,7 @@ async function until(condition, what) {
   assert.fail(`waited in vain: ${what}`);
 }
 
-/// [get(key), set(key, value), hits(), close()]
+/// Returns [get(key), set(key, value), hits(), close()].
 async function nodeRedis() {
   const { createClient, BasicClientSideCache } = require(moduleName);
   const cache = new BasicClientSideCache({ ttl: 0, maxEntries: 0 });

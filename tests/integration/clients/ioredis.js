@@ -1,4 +1,4 @@
-// A round of an application's work with ioredis: node ioredis.js MODULE HOST PORT
+// Runs typical application commands with ioredis: node ioredis.js MODULE HOST PORT
 'use strict';
 const assert = require('node:assert/strict');
 const crypto = require('node:crypto');
@@ -11,7 +11,7 @@ async function main() {
                             maxRetriesPerRequest: 1 });
   const problems = [];
   redis.on('error', (problem) => problems.push(problem));
-  await new Promise((resolve) => redis.once('ready', resolve)); // after its ready check: info
+  await new Promise((resolve) => redis.once('ready', resolve)); // the ready check sends INFO
 
   assert.equal(await redis.set('a', '1', 'EX', 100), 'OK');
   assert.equal(await redis.get('a'), '1');
@@ -36,7 +36,7 @@ async function main() {
     assert.equal(reply, i % 2 === 0 ? 'OK' : String((i - 1) / 2));
   });
 
-  // All at once on one connection, without an explicit pipeline.
+  // Concurrent commands share one connection, without an explicit pipeline.
   const counts = await Promise.all(Array.from({ length: 500 }, () => redis.incr('count')));
   assert.deepEqual(counts, counts.map((_, i) => i + 1));
 
@@ -60,7 +60,7 @@ async function main() {
   assert.deepEqual(problems, []);
 }
 
-// Without waiting for ioredis 5, which keeps a timer after quit().
+// The exit is explicit because ioredis 5 keeps a timer running after quit().
 main().then(() => process.exit(0), (problem) => {
   console.error(problem);
   process.exit(1);

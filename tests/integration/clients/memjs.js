@@ -1,4 +1,4 @@
-// A round of an application's work with memjs: node memjs.js HOST PORT
+// Runs typical application commands with memjs: node memjs.js HOST PORT
 'use strict';
 const assert = require('node:assert/strict');
 const crypto = require('node:crypto');
@@ -16,7 +16,7 @@ async function main() {
   assert.equal(await client.replace('absent', 'x', {}), false);
   assert.equal(await client.replace('b', 'y', {}), true);
   assert.equal(await client.append('a', ' world'), true);
-  assert.equal((await client.get('a')).value.toString(), 'hello world'); // (its prepend appends)
+  assert.equal((await client.get('a')).value.toString(), 'hello world'); // memjs' prepend appends
   assert.equal((await client.increment('n', 5, { initial: 10 })).value, 10);
   assert.equal((await client.increment('n', 5, { initial: 10 })).value, 15);
   assert.equal((await client.decrement('n', 6, { initial: 10 })).value, 9);

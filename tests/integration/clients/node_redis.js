@@ -1,4 +1,4 @@
-// A round of an application's work with node-redis: node node_redis.js MODULE HOST PORT RESP
+// Runs typical application commands with node-redis: node node_redis.js MODULE HOST PORT RESP
 'use strict';
 const assert = require('node:assert/strict');
 const crypto = require('node:crypto');
@@ -32,7 +32,7 @@ async function main() {
   assert.deepEqual(await client.mGet([...keys, 'none']), [...keys.map((_, i) => String(i)), null]);
   assert.equal(await client.del(keys), 200);
 
-  // All at once on one connection: node-redis pipelines by itself.
+  // Concurrent commands share one connection: node-redis pipelines automatically.
   const counts = await Promise.all(Array.from({ length: 1000 }, () => client.incr('count')));
   assert.deepEqual(counts, counts.map((_, i) => i + 1));
 

@@ -1,7 +1,7 @@
-"""Keys written through a real nutcracker lie where Placement says, on real servers.
+"""A real nutcracker stores each key on the server that Placement computes.
 
-Run by ctest as: nutcracker_test.py TWEMPROXY_OWNERS. Needs nutcracker, redis-server and memcached.
-Everything listens on loopback or in a temporary folder, and dies with this process, however it ends.
+ctest runs `nutcracker_test.py TWEMPROXY_OWNERS`. The test needs nutcracker, redis-server and
+memcached. Every child listens on loopback or in a temporary folder, and dies with this process.
 """
 
 import ctypes
@@ -21,11 +21,11 @@ OWNERS = None
 HASHES = ["one_at_a_time", "md5", "crc16", "crc32", "crc32a", "fnv1_64", "fnv1a_64", "fnv1_32",
           "fnv1a_32", "hsieh", "murmur", "jenkins"]
 KEYS = 10_000
-PATIENCE = 20  # seconds until a server that should do something is given up
+PATIENCE = 20  # seconds to wait for a server
 
 
 def die_with_parent():
-    """In the child: be killed when the parent is gone (prctl PR_SET_PDEATHSIG)."""
+    """Makes the kernel kill the calling child when its parent exits (PR_SET_PDEATHSIG)."""
     ctypes.CDLL(None).prctl(1, signal.SIGKILL)
 
 
@@ -35,7 +35,7 @@ def start(*command):
 
 
 def free_address(port=0):
-    """An address of 127.0.0.0/8 that nothing else uses: so many that no other run can be in between."""
+    """Returns a free address in 127.0.0.0/8. The host is random, so that runs do not collide."""
     while True:
         host = "127.%d.%d.%d" % tuple(random.randrange(1, 255) for _ in range(3))
         with socket.socket() as tried:
@@ -47,7 +47,7 @@ def free_address(port=0):
 
 
 def connect(address):
-    """To "host:port" or "unix:/path"; waits until somebody listens."""
+    """Returns a socket connected to "host:port" or "unix:/path". Waits until a server listens."""
     deadline = time.monotonic() + PATIENCE
     while True:
         is_unix = address.startswith("unix:")
@@ -65,7 +65,7 @@ def connect(address):
 
 
 class Redis:
-    """Just enough of RESP2."""
+    """A minimal RESP2 client."""
 
     def __init__(self, address):
         self.connection = connect(address)
@@ -105,7 +105,8 @@ class Redis:
 
 
 def make_keys(count, seed):
-    """Of all lengths and bytes, also none; some with hash tags, whole, broken or empty."""
+    """Returns keys of any length (even 0) and any bytes. Some keys have a complete, broken or empty
+    hash tag."""
     chosen = random.Random(seed)
     keys = {b""}
     while len(keys) < count:
@@ -155,7 +156,7 @@ class NutcrackerTest(unittest.TestCase):
         return child, server
 
     def write_pools(self, pools):
-        """Pools as {name: ([settings], [servers])}; each listens on the socket NAME.sock."""
+        """Writes `pools`, {name: ([settings], [servers])}. Each pool listens on NAME.sock."""
         text = ""
         for name, (settings, servers) in pools.items():
             text += f"{name}:\n  listen: {self.path(name)}.sock\n"
@@ -175,10 +176,10 @@ class NutcrackerTest(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    # -- what Placement says ---------------------------------------------------------------------
+    # -- owners according to Placement -----------------------------------------------------------
 
     def owners(self, pool, keys, off_the_ring=()):
-        """{address: the keys that lie there}."""
+        """Returns {address: the keys that the server owns}."""
         done = subprocess.run([OWNERS, self.path("nutcracker.yml"), pool, *off_the_ring],
                               input="".join(key.hex() + "\n" for key in keys), text=True,
                               stdout=subprocess.PIPE, check=True)
@@ -240,7 +241,8 @@ class NutcrackerTest(unittest.TestCase):
                 self.check_ejection(distribution)
 
     def check_ejection(self, distribution):
-        """After a server is ejected the others have all keys, with as many points as they then have."""
+        """Checks that the remaining servers own all keys after an ejection, on a recomputed
+        ring."""
         addresses = [free_address() for _ in range(5)]
         started = {address: self.start_redis(address) for address in addresses}
         name = f"eject-{distribution}"
@@ -383,12 +385,12 @@ REFUSED = [
     'p: {listen: "127.0.0.1:1"}\n',
 ]
 
-# Each with what nutcracker and what the importer says, and why they differ.
+# Each row is (configuration, accepted by nutcracker, accepted by the importer).
 DIFFERENT = [
     ("---\n" + pool([]), False, True),  # harmless
-    (pool(["servers: h:1:1"]), True, False),  # nutcracker adds the two up
-    (pool([], ["h:1:1 " + "n" * 83]), True, False),  # nutcracker hashes what lies behind a buffer
-    (pool(["reuseport: true"]), False, True),  # in twemproxy since 0.5.0 was released
+    (pool(["servers: h:1:1"]), True, False),  # nutcracker merges the two lists
+    (pool([], ["h:1:1 " + "n" * 83]), True, False),  # nutcracker reads past a buffer
+    (pool(["reuseport: true"]), False, True),  # added to twemproxy after 0.5.0
     (pool(["hash_tag: \"  \""]), True, False),  # a tag of blanks
     (pool([], listen="/tmp/x 0abc"), True, False),  # nutcracker reads the 0
     (pool([], ["h:1:1000001", "g:1:1"]), True, False),  # beyond quorate's limit of weights

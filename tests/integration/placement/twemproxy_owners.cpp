@@ -1,10 +1,10 @@
-// For nutcracker_test.py only: says where keys lie by a configuration of twemproxy's.
+// Prints the owners of keys under a twemproxy configuration, for nutcracker_test.py.
 //
-//   twemproxy_owners FILE                     the imported TOML; exit 1 and its errors if there is
-//   none twemproxy_owners FILE POOL [NAME...]      for each key on standard input, one a line in
-//   hexadecimal,
-//                                             its owner's address; servers called NAME are off the
-//                                             ring
+//   twemproxy_owners FILE
+//       Prints the imported TOML, or prints the errors and exits with 1.
+//   twemproxy_owners FILE POOL [NAME...]
+//       Reads one hexadecimal key per line from standard input, and prints its owner's address.
+//       The servers called NAME are taken off the ring.
 #include <algorithm>
 #include <cstdio>
 #include <fstream>

@@ -1,9 +1,9 @@
-// The command table, key extraction and error texts against a real redis-server 7.0.
+// Checks the command table, key extraction and error texts against a real redis-server 7.0.
 //
-// Keys: thousands of lists per command are given to COMMAND GETKEYSANDFLAGS and to KeyWalk. Where
-// the two differ, the command itself decides: it is run, and either refused, so that it does not
-// matter where it would have gone, or KeyWalk must have named what it touched. What then still
-// differs fails the test. The reasons for which they may differ are listed at `explain`.
+// Thousands of argument lists per command go to COMMAND GETKEYSANDFLAGS and to KeyWalk. If the
+// results differ, the test runs the command. Either the server refuses the command, so routing does
+// not matter, or KeyWalk must have found every key that the command touched. Any other difference
+// fails the test. `explain` lists the allowed reasons for a difference.
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
 #include <doctest/doctest.h>
 
@@ -55,12 +55,12 @@ std::string readable(const Args& args) {
   return text;
 }
 
-/// The keys of a list and what is done with them; nothing if there is an error.
+/// A key in an argument list, with its access flags.
 struct FoundKey {
   std::string name;
   FlagSet<KeyFlag> flags;
 };
-using FoundKeys = std::optional<std::vector<FoundKey>>;
+using FoundKeys = std::optional<std::vector<FoundKey>>;  ///< nullopt after an error
 
 FoundKeys keys_by_walk(const Args& args) {
   const Views views(args.begin(), args.end());
@@ -93,8 +93,8 @@ bool same_names(const FoundKeys& a, const FoundKeys& b) {
   return !a || std::ranges::equal(*a, *b, {}, &FoundKey::name, &FoundKey::name);
 }
 
-// SET and BITFIELD depend on their arguments, and the procedures that the server falls back on know
-// no flags.
+// Returns false if the flags cannot be compared. The flags of SET and BITFIELD depend on the
+// arguments, and the server's fallback procedures report no flags.
 bool comparable_flags(const CommandSpec& spec, const std::vector<FoundKey>& by_server) {
   return spec.id != RedisCommand::kSet && spec.id != RedisCommand::kBitfield &&
          std::ranges::none_of(by_server,
@@ -110,8 +110,8 @@ bool is_storing(RedisCommand id) {
          id == RedisCommand::kGeoradiusbymember || id == RedisCommand::kPfmerge;
 }
 
-/// Something for the command to read: under its source, or, for reads of streams, under every
-/// argument and for every argument as a group, so that nothing it touches can go unseen.
+/// Creates data under the command's source key. For stream reads, creates a stream and a group for
+/// every argument, so that every access shows in the reply.
 void prepare(const CommandSpec& spec, const Args& args) {
   std::vector<Args> commands = {{"FLUSHALL"}};
   if (spec.id == RedisCommand::kSort) commands.push_back({"RPUSH", args[1], "3", "1", "2"});
@@ -147,7 +147,7 @@ bool names(const FoundKeys& found, std::string_view name) {
          std::ranges::any_of(*found, [&](const FoundKey& key) { return key.name == name; });
 }
 
-/// Whether every stream in the reply was found. One with nothing new is not in it.
+/// Checks that `found` has every stream in the reply. The reply omits streams without new entries.
 Verdict judge_streams(const redisReply& reply, const FoundKeys& found) {
   if (reply.type == REDIS_REPLY_ERROR) return Verdict::kRefused;
   for (size_t i = 0; i < reply.elements; ++i) {
@@ -157,7 +157,7 @@ Verdict judge_streams(const redisReply& reply, const FoundKeys& found) {
   return Verdict::kWalkIsRight;
 }
 
-/// Runs the command (in a transaction, so that it cannot wait) and compares what it touched.
+/// Runs the command in a transaction, where it cannot block, and compares the touched keys.
 Verdict judge_by_running(const CommandSpec& spec, const Args& args) {
   const FoundKeys found = keys_by_walk(args);
   prepare(spec, args);
@@ -176,7 +176,7 @@ Verdict judge_by_running(const CommandSpec& spec, const Args& args) {
   return names_all ? Verdict::kWalkIsRight : Verdict::kWalkIsWrong;
 }
 
-/// Why KeyWalk and COMMAND GETKEYS may differ. nullptr: they may not.
+/// Returns the reason why KeyWalk and COMMAND GETKEYS may differ, or nullptr if they must agree.
 const char* explain(const CommandSpec& spec, const Args& args, const FoundKeys& by_walk) {
   if (spec.id == RedisCommand::kPfmerge && args.size() == 2) {
     return "PFMERGE with a destination alone: valid, but GETKEYS calls it invalid";
@@ -273,7 +273,7 @@ TEST_CASE(
 
 TEST_CASE("what writes is never taken for a read in pools that keep replicas") {
   using redis::ReplicationClass;
-  // With STORE they are refused there; else they run as GEORADIUS_RO and GEORADIUSBYMEMBER_RO.
+  // Replicated pools refuse these commands with STORE, and otherwise run their _RO variants.
   const std::set<std::string_view> run_by_their_reading_names = {"georadius", "georadiusbymember"};
   for (const CommandSpec& spec : redis_command_table()) {
     CAPTURE(spec.name);
@@ -299,7 +299,8 @@ TEST_CASE("KeyWalk finds the keys that COMMAND GETKEYS finds, or those that the 
   ArgumentLists lists(seed);
   size_t compared = 0;
   size_t refused_by_both = 0;
-  std::map<std::string, std::pair<size_t, size_t>> explained;  // refused when run, walk is right
+  // Counts per reason: (the server refused the command, KeyWalk was right).
+  std::map<std::string, std::pair<size_t, size_t>> explained;
 
   for (const CommandSpec& spec : redis_command_table()) {
     if (!has_keys(spec)) continue;
@@ -319,7 +320,7 @@ TEST_CASE("KeyWalk finds the keys that COMMAND GETKEYS finds, or those that the 
       const FoundKeys by_server = keys_by_server(*answers[i]);
       ++compared;
       CAPTURE(readable(commands[i]));
-      // A script without keys and one with a bad number of them are the same to the server.
+      // The server reports no keys both for a script without keys and for an invalid key count.
       const bool both_without_keys = by_server && by_server->empty() && !by_walk;
       if (same_names(by_walk, by_server) || both_without_keys) {
         refused_by_both += !by_server;

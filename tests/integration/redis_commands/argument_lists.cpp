@@ -10,9 +10,9 @@ namespace {
 
 using wire::CommandSpec;
 
-// Words in lower case are made up: `key`, `num`, `any`; `counted` is a number and as many keys,
-// `keys` some keys, `streams` as many keys as ids. Upper case is literal. [a,b] may be left out;
-// {a,b} may not; bracketed ones that stand together come in any order.
+// Lower-case words are placeholders: `key`, `num`, `any`, `keys` (several keys), `counted` (a count
+// and that many keys) and `streams` (keys and as many ids). Upper-case words are literal. [a,b] is
+// optional and {a,b} is required. Adjacent groups in brackets come in any order.
 constexpr std::string_view kScript = "any counted [any] [any]";
 constexpr std::string_view kJoin = "counted [WEIGHTS,num,num] [AGGREGATE,SUM] [WITHSCORES]";
 constexpr std::string_view kJoinStore = "key counted [WEIGHTS,num,num] [AGGREGATE,SUM]";
@@ -148,7 +148,7 @@ void ArgumentLists::add_keys(Args& args, uint64_t count) {
   for (uint64_t i = 0; i < count; ++i) args.push_back(key());
 }
 
-/// One argument too many, too few, or another one.
+/// Adds, removes or replaces one argument.
 void ArgumentLists::spoil(Args& args) {
   if (args.size() < 2) return;
   const auto place =
@@ -160,7 +160,7 @@ void ArgumentLists::spoil(Args& args) {
   }
 }
 
-/// Its own name each time, so that its name tells its position; now and then that of an option.
+/// Returns a unique key, whose name identifies its position, or sometimes an option's name.
 std::string ArgumentLists::key() {
   if (random_.below(16) == 0) return option(kOptions[random_.below(kOptions.size())]);
   return "k" + std::to_string(keys_made_++);
@@ -171,7 +171,7 @@ std::string ArgumentLists::number() {
   return std::to_string(random_.below(5));
 }
 
-/// In any mixture of cases, now and then with what C does not see.
+/// Returns `name` in random letter case, sometimes followed by a zero byte and more text.
 std::string ArgumentLists::option(std::string_view name) {
   std::string text(name);
   for (char& c : text) {

@@ -1,5 +1,5 @@
-// Argument lists for every command that has keys: valid ones from a small grammar, the same with
-// something wrong, and plain soup. The same seed gives the same lists.
+// Generates argument lists for every command that has keys: valid lists from a small grammar, lists
+// with a mistake, and random words. Equal seeds give equal lists.
 #pragma once
 
 #include <string>
@@ -15,7 +15,7 @@ class ArgumentLists {
  public:
   explicit ArgumentLists(uint64_t seed) : random_(seed) {}
 
-  /// One list for `spec`, its name included.
+  /// Returns an argument list for `spec`, including the command name.
   std::vector<std::string> next(const wire::CommandSpec& spec);
 
  private:

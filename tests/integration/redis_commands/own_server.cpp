@@ -38,7 +38,7 @@ pid_t start(int port) {
   const pid_t child = fork();
   if (child != 0) return child;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (getppid() != parent) _exit(1);  // it died before it could be watched
+  if (getppid() != parent) _exit(1);  // the parent died before prctl() took effect
   const int nowhere = open("/dev/null", O_RDWR);
   dup2(nowhere, STDOUT_FILENO);
   execlp("redis-server", "redis-server", "--bind", "127.0.0.1", "--port", port_text.c_str(),
@@ -122,7 +122,7 @@ std::string OwnServer::exchange(std::string_view bytes, size_t replies) {
   size_t scanned = 0;
   wire::ReplyScanner scanner;
   while (replies > 0 || !bytes.empty()) {
-    // Both at once: neither side's buffers hold a long pipeline.
+    // The loop reads while it writes, because a long pipeline does not fit into the buffers.
     pollfd ready{connection_->fd, static_cast<short>(bytes.empty() ? POLLIN : POLLIN | POLLOUT), 0};
     if (poll(&ready, 1, 20'000) <= 0) throw std::runtime_error("redis-server does not answer");
     if ((ready.revents & POLLOUT) != 0) {

@@ -1,4 +1,4 @@
-// A redis-server of the test's own on a free loopback port. It dies with the test, also when that
+// A private redis-server on a free loopback port. The server dies with the test, even if the test
 // is killed.
 #pragma once
 
@@ -21,18 +21,18 @@ using Args = std::vector<std::string>;
 
 class OwnServer {
  public:
-  /// Returns when it answers. Throws std::runtime_error if it does not within 20 s.
+  /// Starts the server and waits for a reply. Throws std::runtime_error after 20 s.
   OwnServer();
   ~OwnServer();
   OwnServer(const OwnServer&) = delete;
   OwnServer& operator=(const OwnServer&) = delete;
 
   Reply call(const Args& args);
-  /// One write, then all the replies.
+  /// Returns the replies to `commands`, which are sent as one pipeline.
   std::vector<Reply> call_all(std::span<const Args> commands);
-  /// The reply's bytes as they came.
+  /// Returns the raw bytes of the reply.
   std::string call_raw(const Args& args);
-  /// Bytes as they are, then so many replies as they came, one behind the other.
+  /// Returns the raw bytes of the next `replies` replies, after sending `bytes` unchanged.
   std::string exchange(std::string_view bytes, size_t replies);
 
  private:
