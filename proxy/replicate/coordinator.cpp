@@ -134,7 +134,7 @@ bool Coordinator::is_idle() const {
 
 void Coordinator::carried_out() {
   output_.clear();
-  operations_.recycle();
+  if (operations_.has_any_ended()) operations_.recycle();
   scanner_.carried_out();
 }
 
@@ -148,7 +148,7 @@ void Coordinator::begin_event(Now now) {
 }
 
 void Coordinator::finish_event() {
-  copier_.begin_next();
+  if (copier_.has_waiting()) copier_.begin_next();
   scheduler_.run_queues();
 }
 

@@ -39,6 +39,7 @@ class Copier {
   void send(Operation& operation, uint8_t place);
   /// Begins the next queued copy unless a copy is running. Called after every event.
   void begin_next();
+  bool has_waiting() const { return !waiting_.empty(); }
   bool is_copying() const { return copy_.number != 0; }
 
   void on_part_answer(const AcceptorRequest& request, const acceptor::Answer* answer);

@@ -56,6 +56,7 @@ class Operations {
   void finish(Operation& operation);
   /// Frees the operations that have ended. REQUIRES: the output has been carried out.
   void recycle();
+  bool has_any_ended() const { return !ended_.empty(); }
 
   /// Marks the key's queue as changed.
   void wake(Key& key);

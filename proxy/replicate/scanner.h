@@ -46,7 +46,9 @@ class Scanner {
   void postpone(Operation& operation);
   void on_copy_ended();
   void on_operation_finished(const Operation& operation);
-  void carried_out() { purged_.clear(); }
+  void carried_out() {
+    if (!purged_.empty()) purged_.clear();  // clearing even an empty deque has a cost
+  }
 
  private:
   struct Scan {
