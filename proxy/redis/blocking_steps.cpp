@@ -43,7 +43,9 @@ void BlockingSteps::next(Session& session) {
     return rounds_.end(session, {});
   }
   const bool is_late = relay_.turn.now() >= blocked.deadline && (all_asked || blocked.turn > 0);
-  if (blocked.unblock == BlockedCommand::Unblock::kError) return rounds_.end(session, kUnblocked);
+  if (blocked.unblock == BlockedCommand::Unblock::kError) {
+    return rounds_.end(session, rounds_.unblocked_error());
+  }
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout || (!blocked.is_wait && is_late) ||
       (blocked.is_wait && all_asked)) {
     return end_waiting(session);

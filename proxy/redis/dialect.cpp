@@ -128,7 +128,7 @@ void RedisDialect::forget(Session& session) {
 
 bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pending& pending,
                           std::string_view reply) {
-  if (pending.is_blocking) return unblocker_.close_if_unblocked(session, pending, reply);
+  if (pending.is_blocking) return unblocker_.replace_reply(session, pending, reply);
   return scripts_.retry(session, link, pending, reply);
 }
 

@@ -93,7 +93,7 @@ class RedisDialect final : public Dialect {
   void on_pin_lost(Session& session) override { Transactions::on_pin_lost(session); }
 
   void stop_waiting(Session& session) override { unblocker_.stop_waiting(session); }
-  void unblock_for_shutdown(Session& session) override { unblocker_.unblock(session, true); }
+  void unblock_for_shutdown(Session& session) override { unblocker_.unblock_for_shutdown(session); }
 
   bool redirect(link::Link& link, const link::ReplyPiece& error) override {
     return redirects_.follow(link, error);

@@ -72,6 +72,10 @@ void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::Repl
   link::ReplyPiece shown = piece;
   shown.bytes += part.without;
   shown.size -= part.without;
+  if (piece.view() == kUnblocked) {
+    shown.bytes = unblocked_error_.data();
+    shown.size = unblocked_error_.size();
+  }
   relay_.delivery.to_client(link, pending, shown);
 }
 

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "proxy/redis/blocking_words.h"
 #include "proxy/relay/core.h"
 
 namespace quorate::relay {
@@ -39,6 +40,11 @@ class Rounds final : public Receiver {
   /// step.
   bool end_unsent(Session& session, std::string_view reply);
 
+  /// Returns the reply of a command that is unblocked with an error.
+  std::string_view unblocked_error() const { return unblocked_error_; }
+  /// Makes unblocked_error() name the shutdown.
+  void on_shutdown() { unblocked_error_ = kShuttingDown; }
+
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending,
                    RequestEnd outcome) override;
@@ -46,6 +52,7 @@ class Rounds final : public Receiver {
  private:
   Core& relay_;
   const Judge judge_;
+  std::string_view unblocked_error_ = kUnblocked;
 };
 
 }  // namespace quorate::relay

@@ -33,10 +33,9 @@ void Unblocker::unblock(Session& session, bool with_error) {
   if (pin == nullptr || pin->pendings().empty() || is_replying(*pin)) return;
   // If the blocking command has not been sent yet, the server has nothing to unblock.
   const auto command = static_cast<RedisCommand>(session.last_command);
-  if (rounds_.end_unsent(session,
-                         with_error ? kUnblocked : nothing_of(command, is_resp3(session)))) {
-    return;
-  }
+  const std::string_view reply =
+      with_error ? rounds_.unblocked_error() : nothing_of(command, is_resp3(session));
+  if (rounds_.end_unsent(session, reply)) return;
   // A polling step is answered soon, and the command ends then.
   if (!pin->pendings().back().is_blocking) return;
   link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
@@ -44,6 +43,15 @@ void Unblocker::unblock(Session& session, bool with_error) {
   // The client then gets an "outcome unknown" error.
   if (link == nullptr || pin->redis.client_id == 0) return relay_.lent.lose_pin(session);
   ask_to_unblock(session, *link, with_error);
+}
+
+void Unblocker::unblock_for_shutdown(Session& session) {
+  rounds_.on_shutdown();
+  if (session.pin != nullptr && !session.pin->pendings().empty()) {
+    link::Pending& last = session.pin->pendings().back();
+    if (last.is_blocking && last.shape == kAsIs) last.shape = kRepeat;  // for replace_reply()
+  }
+  unblock(session, true);
 }
 
 void Unblocker::stop_waiting(Session& session) {
@@ -59,7 +67,7 @@ void Unblocker::stop_waiting(Session& session) {
     return relay_.clients.kill(session);
   }
   if (is_replying(*pin)) return;
-  pin->pendings().back().shape = kRepeat;  // close_if_unblocked() sees the reply
+  pin->pendings().back().shape = kRepeat;  // replace_reply() sees the reply
   const bool is_open =
       pin->state() == link::LinkState::kReady || pin->state() == link::LinkState::kRetiring;
   if (!is_open) return;  // the end of the handshake calls this function again
@@ -68,11 +76,11 @@ void Unblocker::stop_waiting(Session& session) {
   ask_to_unblock(session, *link, true);
 }
 
-bool Unblocker::close_if_unblocked(Session& session, const link::Pending& pending,
-                                   std::string_view reply) {
+bool Unblocker::replace_reply(Session& session, const link::Pending& pending,
+                              std::string_view reply) {
   if (reply != kUnblocked) return false;
-  session.closing = true;
-  relay_.output.answer_slot(session.id, pending.slot, {});
+  if (session.has_left) session.closing = true;
+  relay_.output.answer_slot(session.id, pending.slot, session.has_left ? "" : kShuttingDown);
   return true;
 }
 

@@ -19,12 +19,15 @@ class Unblocker final : public QuestionReceiver {
 
   /// Ends the session's blocking command as CLIENT UNBLOCK does. REQUIRES: Wait::kBlocked.
   void unblock(Session& session, bool with_error);
+  /// Ends the blocking command with an error that names the shutdown. REQUIRES: Wait::kBlocked.
+  void unblock_for_shutdown(Session& session);
   /// Handles a client that has ended its input. An element may already be on its way, so the first
   /// round is finished, or the server is asked to unblock. If the command gets nothing, the session
   /// is closed and its later commands are dropped. REQUIRES: Wait::kBlocked.
   void stop_waiting(Session& session);
-  /// Returns true and closes the session if `reply` shows that stop_waiting() ended the command.
-  bool close_if_unblocked(Session& session, const link::Pending& pending, std::string_view reply);
+  /// Returns true if `reply` is the server's error for the proxy's own CLIENT UNBLOCK. A client
+  /// that has left is then closed, and any other client gets the shutdown error.
+  bool replace_reply(Session& session, const link::Pending& pending, std::string_view reply);
 
  private:
   void ask_to_unblock(Session& session, link::Link& link, bool with_error);

@@ -81,7 +81,9 @@ Progress VersionedBlocking::block(const Command& command) {
 void VersionedBlocking::try_to_pop(Session& session) {
   BlockedCommand& blocked = *session.blocked;
   if (blocked.is_asked) return;
-  if (blocked.unblock == BlockedCommand::Unblock::kError) return rounds_.end(session, kUnblocked);
+  if (blocked.unblock == BlockedCommand::Unblock::kError) {
+    return rounds_.end(session, rounds_.unblocked_error());
+  }
   const bool was_tried = blocked.turn > 0;
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout ||
       (was_tried && blocked.next == 0 && relay_.turn.now() >= blocked.deadline)) {
