@@ -63,8 +63,9 @@ Progress BinaryBroadcasts::send(Session& session, const wire::BinaryRequest& req
                                                                    : relay::JoinKind::kBinaryFirst;
   Broadcast broadcast(relay_);
   const bool is_write = !only_reads(request.loud);
-  switch (broadcast.pick(session, is_write)) {
-    case relay::Pick::kWait: return session.wait;
+  const auto pick = broadcast.pick(session, is_write);
+  switch (pick.result) {
+    case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: return replies_.refuse(session, request, broadcast.first());
     case relay::Pick::kLink: break;
   }

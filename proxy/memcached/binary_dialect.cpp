@@ -13,15 +13,13 @@ using wire::BinaryStatusCode;
 
 // --- framing ---
 
-size_t BinaryDialect::step(Session& session, const char* begin, const char* end) {
+relay::Consumed BinaryDialect::step(Session& session, const char* begin, const char* end) {
   const wire::MemcachedLimits limits{
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_binary_request(begin, end, limits, request_)) {
-    case wire::MemcachedStatus::kComplete:
-      return apply(session, dispatch(session, begin)) ? request_.size : 0;
+    case wire::MemcachedStatus::kComplete: return {dispatch(session, begin), request_.size};
     case wire::MemcachedStatus::kIncomplete: return 0;
-    case wire::MemcachedStatus::kLarge:
-      return apply(session, begin_large(session)) ? request_.size : 0;
+    case wire::MemcachedStatus::kLarge: return {begin_large(session), request_.size};
     case wire::MemcachedStatus::kAnswered: break;
   }
   return reject(session);
@@ -49,8 +47,9 @@ Progress BinaryDialect::begin_large(Session& session) {
   }
   link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key);
   link::Link* link = nullptr;
-  switch (relay_.links.pick(session, backend, relay::Use::kLarge, link)) {
-    case relay::Pick::kWait: return session.wait;
+  const auto pick = relay_.links.pick(session, backend, relay::Use::kLarge, link);
+  switch (pick.result) {
+    case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: {
       const Progress refused = replies_.refuse(session, request_, backend);
       session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
@@ -110,8 +109,9 @@ Progress BinaryDialect::dispatch(Session& session, const char* frame) {
 Progress BinaryDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
   const auto use = request_.size > limits::kReadBytes ? relay::Use::kLarge : relay::Use::kAny;
-  switch (relay_.links.pick(session, backend, use, link)) {
-    case relay::Pick::kWait: return session.wait;
+  const auto pick = relay_.links.pick(session, backend, use, link);
+  switch (pick.result) {
+    case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: return replies_.refuse(session, request_, backend);
     case relay::Pick::kLink: break;
   }

@@ -19,9 +19,9 @@ class BinaryDialect final : public CommonDialect {
  public:
   explicit BinaryDialect(relay::Core& relay) : CommonDialect(relay), relay_(relay) {}
 
-  size_t step(Session& session, const char* begin, const char* end) override;
+  relay::Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
-  bool step_held(Session&) override { return true; }
+  Progress step_held(Session&) override { return kDone; }
   void refuse_held(Session&) override {}
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,

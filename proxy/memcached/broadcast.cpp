@@ -4,16 +4,15 @@
 
 namespace quorate::memcached {
 
-relay::Pick Broadcast::pick(Session& session, bool is_write) {
+relay::OrWait<relay::Pick> Broadcast::pick(Session& session, bool is_write) {
   const relay::PoolPlan& plan = *relay_.pools[session.pool].plan;
   for (const cluster::BackendId member : plan.members) {
     const bool has_keys = plan.holders.contains(member);
     if (!has_keys && !is_write) continue;
     Recipient one{.backend = relay_.backends.find(member), .link = nullptr};
-    const relay::Pick pick =
-        relay_.links.pick(session, *one.backend, relay::Use::kShared, one.link);
-    if (pick == relay::Pick::kWait) return pick;
-    if (pick == relay::Pick::kLink || has_keys) recipients_.push_back(one);
+    const auto pick = relay_.links.pick(session, *one.backend, relay::Use::kShared, one.link);
+    if (pick.result == relay::Pick::kWait) return pick;
+    if (pick.result == relay::Pick::kLink || has_keys) recipients_.push_back(one);
   }
   const bool reaches_any =
       std::ranges::any_of(recipients_, [](const Recipient& one) { return one.link != nullptr; });

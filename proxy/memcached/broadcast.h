@@ -20,7 +20,7 @@ class Broadcast {
   explicit Broadcast(relay::Core& relay) : relay_(relay) {}
 
   /// Returns kUnavailable if no backend can be reached. Chooses a link to each backend.
-  relay::Pick pick(Session& session, bool is_write);
+  relay::OrWait<relay::Pick> pick(Session& session, bool is_write);
   /// Returns the backend to name in the error. REQUIRES: pick() returned kUnavailable.
   const link::Backend& first() const { return *recipients_.front().backend; }
 

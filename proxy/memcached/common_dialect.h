@@ -3,7 +3,6 @@
 
 #include "backends/memcached/handshake.h"
 #include "proxy/relay/core.h"
-#include "proxy/relay/progress.h"
 
 namespace quorate::memcached {
 
@@ -22,15 +21,6 @@ class CommonDialect : public relay::Dialect {
   }
   link::GreetingVerdict judge_greeting(const link::Link& link, std::string_view reply) final {
     return memcached::judge_greeting_reply(link.flavor(), reply);
-  }
-
- protected:
-  /// Returns true if the command is done. Otherwise makes the session wait.
-  static bool apply(Session& session, relay::Progress progress) {
-    if (progress.is_done()) [[likely]]
-      return true;
-    session.wait = progress.wait();
-    return false;
   }
 
  private:

@@ -25,7 +25,7 @@ Progress KeyDumps::begin(Session& session, const wire::TextRequest& request) {
   dump->is_raw = is_raw || request.words[0] == "mgdump";
   session.dump = std::move(dump);
   session.dump->slot = session.slots.open();
-  session.wait = session::Wait::kAnswered;  // holds back the next command
+  session.hold_later_commands(session::Wait::kAnswered);
   ++relay_.pools[session.pool].counters.commands;
   next_step(session);
   return kDone;
@@ -36,7 +36,7 @@ void KeyDumps::next_step(Session& session) {
   const session::Dump& dump = *session.dump;
   link::Backend& backend = relay_.backends[dump.backends[dump.next]];
   text_.clear();
-  switch (relay_.links.pin(session, backend, 1)) {
+  switch (relay_.links.pin(session, backend, 1).result) {
     case relay::PinResult::kPinned:
       return relay_.requests.send(
           *session.pin, dump.request, *this,

@@ -33,8 +33,9 @@ Progress MetaCommands::send(Session& session, const wire::TextRequest& request, 
   link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request.key());
   link::Link* link = nullptr;
   const auto use = request.has_foreign_flag ? relay::Use::kLarge : relay::Use::kAny;
-  switch (relay_.links.pick(session, backend, use, link)) {
-    case relay::Pick::kWait: return session.wait;
+  const auto pick = relay_.links.pick(session, backend, use, link);
+  switch (pick.result) {
+    case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: return replies_.refuse(session, backend, false);
     case relay::Pick::kLink: break;
   }

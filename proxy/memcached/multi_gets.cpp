@@ -42,8 +42,9 @@ Progress MultiGets::send(Session& session, std::string_view head,
     Part& part = parts_[i];
     part.line.append("\r\n");
     const auto use = part_count_ == 1 ? relay::Use::kAny : relay::Use::kShared;
-    switch (relay_.links.pick(session, *part.backend, use, part.link)) {
-      case relay::Pick::kWait: return session.wait;
+    const auto pick = relay_.links.pick(session, *part.backend, use, part.link);
+    switch (pick.result) {
+      case relay::Pick::kWait: return pick.wait;
       case relay::Pick::kUnavailable: return replies_.refuse(session, *part.backend, false);
       case relay::Pick::kLink: break;
     }

@@ -82,8 +82,9 @@ Progress TextBroadcasts::send(Session& session, const wire::TextRequest& request
   const bool adds_up = request.verb == TextVerb::kStats && !is_reset && members.size() != 1;
   const relay::JoinKind kind = adds_up ? relay::JoinKind::kTextStats : relay::JoinKind::kTextFirst;
   Broadcast broadcast(relay_);
-  switch (broadcast.pick(session, may_write(request))) {
-    case relay::Pick::kWait: return session.wait;
+  const auto pick = broadcast.pick(session, may_write(request));
+  switch (pick.result) {
+    case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable:
       return replies_.refuse(session, broadcast.first(), request.noreply);
     case relay::Pick::kLink: break;

@@ -16,23 +16,21 @@ using wire::TextVerb;
 
 // --- framing ---
 
-size_t TextDialect::step(Session& session, const char* begin, const char* end) {
+relay::Consumed TextDialect::step(Session& session, const char* begin, const char* end) {
   if (!session.authenticated) [[unlikely]]
     return log_in(session, begin, end);
   const wire::MemcachedLimits limits{
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_text_request(begin, end, limits, request_)) {
-    case wire::MemcachedStatus::kComplete:
-      return apply(session, dispatch(session, begin)) ? request_.size : 0;
+    case wire::MemcachedStatus::kComplete: return {dispatch(session, begin), request_.size};
     case wire::MemcachedStatus::kIncomplete: return 0;
-    case wire::MemcachedStatus::kLarge:
-      return apply(session, begin_large(session)) ? request_.size : 0;
+    case wire::MemcachedStatus::kLarge: return {begin_large(session), request_.size};
     case wire::MemcachedStatus::kAnswered: break;
   }
   return reject(session);
 }
 
-size_t TextDialect::log_in(Session& session, const char* begin, const char* end) {
+relay::Consumed TextDialect::log_in(Session& session, const char* begin, const char* end) {
   const wire::TextLogin login = wire::read_text_login(begin, end);
   if (login.closes) session.closing = true;
   if (login.size == 0 || login.closes) return login.size;
@@ -42,7 +40,7 @@ size_t TextDialect::log_in(Session& session, const char* begin, const char* end)
   }
   const auto& users = relay_.pools[session.pool].plan->users;
   const wire::AclUser* user = users != nullptr ? users->find(login.user) : nullptr;
-  if (relay_.logins.must_wait(session, login.user)) return 0;
+  if (relay_.logins.must_wait(session, login.user)) return {session::Wait::kLogin, 0};
   session.authenticated = user != nullptr && user->accepts(login.password);
   if (!session.authenticated) relay_.logins.on_failure(session, login.user);
   replies_.send(session, session.authenticated ? "STORED" : "CLIENT_ERROR authentication failure");
@@ -77,8 +75,9 @@ Progress TextDialect::begin_large(Session& session) {
   const wire::TextDataScanner scanner(request_.value_size);
   link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key());
   link::Link* link = nullptr;
-  switch (relay_.links.pick(session, backend, relay::Use::kLarge, link)) {
-    case relay::Pick::kWait: return session.wait;
+  const auto pick = relay_.links.pick(session, backend, relay::Use::kLarge, link);
+  switch (pick.result) {
+    case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: {
       const Progress refused = replies_.refuse(session, backend, request_.noreply);
       session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
@@ -127,7 +126,7 @@ relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* 
   return {.consumed = progress.consumed, .done = progress.done};
 }
 
-bool TextDialect::step_held(Session& session) {
+Progress TextDialect::step_held(Session& session) {
   keys_.clear();
   const char* key = session.large->held.data();
   for (const uint8_t size : session.large->key_sizes) {
@@ -135,9 +134,9 @@ bool TextDialect::step_held(Session& session) {
     key += size;
   }
   const auto large = std::move(session.large);
-  if (apply(session, multi_gets_.send(session, large->head, keys_))) return true;
-  session.large = std::make_unique<LargeInput>(std::move(*large));
-  return false;
+  const Progress progress = multi_gets_.send(session, large->head, keys_);
+  if (!progress.is_done()) session.large = std::make_unique<LargeInput>(std::move(*large));
+  return progress;
 }
 
 void TextDialect::refuse_held(Session& session) {
@@ -199,8 +198,9 @@ Progress TextDialect::to_all(Session& session, const char* frame) {
 Progress TextDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
   const auto use = request_.size > limits::kReadBytes ? relay::Use::kLarge : relay::Use::kAny;
-  switch (relay_.links.pick(session, backend, use, link)) {
-    case relay::Pick::kWait: return session.wait;
+  const auto pick = relay_.links.pick(session, backend, use, link);
+  switch (pick.result) {
+    case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: return replies_.refuse(session, backend, request_.noreply);
     case relay::Pick::kLink: break;
   }

@@ -22,9 +22,9 @@ class TextDialect final : public CommonDialect {
  public:
   explicit TextDialect(relay::Core& relay) : CommonDialect(relay), relay_(relay) {}
 
-  size_t step(Session& session, const char* begin, const char* end) override;
+  relay::Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
-  bool step_held(Session& session) override;
+  Progress step_held(Session& session) override;
   void refuse_held(Session& session) override;
   void next_step(Session& session) override { dumps_.next_step(session); }
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
@@ -34,7 +34,7 @@ class TextDialect final : public CommonDialect {
 
  private:
   /// Returns the number of bytes consumed. Replaces step() until the client has logged in.
-  size_t log_in(Session& session, const char* begin, const char* end);
+  relay::Consumed log_in(Session& session, const char* begin, const char* end);
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
   size_t reject(Session& session);
   Progress begin_large(Session& session);

@@ -52,7 +52,7 @@ void BlockingSteps::next(Session& session) {
   }
   const auto& run = blocked.runs[all_asked ? blocked.turn % blocked.runs.size() : blocked.next];
   link::Backend& backend = relay_.backends[run.backend];
-  const auto result = relay_.links.pin(session, backend, 1);
+  const auto result = relay_.links.pin(session, backend, 1).result;
   if (result == PinResult::kWait) return;
   if (result != PinResult::kPinned) {
     text_.clear();

@@ -64,8 +64,8 @@ Stop Broadcasts::pick_links_for_kill(Session& session) {
   for (auto part = parts_.begin(); part != parts_.end();) {
     // A kill needs no database, and a server that runs a long script refuses SELECT.
     const Use use = part->backend == urgent ? Use::kUrgent : Use::kShared;
-    const Pick pick = relay_.links.pick(session, *part->backend, use, part->link);
-    if (pick == Pick::kUnavailable && parts_.size() > 1) {
+    const auto pick = relay_.links.pick(session, *part->backend, use, part->link);
+    if (pick.result == Pick::kUnavailable && parts_.size() > 1) {
       part = parts_.erase(part);
       continue;
     }

@@ -32,28 +32,28 @@ void ClientOperations::wake_waiters() {
   return operation;
 }
 
-bool ClientOperations::submit(Session& session, const redis::ReplicatedCommand& command) {
-  if (!has_room(session)) return false;
+Progress ClientOperations::submit(Session& session, const redis::ReplicatedCommand& command) {
+  if (!has_room(session)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand);
   begin(operation, command);
-  return true;
+  return kDone;
 }
 
-bool ClientOperations::submit(Session& session, std::unique_ptr<redis::LatchedScript> script) {
-  if (!has_room(session)) return false;
+Progress ClientOperations::submit(Session& session, std::unique_ptr<redis::LatchedScript> script) {
+  if (!has_room(session)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand);
   operation.latched = std::move(script);
   begin(operation, operation.latched->command());
-  if (session.slots.in_flight() != 0) session.wait = session::Wait::kAnswered;
-  return true;
+  if (session.slots.in_flight() != 0) session.hold_later_commands(session::Wait::kAnswered);
+  return kDone;
 }
 
-bool ClientOperations::watch(Session& session, const redis::ReplicatedCommand& command) {
-  if (!has_room(session)) return false;
+Progress ClientOperations::watch(Session& session, const redis::ReplicatedCommand& command) {
+  if (!has_room(session)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kWatch);
   session.transaction->watch = operation.id;
   begin(operation, command);
-  return true;
+  return kDone;
 }
 
 bool ClientOperations::try_to_pop(Session& session, const redis::ReplicatedCommand& command) {

@@ -30,19 +30,19 @@ class ClientOperations {
   ClientOperations(Core& relay, ReplicatedPools& pools, KeyWaiters& key_waiters, OnTried on_tried)
       : relay_(relay), pools_(pools), key_waiters_(key_waiters), on_tried_(std::move(on_tried)) {}
 
-  /// Returns true if the session may submit an operation. Otherwise the session waits for room.
+  /// Returns true if the session may submit an operation. Otherwise calls wait_for_room().
   bool has_room(Session& session);
-  /// Makes the session wait until wake_waiters().
+  /// Queues the session for wake_waiters().
   void wait_for_room(Session& session) { waiters_.add(session); }
   size_t size() const { return operations_.size(); }
   size_t running_parts() const { return running_parts_; }
 
-  /// Returns false if the session must wait for room. The reply fills the session's next slot.
-  bool submit(Session& session, const redis::ReplicatedCommand& command);
+  /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
+  Progress submit(Session& session, const redis::ReplicatedCommand& command);
   /// Like the other submit(). The session's next command waits until the script has ended.
-  bool submit(Session& session, std::unique_ptr<redis::LatchedScript> script);
+  Progress submit(Session& session, std::unique_ptr<redis::LatchedScript> script);
   /// Like submit(), for WATCH. The key's version is stored in the session's transaction.
-  bool watch(Session& session, const redis::ReplicatedCommand& command);
+  Progress watch(Session& session, const redis::ReplicatedCommand& command);
   /// Returns false if there is no room; the session does not wait. The result goes to OnTried.
   bool try_to_pop(Session& session, const redis::ReplicatedCommand& command);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.

@@ -33,12 +33,6 @@ struct Command {
 /// command's result.
 using Stop = std::optional<Progress>;
 
-/// Returns the wait that a part of the relay has just given the session.
-inline Progress waiting(const session::Session& session) { return session.wait; }
-inline Progress done_if(bool is_done, const session::Session& session) {
-  return is_done ? kDone : waiting(session);
-}
-
 inline bool is_resp3(const session::Session& session) {
   return session.flavor == link::Flavor::kResp3;
 }

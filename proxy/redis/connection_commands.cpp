@@ -33,7 +33,7 @@ Progress ConnectionCommands::auth(const Command& command) {
         "user. Are you sure your configuration is correct?");
   }
   const std::string_view user = named ? arguments[1] : "default";
-  if (relay_.logins.must_wait(session, user)) return waiting(session);
+  if (relay_.logins.must_wait(session, user)) return Wait::kLogin;
   if (!users_.authenticate(session, user, arguments.back())) {
     relay_.logins.on_failure(session, user);
     return replies_.refuse(session, kWrongPassword);
@@ -60,7 +60,7 @@ Progress ConnectionCommands::hello(const Command& command) {
   for (size_t i = 2; i < arguments.size(); ++i) {
     const size_t left = arguments.size() - i - 1;
     if (equal_ignoring_case(arguments[i], "AUTH") && left >= 2) {
-      if (relay_.logins.must_wait(session, arguments[i + 1])) return waiting(session);
+      if (relay_.logins.must_wait(session, arguments[i + 1])) return Wait::kLogin;
       if (!users_.password_matches(session, arguments[i + 1], arguments[i + 2])) {
         relay_.logins.on_failure(session, arguments[i + 1]);
         return replies_.refuse(session, kWrongPassword);

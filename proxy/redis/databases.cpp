@@ -65,8 +65,8 @@ Stop Databases::check_target(const Command& command) {
 }
 
 Stop Databases::pick(Session& session, link::Backend& backend, Use use, link::Link*& link) {
-  const Pick result = relay_.links.pick(session, backend, use, link);
-  if (result != Pick::kLink) return replies_.check(session, backend, result);
+  const auto picked = relay_.links.pick(session, backend, use, link);
+  if (picked.result != Pick::kLink) return replies_.check(session, backend, picked);
   if (session.database != link->redis.database) [[unlikely]] {
     if (!backend.databases.contains(session.database)) {
       if (failed_.has(session)) return replies_.refuse_unavailable(session, backend);

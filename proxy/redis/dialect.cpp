@@ -58,7 +58,7 @@ RedisDialect::RedisDialect(Core& relay)
   exec_replies_.end_command(session);
 }
 
-size_t RedisDialect::step(Session& session, const char* begin, const char* end) {
+Consumed RedisDialect::step(Session& session, const char* begin, const char* end) {
   static constexpr wire::RequestLimits kUnauthenticated{.count = limits::kUnauthenticatedCount,
                                                         .bulk = limits::kUnauthenticatedBulk,
                                                         .authenticated = false};
@@ -67,8 +67,8 @@ size_t RedisDialect::step(Session& session, const char* begin, const char* end) 
   switch (wire::frame_request(begin, end, limits, request_)) {
     case wire::RequestStatus::kComplete:
       if (request_.is_inline) [[unlikely]]
-        return consumed(session, dispatch_inline(session)) ? request_.size : 0;
-      return consumed(session, dispatch(session, {begin, request_.size})) ? request_.size : 0;
+        return {dispatch_inline(session), request_.size};
+      return {dispatch(session, {begin, request_.size}), request_.size};
     case wire::RequestStatus::kNothing: return request_.size;
     case wire::RequestStatus::kIncomplete: return 0;
     case wire::RequestStatus::kLarge:
@@ -77,9 +77,7 @@ size_t RedisDialect::step(Session& session, const char* begin, const char* end) 
           static_cast<size_t>(end - begin) <= limits::kLearnedNameBytes) {
         return 0;
       }
-      return consumed(session, large_.begin(session, request_, {begin, request_.size}))
-                 ? request_.size
-                 : 0;
+      return {large_.begin(session, request_, {begin, request_.size}), request_.size};
     case wire::RequestStatus::kError: refuse_framing(session, request_.error); break;
   }
   return static_cast<size_t>(end - begin);
@@ -98,7 +96,7 @@ Dialect::LargePart RedisDialect::feed_large(Session& session, const char* begin,
   return part;
 }
 
-bool RedisDialect::step_held(Session& session) {
+Progress RedisDialect::step_held(Session& session) {
   auto large = std::move(session.large);  // a finished command must not stay in the session
   const std::string& bytes = large->held;
   const wire::RequestLimits limits{.count = limits::kMultibulkCount,
@@ -106,9 +104,9 @@ bool RedisDialect::step_held(Session& session) {
   const auto status =
       wire::frame_request(bytes.data(), bytes.data() + bytes.size(), limits, request_);
   ASSERT(status == wire::RequestStatus::kComplete);
-  if (consumed(session, dispatch(session, bytes))) return true;
-  session.large = std::move(large);
-  return false;
+  const Progress progress = dispatch(session, bytes);
+  if (!progress.is_done()) session.large = std::move(large);
+  return progress;
 }
 
 void RedisDialect::refuse_held(Session& session) {
@@ -143,10 +141,9 @@ link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::
   return replication_.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link, reply);
 }
 
-Pick RedisDialect::pick_tracked(Session& session, link::Backend& backend, link::Link*& link) {
-  const auto verdict = invalidations_.pick(session, backend, link);
-  if (verdict == Invalidations::Verdict::kReady) return Pick::kLink;
-  return verdict == Invalidations::Verdict::kWait ? Pick::kWait : Pick::kUnavailable;
+OrWait<Pick> RedisDialect::pick_tracked(Session& session, link::Backend& backend,
+                                        link::Link*& link) {
+  return invalidations_.pick(session, backend, link);
 }
 
 std::optional<std::string> RedisDialect::first_key_of(std::string_view request) const {
@@ -183,16 +180,6 @@ std::optional<std::string> RedisDialect::first_key_of(std::string_view request) 
   const Progress progress = dispatch(session, encoded_);
   request_.size = inline_size;
   return progress;
-}
-
-bool RedisDialect::consumed(Session& session, Progress progress) {
-  if (progress.is_done()) return true;
-  if (progress.wait() == Wait::kPaused) {
-    relay_.pauses.hold(session);
-  } else {
-    session.wait = progress.wait();
-  }
-  return false;
 }
 
 void RedisDialect::refuse_framing(Session& session, std::string_view error) {

@@ -67,9 +67,9 @@ class RedisDialect final : public Dialect {
  public:
   explicit RedisDialect(Core& relay);
 
-  size_t step(Session& session, const char* begin, const char* end) override;
+  Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
-  bool step_held(Session& session) override;
+  Progress step_held(Session& session) override;
   void refuse_held(Session& session) override;
   void next_step(Session& session) override;
 
@@ -89,7 +89,7 @@ class RedisDialect final : public Dialect {
 
   link::Greeting greeting(const link::Link& link, const link::Credentials& credentials) override;
   link::GreetingVerdict judge_greeting(const link::Link& link, std::string_view reply) override;
-  Pick pick_tracked(Session& session, link::Backend& backend, link::Link*& link) override;
+  OrWait<Pick> pick_tracked(Session& session, link::Backend& backend, link::Link*& link) override;
   void on_pin_lost(Session& session) override { Transactions::on_pin_lost(session); }
 
   void stop_waiting(Session& session) override { unblocker_.stop_waiting(session); }
@@ -117,8 +117,6 @@ class RedisDialect final : public Dialect {
   /// Encodes an inline command as an array and dispatches that, so that the families see only
   /// arrays.
   Progress dispatch_inline(Session& session);
-  /// Returns true if the command is done. Otherwise makes the session wait.
-  bool consumed(Session& session, Progress progress);
   /// Drops the answers that the session's command has waited for, so that the next command does not
   /// use them.
   void drop_answers(const Session& session);

@@ -59,8 +59,9 @@ Progress InfoCommand::send(const Command& command) {
   links_.clear();
   for (const cluster::BackendId member : pool.plan->holders) {
     link::Link* link = nullptr;
-    switch (relay_.links.pick(session, relay_.backends[member], Use::kShared, link)) {
-      case Pick::kWait: return waiting(session);
+    const auto pick = relay_.links.pick(session, relay_.backends[member], Use::kShared, link);
+    switch (pick.result) {
+      case Pick::kWait: return pick.wait;
       case Pick::kUnavailable: break;
       case Pick::kLink: links_.push_back(link); break;
     }

@@ -29,8 +29,8 @@ std::string_view text_of_line(std::string_view reply) {
 
 // --- on and off ---
 
-Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions options,
-                                              const std::vector<std::string>& prefixes) {
+OrWait<Invalidations::Verdict> Invalidations::turn_on(Session& session, TrackingOptions options,
+                                                      const std::vector<std::string>& prefixes) {
   if (session.tracking == nullptr) {
     session.tracking = std::make_unique<Tracking>();
     session.note_lent();
@@ -42,7 +42,7 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
     ++tracking.version;
   }
   bool is_any_ready = false;
-  bool waits = false;
+  Wait wait = Wait::kNone;
   for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
     Backend& backend = relay_.backends[member];
     Source& source = source_of(session, backend);
@@ -50,19 +50,13 @@ Invalidations::Verdict Invalidations::turn_on(Session& session, TrackingOptions 
     if (!tracking.refusal.empty() && !source.is_asked()) continue;
     switch (prepare(session, source)) {
       case Step::kReady: is_any_ready = true; break;
-      case Step::kAsked:
-        session.wait = session::Wait::kQuestion;
-        waits = true;
-        break;
-      case Step::kCrowded:
-        Links::wait_to_open(session, backend);
-        waits = true;
-        break;
+      case Step::kAsked: wait = Wait::kQuestion; break;
+      case Step::kCrowded: wait = Links::wait_to_open(session, backend); break;
       case Step::kRefused: tracking.refusal = refusal_; break;
       case Step::kUnavailable: break;
     }
   }
-  if (waits) return Verdict::kWait;
+  if (wait != Wait::kNone) return wait;
   refusal_ = std::exchange(tracking.refusal, {});
   if (!refusal_.empty() || !is_any_ready) {
     undo(session);
@@ -237,24 +231,20 @@ void Invalidations::on_tracked(Session& session, Source& source, Connection& con
   if (std::exchange(source.is_untracked, false)) invalidate(session, slot_behind(source), {});
 }
 
-Invalidations::Verdict Invalidations::pick(Session& session, const Backend& backend, Link*& link) {
+OrWait<Pick> Invalidations::pick(Session& session, const Backend& backend, Link*& link) {
   Tracking& tracking = *session.tracking;
-  if (!tracking.refusal.empty()) return Verdict::kRefused;
+  if (!tracking.refusal.empty()) return Pick::kUnavailable;
   Source& source = source_of(session, backend);
   switch (prepare(session, source)) {
     case Step::kReady: break;
-    case Step::kAsked:
-      if (!session.has_steps()) session.wait = session::Wait::kQuestion;
-      return Verdict::kWait;
-    case Step::kCrowded:
-      Links::wait_to_open(session, relay_.backends[backend.number()]);
-      return Verdict::kWait;
-    case Step::kUnavailable: return Verdict::kUnavailable;
-    case Step::kRefused: tracking.refusal = refusal_; return Verdict::kRefused;
+    case Step::kAsked: return Wait::kQuestion;
+    case Step::kCrowded: return Links::wait_to_open(session, relay_.backends[backend.number()]);
+    case Step::kUnavailable: return Pick::kUnavailable;
+    case Step::kRefused: tracking.refusal = refusal_; return Pick::kUnavailable;
   }
   link = session.flavor == Flavor::kResp3 ? source.resp3.link : source.resp2.link;
-  return !session.has_steps() && relay_.links.waits_for(session, *link) ? Verdict::kWait
-                                                                        : Verdict::kReady;
+  if (!session.has_steps() && relay_.links.waits_for(session, *link)) return Wait::kBackend;
+  return Pick::kLink;
 }
 
 // --- CLIENT CACHING ---

@@ -44,22 +44,22 @@ class Invalidations final : public QuestionReceiver {
 
   enum class Verdict : uint8_t {
     kReady,
-    kWait,         ///< session.wait is set: dispatch the command again later
+    kWait,         ///< dispatch the command again later
     kUnavailable,  ///< the backend is down
     kRefused,      ///< refusal() has the error, without its "-"
   };
   /// Runs CLIENT TRACKING ON. Returns kReady once all available backends have confirmed. After
   /// kRefused or kUnavailable, the previous options still apply. `prefixes` are added to the
   /// client's prefixes.
-  Verdict turn_on(Session& session, session::TrackingOptions options,
-                  const std::vector<std::string>& prefixes);
+  OrWait<Verdict> turn_on(Session& session, session::TrackingOptions options,
+                          const std::vector<std::string>& prefixes);
   const std::string& refusal() const { return refusal_; }
   /// Ends tracking after CLIENT TRACKING OFF or RESET, or when the session closes.
   void turn_off(Session& session);
 
-  // Sets `link` to the connection for a tracking session's next command to `backend`. After
-  // kRefused, tracking->refusal has the error.
-  Verdict pick(Session& session, const link::Backend& backend, link::Link*& link);
+  /// Sets `link` to the connection for a tracking session's next command to `backend`. If a backend
+  /// has refused tracking, the result is kUnavailable and tracking->refusal has the error.
+  OrWait<Pick> pick(Session& session, const link::Backend& backend, link::Link*& link);
   /// Sends the client's CLIENT CACHING, if any, on `link`. Call this before sending a command.
   void send_caching(Session& session, link::Link& link);
   /// Ends CLIENT CACHING after its command or transaction was sent or refused.

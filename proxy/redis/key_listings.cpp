@@ -6,16 +6,16 @@
 
 namespace quorate::relay {
 
-bool KeyListings::begin(Session& session, replicate::Listing::Wanted wanted) {
+Progress KeyListings::begin(Session& session, replicate::Listing::Wanted wanted) {
   if (listings_.size() >= limits::kListings) {
     operations_.wait_for_room(session);
-    return false;
+    return Wait::kBackend;
   }
   bool is_silent = false;
   const uint32_t slot = relay_.output.open_slot(session, is_silent);
   if (pools_.find(session.pool) == nullptr) {
     relay_.output.answer_slot(session.id, slot, kUnknownPoolError);
-    return true;
+    return kDone;
   }
   ReplicatedPool& pool = pools_[session.pool];
   const auto is_reachable = [&](cluster::BackendSerial serial) {
@@ -30,7 +30,7 @@ bool KeyListings::begin(Session& session, replicate::Listing::Wanted wanted) {
   listing.is_silent = is_silent;
   listing.resp3 = session.flavor == link::Flavor::kResp3;
   advance(listing);
-  return true;
+  return kDone;
 }
 
 void KeyListings::on_answer(base::SlabId id, uint32_t tag, const redis::acceptor::Answer* answer) {

@@ -18,8 +18,8 @@ class KeyListings {
               ClientOperations& operations)
       : relay_(relay), pools_(pools), requests_(requests), operations_(operations) {}
 
-  /// Returns false if the session must wait for room. The reply fills the session's next slot.
-  bool begin(Session& session, replicate::Listing::Wanted wanted);
+  /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
+  Progress begin(Session& session, replicate::Listing::Wanted wanted);
   /// Handles a replica's answer. `answer` is nullptr if the request was lost.
   void on_answer(base::SlabId id, uint32_t tag, const redis::acceptor::Answer* answer);
 

@@ -38,7 +38,7 @@ Monitors::Feed* Monitors::feed_of(Session& session, const Backend& backend) {
   return nullptr;
 }
 
-Monitors::Verdict Monitors::begin(Session& session) {
+OrWait<Monitors::Verdict> Monitors::begin(Session& session) {
   if (session.monitor == nullptr) {
     session.monitor = std::make_unique<Monitor>();
     session.note_lent();
@@ -47,38 +47,32 @@ Monitors::Verdict Monitors::begin(Session& session) {
   }
   Monitor& monitor = *session.monitor;
   refusal_ = std::exchange(monitor.refusal, {});
-  const bool waits = refusal_.empty() && listen_to_all(session);
-  if (waits && refusal_.empty()) return Verdict::kWait;
+  const Wait wait = refusal_.empty() ? listen_to_all(session) : Wait::kNone;
+  if (wait != Wait::kNone && refusal_.empty()) return wait;
   if (refusal_.empty() && !monitor.feeds.empty()) {
     monitor.has_begun = true;
     return Verdict::kReady;
   }
-  session.wait = session::Wait::kNone;
   end(session);
   return refusal_.empty() ? Verdict::kUnavailable : Verdict::kRefused;
 }
 
-/// Returns true if a backend has not confirmed MONITOR yet, or too many links are connecting. The
-/// session then waits, unless its MONITOR was answered already.
-bool Monitors::listen_to_all(Session& session) {
+/// Returns a wait if a backend has not confirmed MONITOR yet, or too many links are connecting.
+Wait Monitors::listen_to_all(Session& session) {
   Monitor& monitor = *session.monitor;
-  bool waits = false;
-  const auto wait_for_answer = [&] {
-    waits = true;
-    if (!monitor.has_begun) session.wait = session::Wait::kQuestion;
-  };
+  Wait wait = Wait::kNone;
   for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
     Backend& backend = relay_.backends[member];
     if (const Feed* feed = feed_of(session, backend)) {
-      if (!feed->is_confirmed) wait_for_answer();
+      if (!feed->is_confirmed) wait = Wait::kQuestion;
       continue;
     }
     link::Link* link = nullptr;
     switch (relay_.links.lend(session, backend, link::Flavor::kResp2, link)) {
       case PinResult::kUnavailable: continue;
-      case PinResult::kAllLent: refusal_ = Links::all_lent_error(backend); return waits;
+      case PinResult::kAllLent: refusal_ = Links::all_lent_error(backend); return wait;
       case PinResult::kWait:
-        waits = true;
+        wait = Wait::kBackend;
         if (!monitor.has_begun) Links::wait_to_open(session, backend);
         continue;
       case PinResult::kPinned: break;
@@ -88,9 +82,9 @@ bool Monitors::listen_to_all(Session& session) {
     std::string bytes;
     wire::append_command(bytes, {"MONITOR"});
     ask(session, *link, bytes);
-    wait_for_answer();
+    wait = Wait::kQuestion;
   }
-  return waits;
+  return wait;
 }
 
 void Monitors::end(Session& session) {

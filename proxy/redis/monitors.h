@@ -24,12 +24,12 @@ class Monitors final : public QuestionReceiver {
 
   enum class Verdict : uint8_t {
     kReady,
-    kWait,         ///< session.wait is set: dispatch the command again later
+    kWait,         ///< dispatch the command again later
     kUnavailable,  ///< no backend is available
     kRefused,      ///< refusal() has the error, without its "-"
   };
   /// Runs MONITOR. Returns kReady once all available backends have confirmed.
-  Verdict begin(Session& session);
+  OrWait<Verdict> begin(Session& session);
   const std::string& refusal() const { return refusal_; }
   /// Ends monitoring after RESET, or when the session closes.
   void end(Session& session);
@@ -50,7 +50,7 @@ class Monitors final : public QuestionReceiver {
   /// Connects every monitor to the backends that it lacks.
   void revive();
   static Feed* feed_of(Session& session, const link::Backend& backend);
-  bool listen_to_all(Session& session);
+  Wait listen_to_all(Session& session);
 
   Core& relay_;
   std::vector<base::SlabId> sessions_;

@@ -31,7 +31,7 @@ void MultiKeyOperations::submit_each(Session& session, base::SlabId join,
   if (parts.next == keys.size()) return;
   for (const std::string_view key : keys.subspan(parts.next)) parts.keys.emplace_back(key);
   waiting_parts_.push_back(std::move(parts));
-  session.wait = Wait::kAnswered;  // later commands may use these keys
+  session.hold_later_commands(Wait::kAnswered);  // later commands may use these keys
 }
 
 void MultiKeyOperations::submit_part(Parts& parts, std::string_view key) {

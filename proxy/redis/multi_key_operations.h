@@ -19,7 +19,7 @@ class MultiKeyOperations {
   MultiKeyOperations(Core& relay, ReplicatedPools& pools, ClientOperations& operations)
       : relay_(relay), pools_(pools), operations_(operations) {}
 
-  /// Returns true if a command with this many keys may start. Otherwise the session waits.
+  /// Returns true if a command with this many keys may start. Otherwise queues the session.
   bool has_room(Session& session, size_t keys);
   /// Runs the one-key command `spec` for each key; the replies go to `join`. If some parts have to
   /// wait for room, the session waits for the command's reply.

@@ -76,9 +76,9 @@ Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& b
   return kDone;
 }
 
-Stop OwnReplies::check(Session& session, const link::Backend& backend, PinResult result) {
-  switch (result) {
-    case PinResult::kWait: return waiting(session);
+Stop OwnReplies::check(Session& session, const link::Backend& backend, OrWait<PinResult> pin) {
+  switch (pin.result) {
+    case PinResult::kWait: return pin.wait;
     case PinResult::kUnavailable: return refuse_unavailable(session, backend);
     case PinResult::kAllLent: return refuse(session, Links::all_lent_error(backend));
     case PinResult::kPinned: break;

@@ -35,14 +35,14 @@ class OwnReplies {
   Progress refuse_unavailable(Session& session, const link::Backend& backend);
 
   /// Returns nothing if `pick` is a link. Otherwise the command waits, or is refused.
-  Stop check(Session& session, const link::Backend& backend, Pick pick) {
-    if (pick == Pick::kLink) [[likely]]
+  Stop check(Session& session, const link::Backend& backend, OrWait<Pick> pick) {
+    if (pick.result == Pick::kLink) [[likely]]
       return std::nullopt;
-    return pick == Pick::kWait ? waiting(session) : refuse_unavailable(session, backend);
+    return pick.result == Pick::kWait ? pick.wait : refuse_unavailable(session, backend);
   }
   /// Returns nothing if the session has its pinned link. Otherwise the command waits, or is
   /// refused.
-  Stop check(Session& session, const link::Backend& backend, PinResult result);
+  Stop check(Session& session, const link::Backend& backend, OrWait<PinResult> pin);
 
  private:
   Core& relay_;

@@ -29,7 +29,7 @@ Progress PubSub::subscribe(const Command& command, TopicKind kind) {
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   const std::span<const std::string_view> names = command.arguments.subspan(1);
   switch (subscriptions_.prepare(session, kind, names)) {
-    case Subscriptions::Verdict::kWait: return waiting(session);
+    case Subscriptions::Verdict::kWait: return Wait::kQuestion;
     case Subscriptions::Verdict::kRefused:
       return replies_.refuse(session, subscriptions_.refusal());
     case Subscriptions::Verdict::kLost:
@@ -59,7 +59,7 @@ Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
   if (session.subscriber != nullptr && !session.subscriber->unsubscribe_reply.empty()) {
     return finish_unsubscribe(session);
   }
-  if (!subscriptions_.has_received_all(session)) return waiting(session);
+  if (!subscriptions_.has_received_all(session)) return Wait::kQuestion;
   std::vector<std::string> names(command.arguments.begin() + 1, command.arguments.end());
   if (names.empty()) {
     const auto all = subscriptions_.names(session, kind);
@@ -157,7 +157,7 @@ void PubSub::append_subscription(const Session& session, std::string_view what,
 }
 
 Progress PubSub::finish_unsubscribe(Session& session) {
-  if (subscriptions_.await_removals(session)) return waiting(session);
+  if (subscriptions_.await_removals(session)) return Wait::kQuestion;
   const std::string unsubscribe_reply = std::exchange(session.subscriber->unsubscribe_reply, {});
   relay_.output.reply_always(session, unsubscribe_reply);
   return kDone;

@@ -13,11 +13,8 @@ inline size_t room_left(size_t limit, size_t taken) { return limit - std::min(li
 
 class RoomQueue {
  public:
-  /// Makes the session wait. Its command is dispatched again after wake().
-  void add(Session& session) {
-    session.wait = Wait::kBackend;
-    sessions_.push_back(session.id);
-  }
+  /// Queues the session for wake(). Its command must return Wait::kBackend.
+  void add(const Session& session) { sessions_.push_back(session.id); }
   /// Resumes the `count` sessions that have waited longest.
   void wake(Clients& clients, size_t count) {
     for (; count > 0 && !sessions_.empty(); --count) {

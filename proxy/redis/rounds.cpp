@@ -10,7 +10,7 @@ void Rounds::begin(Session& session, bool is_write) {
     session.last_write_slot = session.blocked->slot;
     session.has_written = true;
   }
-  session.wait = Wait::kBlocked;
+  session.hold_later_commands(Wait::kBlocked);
 }
 
 void Rounds::send(Session& session, std::string_view bytes, RequestTraits traits) {

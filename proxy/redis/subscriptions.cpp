@@ -180,7 +180,6 @@ bool Subscriptions::await_confirmation(Session& session, const Backend& backend,
   const auto asked = feed.topics.find(topic.number);
   if (asked == feed.topics.end() || asked->second <= feed.answered) return false;
   feed.waiters.emplace_back(feed.asked, session.id);
-  session.wait = session::Wait::kQuestion;
   return true;
 }
 
@@ -265,7 +264,6 @@ bool Subscriptions::await_removals(Session& session) {
     // The request numbers restart when a feed is lost.
     if (feed.answered < number && number <= feed.asked) {
       feed.waiters.emplace_back(feed.asked, session.id);
-      session.wait = session::Wait::kQuestion;
       return true;
     }
     unconfirmed.pop_back();

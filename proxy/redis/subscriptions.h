@@ -43,7 +43,7 @@ class Subscriptions final : public Receiver {
 
   enum class Verdict : uint8_t {
     kReady,    ///< the backends send messages of all topics
-    kWait,     ///< session.wait is set: dispatch the command again later
+    kWait,     ///< the command must return Wait::kQuestion
     kRefused,  ///< refusal() has the error, without its "-"
     kLost,     ///< a backend is unavailable; refusal() has the error
   };
@@ -57,10 +57,11 @@ class Subscriptions final : public Receiver {
   bool remove(Session& session, Kind kind, std::string_view name);
   /// Sends the messages that arrived while SUBSCRIBE waited. Call this after the reply.
   void send_early_messages(Session& session);
-  /// Returns true if all messages published so far have arrived. Otherwise sets session.wait. Call
-  /// this before remove().
+  /// Returns true if all messages published so far have arrived. Otherwise the command must
+  /// return Wait::kQuestion. Call this before remove().
   bool has_received_all(Session& session);
-  /// Returns true, and sets session.wait, if a backend has not confirmed a remove() yet.
+  /// Returns true if a backend has not confirmed a remove() yet. The command must then return
+  /// Wait::kQuestion.
   bool await_removals(Session& session);
   /// Returns the session's topics. The views are valid until the next call to this class.
   std::vector<std::string_view> names(const Session& session, Kind kind) const;

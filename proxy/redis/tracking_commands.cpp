@@ -125,9 +125,10 @@ Progress TrackingCommands::monitor(const Command& command) {
   if (session.monitor != nullptr && session.monitor->has_begun) {
     return kDone;  // a server does not reply to a second MONITOR
   }
-  switch (monitors_.begin(session)) {
+  const auto verdict = monitors_.begin(session);
+  switch (verdict.result) {
     case Monitors::Verdict::kReady: return replies_.ok(session);
-    case Monitors::Verdict::kWait: return waiting(session);
+    case Monitors::Verdict::kWait: return verdict.wait;
     case Monitors::Verdict::kRefused: return replies_.refuse(session, monitors_.refusal());
     case Monitors::Verdict::kUnavailable: break;
   }
@@ -171,9 +172,10 @@ Progress TrackingCommands::turn_on(Session& session, TrackingOptions options,
     return replies_.refuse(session,
                            "ERR the prefixes of CLIENT TRACKING are too long, or too many");
   }
-  switch (invalidations_.turn_on(session, std::move(options), prefixes)) {
+  const auto verdict = invalidations_.turn_on(session, std::move(options), prefixes);
+  switch (verdict.result) {
     case Invalidations::Verdict::kReady: return replies_.ok(session);
-    case Invalidations::Verdict::kWait: return waiting(session);
+    case Invalidations::Verdict::kWait: return verdict.wait;
     case Invalidations::Verdict::kRefused:
       return replies_.refuse(session, invalidations_.refusal());
     case Invalidations::Verdict::kUnavailable: break;

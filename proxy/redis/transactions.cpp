@@ -316,7 +316,7 @@ Stop Transactions::begin_on(Session& session, link::Backend& backend) {
     return stop;
   }
   session.holds_pin = true;
-  if (relay_.links.waits_for(session, *session.pin)) return waiting(session);
+  if (relay_.links.waits_for(session, *session.pin)) return Wait::kBackend;
   relay_.requests.select_database(*session.pin, session.database);
   Transaction& transaction = session.begin_transaction();
   if (!transaction.open || transaction.begun) return std::nullopt;

@@ -27,9 +27,9 @@ Progress VersionedCommands::submit(const Command& command) {
 
 Progress VersionedCommands::submit_operation(Session& session,
                                              redis::ReplicatedCommand& operation) {
-  const bool is_submitted = replication_.operations().submit(session, operation);
+  const Progress progress = replication_.operations().submit(session, operation);
   if (operation.size() > replicate::limits::kWarmBytes) base::release(operation);
-  return done_if(is_submitted, session);
+  return progress;
 }
 
 Progress VersionedCommands::split(const Command& command) {
@@ -43,7 +43,7 @@ Progress VersionedCommands::split(const Command& command) {
     return replies_.refuse(session,
                            "ERR more keys than max_split has room for: say it in several commands");
   }
-  if (!replication_.multi_key().has_room(session, keys.size())) return waiting(session);
+  if (!replication_.multi_key().has_room(session, keys.size())) return Wait::kBackend;
   Join& join = relay_.joins.open(session, elements ? JoinKind::kValues : JoinKind::kParts,
                                  static_cast<uint32_t>(keys.size()), false);
   join.is_write = !elements && spec.id != RedisCommand::kExists && spec.id != RedisCommand::kTouch;
@@ -59,8 +59,9 @@ Progress VersionedCommands::list(const Command& command) {
   if (const auto error = replicate::Listing::parse(command.arguments, wanted)) {
     return replies_.refuse(session, *error);
   }
-  if (!replication_.listings().begin(session, std::move(wanted))) return waiting(session);
-  if (session.slots.in_flight() != 0) session.wait = Wait::kAnswered;
+  const Progress progress = replication_.listings().begin(session, std::move(wanted));
+  if (!progress.is_done()) return progress;
+  if (session.slots.in_flight() != 0) session.hold_later_commands(Wait::kAnswered);
   return kDone;
 }
 

@@ -69,8 +69,7 @@ Progress VersionedScripts::eval(const Command& command) {
                                                        read_only, pool);
   if (refusal) return replies_.refuse(session, *refusal);
   if (!by_name) scripts_.shelve(session, arguments[1]);
-  if (has_latch)
-    return done_if(replication_.operations().submit(session, std::move(latched)), session);
+  if (has_latch) return replication_.operations().submit(session, std::move(latched));
   return versioned_.submit_operation(session, replicated_);
 }
 

@@ -77,10 +77,10 @@ Progress VersionedTransactions::watch(const Command& command) {
   const std::array<std::string_view, 2> one{arguments[0], key};
   const auto refusal = replicated_.assign(command.spec, one, relay_.pools[session.pool].plan->name);
   if (refusal) return replies_.refuse(session, *refusal);
-  if (!replication_.operations().has_room(session)) return waiting(session);
+  if (!replication_.operations().has_room(session)) return Wait::kBackend;
   if (transaction == nullptr) session.transaction = std::make_unique<Transaction>();
   session.transaction->watched_key = key;
-  return done_if(replication_.operations().watch(session, replicated_), session);
+  return replication_.operations().watch(session, replicated_);
 }
 
 Progress VersionedTransactions::enqueue(const Command& command) {
@@ -121,7 +121,8 @@ Progress VersionedTransactions::exec(Session& session) {
   if (transaction.watched_key) {
     transaction.replicated->set_watched(*transaction.watched_key, transaction.watched);
   }
-  if (!replication_.operations().submit(session, *transaction.replicated)) return waiting(session);
+  const Progress progress = replication_.operations().submit(session, *transaction.replicated);
+  if (!progress.is_done()) return progress;
   session.transaction.reset();
   return kDone;
 }

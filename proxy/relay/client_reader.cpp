@@ -56,6 +56,24 @@ void ClientReader::consume_with_care(Session& session, const char* begin, const 
   output_.pace(session);
 }
 
+[[gnu::always_inline]] inline Wait ClientReader::backpressure(Session& session) {
+  if (session.slots.in_flight() >= session.pacing.window() && session.large == nullptr) {
+    return Wait::kPipeline;
+  }
+  if (session.output.size() > limits::kOutputHighWater && session.large == nullptr) [[unlikely]] {
+    session.pacing.limit_credit(session.held_bytes());
+    if (session.output.size() > session.pacing.high_water()) return Wait::kOutput;
+  }
+  if (pauses_.holds_all(session.pool)) [[unlikely]]
+    return Wait::kPaused;
+  return Wait::kNone;
+}
+
+void ClientReader::begin_wait(Session& session, Wait wait) {
+  if (wait == Wait::kPaused) return pauses_.hold(session);
+  if (wait != Wait::kNone) session.wait = wait;
+}
+
 const char* ClientReader::dispatch_all(Session& session, const char* begin, const char* end) {
   if (!session.flavor_known && begin != end) [[unlikely]] {
     session.flavor_known = true;
@@ -70,33 +88,22 @@ const char* ClientReader::dispatch_all(Session& session, const char* begin, cons
     return p != end || (session.large != nullptr && session.large->complete);
   };
   while (has_more() && session.wait == Wait::kNone && !session.closing) {
-    if (session.slots.in_flight() >= session.pacing.window() && session.large == nullptr) {
-      session.wait = Wait::kPipeline;
-      break;
-    }
-    if (session.output.size() > limits::kOutputHighWater && session.large == nullptr) [[unlikely]] {
-      session.pacing.limit_credit(session.held_bytes());
-      if (session.output.size() > session.pacing.high_water()) {
-        session.wait = Wait::kOutput;
-        break;
+    Wait wait = backpressure(session);
+    if (wait == Wait::kNone) [[likely]] {
+      if (session.large != nullptr && session.large->complete) [[unlikely]] {
+        wait = dialect.step_held(session).wait();
+        if (wait == Wait::kNone) continue;
+      } else {
+        const Consumed used = session.large != nullptr ? uploads_.consume(session, p, end)
+                                                       : dialect.step(session, p, end);
+        p += used.bytes;
+        if (used.bytes != 0) [[likely]]
+          continue;
+        wait = used.wait;
       }
     }
-    if (pauses_.holds_all(session.pool)) [[unlikely]] {
-      pauses_.hold(session);
-      break;
-    }
-    size_t used = 0;
-    if (session.large != nullptr) [[unlikely]] {
-      if (session.large->complete) {
-        if (!dialect.step_held(session)) break;
-        continue;
-      }
-      used = uploads_.consume(session, p, end);
-    } else {
-      used = dialect.step(session, p, end);
-    }
-    if (used == 0) break;
-    p += used;
+    begin_wait(session, wait);
+    break;
   }
   return session.closing ? end : p;
 }

@@ -42,6 +42,10 @@ class ClientReader {
   void consume_with_care(Session& session, const char* begin, const char* end, size_t fresh);
   /// Returns the first byte that was not used: the rest is incomplete, or has to wait.
   const char* dispatch_all(Session& session, const char* begin, const char* end);
+  /// Returns the reason why the session may dispatch no command now, or Wait::kNone.
+  Wait backpressure(Session& session);
+  /// Stores the wait of the session's next command. Wait::kNone means that more bytes are needed.
+  void begin_wait(Session& session, Wait wait);
   void keep_in_backlog(Session& session, const char* begin, const char* end);
   /// Dispatches the backlog piece by piece, as if it were read now.
   void dispatch_backlog(Session& session);

@@ -96,7 +96,7 @@ bool Delivery::postpone(Link& link, const Pending& pending, Session& session) {
   requests_.copy_front(link, pending, read.request);
   if (session.postponed == nullptr) session.postponed = std::make_unique<session::PostponedReads>();
   session.postponed->add(std::move(read));
-  session.wait = Wait::kAnswered;  // no later command may overtake the read
+  session.hold_later_commands(Wait::kAnswered);  // no later command may overtake the read
   output_.pace(session);
   return true;
 }

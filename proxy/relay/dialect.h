@@ -16,6 +16,7 @@
 #include "backends/link/greeting.h"
 #include "proxy/relay/join.h"
 #include "proxy/relay/pick.h"
+#include "proxy/relay/progress.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
@@ -44,9 +45,8 @@ class Dialect {
 
   // --- commands ---
 
-  /// Returns the number of bytes consumed; 0 if more bytes are needed or the session has to wait.
   /// Frames and dispatches one command.
-  virtual size_t step(Session& session, const char* begin, const char* end) = 0;
+  virtual Consumed step(Session& session, const char* begin, const char* end) = 0;
   /// Continues a command that has several steps (Session::has_steps()), after Clients::schedule().
   virtual void next_step(Session&) {}
 
@@ -61,8 +61,8 @@ class Dialect {
   };
   /// Scans further bytes of session.large.
   virtual LargePart feed_large(Session& session, const char* begin, const char* end) = 0;
-  /// Returns false if the command has to wait. Dispatches a large command that was collected whole.
-  virtual bool step_held(Session& session) = 0;
+  /// Dispatches a large command that was collected whole.
+  virtual Progress step_held(Session& session) = 0;
   /// Sends the error for a collected command that exceeds max_split.
   virtual void refuse_held(Session& session) = 0;
 
@@ -89,7 +89,9 @@ class Dialect {
   /// Returns the meaning of one reply to the handshake.
   virtual link::GreetingVerdict judge_greeting(const link::Link& link, std::string_view reply) = 0;
   /// Replaces Links::pick() for a session with CLIENT TRACKING, which has its own links.
-  virtual Pick pick_tracked(Session&, link::Backend&, link::Link*&) { return Pick::kUnavailable; }
+  virtual OrWait<Pick> pick_tracked(Session&, link::Backend&, link::Link*&) {
+    return Pick::kUnavailable;
+  }
   /// The session's pinned link is lost, and the session's state on the server is lost too.
   virtual void on_pin_lost(Session&) {}
 

@@ -83,10 +83,8 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
   if (!backend.available()) return false;
   Link* link = nullptr;
   if (pending.is_blocking) {
-    const Wait wait = session.wait;
-    const auto result = links_.pin(session, backend, session.slots.in_flight());
-    session.wait = wait;  // the session still waits for the reply, even if pin() has failed
-    if (result != PinResult::kPinned) return false;
+    const auto pin = links_.pin(session, backend, session.slots.in_flight());
+    if (pin.result != PinResult::kPinned) return false;
     link = session.pin;
     std::string text(bytes.size(), '\0');
     bytes.copy_out(0, text.size(), text.data());

@@ -10,27 +10,25 @@ using link::Link;
 using link::LinkState;
 using link::Pending;
 
-PinResult Links::pin(Session& session, Backend& backend, uint32_t own) {
+OrWait<PinResult> Links::pin(Session& session, Backend& backend, uint32_t own) {
   if (session.pin != nullptr) {
     if (session.pin->backend() == backend.number()) return PinResult::kPinned;
-    session.wait = Wait::kAnswered;  // the other pinned link is released after its last reply
-    return PinResult::kWait;
+    return Wait::kAnswered;  // the other pinned link is released after its last reply
   }
   Link* link = nullptr;
   // A tracking session pins its tracking link, because all its requests must use that link.
   if (session.tracking != nullptr && backend.available()) {
     const auto verdict = dialects_.of(session).pick_tracked(session, backend, link);
-    if (verdict == Pick::kWait) return PinResult::kWait;
-    if (verdict != Pick::kLink) return PinResult::kUnavailable;
+    if (verdict.result == Pick::kWait) return verdict.wait;
+    if (verdict.result != Pick::kLink) return PinResult::kUnavailable;
     session.set_pin(link);
     return PinResult::kPinned;
   }
   if (session.slots.in_flight() > own) {  // the session's earlier requests must finish first
-    session.wait = Wait::kAnswered;
-    return PinResult::kWait;
+    return Wait::kAnswered;
   }
   const auto result = lend(session, backend, session.flavor, link);
-  if (result == PinResult::kWait) wait_to_open(session, backend);
+  if (result == PinResult::kWait) return wait_to_open(session, backend);
   if (result == PinResult::kPinned) session.set_pin(link);
   return result;
 }
@@ -107,13 +105,12 @@ bool Links::waits_for(Session& session, Link& link) {
   if (link.has_room()) [[likely]]
     return false;
   backends_.of(link).waiters.for_queue.push_back(session.id);
-  session.wait = Wait::kBackend;
   return true;
 }
 
-void Links::wait_to_open(Session& session, Backend& backend) {
+Wait Links::wait_to_open(const Session& session, Backend& backend) {
   backend.waiters.for_pin.push_back(session.id);
-  if (!session.has_steps()) session.wait = Wait::kBackend;
+  return Wait::kBackend;
 }
 
 void Links::wake_queue_waiters(Backend& backend) {
@@ -188,12 +185,8 @@ std::string Links::all_lent_error(const Backend& backend) {
          " by blocked clients, transactions, CLIENT TRACKING and MONITOR";
 }
 
-Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& link) {
+OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& link) {
   const bool large = use == Use::kLarge || use == Use::kUrgent;
-  const auto wait = [&session](Wait what) {
-    session.wait = what;
-    return Pick::kWait;
-  };
   const auto refuse = [&backend] {
     ++backend.counters.unavailable;
     return Pick::kUnavailable;
@@ -203,7 +196,7 @@ Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& l
     return refuse();
 
   if (session.keeps_order) [[unlikely]] {
-    if (session.slots.in_flight() != 0) return wait(Wait::kAnswered);
+    if (session.slots.in_flight() != 0) return Wait::kAnswered;
     session.keeps_order = false;
   }
   if (session.tracking != nullptr) [[unlikely]]
@@ -213,14 +206,14 @@ Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& l
     chosen = session.pin;  // requests of every size follow the pin, to keep their order
   } else if (session.side != nullptr || session.deferred != 0) [[unlikely]] {
     // While the session has requests on a side link, its next requests to that backend follow.
-    if (session.side == nullptr || session.deferred != 0) return wait(Wait::kAnswered);
+    if (session.side == nullptr || session.deferred != 0) return Wait::kAnswered;
     if (session.side->backend() == backend.number() && session.side->flavor() == session.flavor) {
       // A long pipeline gives the link back when other sessions need a side link.
       const bool is_needed = !backend.waiters.for_side.empty() || !backend.waiters.deferred.empty();
-      if (is_needed && session.slots.in_flight() != 0) return wait(Wait::kAnswered);
+      if (is_needed && session.slots.in_flight() != 0) return Wait::kAnswered;
       chosen = session.side;
     } else if (large) {
-      return wait(Wait::kAnswered);
+      return Wait::kAnswered;
     }
   } else if (large || (session.bulky > 0 && use == Use::kAny)) [[unlikely]] {
     if (session.slots.in_flight() == 0) {
@@ -229,21 +222,22 @@ Pick Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& l
         chosen->owner = session.id;
         session.set_side(chosen);
       } else if (large) {
-        return queue_for_side(session, backend) ? wait(Wait::kSideLink) : Pick::kUnavailable;
+        if (queue_for_side(session, backend)) return Wait::kSideLink;
+        return Pick::kUnavailable;
       }
     } else if (large) {
-      return wait(Wait::kAnswered);
+      return Wait::kAnswered;
     }
   }
   if (chosen == nullptr) {
     if (backend.has_retiring() && session.slots.in_flight() != 0) [[unlikely]] {
-      return wait(Wait::kAnswered);
+      return Wait::kAnswered;
     }
     chosen = &backend.main_link(session.flavor, session.id.place);
   }
   if (!backends_.ensure_open(*chosen)) return refuse();
   if (waits_for(session, *chosen)) [[unlikely]]
-    return Pick::kWait;
+    return Wait::kBackend;
   link = chosen;
   return Pick::kLink;
 }

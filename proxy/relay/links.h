@@ -34,10 +34,10 @@ class Links {
         requests_(requests) {}
 
   /// Chooses the link for the session's next request to `backend`.
-  Pick pick(Session& session, link::Backend& backend, Use use, link::Link*& link);
+  OrWait<Pick> pick(Session& session, link::Backend& backend, Use use, link::Link*& link);
   /// Lends the session a pinned link (session.pin) until LentLinks::unpin(). `own` is the number of
   /// open slots that belong to the pinning command; all other slots must be answered first.
-  PinResult pin(Session& session, link::Backend& backend, uint32_t own = 0);
+  OrWait<PinResult> pin(Session& session, link::Backend& backend, uint32_t own = 0);
   /// Lends the session a further pinned link, until that link is closed. After kWait, the caller
   /// may use wait_to_open().
   PinResult lend(const Session& session, link::Backend& backend, link::Flavor flavor,
@@ -51,10 +51,10 @@ class Links {
   /// on a side link, because its reply is too large for a shared link.
   bool retry_on_side(link::Link& link, const link::Pending& pending, Session& session);
 
-  /// Returns true if the link's queue is full. The session then waits for room.
+  /// Returns true if the link's queue is full. The command must then return Wait::kBackend.
   bool waits_for(Session& session, link::Link& link);
-  /// Makes the session wait until fewer pinned links of the backend are connecting.
-  static void wait_to_open(Session& session, link::Backend& backend);
+  /// Returns Wait::kBackend. The session is resumed when fewer pinned links are connecting.
+  static Wait wait_to_open(const Session& session, link::Backend& backend);
   /// Resumes the sessions that wait for room in a queue of the backend.
   void wake_queue_waiters(link::Backend& backend);
   /// Resumes as many sessions as may open a pinned link now.
@@ -68,7 +68,7 @@ class Links {
   static std::string all_lent_error(const link::Backend& backend);
 
  private:
-  Pick pick_with_care(Session& session, link::Backend& backend, Use use, link::Link*& link);
+  OrWait<Pick> pick_with_care(Session& session, link::Backend& backend, Use use, link::Link*& link);
   /// Returns false if the command must be refused. Otherwise queues the session for a side link.
   bool queue_for_side(Session& session, link::Backend& backend);
 
@@ -80,8 +80,8 @@ class Links {
   Requests& requests_;
 };
 
-[[gnu::always_inline]] inline Pick Links::pick(Session& session, link::Backend& backend, Use use,
-                                               link::Link*& link) {
+[[gnu::always_inline]] inline OrWait<Pick> Links::pick(Session& session, link::Backend& backend,
+                                                       Use use, link::Link*& link) {
   if ((use == Use::kAny || use == Use::kShared) && !session.any_detour()) [[likely]] {
     link::Link* plain = backend.plain_link(session.flavor, session.id.place);
     if (plain != nullptr && plain->has_room()) [[likely]] {

@@ -40,7 +40,6 @@ bool Logins::must_wait(Session& session, std::string_view user) {
   const base::Instant due = turn_.now() + (has_failed_often ? kConnectionDelay : kHostDelay);
   waiting_.emplace(due, session.id);
   turn_.wake_at(due);
-  session.wait = Wait::kLogin;
   return true;
 }
 

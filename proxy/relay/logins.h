@@ -26,7 +26,7 @@ class Logins {
       : facts_(facts), turn_(turn), pools_(pools), clients_(clients) {}
 
   /// Returns true if the session has to wait before its password for `user` is checked. The command
-  /// is then dispatched again.
+  /// must then return Wait::kLogin.
   bool must_wait(Session& session, std::string_view user);
   /// Counts a wrong password.
   void on_failure(Session& session, std::string_view user);

@@ -16,7 +16,7 @@ enum class Use : uint8_t {
 enum class Pick : uint8_t {
   kLink,         ///< the link takes the request now
   kUnavailable,  ///< the backend is down: refuse the command
-  kWait,         ///< session.wait is set: the command is dispatched again later
+  kWait,         ///< the command is dispatched again later
 };
 
 enum class PinResult : uint8_t {

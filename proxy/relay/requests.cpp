@@ -21,7 +21,7 @@ void Requests::forward_blocking(Session& session, std::string_view bytes, Reques
   forward(session, link, bytes.data(), bytes.size(), traits);
   link.pendings().back().is_blocking = true;
   link.pendings().back().arrival = until;
-  session.wait = Wait::kBlocked;
+  session.hold_later_commands(Wait::kBlocked);
   // A client that counts as blocked must be served before later clients, so it counts only when its
   // command can reach the server.
   if (link.state() == LinkState::kReady) clients_.count_blocked(session, true);

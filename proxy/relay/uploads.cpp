@@ -25,13 +25,12 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
   clients_.check_stalls_soon();
 }
 
-size_t Uploads::consume(Session& session, const char* begin, const char* end) {
+Consumed Uploads::consume(Session& session, const char* begin, const char* end) {
   using Sink = session::LargeInput::Sink;
   session::LargeInput& large = *session.large;
   if (large.sink == Sink::kLink && large.link->requests().unsent() > limits::kOutputHighWater) {
-    session.wait = Wait::kBackend;
     backends_.of(*large.link).waiters.for_queue.push_back(session.id);
-    return 0;
+    return {Wait::kBackend, 0};
   }
   const auto part = dialects_.of(session).feed_large(session, begin, end);
   if (part.broken) {

@@ -34,8 +34,8 @@ class Uploads {
 
   /// Sends the beginning of a large command on a lent link. consume() sends the rest.
   void begin(Session& session, link::Link& link, std::string_view bytes, RequestTraits traits);
-  /// Returns the number of bytes that belong to the large command; 0 if the session has to wait.
-  size_t consume(Session& session, const char* begin, const char* end);
+  /// Consumes the bytes that belong to the large command, or waits for room on its link.
+  Consumed consume(Session& session, const char* begin, const char* end);
   /// Drops an incomplete command. Its link is closed, so the server never executes the command.
   void abandon(Session& session);
 

@@ -255,6 +255,8 @@ struct Session : link::Channel, Detours {
       visit(*pin);
     }
   }
+  /// Makes the next commands wait for the reply to a command that has started.
+  void hold_later_commands(Wait reason) { wait = reason; }
   void set_side(link::Link* link) {
     side = link;
     note_lent();
