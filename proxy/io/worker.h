@@ -146,7 +146,7 @@ class Worker {
   Dialer dialer_;
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
-  relay::RedisDialect redis_{core_};
+  redis::RedisDialect redis_{core_};
   memcached::TextDialect memcached_text_{core_};
   memcached::BinaryDialect memcached_binary_{core_};
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};

@@ -55,7 +55,7 @@ void Forwarding::send(std::vector<relay::Forward>& forwards) {
       const bool is_long = !forward.more.empty();
       if (!membership_->reply_forward(forward.way_back, encoded_, std::move(forward.more)) &&
           is_long) {
-        reply(forward.header, forward.way_back, relay::Forwards::too_long());
+        reply(forward.header, forward.way_back, redis::Forwards::too_long());
       }
       continue;
     }
@@ -67,9 +67,9 @@ void Forwarding::send(std::vector<relay::Forward>& forwards) {
     }
     if (sent == member::Delivery::kNobody) {
       absent.insert(forward.header.to);
-      give_back(forward, relay::Forwards::not_delivered());
+      give_back(forward, redis::Forwards::not_delivered());
     } else if (sent == member::Delivery::kNoRoom) {
-      give_back(forward, relay::Forwards::no_room());
+      give_back(forward, redis::Forwards::no_room());
     }
   }
   if (encoded_.capacity() > kKeptBytes) base::release(encoded_);
@@ -106,11 +106,11 @@ bool Forwarding::on_request(uint64_t way_back, std::string_view bytes, member::P
   // A forged term would depose the slot's owner. The owner learns a real term from the servers.
   if (forward->is_restricted) forward->header.seen = {};
   if (workers_.empty()) {  // the request was meant for this proxy before its restart
-    reply(forward->header, way_back, relay::Forwards::not_delivered());
+    reply(forward->header, way_back, redis::Forwards::not_delivered());
     return true;
   }
   if (membership_ != nullptr && !membership_->takes_replies(way_back)) {
-    reply(forward->header, way_back, relay::Forwards::no_room());
+    reply(forward->header, way_back, redis::Forwards::no_room());
     return true;
   }
   const auto workers = static_cast<uint32_t>(workers_.size());

@@ -10,7 +10,7 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
@@ -54,4 +54,4 @@ Progress AdminCommands::send(const Command& command) {
   return broadcasts_.send(command, wire::ReplyJoin::kAllOk);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -6,9 +6,9 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/forwarder.h"
 #include "proxy/redis/own_replies.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class AdminCommands {
  public:
@@ -25,4 +25,4 @@ class AdminCommands {
   Broadcasts& broadcasts_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

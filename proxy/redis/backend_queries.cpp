@@ -4,7 +4,7 @@
 
 #include "backends/wire/key_walk.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -51,4 +51,4 @@ std::string_view server_version(Core& relay, const Session& session) {
   return kVersionUntilKnown;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,9 +4,9 @@
 #include <string_view>
 
 #include "proxy/redis/command.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 /// Returns the backend of the command's first key, or nullptr if the command has no key. Sets
 /// `crosses` if the keys belong to several backends, or to several slots of a Redis Cluster.
@@ -21,4 +21,4 @@ bool seems_busy(Core& relay, const Session& session, link::Backend& backend);
 /// Returns the Redis version that the proxy reports to the session's client.
 std::string_view server_version(Core& relay, const Session& session);
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -12,7 +12,7 @@
 #include "proxy/redis/blocking_words.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::BlockedCommand;
 using wire::CommandSpec;
@@ -117,9 +117,7 @@ Progress Blocking::block_on_several(const Command& command) {
   if (!timeout) {  // any server refuses the timeout before it reads a key
     return block_on_one(command, any_to_wait_on(session));
   }
-  if (const auto error = redis::error_of_pop(spec.id, arguments)) {
-    return replies_.refuse(session, *error);
-  }
+  if (const auto error = error_of_pop(spec.id, arguments)) return replies_.refuse(session, *error);
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   auto blocked = std::make_unique<BlockedCommand>();
   for (const auto key : keys) {
@@ -140,4 +138,4 @@ Progress Blocking::block_on_several(const Command& command) {
   return kDone;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -19,11 +19,11 @@
 #include "proxy/redis/forwarder.h"
 #include "proxy/redis/invalidations.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/rounds.h"
 #include "proxy/redis/unblocker.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Blocking {
  public:
@@ -62,4 +62,4 @@ class Blocking {
   Unblocker& unblocker_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

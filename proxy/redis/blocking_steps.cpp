@@ -10,7 +10,7 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::BlockedCommand;
 
@@ -59,7 +59,7 @@ void BlockingSteps::next(Session& session) {
     if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
       wire::append_error(text_, std::exchange(session.tracking->refusal, {}));
     } else if (result == PinResult::kAllLent) {
-      wire::append_error(text_, Links::all_lent_error(backend));
+      wire::append_error(text_, relay::Links::all_lent_error(backend));
     } else {
       if (relay_.clients.hang_up(session)) return;
       append_no_reply(text_, backend, RequestEnd::kNotExecuted);
@@ -184,4 +184,4 @@ void BlockingSteps::end_waiting(Session& session) {
   rounds_.end(session, text_);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

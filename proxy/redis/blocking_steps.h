@@ -20,10 +20,10 @@
 #include <vector>
 
 #include "proxy/redis/forwarder.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/rounds.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class BlockingSteps {
  public:
@@ -54,4 +54,4 @@ class BlockingSteps {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -9,7 +9,7 @@
 #include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::RedisCommand;
 
@@ -92,4 +92,4 @@ std::string_view nothing_of(RedisCommand command, bool resp3) {
   return resp3 ? "_\r\n" : "*-1\r\n";
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -9,7 +9,7 @@
 
 #include "backends/wire/redis_commands.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using Milliseconds = std::chrono::milliseconds;
 
@@ -30,4 +30,4 @@ inline constexpr std::string_view kShuttingDown =
     "-UNBLOCKED the proxy is shutting down; connect again\r\n";
 inline constexpr std::string_view kUnblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -6,7 +6,7 @@
 
 #include "proxy/redis/backend_queries.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
@@ -28,7 +28,7 @@ Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   if (const Stop stop = kills ? pick_links_for_kill(session) : pick_links(session)) return *stop;
   const wire::CommandForm form = command.form();
   if (parts_.size() == 1) {
-    const Fenced fenced(relay_.fences, *parts_[0].link, !form.is_known);
+    const relay::Fenced fenced(relay_.fences, *parts_[0].link, !form.is_known);
     relay_.requests.forward(
         session, *parts_[0].link, command.raw.data(), command.raw.size(),
         {.is_write = may_write(spec), .detail = session.database, .wrong_types = form.wrong_types});
@@ -42,7 +42,7 @@ Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
     join.opaque = static_cast<uint32_t>(relay_.random.below(parts_.size()));
   }
   for (uint32_t i = 0; i < parts_.size(); ++i) {
-    const Fenced fenced(relay_.fences, *parts_[i].link, !form.is_known);
+    const relay::Fenced fenced(relay_.fences, *parts_[i].link, !form.is_known);
     relay_.requests.append(*parts_[i].link, command.raw);
     relay_.joins.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
                                   form.wrong_types);
@@ -89,4 +89,4 @@ const link::Backend* Broadcasts::choose_where_to_kill(const Session& session) {
   return parts_.back().backend;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,10 +8,10 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/databases.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/scripts.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Broadcasts {
  public:
@@ -43,4 +43,4 @@ class Broadcasts {
   std::vector<Part> parts_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

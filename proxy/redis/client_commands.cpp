@@ -9,7 +9,7 @@
 #include "proxy/redis/client_info.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using base::equal_ignoring_case;
 using session::ClientFilter;
@@ -233,4 +233,4 @@ Progress ClientCommands::client_unblock(const Command& command) {
                 .unblock_with_error = with_error});
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,11 +7,11 @@
 #include "proxy/redis/client_questions.h"
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/tracking_commands.h"
 #include "proxy/redis/users.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ClientCommands {
  public:
@@ -46,4 +46,4 @@ class ClientCommands {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -6,7 +6,7 @@
 
 #include "proxy/redis/command.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -97,4 +97,4 @@ void append_client_info(const Session& session, size_t running, base::Instant no
   out.push_back('\n');
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,11 +4,10 @@
 #include <string>
 #include <string_view>
 
+#include "proxy/redis/relay_names.h"
 #include "proxy/session/session.h"
 
-namespace quorate::relay {
-
-using session::Session;
+namespace quorate::redis {
 
 /// Returns true if CLIENT SETNAME accepts `name`.
 bool is_client_name(std::string_view name);
@@ -24,4 +23,4 @@ int64_t redirect_of(const Session& session);
 void append_client_info(const Session& session, size_t running, base::Instant now,
                         std::string& out);
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

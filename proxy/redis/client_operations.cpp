@@ -6,7 +6,7 @@
 #include "consensus/base/release.h"
 #include "proxy/replicate/limits.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 bool ClientOperations::has_room(Session& session) {
   if (operations_.size() < limits::kReplicatedOperations && !pools_.is_full(session.pool))
@@ -32,14 +32,14 @@ void ClientOperations::wake_waiters() {
   return operation;
 }
 
-Progress ClientOperations::submit(Session& session, const redis::ReplicatedCommand& command) {
+Progress ClientOperations::submit(Session& session, const ReplicatedCommand& command) {
   if (!has_room(session)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand);
   begin(operation, command);
   return kDone;
 }
 
-Progress ClientOperations::submit(Session& session, std::unique_ptr<redis::LatchedScript> script) {
+Progress ClientOperations::submit(Session& session, std::unique_ptr<LatchedScript> script) {
   if (!has_room(session)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand);
   operation.latched = std::move(script);
@@ -48,7 +48,7 @@ Progress ClientOperations::submit(Session& session, std::unique_ptr<redis::Latch
   return kDone;
 }
 
-Progress ClientOperations::watch(Session& session, const redis::ReplicatedCommand& command) {
+Progress ClientOperations::watch(Session& session, const ReplicatedCommand& command) {
   if (!has_room(session)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kWatch);
   session.transaction->watch = operation.id;
@@ -56,7 +56,7 @@ Progress ClientOperations::watch(Session& session, const redis::ReplicatedComman
   return kDone;
 }
 
-bool ClientOperations::try_to_pop(Session& session, const redis::ReplicatedCommand& command) {
+bool ClientOperations::try_to_pop(Session& session, const ReplicatedCommand& command) {
   if (pools_.is_full(session.pool) || operations_.size() >= limits::kReplicatedOperations)
     return false;
   ClientOperation& operation = open(session, Kind::kPop);
@@ -65,7 +65,7 @@ bool ClientOperations::try_to_pop(Session& session, const redis::ReplicatedComma
 }
 
 void ClientOperations::submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part,
-                                   bool resp3, const redis::ReplicatedCommand& command) {
+                                   bool resp3, const ReplicatedCommand& command) {
   ClientOperation& operation = operations_.emplace(pool, Kind::kPart);
   operation.owner = join;
   operation.slot = part;
@@ -85,7 +85,7 @@ void ClientOperations::submit_next_steps() {
   }
 }
 
-void ClientOperations::begin(ClientOperation& operation, const redis::ReplicatedCommand& command) {
+void ClientOperations::begin(ClientOperation& operation, const ReplicatedCommand& command) {
   operation.shape = command.reply_shape();
   if (!operation.resp3) operation.queued_shapes = command.queued_shapes();
   if (!key_waiters_.empty() && operation.kind != Kind::kPop && !command.is_read() &&
@@ -138,7 +138,7 @@ std::string_view ClientOperations::store_watched(const ClientOperation& operatio
   session::Transaction* transaction = session == nullptr ? nullptr : session->transaction.get();
   if (transaction == nullptr || transaction->watch != operation.id) return reply;
   transaction->watch.reset();
-  const auto version = redis::ReplicatedCommand::watched_version(reply);
+  const auto version = ReplicatedCommand::watched_version(reply);
   if (!version) {
     transaction->watch_lost = true;
     return reply;
@@ -147,4 +147,4 @@ std::string_view ClientOperations::store_watched(const ClientOperation& operatio
   return "+OK\r\n";
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -17,10 +17,11 @@
 #include "backends/wire/resp_downgrade.h"
 #include "consensus/base/slab.h"
 #include "proxy/redis/key_waiters.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replicated_pools.h"
 #include "proxy/redis/room_queue.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ClientOperations {
  public:
@@ -38,16 +39,16 @@ class ClientOperations {
   size_t running_parts() const { return running_parts_; }
 
   /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
-  Progress submit(Session& session, const redis::ReplicatedCommand& command);
+  Progress submit(Session& session, const ReplicatedCommand& command);
   /// Like the other submit(). The session's next command waits until the script has ended.
-  Progress submit(Session& session, std::unique_ptr<redis::LatchedScript> script);
+  Progress submit(Session& session, std::unique_ptr<LatchedScript> script);
   /// Like submit(), for WATCH. The key's version is stored in the session's transaction.
-  Progress watch(Session& session, const redis::ReplicatedCommand& command);
+  Progress watch(Session& session, const ReplicatedCommand& command);
   /// Returns false if there is no room; the session does not wait. The result goes to OnTried.
-  bool try_to_pop(Session& session, const redis::ReplicatedCommand& command);
+  bool try_to_pop(Session& session, const ReplicatedCommand& command);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.
   void submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part, bool resp3,
-                   const redis::ReplicatedCommand& command);
+                   const ReplicatedCommand& command);
 
   /// Delivers the coordinator's reply, which is in RESP3.
   void finish(base::SlabId id, std::string_view reply);
@@ -78,11 +79,11 @@ class ClientOperations {
     wire::ReplyShape shape{};
     std::vector<wire::ReplyShape> queued_shapes{};  ///< one per command of a transaction
     std::string wakes{};                            ///< the written key, if a session waits for it
-    std::unique_ptr<redis::LatchedScript> latched{};
+    std::unique_ptr<LatchedScript> latched{};
   };
 
   ClientOperation& open(Session& session, Kind kind);
-  void begin(ClientOperation& operation, const redis::ReplicatedCommand& command);
+  void begin(ClientOperation& operation, const ReplicatedCommand& command);
   /// Returns the client's reply. Stores the watched key's version in the session's transaction, if
   /// that WATCH is still open.
   std::string_view store_watched(const ClientOperation& operation, std::string_view reply);
@@ -98,4 +99,4 @@ class ClientOperations {
   std::string reply_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,7 +7,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/client_info.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::ClientAnswer;
 using session::ClientFilter;
@@ -90,7 +90,7 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
   return answer;
 }
 
-void ClientQuestions::on_gathered(const Gathering& gathering,
+void ClientQuestions::on_gathered(const relay::Gathering& gathering,
                                   const std::vector<session::ClientAnswer>& answers) {
   Session* session = relay_.clients.find_live(gathering.session);
   if (session == nullptr) return;
@@ -140,4 +140,4 @@ void ClientQuestions::append_gathered(std::string& out, const Session& session,
   }
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "proxy/redis/command.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/tracking_commands.h"
 #include "proxy/redis/unblocker.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ClientQuestions {
  public:
@@ -24,7 +24,8 @@ class ClientQuestions {
   /// Returns this worker's answer. Applies the question to this worker's clients.
   session::ClientAnswer answer(const session::ClientQuestion& question);
   /// Takes the answers of all workers, and replies to the client.
-  void on_gathered(const Gathering& gathering, const std::vector<session::ClientAnswer>& answers);
+  void on_gathered(const relay::Gathering& gathering,
+                   const std::vector<session::ClientAnswer>& answers);
 
  private:
   /// Returns true if the session's own CLIENT KILL matches it. The session gets its reply before it
@@ -39,4 +40,4 @@ class ClientQuestions {
   Unblocker& unblocker_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -6,7 +6,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::RedisCommand;
 
@@ -121,4 +121,4 @@ Progress ClusterEmulation::run(const Command& command) {
   return replies_.send(session, text_);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,9 +7,9 @@
 
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ClusterEmulation {
  public:
@@ -23,4 +23,4 @@ class ClusterEmulation {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

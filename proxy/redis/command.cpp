@@ -1,6 +1,6 @@
 #include "proxy/redis/command.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 JoinKind join_kind(wire::ReplyJoin how) {
   switch (how) {
@@ -26,4 +26,4 @@ bool frame_again(std::string_view request, wire::Request& framed) {
          !framed.arguments.empty();
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

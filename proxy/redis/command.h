@@ -10,11 +10,12 @@
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/route_class.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/relay/join.h"
 #include "proxy/relay/progress.h"
 #include "proxy/session/session.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using Arguments = std::span<const std::string_view>;
 
@@ -62,4 +63,4 @@ JoinKind join_kind(wire::ReplyJoin how);
 /// Returns false if `request` is not a whole command. Frames a request that was accepted before.
 bool frame_again(std::string_view request, wire::Request& framed);
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

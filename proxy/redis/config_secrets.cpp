@@ -4,7 +4,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -44,4 +44,4 @@ std::string without_secrets(std::string_view reply) {
   return masked;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,11 +4,11 @@
 #include <string>
 #include <string_view>
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 /// Returns `reply` with six stars in place of every password that is set. `reply` is one whole
 /// reply to CONFIG GET, in RESP2 or RESP3. An error or a status line is returned as it is. Any
 /// other reply that is not a list of names and values becomes an error.
 std::string without_secrets(std::string_view reply);
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -10,7 +10,7 @@
 #include "proxy/redis/client_info.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using base::equal_ignoring_case;
 
@@ -140,4 +140,4 @@ Progress ConnectionCommands::send_hello_reply(Session& session) {
   return replies_.send(session, text_);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

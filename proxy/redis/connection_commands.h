@@ -7,11 +7,11 @@
 #include "proxy/redis/invalidations.h"
 #include "proxy/redis/monitors.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/subscriptions.h"
 #include "proxy/redis/users.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ConnectionCommands {
  public:
@@ -43,4 +43,4 @@ class ConnectionCommands {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

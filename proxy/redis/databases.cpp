@@ -7,7 +7,7 @@
 #include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::RedisCommand;
 
@@ -92,7 +92,7 @@ Progress Databases::verify(Session& session, link::Backend& backend, uint16_t da
 
 Progress Databases::try_select(Session& session, link::Link& link, uint16_t database) {
   std::string command;
-  redis::append_select(command, database);
+  append_select(command, database);
   link.redis.database = link::kOpenDatabase;
   ask(session, link, command, database);
   return Wait::kQuestion;
@@ -113,4 +113,4 @@ void Databases::on_no_answer(Session& session, link::Backend& backend, const lin
   failed_.on_lost(session, backend);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

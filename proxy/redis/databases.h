@@ -12,9 +12,9 @@
 #include "proxy/redis/invalidations.h"
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/question_receiver.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Databases final : public QuestionReceiver {
  public:
@@ -52,4 +52,4 @@ class Databases final : public QuestionReceiver {
   OwnReplies& replies_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -11,7 +11,7 @@
 #include "backends/wire/route_class.h"
 #include "proxy/redis/versioned_links.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandFlag;
 using wire::CommandSpec;
@@ -58,7 +58,7 @@ RedisDialect::RedisDialect(Core& relay)
   exec_replies_.end_command(session);
 }
 
-Consumed RedisDialect::step(Session& session, const char* begin, const char* end) {
+relay::Consumed RedisDialect::step(Session& session, const char* begin, const char* end) {
   static constexpr wire::RequestLimits kUnauthenticated{.count = limits::kUnauthenticatedCount,
                                                         .bulk = limits::kUnauthenticatedBulk,
                                                         .authenticated = false};
@@ -83,7 +83,8 @@ Consumed RedisDialect::step(Session& session, const char* begin, const char* end
   return static_cast<size_t>(end - begin);
 }
 
-Dialect::LargePart RedisDialect::feed_large(Session& session, const char* begin, const char* end) {
+relay::Dialect::LargePart RedisDialect::feed_large(Session& session, const char* begin,
+                                                   const char* end) {
   const auto progress = std::get<wire::RequestScanner>(session.large->scanner).feed(begin, end);
   LargePart part{.consumed = progress.consumed,
                  .passed_on = progress.consumed,
@@ -132,12 +133,12 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
 
 link::Greeting RedisDialect::greeting(const link::Link& link,
                                       const link::Credentials& credentials) {
-  return is_versioned(relay_, link) ? redis::replica_greeting(credentials)
+  return is_versioned(relay_, link) ? replica_greeting(credentials)
                                     : redis::greeting(link.flavor(), credentials);
 }
 
 link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::string_view reply) {
-  if (!is_versioned(relay_, link)) return redis::judge_greeting_reply(link.flavor(), reply);
+  if (!is_versioned(relay_, link)) return judge_greeting_reply(link.flavor(), reply);
   return replication_.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link, reply);
 }
 
@@ -188,4 +189,4 @@ void RedisDialect::refuse_framing(Session& session, std::string_view error) {
   session.closing = true;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

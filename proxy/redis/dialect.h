@@ -41,6 +41,7 @@
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/quorate_command.h"
 #include "proxy/redis/redirects.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replica_reads.h"
 #include "proxy/redis/replication.h"
 #include "proxy/redis/rounds.h"
@@ -59,15 +60,14 @@
 #include "proxy/redis/versioned_router.h"
 #include "proxy/redis/versioned_scripts.h"
 #include "proxy/redis/versioned_transactions.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
-class RedisDialect final : public Dialect {
+class RedisDialect final : public relay::Dialect {
  public:
   explicit RedisDialect(Core& relay);
 
-  Consumed step(Session& session, const char* begin, const char* end) override;
+  relay::Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session& session) override;
   void refuse_held(Session& session) override;
@@ -199,4 +199,4 @@ class RedisDialect final : public Dialect {
                          transactions_,  router_,          versioned_router_};
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

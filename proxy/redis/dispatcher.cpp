@@ -5,7 +5,7 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandFlag;
 using wire::CommandSpec;
@@ -99,4 +99,4 @@ Progress Dispatcher::dispatch_permitted(const Command& command) {
   return forwarder_.send(command, backend);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -18,14 +18,14 @@
 #include "proxy/redis/paused_writes.h"
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/quorate_command.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replica_reads.h"
 #include "proxy/redis/router.h"
 #include "proxy/redis/transactions.h"
 #include "proxy/redis/users.h"
 #include "proxy/redis/versioned_router.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Dispatcher {
  public:
@@ -82,4 +82,4 @@ class Dispatcher {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

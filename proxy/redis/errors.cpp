@@ -1,6 +1,6 @@
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 
@@ -23,4 +23,4 @@ void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd 
   }
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -6,9 +6,10 @@
 
 #include "backends/link/backend.h"
 #include "backends/wire/redis_commands.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/relay/join.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 inline constexpr std::string_view kOkReply = "+OK\r\n";
 
@@ -27,4 +28,4 @@ std::string no_permission(const wire::CommandSpec& spec);
 /// Appends the RESP error for a request to `backend` that ended without a reply.
 void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd end);
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

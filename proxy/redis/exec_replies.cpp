@@ -10,7 +10,7 @@
 #include "proxy/redis/config_secrets.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::Transaction;
 using wire::CommandSpec;
@@ -47,10 +47,10 @@ void ExecReplies::forward(const Command& command) {
 void ExecReplies::keep(const Session& session, const Join& join) {
   std::string& reply = execs_[session].reply;
   if (session.tracking != nullptr) session.tracking->keeps_exec = true;
-  const Fragment& fragment = join.memory.fragments[0];
+  const relay::Fragment& fragment = join.memory.fragments[0];
   if (join.is_too_large()) {
     wire::append_error(reply, "ERR EXEC was executed, but its reply is larger than max_split");
-  } else if (fragment.end != FragmentEnd::kAnswered) {
+  } else if (fragment.end != relay::FragmentEnd::kAnswered) {
     append_no_reply(reply, relay_.backends[fragment.backend], fragment.request_end());
   } else {
     reply = fragment.reply;
@@ -112,4 +112,4 @@ void ExecReplies::run_own(Session& session, std::string_view raw) {
   ASSERT(progress.is_done());  // is_own() accepts no command that waits
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

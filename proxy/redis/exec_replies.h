@@ -16,9 +16,9 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/local_commands.h"
 #include "proxy/redis/per_command.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ExecReplies {
  public:
@@ -52,4 +52,4 @@ class ExecReplies {
   wire::Request framed_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,8 +8,9 @@
 
 #include "proxy/redis/errors.h"
 #include "proxy/redis/per_command.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class FailedQuestions {
  public:
@@ -38,4 +39,4 @@ class FailedQuestions {
   PerCommand<Failure> failures_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,7 +4,7 @@
 
 #include "backends/wire/resp_write.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
@@ -28,10 +28,10 @@ Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use 
     return kDone;
   }
   const wire::CommandForm form = command.form();
-  const Fenced fenced(relay_.fences, *link, !form.is_known);
+  const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
   relay_.requests.forward(session, *link, command.raw.data(), command.raw.size(),
                           {.is_write = may_write(spec),
-                           .shape = is_evalsha(spec.id) ? kRepeat : kAsIs,
+                           .shape = is_evalsha(spec.id) ? relay::kRepeat : relay::kAsIs,
                            .detail = session.database,
                            .wrong_types = form.wrong_types});
   return kDone;
@@ -49,4 +49,4 @@ void Forwarder::send_quietly(Session& session, std::string_view command) {
   relay_.requests.forward_quietly(session, *session.pin, bytes, session.database);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

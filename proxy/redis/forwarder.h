@@ -6,9 +6,9 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/databases.h"
 #include "proxy/redis/own_replies.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Forwarder {
  public:
@@ -30,4 +30,4 @@ class Forwarder {
   Databases& databases_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

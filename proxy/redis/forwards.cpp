@@ -5,7 +5,7 @@
 #include "consensus/base/release.h"
 #include "proxy/replicate/limits.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using replicate::End;
 
@@ -29,7 +29,7 @@ std::string Forwards::too_long() {
 }
 
 void Forwards::send(const ReplicatedPool& pool, const replicate::Output::Forwarded& forwarded) {
-  Forward forward;
+  relay::Forward forward;
   forward.header = {.from = relay_.pools.plan().session,
                     .worker = relay_.worker,
                     .to = forwarded.to,
@@ -42,7 +42,7 @@ void Forwards::send(const ReplicatedPool& pool, const replicate::Output::Forward
   relay_.turn.forwards.push_back(std::move(forward));
 }
 
-void Forwards::on_forward(const Forward& forward) {
+void Forwards::on_forward(const relay::Forward& forward) {
   ReplicatedPool* pool = nullptr;
   pools_.for_each([&](ReplicatedPool& one) {
     if (one.table->pool() == forward.header.pool) pool = &one;
@@ -72,7 +72,7 @@ void Forwards::on_forward(const Forward& forward) {
 void Forwards::answer_guest(base::SlabId id, End end, std::string_view reply) {
   const Guest* guest = guests_.find(id);
   if (guest == nullptr) return;
-  Forward forward;
+  relay::Forward forward;
   forward.header = guest->header;
   forward.bytes = encode_outcome(end, reply);
   forward.way_back = guest->way_back;
@@ -94,4 +94,4 @@ void Forwards::on_peer_absent(cluster::SessionId session) {
   });
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,10 +8,11 @@
 
 #include "backends/redis/replicated_command.h"
 #include "consensus/base/slab.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replicated_pools.h"
 #include "proxy/relay/forward.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Forwards {
  public:
@@ -20,7 +21,7 @@ class Forwards {
   /// Sends a command to the owner that the coordinator has chosen.
   void send(const ReplicatedPool& pool, const replicate::Output::Forwarded& forwarded);
   /// Handles a guest, or the outcome of a command that this worker has forwarded.
-  void on_forward(const Forward& forward);
+  void on_forward(const relay::Forward& forward);
   /// Sends a guest's outcome back to its worker.
   void answer_guest(base::SlabId id, replicate::End end, std::string_view reply);
   /// Notifies all coordinators: see Coordinator::on_peer_lost().
@@ -37,13 +38,13 @@ class Forwards {
 
  private:
   struct Guest {
-    Guest(base::SlabId guest, const Forward& forward)
+    Guest(base::SlabId guest, const relay::Forward& forward)
         : id(guest),
           header(forward.header),
           way_back(forward.way_back),
           is_local(forward.is_local) {}
     const base::SlabId id;
-    const ForwardHeader header;
+    const relay::ForwardHeader header;
     const uint64_t way_back;
     const bool is_local;
   };
@@ -51,7 +52,7 @@ class Forwards {
   Core& relay_;
   ReplicatedPools& pools_;
   base::Slab<Guest> guests_;
-  redis::ReplicatedCommand command_;
+  ReplicatedCommand command_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -9,7 +9,7 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
@@ -17,7 +17,7 @@ using wire::RedisCommand;
 Progress GuardedScripts::run(const Command& command, const Next& next) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
-  ScriptShelf& shelf = relay_.facts.scripts;
+  relay::ScriptShelf& shelf = relay_.facts.scripts;
   const bool queues = in_multi(session);
   switch (command.spec.id) {
     case RedisCommand::kEval:
@@ -65,7 +65,7 @@ Progress GuardedScripts::eval_guarded(const Command& command, std::string_view s
   std::string bytes;
   wire::append_array(bytes, command.arguments.size());
   wire::append_bulk(bytes, eval.name);
-  wire::append_bulk(bytes, redis::guarded_script(guards_.of(session), script));
+  wire::append_bulk(bytes, guarded_script(guards_.of(session), script));
   for (const auto argument : command.arguments.subspan(2)) {
     wire::append_bulk(bytes, argument);
   }
@@ -76,4 +76,4 @@ Progress GuardedScripts::eval_guarded(const Command& command, std::string_view s
   return next({session, eval, guarded.arguments, bytes});
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

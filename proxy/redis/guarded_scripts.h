@@ -12,11 +12,11 @@
 
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/script_guards.h"
 #include "proxy/redis/scripts.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class GuardedScripts {
  public:
@@ -42,4 +42,4 @@ class GuardedScripts {
   Scripts& scripts_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -10,7 +10,7 @@
 #include "proxy/redis/backend_queries.h"
 #include "proxy/redis/info_text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -28,7 +28,7 @@ constexpr std::string_view kOwnSections =
     "# Cluster\r\ncluster_enabled:\r\n";
 
 /// Returns the text of a bulk or verbatim string, or nothing for another reply.
-std::optional<std::string_view> text_of(std::string_view reply) {
+std::optional<std::string_view> bulk_text_of(std::string_view reply) {
   const size_t line_end = reply.find("\r\n");
   if (reply.empty() || (reply[0] != '$' && reply[0] != '=')) return std::nullopt;
   if (line_end == std::string_view::npos || reply.size() < line_end + 4) return std::nullopt;
@@ -82,9 +82,9 @@ Progress InfoCommand::send(const Command& command) {
 
 void InfoCommand::render(const Session& session, const Join& join, std::string& out) {
   std::vector<std::string_view> texts;
-  for (const Fragment& fragment : join.memory.fragments) {
-    if (fragment.end != FragmentEnd::kAnswered) continue;
-    if (const auto text = text_of(fragment.reply)) texts.push_back(*text);
+  for (const relay::Fragment& fragment : join.memory.fragments) {
+    if (fragment.end != relay::FragmentEnd::kAnswered) continue;
+    if (const auto text = bulk_text_of(fragment.reply)) texts.push_back(*text);
   }
   append_info(session, texts, out);
 }
@@ -94,7 +94,7 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
   InfoText info = InfoText::parse(texts.empty() ? kOwnSections : texts.front());
   if (!texts.empty()) info.merge(std::span(texts).subspan(1));
 
-  const ProcessFacts& facts = relay_.facts;
+  const relay::ProcessFacts& facts = relay_.facts;
   const PoolPlan& plan = *relay_.pools[session.pool].plan;
   const auto number = [&info](std::string_view name, uint64_t value) {
     info.set(name, std::to_string(value));
@@ -148,4 +148,4 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
   wire::append_verbatim(out, info.render(), is_resp3(session));
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -11,9 +11,9 @@
 
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class InfoCommand {
  public:
@@ -32,4 +32,4 @@ class InfoCommand {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,7 +8,7 @@
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -242,4 +242,4 @@ std::string InfoText::render() const {
   return text;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class InfoText {
  public:
@@ -38,4 +38,4 @@ class InfoText {
   std::vector<Section> sections_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

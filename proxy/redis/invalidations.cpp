@@ -4,10 +4,10 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/relay/process_facts.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using link::Backend;
 using link::Flavor;
@@ -51,7 +51,7 @@ OrWait<Invalidations::Verdict> Invalidations::turn_on(Session& session, Tracking
     switch (prepare(session, source)) {
       case Step::kReady: is_any_ready = true; break;
       case Step::kAsked: wait = Wait::kQuestion; break;
-      case Step::kCrowded: wait = Links::wait_to_open(session, backend); break;
+      case Step::kCrowded: wait = relay::Links::wait_to_open(session, backend); break;
       case Step::kRefused: tracking.refusal = refusal_; break;
       case Step::kUnavailable: break;
     }
@@ -158,7 +158,7 @@ Invalidations::Step Invalidations::open(Session& session, const Source& source, 
     case PinResult::kPinned: connection.link = link; return Step::kReady;
     case PinResult::kUnavailable: return Step::kUnavailable;
     case PinResult::kWait: return Step::kCrowded;
-    case PinResult::kAllLent: refusal_ = Links::all_lent_error(backend); break;
+    case PinResult::kAllLent: refusal_ = relay::Links::all_lent_error(backend); break;
   }
   return Step::kRefused;
 }
@@ -238,7 +238,8 @@ OrWait<Pick> Invalidations::pick(Session& session, const Backend& backend, Link*
   switch (prepare(session, source)) {
     case Step::kReady: break;
     case Step::kAsked: return Wait::kQuestion;
-    case Step::kCrowded: return Links::wait_to_open(session, relay_.backends[backend.number()]);
+    case Step::kCrowded:
+      return relay::Links::wait_to_open(session, relay_.backends[backend.number()]);
     case Step::kUnavailable: return Pick::kUnavailable;
     case Step::kRefused: tracking.refusal = refusal_; return Pick::kUnavailable;
   }
@@ -477,7 +478,7 @@ void Invalidations::on_target_lost(Session& session) {
   relay_.output.push(session.id, bytes_);
 }
 
-void Invalidations::on_notice(const Notice& notice) {
+void Invalidations::on_notice(const relay::Notice& notice) {
   if (!notice.target_is_gone) {
     if (send_to_target(notice.to, notice.keys)) return;
     relay_.turn.notices.push_back(
@@ -489,4 +490,4 @@ void Invalidations::on_notice(const Notice& notice) {
   if (session->tracking->options.target == notice.from) on_target_lost(*session);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

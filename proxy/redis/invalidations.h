@@ -31,10 +31,11 @@
 
 #include "backends/link/backend.h"
 #include "proxy/redis/question_receiver.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/relay/notice.h"
 #include "proxy/session/session.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Invalidations final : public QuestionReceiver {
  public:
@@ -66,7 +67,7 @@ class Invalidations final : public QuestionReceiver {
   void end_caching(Session& session);
 
   /// Takes an invalidation from another worker.
-  void on_notice(const Notice& notice);
+  void on_notice(const relay::Notice& notice);
 
   /// Takes the RESP3 pushes of lent links.
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
@@ -122,4 +123,4 @@ class Invalidations final : public QuestionReceiver {
   std::string refusal_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -10,26 +10,26 @@
 #include "proxy/redis/errors.h"
 #include "proxy/redis/versioned_commands.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::RedisCommand;
 
 [[gnu::always_inline]] inline void JoinedReplies::append_failure(const Join& join) {
   size_t executed = 0;
-  for (const Fragment& fragment : join.memory.fragments) {
-    const bool answered = fragment.end == FragmentEnd::kAnswered;
+  for (const relay::Fragment& fragment : join.memory.fragments) {
+    const bool answered = fragment.end == relay::FragmentEnd::kAnswered;
     executed += answered && !fragment.reply.starts_with('-') ? 1 : 0;
   }
   const bool in_part = join.is_write && executed > 0 && join.kind != JoinKind::kFirstSuccess;
-  const auto executed_in_part = [&](const Fragment& fragment, std::string_view why) {
+  const auto executed_in_part = [&](const relay::Fragment& fragment, std::string_view why) {
     text_ = "INDETERMINATE executed in part: backend ";
     text_.append(relay_.backends[fragment.backend].label()).append(" ").append(why);
     std::string error;
     wire::append_error(error, text_);
     text_ = std::move(error);
   };
-  if (const Fragment* failed = join.first_without_reply()) {
-    if (in_part && failed->end != FragmentEnd::kUnknown) {
+  if (const relay::Fragment* failed = join.first_without_reply()) {
+    if (in_part && failed->end != relay::FragmentEnd::kUnknown) {
       executed_in_part(*failed, "unavailable");
     } else {
       append_no_reply(text_, relay_.backends[failed->backend], failed->request_end());
@@ -37,7 +37,7 @@ using wire::RedisCommand;
   } else if (join.is_too_large()) {
     wire::append_error(text_,
                        "ERR reply is larger than max_split, and comes from several backends");
-  } else if (const Fragment* error = join.first_error(); error != nullptr && in_part) {
+  } else if (const relay::Fragment* error = join.first_error(); error != nullptr && in_part) {
     const std::string_view said = error->reply;
     executed_in_part(*error, "said: " + std::string(said.substr(1, said.find("\r\n") - 1)));
   }
@@ -79,4 +79,4 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
   out.append(relay_.chunks, text_);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -5,10 +5,10 @@
 
 #include "proxy/redis/exec_replies.h"
 #include "proxy/redis/info_command.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/scans.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class JoinedReplies {
  public:
@@ -32,4 +32,4 @@ class JoinedReplies {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,7 +4,7 @@
 
 #include "proxy/replicate/limits.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 Progress KeyListings::begin(Session& session, replicate::Listing::Wanted wanted) {
   if (listings_.size() >= limits::kListings) {
@@ -33,7 +33,7 @@ Progress KeyListings::begin(Session& session, replicate::Listing::Wanted wanted)
   return kDone;
 }
 
-void KeyListings::on_answer(base::SlabId id, uint32_t tag, const redis::acceptor::Answer* answer) {
+void KeyListings::on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer) {
   RunningListing* listing = listings_.find(id);
   if (listing == nullptr) return;
   listing->keys->on_answer(tag, answer);
@@ -63,4 +63,4 @@ void KeyListings::advance(RunningListing& listing) {
   listings_.erase(id);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,10 +7,11 @@
 #include <utility>
 
 #include "proxy/redis/client_operations.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replica_requests.h"
 #include "proxy/replicate/listing.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class KeyListings {
  public:
@@ -21,7 +22,7 @@ class KeyListings {
   /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
   Progress begin(Session& session, replicate::Listing::Wanted wanted);
   /// Handles a replica's answer. `answer` is nullptr if the request was lost.
-  void on_answer(base::SlabId id, uint32_t tag, const redis::acceptor::Answer* answer);
+  void on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer);
 
  private:
   struct RunningListing {
@@ -47,4 +48,4 @@ class KeyListings {
   base::Slab<RunningListing> listings_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

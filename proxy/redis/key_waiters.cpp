@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 void KeyWaiters::add(base::SlabId session, std::string_view key, base::Instant until) {
   const ByTime::iterator waiter = by_time_.emplace(until, Waiter{session, std::string(key)});
@@ -48,4 +48,4 @@ void KeyWaiters::resume(base::SlabId id, bool at_once) {
   relay_.clients.schedule(*session);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

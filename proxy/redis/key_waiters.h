@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class KeyWaiters {
  public:
@@ -39,4 +39,4 @@ class KeyWaiters {
   std::map<std::string, std::vector<ByTime::iterator>, std::less<>> by_key_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -6,7 +6,7 @@
 #include "proxy/redis/backend_queries.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -92,4 +92,4 @@ void KeyedCommands::on_no_answer(Session& session, link::Backend& backend, const
   failed_.on_lost(session, backend);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -11,10 +11,10 @@
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/per_command.h"
 #include "proxy/redis/question_receiver.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/scripts.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class KeyedCommands final : public QuestionReceiver {
  public:
@@ -48,4 +48,4 @@ class KeyedCommands final : public QuestionReceiver {
   PerCommand<std::vector<std::string>> keys_;  // the answer to COMMAND GETKEYS
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,7 +4,7 @@
 
 #include "backends/wire/route_class.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
@@ -76,4 +76,4 @@ void LargeCommands::read_rest(Session& session, const wire::Request& start, Sink
       sink);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -9,10 +9,10 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/databases.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/users.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class LargeCommands {
  public:
@@ -39,4 +39,4 @@ class LargeCommands {
   Users& users_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

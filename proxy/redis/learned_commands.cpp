@@ -8,7 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 
@@ -22,7 +22,7 @@ constexpr base::Duration kUnknownFor = std::chrono::seconds(10);
 Stop LearnedCommands::resolve(Session& session, Arguments arguments, const CommandSpec*& spec) {
   const std::string_view pool = relay_.pools[session.pool].plan->name;
   if (session.versioned()) {
-    if (const auto refusal = redis::refusal_of_newer(arguments.front(), pool)) {
+    if (const auto refusal = refusal_of_newer(arguments.front(), pool)) {
       return replies_.refuse_and_abort(session, *refusal);
     }
   }
@@ -36,8 +36,8 @@ Stop LearnedCommands::resolve(Session& session, Arguments arguments, const Comma
     return refuse_unknown(session, arguments);
   }
   if (session.versioned()) {
-    return replies_.refuse_and_abort(
-        session, redis::refusal_text(*spec, redis::ReplicationClass::kUnsupported, pool));
+    return replies_.refuse_and_abort(session,
+                                     refusal_text(*spec, ReplicationClass::kUnsupported, pool));
   }
   if (spec->subcommand_count != 0 && arguments.size() > 1) {
     spec = wire::find_subcommand(*spec, arguments[1]);
@@ -112,4 +112,4 @@ void LearnedCommands::on_no_answer(Session& session, link::Backend& backend,
   failed_.on_lost(session, backend);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

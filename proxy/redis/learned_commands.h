@@ -13,9 +13,9 @@
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/per_command.h"
 #include "proxy/redis/question_receiver.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class LearnedCommands final : public QuestionReceiver {
  public:
@@ -54,4 +54,4 @@ class LearnedCommands final : public QuestionReceiver {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,7 +4,7 @@
 #include "proxy/redis/backend_queries.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
@@ -99,4 +99,4 @@ std::optional<Use> LocalCommands::use_for_ping(const Session& session) {
   return Use::kLarge;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -15,11 +15,11 @@
 #include "proxy/redis/info_command.h"
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/pubsub.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replication.h"
 #include "proxy/redis/users.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class LocalCommands {
  public:
@@ -62,4 +62,4 @@ class LocalCommands {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "backends/wire/resp_write.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/relay/process_facts.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using link::Backend;
 using session::Monitor;
@@ -14,7 +14,7 @@ using session::Monitor;
 namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
-/// command lookups, health checks (redis::kProbe) and fences (link::Fence).
+/// command lookups, health checks (kProbe) and fences (link::Fence).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",           "\"AUTH\"", "\"SELECT\"", "\"COMMAND\" \"INFO\"", "\"Ping\"",
     "\"ECHO\" \"QUORATE-",
@@ -70,10 +70,10 @@ Wait Monitors::listen_to_all(Session& session) {
     link::Link* link = nullptr;
     switch (relay_.links.lend(session, backend, link::Flavor::kResp2, link)) {
       case PinResult::kUnavailable: continue;
-      case PinResult::kAllLent: refusal_ = Links::all_lent_error(backend); return wait;
+      case PinResult::kAllLent: refusal_ = relay::Links::all_lent_error(backend); return wait;
       case PinResult::kWait:
         wait = Wait::kBackend;
-        if (!monitor.has_begun) Links::wait_to_open(session, backend);
+        if (!monitor.has_begun) relay::Links::wait_to_open(session, backend);
         continue;
       case PinResult::kPinned: break;
     }
@@ -157,4 +157,4 @@ void Monitors::revive() {
   }
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

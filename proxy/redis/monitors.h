@@ -14,9 +14,10 @@
 
 #include "backends/link/backend.h"
 #include "proxy/redis/question_receiver.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/session/session.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Monitors final : public QuestionReceiver {
  public:
@@ -57,4 +58,4 @@ class Monitors final : public QuestionReceiver {
   std::string refusal_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

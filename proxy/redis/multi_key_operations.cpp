@@ -6,7 +6,7 @@
 
 #include "consensus/base/assert.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 bool MultiKeyOperations::has_room(Session& session, size_t keys) {
   if (keys <= limits::kPartsAtOnce) return operations_.has_room(session);
@@ -84,4 +84,4 @@ void MultiKeyOperations::wake_waiters() {
   waiters_.wake(relay_.clients, waiting_parts_.empty() ? SIZE_MAX : places);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

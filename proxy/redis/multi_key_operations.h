@@ -11,8 +11,9 @@
 #include <string_view>
 
 #include "proxy/redis/client_operations.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class MultiKeyOperations {
  public:
@@ -55,7 +56,7 @@ class MultiKeyOperations {
   ClientOperations& operations_;
   std::deque<Parts> waiting_parts_;  // at most one entry per session
   RoomQueue waiters_;
-  redis::ReplicatedCommand command_;
+  ReplicatedCommand command_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

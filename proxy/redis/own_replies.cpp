@@ -6,7 +6,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 
@@ -80,10 +80,10 @@ Stop OwnReplies::check(Session& session, const link::Backend& backend, OrWait<Pi
   switch (pin.result) {
     case PinResult::kWait: return pin.wait;
     case PinResult::kUnavailable: return refuse_unavailable(session, backend);
-    case PinResult::kAllLent: return refuse(session, Links::all_lent_error(backend));
+    case PinResult::kAllLent: return refuse(session, relay::Links::all_lent_error(backend));
     case PinResult::kPinned: break;
   }
   return std::nullopt;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

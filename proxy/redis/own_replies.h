@@ -8,9 +8,9 @@
 
 #include "proxy/redis/command.h"
 #include "proxy/redis/failed_questions.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class OwnReplies {
  public:
@@ -50,4 +50,4 @@ class OwnReplies {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,7 +4,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandFlag;
 using wire::RedisCommand;
@@ -69,4 +69,4 @@ void PausedWrites::on_no_answer(Session& session, link::Backend& backend, const 
   failed_.on_lost(session, backend);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

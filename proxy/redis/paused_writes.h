@@ -9,9 +9,9 @@
 #include "proxy/redis/failed_questions.h"
 #include "proxy/redis/per_command.h"
 #include "proxy/redis/question_receiver.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class PausedWrites final : public QuestionReceiver {
  public:
@@ -45,4 +45,4 @@ class PausedWrites final : public QuestionReceiver {
   PerCommand<Function> functions_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,11 +7,10 @@
 #include <unordered_map>
 #include <utility>
 
+#include "proxy/redis/relay_names.h"
 #include "proxy/session/session.h"
 
-namespace quorate::relay {
-
-using session::Session;
+namespace quorate::redis {
 
 template <class Value>
 class PerCommand {
@@ -38,4 +37,4 @@ class PerCommand {
   std::unordered_map<uint64_t, Value> by_client_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -2,11 +2,11 @@
 
 #include "backends/redis/script_effects.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/versioned_links.h"
-#include "proxy/relay/core.h"
 #include "proxy/replicate/limits.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 void Publications::add(const std::string& messages) {
   if (bytes_ >= kMostBytes) return;
@@ -17,7 +17,7 @@ void Publications::add(const std::string& messages) {
 void Publications::send(const Receiver& receiver) {
   while (!waiting_.empty()) {
     std::string_view rest = std::string_view(waiting_.front()).substr(sent_of_front_);
-    while (const auto message = redis::take_message(rest)) {
+    while (const auto message = take_message(rest)) {
       link::Link* link = link_for(message->channel);
       if (link == nullptr) return relay_.turn.wake_in(replicate::limits::kRetryDelay);
       std::string command;
@@ -44,4 +44,4 @@ link::Link* Publications::link_for(std::string_view channel) {
   return nullptr;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

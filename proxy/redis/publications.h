@@ -13,16 +13,16 @@
 #include <string_view>
 
 #include "backends/link/link.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/relay/serving_plan.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Publications {
  public:
   Publications(Core& relay, cluster::PoolId pool) : relay_(relay), pool_(pool) {}
 
-  /// Queues `messages`, in the format of redis::take_message(). Drops them if kMostBytes are
+  /// Queues `messages`, in the format of take_message(). Drops them if kMostBytes are
   /// waiting.
   void add(const std::string& messages);
   /// Sends the waiting messages in order. Schedules another attempt if some cannot be sent.
@@ -41,4 +41,4 @@ class Publications {
   size_t bytes_ = 0;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,7 +7,7 @@
 #include "backends/wire/glob.h"
 #include "backends/wire/resp_write.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::TopicKind;
 using wire::CommandSpec;
@@ -101,7 +101,7 @@ Progress PubSub::describe(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
-  const SubscriberCounts& counts = relay_.facts.subscriber_counts;
+  const relay::SubscriberCounts& counts = relay_.facts.subscriber_counts;
   const bool is_shard =
       spec.id == RedisCommand::kPubsubShardchannels || spec.id == RedisCommand::kPubsubShardnumsub;
   const TopicKind kind = is_shard ? TopicKind::kShard : TopicKind::kChannel;
@@ -163,4 +163,4 @@ Progress PubSub::finish_unsubscribe(Session& session) {
   return kDone;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

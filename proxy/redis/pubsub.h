@@ -13,10 +13,10 @@
 #include "proxy/redis/databases.h"
 #include "proxy/redis/forwarder.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/subscriptions.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class PubSub {
  public:
@@ -54,4 +54,4 @@ class PubSub {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -1,6 +1,6 @@
 #include "proxy/redis/question_receiver.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 void QuestionReceiver::ask(const Session& session, link::Link& link, std::string_view bytes,
                            uint32_t detail, uint16_t opcode) {
@@ -29,7 +29,7 @@ void QuestionReceiver::on_reply(link::Link& link, link::Pending& question,
   const std::string_view answer =
       piece.whole() ? piece.view() : "-ERR the backend's answer about this command is too long\r\n";
   Session* session = core_.clients.find_live(question.owner);
-  if (session != nullptr) Fences::note_answered(link, session->id);
+  if (session != nullptr) relay::Fences::note_answered(link, session->id);
   on_answer(session, link, question, answer);
   if (session != nullptr && session->wait == Wait::kQuestion) core_.clients.resume(*session);
 }
@@ -42,4 +42,4 @@ void QuestionReceiver::on_no_reply(link::Backend& backend, const link::Pending& 
   if (session->wait == Wait::kQuestion) core_.clients.resume(*session);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class QuestionReceiver : public Receiver {
  public:
@@ -35,4 +35,4 @@ class QuestionReceiver : public Receiver {
   Core& core_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,7 +7,7 @@
 #include "consensus/base/text.h"
 #include "consensus/cluster/replica_table.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -29,9 +29,9 @@ std::string hexadecimal(uint64_t number) {
 }
 
 /// Writes names and values as a RESP3 map, or as a flat RESP2 array.
-class Answer {
+class MapWriter {
  public:
-  Answer(std::string& out, bool resp3) : out_(out), resp3_(resp3) {}
+  MapWriter(std::string& out, bool resp3) : out_(out), resp3_(resp3) {}
   void open(size_t count) { wire::append_map(out_, count, resp3_); }
   void add(std::string_view name, std::string_view value) {
     wire::append_bulk(out_, name);
@@ -70,11 +70,11 @@ Progress QuorateCommand::run(Session& session, Arguments arguments) {
 }
 
 void QuorateCommand::append_status(const Session& session) {
-  const ProcessFacts& facts = relay_.facts;
+  const relay::ProcessFacts& facts = relay_.facts;
   const auto group = facts.group.load();
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   const bool resp3 = is_resp3(session);
-  Answer answer(text_, resp3);
+  MapWriter answer(text_, resp3);
   answer.open(12);
   answer.add("version", facts.version);
   answer.add("role", group->role);
@@ -88,7 +88,7 @@ void QuorateCommand::append_status(const Session& session) {
   answer.add("pool", pool.name);
   answer.add("epoch", pool.epoch);
   wire::append_bulk(text_, "backends");
-  std::vector<const BackendPlan*> backends;
+  std::vector<const relay::BackendPlan*> backends;
   for (const auto& backend : relay_.pools.plan().backends) {
     if (backend == nullptr || backend->pool != pool.id || backend->is_nobody()) continue;
     backends.push_back(backend.get());
@@ -96,10 +96,11 @@ void QuorateCommand::append_status(const Session& session) {
   append_backends(backends, resp3);
 }
 
-void QuorateCommand::append_backends(std::span<const BackendPlan* const> backends, bool resp3) {
+void QuorateCommand::append_backends(std::span<const relay::BackendPlan* const> backends,
+                                     bool resp3) {
   wire::append_array(text_, backends.size());
-  for (const BackendPlan* backend : backends) {
-    Answer one(text_, resp3);
+  for (const relay::BackendPlan* backend : backends) {
+    MapWriter one(text_, resp3);
     one.open(3);
     one.add("name", backend->name);
     one.add("address", backend->label);
@@ -111,9 +112,9 @@ void QuorateCommand::append_route(const Session& session, std::string_view key) 
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   if (pool.replica_table != nullptr) return append_replicas(pool, key, is_resp3(session));
   const auto how = pool.placement.explain(key);
-  const BackendPlan* backend =
+  const relay::BackendPlan* backend =
       how.member ? relay_.pools.plan().backends[pool.members[*how.member]].get() : nullptr;
-  Answer answer(text_, is_resp3(session));
+  MapWriter answer(text_, is_resp3(session));
   answer.open(8);
   answer.add("pool", pool.name);
   answer.add("epoch", pool.epoch);
@@ -131,7 +132,7 @@ void QuorateCommand::append_replicas(const PoolPlan& pool, std::string_view key,
   const uint16_t number = table.slot_of(key);
   const cluster::SlotView& slot = table.slot(number);
   const cluster::ReplicaSession* owner = table.find_session(slot.owner);
-  Answer answer(text_, resp3);
+  MapWriter answer(text_, resp3);
   answer.open(7);
   answer.add("pool", pool.name);
   answer.add("epoch", pool.epoch);
@@ -139,7 +140,7 @@ void QuorateCommand::append_replicas(const PoolPlan& pool, std::string_view key,
   answer.add("slot", number);
   answer.add("owner", owner != nullptr ? std::string_view(owner->name) : "");
   answer.add("moving", slot.phase == cluster::SlotPhase::kJoint ? 1 : 0);
-  std::vector<const BackendPlan*> backends;
+  std::vector<const relay::BackendPlan*> backends;
   for (const auto& place : slot.members.all()) {
     if (place.backend == cluster::kNobody) continue;
     const cluster::BackendSerial serial = table.backends()[place.backend].serial;
@@ -151,4 +152,4 @@ void QuorateCommand::append_replicas(const PoolPlan& pool, std::string_view key,
   append_backends(backends, resp3);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

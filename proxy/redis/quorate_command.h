@@ -11,9 +11,9 @@
 
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class QuorateCommand {
  public:
@@ -23,7 +23,7 @@ class QuorateCommand {
 
  private:
   void append_status(const Session& session);
-  void append_backends(std::span<const BackendPlan* const> backends, bool resp3);
+  void append_backends(std::span<const relay::BackendPlan* const> backends, bool resp3);
   void append_route(const Session& session, std::string_view key);
   /// Appends the route of a key in a versioned pool: its slot, the slot's owner, and the replicas.
   void append_replicas(const PoolPlan& pool, std::string_view key, bool resp3);
@@ -33,4 +33,4 @@ class QuorateCommand {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,9 +7,7 @@
 #include "backends/wire/key_walk.h"
 #include "consensus/cluster/placement.h"
 
-namespace quorate::relay {
-
-using redis::Redirection;
+namespace quorate::redis {
 
 namespace {
 
@@ -32,7 +30,7 @@ bool may_be_from_script(std::string_view request, std::string_view reply) {
   const wire::KeyWalk keys(*lookup.spec, framed.arguments);
   std::optional<uint16_t> slot;
   if (!keys.empty()) slot = cluster::redis_cluster_slot(framed.arguments[keys.front()]);
-  return !redis::is_servers_word(reply, slot);
+  return !is_servers_word(reply, slot);
 }
 
 }  // namespace
@@ -40,7 +38,7 @@ bool may_be_from_script(std::string_view request, std::string_view reply) {
 bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
   using Kind = Redirection::Kind;
   if (!error.whole()) return false;
-  const Redirection to = redis::redirection_of(error.view());
+  const Redirection to = redirection_of(error.view());
   if (to.kind == Kind::kNone) return false;
   link::Backend& backend = relay_.backends.of(link);
   if (to.kind == Kind::kNotHere && !relay_.backends.is_replica(backend)) return false;
@@ -71,8 +69,9 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
   }
   Session* session = relay_.joins.session_of(pending);
   if (session == nullptr) return false;
-  Fences::note_answered(link, session->id);
-  HeldRequest request = relay_.held.copy_front(link, names_server ? kMovedAway : error.view());
+  relay::Fences::note_answered(link, session->id);
+  relay::HeldRequest request =
+      relay_.held.copy_front(link, names_server ? kMovedAway : error.view());
   link::Backend* target = nullptr;
   if (names_server) {
     const std::string_view own_host = relay_.backends.plan_of(link.backend()).host;
@@ -92,7 +91,8 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
 void Redirects::report_move(const link::Backend& backend) {
   if (relay_.turn.now() - last_report_ < kMoveReportInterval) return;
   last_report_ = relay_.turn.now();
-  relay_.backends.report(backend.number(), LinkEvent::Kind::kMoved, LinkLoss::kUnwanted);
+  relay_.backends.report(backend.number(), relay::LinkEvent::Kind::kMoved,
+                         relay::LinkLoss::kUnwanted);
 }
 
 void Redirects::refuse_on_pin(link::Link& link, const link::Pending& pending) {
@@ -104,4 +104,4 @@ void Redirects::refuse_on_pin(link::Link& link, const link::Pending& pending) {
   if (!is_over) transactions_.on_pin_moved(*session);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

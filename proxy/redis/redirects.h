@@ -13,10 +13,10 @@
 // the right server when the client tries again.
 #pragma once
 
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/transactions.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Redirects {
  public:
@@ -34,4 +34,4 @@ class Redirects {
   base::Instant last_report_{};
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

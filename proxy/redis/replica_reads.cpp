@@ -6,7 +6,7 @@
 #include "backends/wire/route_class.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandFlag;
 using wire::CommandSpec;
@@ -59,4 +59,4 @@ bool ReplicaReads::reads_only(const Command& command) const {
   }
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

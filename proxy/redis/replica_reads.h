@@ -8,9 +8,9 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/forwarder.h"
 #include "proxy/redis/own_replies.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ReplicaReads {
  public:
@@ -30,4 +30,4 @@ class ReplicaReads {
   Forwarder& forwarder_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -9,9 +9,7 @@
 #include "proxy/redis/versioned_links.h"
 #include "proxy/replicate/limits.h"
 
-namespace quorate::relay {
-
-namespace acceptor = redis::acceptor;
+namespace quorate::redis {
 
 namespace {
 
@@ -217,4 +215,4 @@ void ReplicaRequests::recycle_list(std::vector<replicate::RequestId> list) {
   spare_lists_.push_back(std::move(list));
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -17,15 +17,15 @@
 
 #include "backends/redis/acceptor.h"
 #include "consensus/base/slab.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replicated_pools.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ReplicaRequests final : public Receiver {
  public:
   /// Receives the answer to a listing's request, or nullptr if the request was lost.
-  using OnListed =
-      std::function<void(base::SlabId listing, uint32_t tag, const redis::acceptor::Answer*)>;
+  using OnListed = std::function<void(base::SlabId listing, uint32_t tag, const acceptor::Answer*)>;
 
   ReplicaRequests(Core& relay, ReplicatedPools& pools, OnListed on_listed)
       : Receiver(relay.receivers), relay_(relay), pools_(pools), on_listed_(std::move(on_listed)) {}
@@ -34,9 +34,8 @@ class ReplicaRequests final : public Receiver {
   void adopt(const ReplicatedPool& pool);
   /// Adds a request to the backend's batch. If `listing` is set, the answer goes to OnListed with
   /// `tag`. Otherwise it goes to the pool's coordinator with `id`.
-  void add(ReplicatedPool& pool, cluster::BackendSerial backend,
-           const redis::acceptor::Request& request, replicate::RequestId id,
-           base::SlabId listing = {}, uint32_t tag = 0);
+  void add(ReplicatedPool& pool, cluster::BackendSerial backend, const acceptor::Request& request,
+           replicate::RequestId id, base::SlabId listing = {}, uint32_t tag = 0);
   /// Closes the links that gave an unusable answer. Call this before send().
   void renew_broken_links();
   /// Queues the pool's batches on their links.
@@ -60,7 +59,7 @@ class ReplicaRequests final : public Receiver {
     std::vector<replicate::RequestId> puts{};  ///< replaces `request` for merged puts
     base::SlabId listing{};                    ///< not set for a coordinator's request
     uint32_t tag = 0;
-    redis::acceptor::Expected expected;
+    acceptor::Expected expected;
     uint8_t replies_left = 1;
     std::string replies;  ///< the bytes so far; unused for a single, whole reply
   };
@@ -76,7 +75,7 @@ class ReplicaRequests final : public Receiver {
     std::optional<bool> has_room;  ///< the link's state, checked once per turn
     std::vector<BatchedRequest> requests;
     std::string bytes;                               ///< the encoded `requests`
-    redis::acceptor::Puts puts;                      ///< the puts that will follow `requests`
+    acceptor::Puts puts;                             ///< the puts that will follow `requests`
     std::vector<replicate::RequestId> put_requests;  ///< the id of each put
   };
 
@@ -98,4 +97,4 @@ class ReplicaRequests final : public Receiver {
   std::vector<std::vector<replicate::RequestId>> spare_lists_;   // reused to avoid allocations
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -5,10 +5,10 @@
 #include "backends/redis/identity.h"
 #include "proxy/redis/versioned_links.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 void ReplicatedPools::adopt() {
-  const ServingPlan& plan = relay_.pools.plan();
+  const relay::ServingPlan& plan = relay_.pools.plan();
   for (const auto& pool : plan.pools) {
     if (pool == nullptr || pool->replica_table == nullptr) continue;
     if (pools_.size() <= pool->id) pools_.resize(pool->id + 1);
@@ -49,13 +49,13 @@ link::Link* ReplicatedPools::link_to(const ReplicatedPool& pool, cluster::Backen
   return versioned_link(relay_, relay_.backends[known->second]);
 }
 
-link::GreetingVerdict ReplicatedPools::judge_greeting(const BackendPlan& backend,
+link::GreetingVerdict ReplicatedPools::judge_greeting(const relay::BackendPlan& backend,
                                                       const link::Link& link,
                                                       std::string_view reply) {
-  redis::Identity identity;
-  auto verdict = redis::judge_replica_greeting(link.greeting_replies_left(), reply, identity);
+  Identity identity;
+  auto verdict = judge_replica_greeting(link.greeting_replies_left(), reply, identity);
   if (verdict.refusal.empty() && !identity.process.empty()) {
-    verdict.refusal = redis::mismatch(identity, backend.run_id);
+    verdict.refusal = mismatch(identity, backend.run_id);
     if (ReplicatedPool* pool = find(backend.pool)) {
       pool->coordinator.note_release(backend.serial, identity.release);
     }
@@ -96,4 +96,4 @@ uint32_t ReplicatedPools::owned_slots(cluster::PoolId pool) const {
   return pools_[pool]->coordinator.owned_slots();
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "proxy/redis/publications.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/replicate/coordinator.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 inline constexpr std::string_view kUnknownPoolError =
     "-CLUSTERDOWN this proxy has not heard of the pool's slots yet\r\n";
@@ -87,7 +87,7 @@ class ReplicatedPools {
 
   /// Returns the meaning of one reply in the handshake with a replica. Refuses a server that is
   /// not the process that the cluster admitted.
-  link::GreetingVerdict judge_greeting(const BackendPlan& backend, const link::Link& link,
+  link::GreetingVerdict judge_greeting(const relay::BackendPlan& backend, const link::Link& link,
                                        std::string_view reply);
   /// Starts giving this worker's slots to other proxies, before the process stops.
   void hand_over();
@@ -106,4 +106,4 @@ class ReplicatedPools {
   bool is_any_touched_ = false;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

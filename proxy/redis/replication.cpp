@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 Replication::Replication(Core& relay, ClientOperations::OnTried on_tried)
     : Receiver(relay.receivers),
@@ -65,4 +65,4 @@ void Replication::carry_out(ReplicatedPool& pool) {
   pool.coordinator.carried_out();
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -14,10 +14,11 @@
 #include "proxy/redis/key_listings.h"
 #include "proxy/redis/key_waiters.h"
 #include "proxy/redis/multi_key_operations.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replica_requests.h"
 #include "proxy/redis/replicated_pools.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Replication final : public Receiver {
  public:
@@ -52,4 +53,4 @@ class Replication final : public Receiver {
   Forwards forwards_{relay_, pools_};
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,9 +4,10 @@
 #include <algorithm>
 #include <deque>
 
+#include "proxy/redis/relay_names.h"
 #include "proxy/relay/clients.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 /// Returns how much of `limit` is free, or 0 if `taken` exceeds the limit.
 inline size_t room_left(size_t limit, size_t taken) { return limit - std::min(limit, taken); }
@@ -16,7 +17,7 @@ class RoomQueue {
   /// Queues the session for wake(). Its command must return Wait::kBackend.
   void add(const Session& session) { sessions_.push_back(session.id); }
   /// Resumes the `count` sessions that have waited longest.
-  void wake(Clients& clients, size_t count) {
+  void wake(relay::Clients& clients, size_t count) {
     for (; count > 0 && !sessions_.empty(); --count) {
       const base::SlabId session = sessions_.front();
       sessions_.pop_front();
@@ -28,4 +29,4 @@ class RoomQueue {
   std::deque<base::SlabId> sessions_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -2,7 +2,7 @@
 
 #include <string>
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 void Rounds::begin(Session& session, bool is_write) {
   session.blocked->slot = relay_.output.open_slot(session, session.blocked->is_silent);
@@ -13,7 +13,7 @@ void Rounds::begin(Session& session, bool is_write) {
   session.hold_later_commands(Wait::kBlocked);
 }
 
-void Rounds::send(Session& session, std::string_view bytes, RequestTraits traits) {
+void Rounds::send(Session& session, std::string_view bytes, relay::RequestTraits traits) {
   relay_.requests.send(*session.pin, bytes, *this,
                        {.owner = session.id,
                         .slot = session.blocked->slot,
@@ -23,7 +23,7 @@ void Rounds::send(Session& session, std::string_view bytes, RequestTraits traits
                         .is_write = traits.is_write});
 }
 
-void Rounds::send_blocking(Session& session, std::string_view bytes, RequestTraits traits,
+void Rounds::send_blocking(Session& session, std::string_view bytes, relay::RequestTraits traits,
                            base::Instant until) {
   send(session, bytes, traits);
   session.pin->pendings().back().is_blocking = true;
@@ -49,7 +49,7 @@ bool Rounds::end_unsent(Session& session, std::string_view reply) {
   if (receives(waiting)) {
     relay_.clients.schedule(session);
   } else {
-    if (waiting.shape == kSilent) reply = {};
+    if (waiting.shape == relay::kSilent) reply = {};
     relay_.output.fill_slot(session, waiting.slot, reply.data(), reply.size(), true);
   }
   return true;
@@ -67,7 +67,7 @@ void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::Repl
     return;
   }
   pending.kind = link::PendingKind::kClient;
-  pending.shape = session->blocked->is_silent ? kSilent : kAsIs;
+  pending.shape = session->blocked->is_silent ? relay::kSilent : relay::kAsIs;
   session->blocked.reset();
   link::ReplyPiece shown = piece;
   shown.bytes += part.without;
@@ -89,4 +89,4 @@ void Rounds::on_no_reply(link::Backend& backend, const link::Pending& pending, R
   end(*session, error);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "proxy/redis/blocking_words.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 /// The meaning of the reply to one step.
 struct RoundPart {
@@ -29,9 +29,9 @@ class Rounds final : public Receiver {
   /// Opens the slot of session.blocked. The session's next commands wait for end().
   void begin(Session& session, bool is_write);
   /// Sends one step on the session's pinned link.
-  void send(Session& session, std::string_view bytes, RequestTraits traits);
+  void send(Session& session, std::string_view bytes, relay::RequestTraits traits);
   /// Sends a step that may block on the server until `until`.
-  void send_blocking(Session& session, std::string_view bytes, RequestTraits traits,
+  void send_blocking(Session& session, std::string_view bytes, relay::RequestTraits traits,
                      base::Instant until);
   /// Ends session.blocked with `reply`.
   void end(Session& session, std::string_view reply);
@@ -55,4 +55,4 @@ class Rounds final : public Receiver {
   std::string_view unblocked_error_ = kUnblocked;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

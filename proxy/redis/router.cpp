@@ -5,7 +5,7 @@
 #include "backends/wire/route_class.h"
 #include "proxy/redis/backend_queries.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::TopicKind;
 using wire::CommandFlag;
@@ -80,4 +80,4 @@ Progress Router::route_connection_bound(const Command& command) {
                              "does not lend for it");
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -11,14 +11,14 @@
 #include "proxy/redis/local_commands.h"
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/pubsub.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/scans.h"
 #include "proxy/redis/scripts.h"
 #include "proxy/redis/split_commands.h"
 #include "proxy/redis/tracking_commands.h"
 #include "proxy/redis/transactions.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Router {
  public:
@@ -63,4 +63,4 @@ class Router {
   Transactions& transactions_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

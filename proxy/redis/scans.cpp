@@ -8,7 +8,7 @@
 #include "consensus/base/text.h"
 #include "consensus/cluster/hash.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -60,14 +60,14 @@ Progress Scans::send(const Command& command) {
   wire::append_command(text_, words);
   Join& join = relay_.joins.open(session, JoinKind::kScan, 1, false);
   const wire::CommandForm form = command.form();
-  const Fenced fenced(relay_.fences, *link, !form.is_known);
+  const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
   relay_.requests.append(*link, text_);
   relay_.joins.forward_fragment(session, *link, join, 0, false, form.wrong_types);
   return kDone;
 }
 
 bool Scans::render(const Join& join, std::string& out) {
-  const Fragment& fragment = join.memory.fragments.front();
+  const relay::Fragment& fragment = join.memory.fragments.front();
   std::string_view reply = fragment.reply;
   constexpr std::string_view kBegin = "*2\r\n$";
   if (!reply.starts_with(kBegin)) return false;
@@ -95,4 +95,4 @@ bool Scans::render(const Join& join, std::string& out) {
   return true;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

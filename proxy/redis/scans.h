@@ -20,9 +20,9 @@
 #include "proxy/redis/databases.h"
 #include "proxy/redis/forwarder.h"
 #include "proxy/redis/own_replies.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Scans {
  public:
@@ -42,4 +42,4 @@ class Scans {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -9,7 +9,7 @@
 #include "backends/redis/script_guard.h"
 #include "proxy/session/session.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class ScriptGuards {
  public:
@@ -19,7 +19,7 @@ class ScriptGuards {
     if (session.user == nullptr) return {};
     if (const auto found = guards_.find(session.user); found != guards_.end()) return found->second;
     if (guards_.size() >= kMostUsers) guards_.clear();
-    return guards_[session.user] = redis::script_guard(*session.user, session.versioned());
+    return guards_[session.user] = script_guard(*session.user, session.versioned());
   }
 
  private:
@@ -28,4 +28,4 @@ class ScriptGuards {
   std::map<std::shared_ptr<const wire::AclUser>, std::string> guards_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

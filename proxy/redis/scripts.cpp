@@ -7,7 +7,7 @@
 #include "consensus/base/text.h"
 #include "consensus/cluster/hash.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::RedisCommand;
 
@@ -22,7 +22,7 @@ uint64_t loaded_note(const link::Backend& backend) {
   return 2 + 2 * (backend.counters.connections_lost + backend.counters.connect_failures);
 }
 
-uint64_t unknown_note(const ScriptShelf& scripts) { return 1 + 2 * scripts.puts(); }
+uint64_t unknown_note(const relay::ScriptShelf& scripts) { return 1 + 2 * scripts.puts(); }
 
 }  // namespace
 
@@ -38,7 +38,7 @@ Progress Scripts::run(const Command& command, link::Backend& backend) {
 
 Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   Session& session = command.session;
-  if (!is_evalsha(command.spec.id) || command.arguments[1].size() != kScriptNameSize) {
+  if (!is_evalsha(command.spec.id) || command.arguments[1].size() != relay::kScriptNameSize) {
     return std::nullopt;
   }
   if (failed_.has(session)) return replies_.refuse_unavailable(session, backend);
@@ -84,7 +84,7 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
   wire::Request request;
   const auto status = wire::frame_request(bytes.data(), bytes.data() + bytes.size(), {}, request);
   if (status != wire::RequestStatus::kComplete || request.arguments.size() < 2) return false;
-  if (request.arguments[1].size() != kScriptNameSize) return false;
+  if (request.arguments[1].size() != relay::kScriptNameSize) return false;
   const std::string name = base::lower(request.arguments[1]);
   const auto note = std::exchange(note_of(relay_.backends[link.backend()], name), 0);
   // A request that another server redirected counts as a first attempt here.
@@ -137,7 +137,7 @@ void Scripts::mark_shelved(const Command& command, Join& join) {
   const Arguments arguments = command.arguments;
   for (size_t i = 2; i < arguments.size(); ++i) {
     const bool known =
-        arguments[i].size() == kScriptNameSize &&
+        arguments[i].size() == relay::kScriptNameSize &&
         relay_.facts.scripts.find(command.session.pool, base::lower(arguments[i])) != nullptr;
     join.memory.order.push_back(known ? 1 : 0);
   }
@@ -188,4 +188,4 @@ void Scripts::on_no_answer(Session& session, link::Backend& backend, const link:
   failed_.on_lost(session, backend);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -19,10 +19,10 @@
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/per_command.h"
 #include "proxy/redis/question_receiver.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/script_guards.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Scripts final : public QuestionReceiver {
  public:
@@ -81,4 +81,4 @@ class Scripts final : public QuestionReceiver {
   std::string text_;                 // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

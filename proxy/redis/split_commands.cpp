@@ -2,7 +2,7 @@
 
 #include "backends/wire/resp_write.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -113,4 +113,4 @@ Progress SplitCommands::send_by_slot(const Command& command, wire::Route route, 
   return kDone;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -11,9 +11,9 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/databases.h"
 #include "proxy/redis/forwarder.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class SplitCommands {
  public:
@@ -48,4 +48,4 @@ class SplitCommands {
   std::string text_;                   // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -5,9 +5,9 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using link::Backend;
 using link::LinkState;
@@ -385,7 +385,8 @@ void Subscriptions::check_timeouts(Backend& backend) {
   const Feed& feed = feed_of(backend);
   const base::Duration timeout = backend.limits().wait_limit();
   if (feed.asked == feed.answered) return;
-  if (feed.oldest + timeout <= relay_.turn.now()) return relay_.losses.drop(link, LinkLoss::kStuck);
+  if (feed.oldest + timeout <= relay_.turn.now())
+    return relay_.losses.drop(link, relay::LinkLoss::kStuck);
   relay_.turn.wake_in(feed.oldest + timeout - relay_.turn.now());
 }
 
@@ -492,4 +493,4 @@ void Subscriptions::deliver(Topic& topic, std::string_view message) {
   }
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

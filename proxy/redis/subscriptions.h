@@ -29,11 +29,11 @@
 #include <vector>
 
 #include "backends/link/backend.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/relay/subscriber_counts.h"
 #include "proxy/session/session.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Subscriptions final : public Receiver {
  public:
@@ -135,4 +135,4 @@ class Subscriptions final : public Receiver {
   std::string refusal_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,7 +8,7 @@
 #include "proxy/redis/client_info.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using base::equal_ignoring_case;
 using session::ClientQuestion;
@@ -198,4 +198,4 @@ Progress TrackingCommands::refuse_in_cluster(Session& session, std::string_view 
                                       "where keys move between the nodes"));
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -15,9 +15,9 @@
 #include "proxy/redis/monitors.h"
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/per_command.h"
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class TrackingCommands {
  public:
@@ -61,4 +61,4 @@ class TrackingCommands {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

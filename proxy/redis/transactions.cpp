@@ -11,7 +11,7 @@
 #include "proxy/redis/backend_queries.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::Transaction;
 using wire::CommandSpec;
@@ -345,4 +345,4 @@ void Transactions::end(Session& session) {
   relay_.lent.unpin(session);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -24,10 +24,10 @@
 #include "proxy/redis/local_commands.h"
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/paused_writes.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/scripts.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Transactions {
  public:
@@ -101,4 +101,4 @@ class Transactions {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

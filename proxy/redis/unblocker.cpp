@@ -4,7 +4,7 @@
 #include "proxy/redis/blocking_words.h"
 #include "proxy/redis/command.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::BlockedCommand;
 using wire::RedisCommand;
@@ -49,7 +49,9 @@ void Unblocker::unblock_for_shutdown(Session& session) {
   rounds_.on_shutdown();
   if (session.pin != nullptr && !session.pin->pendings().empty()) {
     link::Pending& last = session.pin->pendings().back();
-    if (last.is_blocking && last.shape == kAsIs) last.shape = kRepeat;  // for replace_reply()
+    if (last.is_blocking && last.shape == relay::kAsIs) {
+      last.shape = relay::kRepeat;  // for replace_reply()
+    }
   }
   unblock(session, true);
 }
@@ -63,11 +65,11 @@ void Unblocker::stop_waiting(Session& session) {
     return;
   }
   link::Link* pin = session.pin;
-  if (pin == nullptr || pin->pendings().empty() || pin->pendings().back().shape == kSilent) {
+  if (pin == nullptr || pin->pendings().empty() || pin->pendings().back().shape == relay::kSilent) {
     return relay_.clients.kill(session);
   }
   if (is_replying(*pin)) return;
-  pin->pendings().back().shape = kRepeat;  // replace_reply() sees the reply
+  pin->pendings().back().shape = relay::kRepeat;  // replace_reply() sees the reply
   const bool is_open =
       pin->state() == link::LinkState::kReady || pin->state() == link::LinkState::kRetiring;
   if (!is_open) return;  // the end of the handshake calls this function again
@@ -113,4 +115,4 @@ void Unblocker::on_no_answer(Session& session, link::Backend&, const link::Pendi
   if (session.has_left && session.wait == Wait::kBlocked) relay_.clients.kill(session);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -7,10 +7,10 @@
 #include <string_view>
 
 #include "proxy/redis/question_receiver.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/rounds.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class Unblocker final : public QuestionReceiver {
  public:
@@ -41,4 +41,4 @@ class Unblocker final : public QuestionReceiver {
   std::string text_;  // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

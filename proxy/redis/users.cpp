@@ -8,7 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::AclUser;
 using wire::CommandSpec;
@@ -147,4 +147,4 @@ bool Users::may_keep_subscriptions(const Session& session) const {
       });
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -13,7 +13,7 @@
 #include "proxy/redis/errors.h"
 #include "proxy/redis/versioned_commands.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::BlockedCommand;
 using wire::CommandSpec;
@@ -43,7 +43,7 @@ Progress VersionedBlocking::block(const Command& command) {
   if (VersionedCommands::names_reserved_key(command)) return replies_.refuse(session, kReservedKey);
   const auto timeout = timeout_of(spec.id, arguments);
   if (!timeout) return replies_.refuse(session, timeout_error(spec.id, arguments));
-  if (const auto error = redis::error_of_streams(spec.id, arguments)) {
+  if (const auto error = error_of_streams(spec.id, arguments)) {
     return replies_.refuse(session, *error);
   }
   if (arguments.size() > limits::kBlockingArguments) return replies_.refuse(session, kTooManyKeys);
@@ -52,13 +52,13 @@ Progress VersionedBlocking::block(const Command& command) {
   std::set<std::string_view> seen;
   for (const auto key : wire::KeyWalk(spec, arguments)) {
     if (!seen.insert(arguments[key.index]).second) continue;
-    const auto pop = redis::for_key(spec.id, arguments, arguments[key.index]);
+    const auto pop = for_key(spec.id, arguments, arguments[key.index]);
     for (const std::string_view word : pop) bytes += word.size();
     if (bytes > relay_.pools[session.pool].plan->limits.max_split) {
       return replies_.refuse(session, kWaitsWithTooMuch);
     }
     auto refusal = replicated_.assign(spec, pop, pool);
-    if (!refusal && spec.id == RedisCommand::kXread && redis::reads_from_now(pop)) {
+    if (!refusal && spec.id == RedisCommand::kXread && reads_from_now(pop)) {
       refusal = ask_for_last_id(replicated_.key(), pool);
       if (blocked->words.empty()) blocked->words = {arguments.begin(), arguments.end()};
     }
@@ -101,7 +101,7 @@ void VersionedBlocking::on_tried(Session& session, bool got_nothing, std::string
   BlockedCommand& blocked = *session.blocked;
   blocked.is_asked = false;
   if (blocked.pops[blocked.next].id() == RedisCommand::kXinfoStream) {
-    return read_from(session, redis::last_id_in(reply), reply);
+    return read_from(session, last_id_in(reply), reply);
   }
   // As on a server, the client stays blocked if another client stores a value of another type.
   const bool is_foreign = blocked.turn > 0 && reply.starts_with("-WRONGTYPE");
@@ -124,10 +124,10 @@ void VersionedBlocking::read_from(Session& session, std::optional<std::string_vi
                                   std::string_view reply) {
   if (!id) return rounds_.end(session, reply);
   BlockedCommand& blocked = *session.blocked;
-  redis::ReplicatedCommand& asked = blocked.pops[blocked.next];
+  ReplicatedCommand& asked = blocked.pops[blocked.next];
   const std::vector<std::string_view> words(blocked.words.begin(), blocked.words.end());
   const std::string key(asked.key());
-  auto read = redis::for_key(RedisCommand::kXread, words, key);
+  auto read = for_key(RedisCommand::kXread, words, key);
   read.back() = *id;
   const auto refusal =
       asked.assign(wire::redis_command_table()[static_cast<size_t>(RedisCommand::kXread)], read,
@@ -147,9 +147,9 @@ void VersionedBlocking::pause(Session& session) {
   const auto length = std::clamp(kPausePerClient * waiting, kShortestPause, kLongestPause);
   blocked.again_at = std::min(relay_.turn.now() + length, blocked.deadline);
   if (blocked.unblock != BlockedCommand::Unblock::kNo) return relay_.clients.schedule(session);
-  for (const redis::ReplicatedCommand& pop : blocked.pops) {
+  for (const ReplicatedCommand& pop : blocked.pops) {
     replication_.key_waiters().add(session.id, pop.key(), blocked.again_at);
   }
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -19,11 +19,11 @@
 #include "backends/redis/replicated_command.h"
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replication.h"
 #include "proxy/redis/rounds.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class VersionedBlocking {
  public:
@@ -47,7 +47,7 @@ class VersionedBlocking {
   Replication& replication_;
   Rounds& rounds_;
   OwnReplies& replies_;
-  redis::ReplicatedCommand replicated_;  // reused for each command
+  ReplicatedCommand replicated_;  // reused for each command
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

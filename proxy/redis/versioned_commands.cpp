@@ -11,7 +11,7 @@
 #include "proxy/redis/errors.h"
 #include "proxy/replicate/limits.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
@@ -25,8 +25,7 @@ Progress VersionedCommands::submit(const Command& command) {
   return submit_operation(session, replicated_);
 }
 
-Progress VersionedCommands::submit_operation(Session& session,
-                                             redis::ReplicatedCommand& operation) {
+Progress VersionedCommands::submit_operation(Session& session, ReplicatedCommand& operation) {
   const Progress progress = replication_.operations().submit(session, operation);
   if (operation.size() > replicate::limits::kWarmBytes) base::release(operation);
   return progress;
@@ -69,10 +68,10 @@ void VersionedCommands::render(const Session& session, const Join& join, std::st
   if (join.is_too_large()) return wire::append_error(out, "ERR reply is larger than max_split");
   const auto& parts = join.memory.fragments;
   int64_t sum = 0;
-  const Fragment* error = nullptr;
+  const relay::Fragment* error = nullptr;
   bool any_done = false;
   std::string values;
-  for (const Fragment& part : parts) {
+  for (const relay::Fragment& part : parts) {
     const std::string_view reply = part.reply;
     const bool nothing = join.kind == JoinKind::kValues && reply.starts_with("-WRONGTYPE");
     if (reply.starts_with('-') && !nothing) {
@@ -105,9 +104,9 @@ void VersionedCommands::render(const Session& session, const Join& join, std::st
 
 bool VersionedCommands::names_reserved_key(const Command& command) {
   for (const auto key : wire::KeyWalk(command.spec, command.arguments)) {
-    if (command.arguments[key.index].starts_with(redis::acceptor::kReservedPrefix)) return true;
+    if (command.arguments[key.index].starts_with(acceptor::kReservedPrefix)) return true;
   }
   return false;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

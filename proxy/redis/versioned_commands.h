@@ -7,10 +7,10 @@
 #include "backends/redis/replicated_command.h"
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replication.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class VersionedCommands {
  public:
@@ -20,7 +20,7 @@ class VersionedCommands {
   /// Submits a command with one key.
   Progress submit(const Command& command);
   /// Submits `operation`, and frees its memory if it is large.
-  Progress submit_operation(Session& session, redis::ReplicatedCommand& operation);
+  Progress submit_operation(Session& session, ReplicatedCommand& operation);
   /// Submits MGET, DEL, EXISTS, UNLINK or TOUCH. The operation on each key is linearizable; the
   /// whole command is not.
   Progress split(const Command& command);
@@ -39,7 +39,7 @@ class VersionedCommands {
   Core& relay_;
   Replication& replication_;
   OwnReplies& replies_;
-  redis::ReplicatedCommand replicated_;  // reused for each command
+  ReplicatedCommand replicated_;  // reused for each command
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 namespace {
 
@@ -49,7 +49,7 @@ void renew_versioned(Core& relay, cluster::BackendId backend, uint64_t opening) 
   relay.backends[backend].for_each_link([&](link::Link& link) {
     if (link.opening() == opening) broken = &link;
   });
-  if (broken != nullptr) relay.losses.drop(*broken, LinkLoss::kProtocol);
+  if (broken != nullptr) relay.losses.drop(*broken, relay::LinkLoss::kProtocol);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "proxy/relay/core.h"
+#include "proxy/redis/relay_names.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 /// Returns true if the link carries versioned requests.
 bool is_versioned(Core& relay, const link::Link& link);
@@ -24,4 +24,4 @@ void send_versioned(Core& relay, const Receiver& receiver, link::Link& link, std
 /// identity and loads the scripts again.
 void renew_versioned(Core& relay, cluster::BackendId backend, uint64_t opening);
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,9 +4,8 @@
 #include "backends/redis/waiting_command.h"
 #include "consensus/base/text.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
-using redis::ReplicationClass;
 using wire::CommandSpec;
 using wire::RedisCommand;
 
@@ -15,8 +14,8 @@ Progress VersionedRouter::route(const Command& command) {
   PoolRuntime& pool = relay_.pools[command.session.pool];
   if (const Stop stop = versioned_transactions_.intercept(command)) return *stop;
   if (const Stop stop = versioned_scripts_.intercept(command)) return *stop;
-  if (redis::waits(spec.id, command.arguments)) return versioned_blocking_.block(command);
-  const ReplicationClass replication = redis::class_of(spec);
+  if (waits(spec.id, command.arguments)) return versioned_blocking_.block(command);
+  const ReplicationClass replication = class_of(spec);
   switch (replication) {
     case ReplicationClass::kLocal: return route_local(command);
     case ReplicationClass::kSplit: return versioned_.split(command);
@@ -29,7 +28,7 @@ Progress VersionedRouter::route(const Command& command) {
     case ReplicationClass::kTransaction:
     case ReplicationClass::kUnsupported: break;
   }
-  return replies_.refuse(command.session, redis::refusal_text(spec, replication, pool.plan->name));
+  return replies_.refuse(command.session, refusal_text(spec, replication, pool.plan->name));
 }
 
 Progress VersionedRouter::route_local(const Command& command) {
@@ -42,4 +41,4 @@ Progress VersionedRouter::route_local(const Command& command) {
   return router_.route(command);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -4,14 +4,14 @@
 
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/router.h"
 #include "proxy/redis/versioned_blocking.h"
 #include "proxy/redis/versioned_commands.h"
 #include "proxy/redis/versioned_scripts.h"
 #include "proxy/redis/versioned_transactions.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class VersionedRouter {
  public:
@@ -43,4 +43,4 @@ class VersionedRouter {
   Router& router_;
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -9,7 +9,7 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/errors.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using wire::CommandSpec;
 using wire::RedisCommand;
@@ -17,13 +17,13 @@ using wire::RedisCommand;
 Stop VersionedScripts::intercept(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
-  ScriptShelf& shelf = relay_.facts.scripts;
+  relay::ScriptShelf& shelf = relay_.facts.scripts;
   if (has_trait(command.spec.id, wire::CommandTrait::kRunsScript)) return eval(command);
   switch (command.spec.id) {
     case RedisCommand::kScriptLoad:
       shelf.put(session.pool, arguments[2]);
       text_.clear();
-      wire::append_bulk(text_, script_name(arguments[2]));
+      wire::append_bulk(text_, relay::script_name(arguments[2]));
       break;
     case RedisCommand::kScriptExists: return scripts_.exists_on_shelf(command);
     case RedisCommand::kScriptFlush: {
@@ -43,7 +43,9 @@ Progress VersionedScripts::eval(const Command& command) {
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
   const bool by_name = is_evalsha(spec.id);
-  if (by_name && arguments[1].size() != kScriptNameSize) return replies_.refuse(session, kNoScript);
+  if (by_name && arguments[1].size() != relay::kScriptNameSize) {
+    return replies_.refuse(session, kNoScript);
+  }
   const auto count = base::parse_integer<int64_t>(arguments[2]);
   if (!count) return replies_.refuse(session, "ERR value is not an integer or out of range");
   if (*count < 0) return replies_.refuse(session, "ERR Number of keys can't be negative");
@@ -61,8 +63,8 @@ Progress VersionedScripts::eval(const Command& command) {
   const bool read_only = spec.id == RedisCommand::kEvalRo || spec.id == RedisCommand::kEvalshaRo;
   const std::string_view source = by_name ? std::string_view(*body) : arguments[1];
   const std::string_view pool = relay_.pools[session.pool].plan->name;
-  const bool has_latch = !read_only && redis::LatchedScript::has_latch(rest.first(keys));
-  auto latched = has_latch ? std::make_unique<redis::LatchedScript>() : nullptr;
+  const bool has_latch = !read_only && LatchedScript::has_latch(rest.first(keys));
+  auto latched = has_latch ? std::make_unique<LatchedScript>() : nullptr;
   const auto refusal = has_latch
                            ? latched->assign(source, rest.first(keys), rest.subspan(keys), pool)
                            : replicated_.assign_script(source, rest.first(keys), rest.subspan(keys),
@@ -73,4 +75,4 @@ Progress VersionedScripts::eval(const Command& command) {
   return versioned_.submit_operation(session, replicated_);
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

@@ -8,12 +8,12 @@
 #include "backends/redis/replicated_command.h"
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replication.h"
 #include "proxy/redis/scripts.h"
 #include "proxy/redis/versioned_commands.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class VersionedScripts {
  public:
@@ -37,8 +37,8 @@ class VersionedScripts {
   OwnReplies& replies_;
   Scripts& scripts_;
   VersionedCommands& versioned_;
-  redis::ReplicatedCommand replicated_;  // reused for each command
-  std::string text_;                     // scratch buffer
+  ReplicatedCommand replicated_;  // reused for each command
+  std::string text_;              // scratch buffer
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

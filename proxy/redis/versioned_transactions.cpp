@@ -8,7 +8,7 @@
 #include "proxy/redis/errors.h"
 #include "proxy/redis/versioned_commands.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 using session::Transaction;
 using wire::CommandSpec;
@@ -37,7 +37,7 @@ Stop VersionedTransactions::intercept(const Command& command) {
       if (open) return replies_.refuse(session, "ERR MULTI calls can not be nested");
       if (session.transaction == nullptr) session.transaction = std::make_unique<Transaction>();
       session.transaction->open = true;
-      session.transaction->replicated = std::make_unique<redis::ReplicatedCommand>();
+      session.transaction->replicated = std::make_unique<ReplicatedCommand>();
       session.transaction->replicated->begin_transaction();
       return replies_.ok(session);
     case RedisCommand::kExec:
@@ -86,7 +86,7 @@ Progress VersionedTransactions::watch(const Command& command) {
 Progress VersionedTransactions::enqueue(const Command& command) {
   Session& session = command.session;
   PoolRuntime& pool = relay_.pools[session.pool];
-  redis::ReplicatedCommand& queued = *session.transaction->replicated;
+  ReplicatedCommand& queued = *session.transaction->replicated;
   if (VersionedCommands::names_reserved_key(command)) {
     return replies_.refuse_and_abort(session, kReservedKey);
   }
@@ -127,4 +127,4 @@ Progress VersionedTransactions::exec(Session& session) {
   return kDone;
 }
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

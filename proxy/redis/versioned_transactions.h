@@ -7,10 +7,10 @@
 #include "proxy/redis/command.h"
 #include "proxy/redis/own_replies.h"
 #include "proxy/redis/paused_writes.h"
+#include "proxy/redis/relay_names.h"
 #include "proxy/redis/replication.h"
-#include "proxy/relay/core.h"
 
-namespace quorate::relay {
+namespace quorate::redis {
 
 class VersionedTransactions {
  public:
@@ -34,7 +34,7 @@ class VersionedTransactions {
   Replication& replication_;
   OwnReplies& replies_;
   PausedWrites& paused_writes_;
-  redis::ReplicatedCommand replicated_;  // reused for each command
+  ReplicatedCommand replicated_;  // reused for each command
 };
 
-}  // namespace quorate::relay
+}  // namespace quorate::redis

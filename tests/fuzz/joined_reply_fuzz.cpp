@@ -40,8 +40,8 @@ bool is_one_reply(std::string_view bytes) {
 }
 
 void sum_stats(const Texts& texts) {
-  relay::StatsSum sum("");
-  relay::PrefixSum prefixes;
+  memcached::StatsSum sum("");
+  memcached::PrefixSum prefixes;
   for (const std::string_view text : texts) {
     for (const std::string_view line : split(text, '\n')) {
       const Texts words = split(line, ' ');
@@ -53,11 +53,11 @@ void sum_stats(const Texts& texts) {
 }
 
 void merge_info(const Texts& texts) {
-  auto info = relay::InfoText::parse(texts.front());
+  auto info = redis::InfoText::parse(texts.front());
   info.merge(std::span(texts).subspan(1));
   info.remove_numbered("slave");
   const std::string text = info.render();
-  ASSERT(relay::InfoText::parse(text).render() == text);
+  ASSERT(redis::InfoText::parse(text).render() == text);
   redis::read_identity(text);
 }
 
@@ -101,7 +101,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   rewrite(texts.front());
   // A connection passes on only valid RESP frames.
   if (!std::all_of(texts.begin(), texts.end(), is_one_reply)) return 0;
-  ASSERT(is_one_reply(relay::without_secrets(texts.front())));
+  ASSERT(is_one_reply(redis::without_secrets(texts.front())));
   for (const JoinKind kind : {JoinKind::kElements, JoinKind::kFirst, JoinKind::kSum,
                               JoinKind::kMinimum, JoinKind::kEachMinimum, JoinKind::kConcat,
                               JoinKind::kFirstNonNil, JoinKind::kFirstSuccess}) {

@@ -136,7 +136,7 @@ class RelayLoop {
   base::Instant now_{std::chrono::seconds(1000)};
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
-  relay::RedisDialect redis_{core_};
+  redis::RedisDialect redis_{core_};
   memcached::TextDialect memcached_text_{core_};
   memcached::BinaryDialect memcached_binary_{core_};
   uint64_t last_number_ = 0;

@@ -44,7 +44,7 @@ TEST_CASE("what is forwarded to a process without workers is told to be certainl
   const auto reply = relay::decode_forward(others.replies[0].second);
   REQUIRE(reply);
   CHECK(reply->header == forward.header);
-  CHECK(reply->bytes == relay::Forwards::not_delivered());
+  CHECK(reply->bytes == redis::Forwards::not_delivered());
   CHECK_FALSE(forwarding.on_reply(bytes, {}));  // no worker can have sent the request
 }
 
