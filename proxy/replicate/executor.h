@@ -40,7 +40,7 @@ class Executor {
   void make_plan(Operation& operation, std::string_view read_reply = {});
 
   void on_chosen(Operation& operation);
-  /// Starts again from a fresh read. REQUIRES: no replica can have accepted the proposal.
+  /// Starts again without the cached state. REQUIRES: no replica can have accepted the proposal.
   void restart(Operation& operation);
   /// Ends a proposal whose term is over. Retries the command only if it was certainly not applied.
   void give_up(Operation& operation);

@@ -95,7 +95,8 @@ inline constexpr base::Duration kSweepSoon = std::chrono::milliseconds(20);
 inline constexpr base::Duration kSweepPause = std::chrono::seconds(10);
 /// The longest pause between passes, even if no difference is known.
 inline constexpr base::Duration kLongestSweepPause = std::chrono::minutes(5);
-/// The rest after a pass, as a multiple of its duration. Sweeps thus run a tenth of the time.
+/// The rest after a pass, as a multiple of its duration. Whole passes thus run at most about a
+/// tenth of the time. kLongestSweepPause caps the rest.
 inline constexpr int kSweepRest = 9;
 /// A pass waits this long for earlier proposals, then leaves their slots out.
 inline constexpr base::Duration kDrainTime = std::chrono::seconds(2);

@@ -15,7 +15,7 @@
 //   bits 46..52  1 + the server's index          bits 39..45  1 + the skipped server's index
 //   bits 29..38  a hash of the slots' replicas   bits 0..28   the server's own cursor
 //
-// Pure. Replication creates one object for each command.
+// Pure. redis::KeyListings creates one object for each command.
 #pragma once
 
 #include <deque>

@@ -108,7 +108,7 @@ void Reconciler::wait_for_whole_copy(Operation& operation, PlaceMask torn) {
     return operations_.finish(operation);
   }
   if (operation.outstanding() != 0) return;
-  operation.is_retry_armed = false;  // the hedge has set the flag
+  operation.is_retry_armed = false;  // the hedge may have set the flag
   timers_.retry_later(operation);
 }
 

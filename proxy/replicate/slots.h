@@ -8,8 +8,8 @@
 //      └────────────── lose: a higher term, another owner ◄───┘
 //
 // In the end the group's record decides who owns a slot. A fence with another proxy's later term
-// proves only that this proxy took the slot once: it may have given the slot up since, or died. So
-// the recorded owner checks its fences regularly, and takes back lost slots (patrol.h).
+// proves only that the other proxy took the slot once: it may have given the slot up since, or
+// died. So the recorded owner checks its fences regularly, and takes back lost slots (patrol.h).
 #pragma once
 
 #include <algorithm>

@@ -19,7 +19,7 @@ struct SlotSweep {
   bool is_in_pass = false;
   bool was_swept = false;       ///< a pass of this term has found a quorum complete
   bool has_moved = false;       ///< joint phase: the new replicas have all keys
-  bool has_tombstones = false;  ///< this pass has found a tombstone
+  bool has_tombstones = false;  ///< this pass has found a tombstone at or below `floor`
   PlaceMask lacking = 0;        ///< replicas that may lack a key; grows during a pass
   PlaceMask missed = 0;         ///< replicas that have missed a write since the pass began
   PlaceMask floored = 0;        ///< replicas that have acknowledged `floor`

@@ -1,5 +1,6 @@
-// SweepSchedule: decides when Sweeper runs. A whole pass covers all owned slots and is followed by
-// a rest. An urgent pass covers only slots that move or were never swept, and ignores the rest.
+// SweepSchedule: decides when Sweeper runs. Every pass is followed by a rest period. A whole pass
+// covers all owned slots and waits for the end of that period. An urgent pass covers only slots
+// that move or were never swept, and does not wait.
 #pragma once
 
 #include <algorithm>

@@ -3,9 +3,9 @@
 // tombstones up to the floor are then dropped there.
 //
 // A floor is safe for three reasons. No earlier proposal was in flight when the scan began, so each
-// version up to the floor is chosen or never will be. Every majority holds every chosen key, and
-// one majority has listed all its keys. The replica was seen to have the newest state of each
-// listed key.
+// version up to the floor is chosen or never will be. Each chosen key is on at least one replica of
+// any majority, and a majority has listed all its keys. The replica that receives the floor was
+// seen to have the newest state of each listed key.
 #pragma once
 
 #include <cstdint>
