@@ -1,4 +1,4 @@
-// What the program's exit codes mean; the same for every command.
+// The program's exit codes, which all commands share.
 #pragma once
 
 namespace quorate {

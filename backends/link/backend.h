@@ -142,7 +142,7 @@ class Backend {
   /// other link is connected.
   void on_failure(Link& link, base::Instant now, base::Random& random);
   void on_timeout() { ++counters.failures_in_a_row; }
-  /// Returns true at most once in kLateReply.
+  /// Returns true at most once per kLateReply.
   bool may_report_lateness(base::Instant now) {
     if (now < next_lateness_report_) return false;
     next_lateness_report_ = now + kLateReply;

@@ -23,7 +23,7 @@ enum class FenceForm : uint8_t {
   kUnknownCommand,
   kNoop,     ///< memcached binary: NOOP with a random opaque
   kVersion,  ///< memcached text: `version`, because no command echoes a word on all servers
-  /// memcached text: `version` so many times that the replies do not fit into a key.
+  /// memcached text: `version`, repeated until the replies are too long to be forged by a key.
   kManyVersions,
 };
 

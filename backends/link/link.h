@@ -133,8 +133,8 @@ class Link : public Channel {
   /// does.
   uint32_t pushed() const { return popped_ + pendings_.size(); }
   uint32_t popped() const { return popped_; }
-  /// Returns the bytes of the front's request, empty if they are not kept. They are copied to
-  /// `room` if they do not lie in one piece.
+  /// Returns the bytes of the oldest request, or an empty view if the bytes are not kept. A request
+  /// that is not contiguous is copied to `room`.
   std::string_view front_request(base::ChunkPool& pool, std::string& room) {
     const std::string_view bytes = requests_.in_first_chunk(answered_, pendings_.front().end);
     return !bytes.empty() ? bytes : copy_front_request(pool, room);

@@ -206,7 +206,7 @@ struct RaiseFloor {
 struct Forget {
   Term term;
 };
-/// Drops the key, if the target names one, and the slot's floor from a removed member.
+/// Drops the slot's floor from a removed member, and also the key if the target has a key.
 struct Purge {
   Term term;
 };
@@ -262,8 +262,8 @@ enum class Nack : uint8_t {
   kNoPermission,
 };
 
-/// The views in an answer point into the decoded bytes (or the model), and are valid during the
-/// call.
+/// An acceptor's answer. Its views point into the decoded bytes (or the simulator's model), and are
+/// valid only during the call that delivers the answer.
 struct Answer {
   AnswerKind kind = AnswerKind::kBroken;
   Nack nack = Nack::kNone;
@@ -355,7 +355,8 @@ class Puts {
 
   /// Returns true if `request` can be batched.
   static bool takes(const Request& request);
-  /// Returns true if the batch is empty, or has room, the same server and term, and lower counters.
+  /// Returns true if `request` can join the batch. Unless the batch is empty, the request must fit,
+  /// have the same pool, incarnation and term, and have a higher counter than the last request.
   bool has_room_for(const Request& request) const;
   /// REQUIRES: takes(request) and has_room_for(request).
   void add(const Request& request);

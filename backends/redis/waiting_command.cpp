@@ -134,8 +134,8 @@ std::vector<std::string_view> for_key(RedisCommand command, std::span<const std:
   if (reads_streams(command)) {
     StreamRead read(args);
     const size_t count = (args.size() - read.keys) / 2;
-    // A key that is one of `args` is found by its address: thousands of long keys may differ only
-    // in their last bytes.
+    // A key that points into `args` is compared by address, not by content: thousands of long keys
+    // may differ only in their last bytes.
     const auto keys = args.subspan(read.keys, count);
     auto found = std::ranges::find_if(keys, [key](std::string_view one) {
       return one.data() == key.data() && one.size() == key.size();

@@ -15,7 +15,8 @@ namespace quorate::wire {
 /// arguments together to about 128 bytes. Line ends become spaces. REQUIRES: args is not empty.
 void append_unknown_command(std::string& out, std::span<const std::string_view> args);
 
-/// -ERR unknown subcommand 'foo'. Try CLIENT HELP.\r\n    REQUIRES: at least two args.
+/// -ERR unknown subcommand 'foo'. Try CLIENT HELP.\r\n
+/// REQUIRES: at least two args.
 void append_unknown_subcommand(std::string& out, std::span<const std::string_view> args);
 
 /// -ERR wrong number of arguments for 'config|get' command\r\n

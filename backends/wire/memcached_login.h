@@ -1,7 +1,7 @@
 // Parses the login of a memcached client.
 //
 //   text     set <any key> <flags> <time> <bytes>\r\n<user> <password>\r\n   (memcached -Y)
-//   binary   SASL_AUTH, mechanism PLAIN: [who to act as] NUL user NUL password
+//   binary   SASL_AUTH, mechanism PLAIN: [authorization id] NUL user NUL password
 //
 // The dialects call these functions for clients that have not logged in yet.
 #pragma once

@@ -38,7 +38,7 @@ bool text_reply_matches(std::string_view request, std::string_view reply);
 bool binary_reply_matches(std::string_view request, std::string_view reply);
 
 /// Returns the reply's new start offset, or 0 if no flag begins with `letter`. Removes that flag
-/// from the first line of a meta reply by moving the preceding bytes forward.
+/// from the first line of a meta reply by shifting the preceding bytes over the flag.
 size_t remove_meta_flag(char* reply, size_t size, char letter);
 
 /// Returns false if memcached 1.6 does not have this `stats` topic, or if the reply would show raw

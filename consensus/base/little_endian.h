@@ -1,4 +1,4 @@
-// Unaligned little-endian loads and stores, one instruction each on the machines that matter.
+// Unaligned little-endian loads and stores. Each is one instruction on common processors.
 #pragma once
 
 #include <bit>

@@ -72,8 +72,8 @@ uint32_t crc32_true(std::string_view key) {
 
 uint32_t crc32_15_bits(std::string_view key) { return (crc32_true(key) >> 16) & 0x7fff; }
 
-// Multiplication and xor carry nothing downwards, so the low half of 64-bit FNV needs only the low
-// halves of its two constants.
+// In multiplication and xor, high bits never affect low bits, so the low half of 64-bit FNV needs
+// only the low halves of its two constants.
 constexpr uint32_t kFnv64Basis = 0x84222325;
 constexpr uint32_t kFnv64Prime = 0x1b3;
 constexpr uint32_t kFnv32Basis = 0x811c9dc5;

@@ -21,7 +21,7 @@ void insert(std::vector<MemberId>& ids, MemberId id) {
 
 bool by_id(const Learner& a, const Learner& b) { return a.id < b.id; }
 
-/// Returns whether there was such a learner.
+/// Returns true if the learner existed.
 bool erase_learner(std::vector<Learner>& learners, MemberId id) {
   return std::erase_if(learners, [id](const Learner& l) { return l.id == id; }) > 0;
 }

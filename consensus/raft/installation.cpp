@@ -55,7 +55,7 @@ void Raft::handle(MemberId from, const InstallSnapshot& m) {
   mutated(Mutation::kAckSnapshotBeforePersist) ? send(from, done) : send_when_persisted(from, done);
 }
 
-/// Returns whether the snapshot is complete now.
+/// Returns true if the snapshot is complete now.
 bool Raft::receive_piece(const InstallSnapshot& m) {
   const SnapshotHead& head = m.snapshot;
   if (head.size > options_.max_snapshot_bytes) return false;

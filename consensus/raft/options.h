@@ -23,7 +23,7 @@ struct Options {
   base::Duration read_timeout = std::chrono::seconds(1);
 
   size_t max_command_bytes = size_t{1} << 20;
-  size_t max_message_bytes = size_t{64} << 10;  ///< entries per message; one entry always fits
+  size_t max_message_bytes = size_t{64} << 10;  ///< bytes of entries; a single entry may be larger
   size_t max_in_flight = 64;                    ///< unanswered AppendEntries to one member
   size_t max_uncommitted_bytes = size_t{16} << 20;
   size_t max_pending_reads = 4096;           ///< applies separately to local and remote reads

@@ -1,11 +1,11 @@
 // The roles of a member (§3.1), as types, so that a leader's state exists only while it leads.
 //
-//            no leader heard              a quorum would vote           a quorum voted
+//            election timeout             a quorum would vote           a quorum voted
 //   Follower ───────────────► PreCandidate ───────────────► Candidate ───────────────► Leader
 //      ▲                        │      ▲                      │    │                      │
-//      │◄── a leader is heard ──┘      └── no winner in time ─┘    │                      │
-//      │◄── a leader is heard, or a newer term ────────────────────┘                      │
-//      └◄── a newer term, or no quorum is heard ──────────────────────────────────────────┘
+//      │◄── a leader is found ──┘      └── no winner in time ─┘    │                      │
+//      │◄── a leader is found, or a newer term ────────────────────┘                      │
+//      └◄── a newer term, or no quorum replies ───────────────────────────────────────────┘
 //
 // A learner, or a member that has left the configuration, is a Follower that never campaigns.
 #pragma once

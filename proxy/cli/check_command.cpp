@@ -64,7 +64,7 @@ std::vector<Visit> visits_of(const config::Settings& settings) {
   return visits;
 }
 
-/// Returns the servers that the seeds have named and that their pools would use, each once.
+/// Returns the servers that the pools would discover through their seeds, without duplicates.
 std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
   std::set<std::pair<std::string, std::string>> known;
   for (const Visit& seed : seeds) known.emplace(seed.pool->name, seed.backend.address.text());

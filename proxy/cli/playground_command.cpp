@@ -28,7 +28,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr int kServers = 3;  // of each kind
+constexpr int kServers = 3;  // servers per protocol
 constexpr auto kStartPatience = 10s;
 
 volatile std::sig_atomic_t asked_to_stop = 0;

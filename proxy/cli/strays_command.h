@@ -23,8 +23,8 @@ std::vector<std::string> strays_in_plan(const ChangeOptions& options,
 /// Deletes the strays that are there before `change` is made. Returns the exit code.
 int drop_strays_before(const ChangeOptions& options, const nlohmann::ordered_json& change,
                        std::ostream& err);
-/// Waits until the change that the proxy answered with `done` is on the ring, and deletes the
-/// strays that it has made. Returns the exit code.
+/// Returns the exit code. Waits until the ring has the change, then deletes the new strays. `done`
+/// is the proxy's reply to the change.
 int drop_strays_after(const ChangeOptions& options, const nlohmann::ordered_json& done,
                       std::ostream& err);
 

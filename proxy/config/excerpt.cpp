@@ -120,7 +120,7 @@ Excerpt make_excerpt(std::string_view line, uint32_t column, uint32_t end_column
   const size_t caret = at_or_behind(column);
   size_t caret_end = std::max(at_or_behind(end_column), caret + 1);
 
-  // A long line is cut to a window that shows a little of what stands before the caret.
+  // A long line is cut to a window that starts shortly before the caret.
   size_t from = 0;
   size_t to = glyphs.size();
   if (glyphs.size() > kWidest) {

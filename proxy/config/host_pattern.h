@@ -10,7 +10,7 @@
 
 namespace quorate::config {
 
-/// Returns what is wrong with the pattern, or an empty string.
+/// Returns an error text, or an empty string if the pattern is valid.
 std::string problem_with_host_pattern(std::string_view pattern);
 
 /// Returns true for IPv4 and IPv6. In this file, a `host` has no port and no brackets.

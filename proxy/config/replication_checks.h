@@ -7,7 +7,7 @@
 
 namespace quorate::config {
 
-/// `is_alone` is true if the file certainly makes this proxy no member of a cluster.
+/// `is_alone` is true if the file shows for certain that this proxy is not a cluster member.
 void check_replication(const PoolSettings& pool, const TableFindings& table, bool is_alone);
 
 }  // namespace quorate::config

@@ -168,7 +168,7 @@ SyntaxError explain_syntax_error(std::string_view text, uint32_t number, uint32_
   const Complaint complaint = split(description);
   const std::string_view line = line_of(text, number);
   const size_t at = byte_of(line, column);
-  column = column_of(line, at);  // at the end of the file the parser counts one too many
+  column = column_of(line, at);  // at the end of the file, the parser's position is too high by 1
   const Place here{number, column, number, column + 1};
   const auto says = [&](std::string_view words) { return complaint.problem.find(words) != npos; };
 

@@ -229,7 +229,7 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
   link.connection->on_bytes({bytes, count}, io::monotonic_now());
   const bool is_new = link.connection->established() && !std::exchange(link.known, true);
   if (is_new) {
-    ask_time(link, io::monotonic_now());  // first, so that the time is known before a slot is owned
+    ask_time(link, io::monotonic_now());  // first: the time must be known before a slot is owned
     on_established(link);
   }
   const Taken taken = take_frames(id);

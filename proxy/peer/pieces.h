@@ -26,7 +26,7 @@ inline constexpr size_t kLanes = 8;
 inline constexpr size_t kPieceHeaderBytes = 6;
 /// Message bytes per piece. The last piece may be shorter.
 inline constexpr size_t kPieceBytes = size_t{64} << 10;
-/// Fits Redis' largest value with its command. Also limits the messages in all lanes together.
+/// The limit for one message, and for all lanes together. Redis' largest value and its command fit.
 inline constexpr size_t kMaxMessageBytes = size_t{513} << 20;
 
 /// The outgoing messages that wait for their turn.

@@ -57,7 +57,7 @@ class AdminPages final : public admin::Pages {
   WorkerQueries& queries_;
   member::Membership* membership_ = nullptr;
   const member::Timekeeper* timekeeper_ = nullptr;
-  bool is_alone_ = false;  ///< true if the membership has no cluster
+  bool is_alone_ = false;  ///< true if this proxy is in no cluster
   std::map<cluster::PoolId, std::vector<std::string>> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;
 };

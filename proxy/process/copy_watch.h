@@ -40,7 +40,7 @@ class CopyWatch {
   bool wants_reports(base::Instant now);
   News on_reports(const std::vector<control::WorkerReport>& reports, const relay::ServingPlan& plan,
                   const cluster::ClusterMap& map, base::Instant now);
-  /// Returns false if the forward `bytes` of another member is not a note.
+  /// Returns false if `bytes`, which another member has forwarded, are not a note.
   bool take_note(std::string_view bytes, const cluster::ClusterMap& map);
 
   /// Returns a key and why its copy fails at this backend, or "".

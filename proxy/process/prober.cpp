@@ -87,7 +87,7 @@ Prober::Prober(uv_loop_t* loop, io::ReadBuffer& buffer, uint64_t seed, OnResult 
 Prober::~Prober() { ASSERT(probes_.empty()); }
 
 void Prober::schedule(Probe& probe, base::Duration wait, void (*then)(uv_timer_t*)) {
-  // libuv counts whole milliseconds and may call up to one too early.
+  // libuv counts whole milliseconds, so the timer may fire up to 1 ms early.
   const auto ms = std::chrono::ceil<std::chrono::milliseconds>(wait).count() + 1;
   uv_update_time(probe.prober->loop_);
   uv_timer_start(&probe.timer, then, static_cast<uint64_t>(std::max<int64_t>(ms, 0)), 0);

@@ -50,7 +50,7 @@ class StrayJob {
   std::atomic<base::Instant> asked_at_{};
   std::atomic<bool> is_done_{true};
   std::vector<SweptServer> servers_;  // belongs to the thread until is_done_
-  std::jthread thread_;               // the last member, so it ends before the others
+  std::jthread thread_;               // declared last, so that the thread is joined first
 };
 
 }  // namespace quorate::process

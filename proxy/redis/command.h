@@ -50,7 +50,7 @@ inline void abort_transaction(session::Session& session) {
 
 inline bool is_evalsha(wire::RedisCommand id) { return has_trait(id, wire::CommandTrait::kBySha); }
 
-/// Returns true if the command may have changed something when its reply is lost.
+/// Returns true if the command may write, so that a lost reply means an unknown outcome.
 inline bool may_write(const wire::CommandSpec& spec) {
   if (spec.flags.has(wire::CommandFlag::kReadonly)) return false;
   if (spec.id == wire::RedisCommand::kUnknown) return !spec.name.ends_with("|help");

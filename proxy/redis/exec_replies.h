@@ -26,7 +26,7 @@ class ExecReplies {
 
   /// Returns true if the proxy answers this command of a transaction.
   static bool is_own(const Command& command);
-  /// Sends EXEC on the session's pinned link, and takes the transaction's own commands.
+  /// Sends EXEC on the session's pinned link. Keeps the queued commands that the proxy answers.
   void forward(const Command& command);
   /// Stores the backend's reply until EXEC is dispatched again.
   void keep(const Session& session, const Join& join);

@@ -27,7 +27,7 @@ uint64_t cursor_of(uint64_t number, uint64_t place) { return (number + 1) * kPla
 
 /// Returns the cursor's backend number for a primary that a failover may replace.
 uint64_t number_of(const link::Backend& primary) {
-  constexpr uint64_t kNumbers = 1022;  // 1 + a number takes ten bits
+  constexpr uint64_t kNumbers = 1022;  // the number plus 1 must fit in ten bits
   return hash_of(cluster::HashKind::kXxh3, primary.label()) % kNumbers;
 }
 

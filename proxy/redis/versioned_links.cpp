@@ -6,7 +6,7 @@ namespace quorate::redis {
 
 namespace {
 
-/// A replica that is silent for so long gets no new requests while a majority of others answers.
+/// A replica that is silent for this long gets no new requests while a majority of others answers.
 constexpr base::Duration kSilentReplica = std::chrono::milliseconds(500);
 
 /// Returns true if the pool's coordinator should continue without this replica, although its

@@ -1,4 +1,5 @@
-// Backends: one worker's backends and their links. It finds the backend of a key and opens links.
+// Backends: one worker's backends and their links. The class finds the backend of a key and opens
+// links.
 //
 // A backend that the plan has removed stays in the table, because requests may still name it.
 // Links (links.h) chooses the link for a request, and Losses (losses.h) closes links.

@@ -27,7 +27,7 @@ void ClientReader::consume(Session& session, const char* begin, const char* end)
   if (session.wait == Wait::kNone && !session.closing) [[likely]]
     return session.carry.keep(rest, left);
   if (session.closing) turn_.attend(session);
-  // The client may be read while it waits, and a carry has to fit in front of the next read.
+  // A waiting client may still be read, and the carry must fit in front of the next read.
   if (left > limits::kReadBytes) {
     keep_in_backlog(session, rest, end);
   } else {

@@ -1,5 +1,5 @@
-// Clients: one worker's sessions. It decides when a session continues after a wait, when its socket
-// is read, and how it is closed.
+// Clients: one worker's sessions. The class decides when a session continues after a wait, when its
+// socket is read, and how it is closed.
 //
 // A session that waits for a backend is not read, because that wait ends by itself. A session that
 // waits for its own client is read, because the client may be blocked in a write.

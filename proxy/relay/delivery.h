@@ -90,7 +90,7 @@ class Delivery {
   if (!piece.whole()) [[unlikely]]
     return deliver_large(link, pending, *session, piece);
   if (session->bulky > 0) [[unlikely]] {
-    // A large read from the socket may bring a large reply whole.
+    // One read from the socket may contain a whole large reply.
     if (piece.size > limits::kReadBytes && !link.is_lent() && postpone(link, pending, *session))
       return;
     if (piece.size <= limits::kReadBytes / 2) --session->bulky;

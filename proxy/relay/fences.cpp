@@ -65,7 +65,7 @@ void Fences::start_interval() {
 FenceForm Fences::form_for(const Link& link, FencePurpose purpose) const {
   if (link.speaks_resp()) {
     const Backend& backend = backends_.of(link);
-    // A refusal of such a fence closes the link, which may have its next client by then.
+    // A refused handover fence closes the link, which may have its next client by then.
     const bool is_at_risk = purpose == FencePurpose::kHandover && link.fences.ran_unknown &&
                             turn_.now() < backend.may_refuse_echo_until;
     return backend.refuses_echo || is_at_risk ? FenceForm::kUnknownCommand : FenceForm::kEcho;

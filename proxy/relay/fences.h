@@ -53,8 +53,8 @@ class Fences {
   std::string scratch_;
 };
 
-/// Puts the requests that are queued on `link` during its life between fences, if `is_needed`.
-/// A lent link gets no fences, because it has only one client.
+/// A scope guard: if `is_needed`, sends a fence before and after the requests that the scope queues
+/// on `link`. A lent link gets no fences, because it has only one client.
 class Fenced {
  public:
   Fenced(Fences& fences, link::Link& link, bool is_needed)

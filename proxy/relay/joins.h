@@ -1,5 +1,6 @@
 // Joins: the commands in flight whose reply is made from several fragments, such as an MGET over
-// three backends. It collects the fragments in a Join (join.h), and the dialect renders the reply.
+// three backends. The class collects the fragments in a Join (join.h), and the dialect renders the
+// reply.
 #pragma once
 
 #include <cstdint>

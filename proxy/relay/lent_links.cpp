@@ -86,7 +86,7 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
 }
 
 void LentLinks::reclaim_stalled(Backend& backend, const std::vector<Link*>& links) {
-  // Each waiting client takes one connection away at most.
+  // At most one link is reclaimed for each waiting client.
   size_t waiting = backend.waiters.for_side.size() + backend.waiters.deferred.size();
   for (Link* lent : links) {
     Session* holder = lent->is_lent() ? clients_.find(lent->owner) : nullptr;

@@ -14,7 +14,8 @@ constexpr base::Duration kHostDelay = std::chrono::milliseconds(100);
 
 }  // namespace
 
-// All unknown names count as one. The log never shows them: one may be a misplaced password.
+// All unknown user names share one counter. The log omits these names, because a name may be a
+// misplaced password.
 std::string_view Logins::known_name(const Session& session, std::string_view user) const {
   const auto& users = pools_[session.pool].plan->users;
   const bool is_known = user == "default" || (users != nullptr && users->find(user) != nullptr);

@@ -6,7 +6,7 @@
 //   a connection that has failed five times       waits a second before each further attempt
 //   a host that guesses a user's password         waits a tenth of a second, on every connection
 //
-// The second delay is short and nobody is locked out, because the host may also run honest clients.
+// The second delay is short and locks no client out, because the host may also run honest clients.
 #pragma once
 
 #include <cstdint>

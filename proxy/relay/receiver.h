@@ -19,7 +19,7 @@ class Receivers;
 
 class Receiver {
  public:
-  /// Registers the receiver. It must live as long as the relay gets events.
+  /// Registers the receiver, which must live as long as the relay gets events.
   explicit Receiver(Receivers& receivers);
   virtual ~Receiver() = default;
   Receiver(const Receiver&) = delete;

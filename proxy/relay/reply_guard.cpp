@@ -15,7 +15,7 @@ namespace {
 
 /// A client can cause a harmless mismatch with every command, so the log is rate-limited.
 constexpr std::chrono::seconds kMismatchLogInterval{1};
-/// A server that has refused ECHO is expected to refuse it for so long.
+/// A server that has refused ECHO is assumed to keep refusing for this long.
 constexpr std::chrono::seconds kRefusalMemory{60};
 
 }  // namespace
@@ -81,7 +81,7 @@ ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiec
 
 bool ReplyGuard::accepts_memcached(Link& link, link::ReplyPiece& piece) {
   const std::string_view request = link.front_request(chunks_, scratch_);
-  // Only a lent link gives up the bytes of its requests, for an upload.
+  // `request` is empty only on a lent link, which does not keep the bytes of an upload.
   if (link.flavor() == link::Flavor::kMemcachedBinary) {
     return request.empty() || wire::binary_reply_matches(request, piece.view());
   }

@@ -7,8 +7,8 @@
 // - Requests of a replicated pool are treated in the same way, in batches.
 // - A lent link gets a fence between two clients. Replies before it are dropped.
 // - Replies to all other commands pass at once. A fence follows within 100 ms, also if the link is
-//   idle by then. A wrong fence, type, key or opaque, or a reply that nobody waits for, closes the
-//   link and the clients that were answered on it since the last right fence.
+//   idle by then. A wrong fence, type, key or opaque, or a reply without a request, closes the
+//   link and the clients that were answered on it since the last matching fence.
 //
 // Fences (fences.h) sends the fences. LinkReader calls this class for every reply.
 #pragma once

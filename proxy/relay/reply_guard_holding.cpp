@@ -1,9 +1,9 @@
-// The part of ReplyGuard that holds replies until their fence is right.
+// The part of ReplyGuard that holds replies until their fence matches.
 //
-// The fence's reply is searched for as plain bytes, so it is found behind any garbage, and the link
-// is in step again from there. A Redis that refuses ECHO never sends these bytes. Its error is not
-// believed, as the fenced command may have forged it: a second fence that cannot be refused, the
-// probe, is sent, and whichever of the two is found first decides.
+// The guard searches for the fence's reply as plain bytes. So the reply is found even after
+// garbage, and the link is in step again from there. A Redis that refuses ECHO sends an error
+// instead, but the fenced command could have forged that error. The guard therefore sends the
+// "probe", a second fence that cannot be refused, and uses the fence whose reply it finds first.
 #include <algorithm>
 #include <cstring>
 #include <utility>
@@ -20,7 +20,7 @@ using link::Link;
 namespace {
 
 constexpr size_t kNoFenceReply = std::string_view::npos;
-/// The replies to a batch are passed on unchecked if they are larger; the fence is checked later.
+/// Above this size, a batch's replies are passed on at once, and the fence is checked later.
 constexpr size_t kHeldBatchBytes = 8 * limits::kMiB;
 /// The last bytes of a dropped reply are kept, because the fence's reply may begin in them.
 constexpr size_t kKeptTailBytes = 8 * limits::kKiB;
@@ -174,15 +174,15 @@ ReplyGuard::Outcome ReplyGuard::release_up_to_probe(Link& link, HeldReplies& hel
   return Outcome::kGoOn;
 }
 
-/// The relay gets a held reply in one piece, and would not learn that its client reads large
-/// values.
+/// Reports a large held reply to Delivery, which gets the reply in one piece and would not notice
+/// that the client reads large values.
 void ReplyGuard::note_large_reply(const Link& link, size_t size) {
   Session* session = joins_.session_of(link.pendings().front());
   if (session != nullptr) delivery_.note_large_reply(*session, size);
 }
 
-/// A large reply is treated as on any shared link: a read is asked again on a side link, and
-/// anything else is held up to max_client_output.
+/// Treats a large reply as on any shared link: a read is retried on a side link, and any other
+/// reply is held up to max_client_output.
 ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
   Fence& fence = link.fences.in_flight.front();
   if (fence.purpose == FencePurpose::kBatch) {
@@ -208,7 +208,7 @@ ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
     held.is_cut = true;
   }
   size_t dropped = held.bytes.size() - std::min(held.bytes.size(), kKeptTailBytes);
-  if (link.speaks_resp() && !held.probe) {  // may_lack_fence() goes on
+  if (link.speaks_resp() && !held.probe) {  // may_lack_fence() needs the unscanned bytes
     dropped = std::min(dropped, held.scanned);
     held.scanned -= dropped;
     held.reply_begin -= std::min(held.reply_begin, dropped);

@@ -72,7 +72,7 @@ class Requests {
   }
   /// Returns the slot that the reply will fill. Completes the appended bytes as a client's request.
   uint32_t open(Session& session, link::Link& link, RequestTraits traits);
-  /// Completes the appended bytes as the request that `pending` describes.
+  /// Ends the request whose bytes were just appended, and queues `pending` for its reply.
   void expect(link::Link& link, const link::Pending& pending);
   /// Completes the appended bytes as a request whose reply goes to `receiver`.
   [[gnu::always_inline]] void expect(link::Link& link, const Receiver& receiver,

@@ -33,7 +33,7 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   const auto& rules = backend.limits();
   auto& pendings = link.pendings();
   if (link.state() == LinkState::kConnecting || link.state() == LinkState::kHandshake) {
-    // A busy server's host accepts the connection, and the greeting waits as a command does.
+    // A busy server's kernel still accepts connections, so the handshake gets busy_timeout.
     base::Instant deadline =
         link.state() == LinkState::kConnecting
             ? link.times.opened + rules.connect_timeout

@@ -29,7 +29,7 @@ struct OperationRef {
 enum class Origin : uint8_t {
   kClient,
   kGuest,  ///< another worker or proxy has forwarded the command
-  kSweep,  ///< a sweep checks the key; nobody waits for a reply
+  kSweep,  ///< a sweep checks the key; no client waits for a reply
 };
 
 struct Operation {

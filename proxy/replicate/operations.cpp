@@ -113,7 +113,7 @@ void Operations::pop_front(Key& key) {
   }
   if (key.is_exclusive) {
     key.is_exclusive = false;
-    // Direct reads that ran behind this operation may have seen an older state than it did.
+    // Direct reads queued behind this operation may have seen an older state, so they restart.
     for (Operation* it = key.first; it != key.unstarted; it = it->next) {
       it->direct.must_restart |= !mutated(Mutation::kReadOvertakesWrite);
     }

@@ -136,7 +136,7 @@ struct ServerDamage {
 
 /// One worker's alarms for the operator.
 struct Alarms {
-  /// Slots that this worker does not hold, although their recorded owner is this proxy or nobody.
+  /// Slots that this worker does not hold, although no other proxy is their recorded owner.
   uint32_t unowned_slots = 0;
   std::vector<ServerDamage> damage;  ///< at most one entry per server
 };

@@ -188,7 +188,7 @@ void Scanner::start_checks(bool is_copying) {
     const std::array<std::string_view, 2> words{exists.name, key};
     if (exists_.assign(exists, words, {})) continue;  // the key's name is reserved
     Operation& operation = operations_.add(Origin::kSweep, 0, exists_);
-    operation.caller.is_answered = true;  // nobody waits for a reply
+    operation.caller.is_answered = true;  // no client waits for a reply
     ++under_way_;
     ++counters_.keys_looked_at;
   }

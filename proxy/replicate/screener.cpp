@@ -72,7 +72,7 @@ bool Screener::is_credible_fence(const AcceptorRequest& request, base::Term fenc
   if (verdict.is_suspect && context_.is_in_touch()) {
     accuse(request, "the fence has a term that neither the group nor another server knows");
   }
-  if (fence.configuration() == configuration) {  // a new configuration outbids every bump
+  if (fence.configuration() == configuration) {  // a new configuration is above every bump
     if (state.stage == Slot::Stage::kOwned && state.term.bump() < limits::kBumpsUsedUp / 2) {
       accuse(request, "the fence has a term far above the owner's");
     }

@@ -1,7 +1,7 @@
 // Screener: checks every answer of a server before it is used. An answer that no correct server can
 // give counts as a refusal, so the other replicas go on, and the server is reported.
 //
-//   a fence       has no configuration that the group has not made, and none of the last bumps,
+//   a fence       has a configuration that the group has made, and a bump not near the limit,
 //                 unless a second server confirms it
 //   a version     is not above its fence; a version of this worker is not above its counter
 //   a floor       obeys the rule for versions; in the current term, it is not above the floor sent

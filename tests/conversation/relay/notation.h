@@ -1,4 +1,4 @@
-// How bytes are written in conversations: printable, with \r \n \t \\ \" \xHH, and long runs of one
+// The notation of bytes in conversations: printable, with \r \n \t \\ \" \xHH, and long runs of one
 // byte as {x*1000}.
 #pragma once
 

@@ -2,8 +2,7 @@
 // options).
 //
 //   --seed N --crowd M   measures how fast a ring change reaches M observers; exceeding
-//   kSpreadLimit
-//                        is a violation
+//                        kSpreadLimit is a violation
 #include <algorithm>
 #include <cstdio>
 

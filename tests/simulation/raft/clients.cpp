@@ -19,7 +19,7 @@ void Cluster::client_turn() {
                [this] { client_turn(); });
 }
 
-/// Returns whether the proposal was accepted.
+/// Returns true if the proposal was accepted.
 bool Cluster::propose_at(Machine& machine) {
   const uint64_t number = ++next_request_;
   const ProposalId id{number};

@@ -2,13 +2,13 @@
 // reported to clients, and none of the core's decisions.
 //
 //  - one leader per term (election safety, §3.4)
-//  - one entry per index and term, and one before it (log matching, §3.5: the rest is by induction)
+//  - one entry per index and term, with one predecessor (log matching follows by induction, §3.5)
 //  - a leader has every entry that was applied in an earlier term (leader completeness, §3.6.3)
 //  - one entry per index is applied anywhere, and one state follows (state machine safety)
-//  - an entry is applied only when it is on the disks of a quorum: of both, while joint
-//  - voters change through a joint configuration only; a snapshot says who votes (§4.3, §5.1)
+//  - an entry is applied only when it is on the disks of a quorum (both quorums while joint)
+//  - voters change through a joint configuration only; a snapshot lists the voters (§4.3, §5.1)
 //  - committed means applied, lost means never applied, no command is applied twice
-//  - a read sees what was acknowledged, or read, before it was asked
+//  - a read sees every entry that was acknowledged or read before the read began
 #pragma once
 
 #include <map>

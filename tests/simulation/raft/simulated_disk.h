@@ -5,7 +5,7 @@
 //    between what was synced and what was written, and keeps any part of the names that were not
 //    synced (created, renamed, removed);
 //  - a killed process loses nothing that it wrote: the page cache outlives it;
-//  - a failed sync writes some of the pages and takes all of them for clean ("fsyncgate"). This
+//  - a failed sync writes some of the pages and marks all pages as clean ("fsyncgate"). This
 //    process and the next read them from the cache; a power failure shows that they are not there;
 //  - a full disk takes a part of a write;
 //  - a crash may come before or in the middle of any single operation.

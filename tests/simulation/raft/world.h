@@ -25,7 +25,7 @@ using base::Instant;
 constexpr Duration ms(int64_t count) { return std::chrono::milliseconds(count); }
 constexpr Duration us(int64_t count) { return std::chrono::microseconds(count); }
 
-/// Hundreds of times more than a world needs.
+/// This limit is hundreds of times higher than a normal run needs.
 inline constexpr uint64_t kMaxEvents = 3'000'000;
 
 /// Thrown when a rule is broken, to end the run.

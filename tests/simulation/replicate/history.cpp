@@ -15,7 +15,8 @@ struct Value {
   char type = '-';
   bool expires = false;
   std::vector<std::string> parts;
-  uint64_t holds = 0;  ///< the operations whose texts are in the value and appear in some reply
+  /// A bit for each operation whose text is both in this value and in some reply.
+  uint64_t holds = 0;
 
   bool operator==(const Value&) const = default;
   std::string text() const {

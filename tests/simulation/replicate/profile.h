@@ -62,7 +62,7 @@ struct Profile {
   uint32_t transactions = 0;  ///< percent of pushes and pops in MULTI, which one replica runs
   bool rests = false;  ///< after the faults, clients pause until owners and replicas are checked
   bool has_slow_wishes = false;  ///< a wish for an owner waits for a second, as in the program
-  bool damages_fence = false;    ///< backend 0 gets a fence of a configuration that never comes
+  bool damages_fence = false;    ///< backend 0 gets a fence with a nonexistent configuration
 };
 
 /// `mix` may be kAny.

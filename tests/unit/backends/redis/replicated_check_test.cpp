@@ -1,4 +1,4 @@
-// Commands that an untrusted proxy forwards: what a client can send passes, forgeries do not.
+// Tests commands that an untrusted proxy forwards: valid commands pass, and forged commands fail.
 #include <doctest/doctest.h>
 
 #include "backends/redis/replicated_command.h"

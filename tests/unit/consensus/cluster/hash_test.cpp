@@ -61,7 +61,7 @@ TEST_CASE("xxh3 is the published function, so other programs can place the same 
 }
 
 TEST_CASE("libmemcached's hashes and twemproxy's are the same functions, quirks and all") {
-  // Not crc16 and crc32a, which libmemcached lacks, and not hsieh, which Debian builds without.
+  // Omits crc16 and crc32a, which libmemcached lacks, and hsieh, which Debian's build lacks.
   const std::vector<std::pair<HashKind, memcached_hash_t>> shared = {
       {HashKind::kOneAtATime, MEMCACHED_HASH_DEFAULT}, {HashKind::kMd5, MEMCACHED_HASH_MD5},
       {HashKind::kCrc32, MEMCACHED_HASH_CRC},          {HashKind::kFnv1_64, MEMCACHED_HASH_FNV1_64},

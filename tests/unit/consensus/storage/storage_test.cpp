@@ -118,8 +118,8 @@ TEST_CASE("a crash while recovering changes nothing") {
   }
 }
 
-// Found by the simulation (seed 9069 of its first day): recovery removed the old snapshot while the
-// new one's name was not on disk yet.
+// Found by the simulation (seed 9069 of an early version): recovery removed the old snapshot while
+// the new one's name was not on disk yet.
 TEST_CASE("a kill in any operation and a power failure in any of the next start lose nothing") {
   const std::vector<Persist> orders = long_story();
   for (uint64_t seed = 0; seed < 4; ++seed) {
@@ -184,7 +184,8 @@ TEST_CASE("what a failed sync left in the page cache only is on disk once it has
   }
 }
 
-// Found by the simulation (seed 4 of its first day): the new segment's proof was not on disk yet.
+// Found by the simulation (seed 4 of an early version): the new segment's proof was not on disk
+// yet.
 TEST_CASE("what has been recovered is on disk, even if the power fails at once") {
   for (uint64_t seed = 0; seed < 200; ++seed) {
     SimulatedDisk disk(seed);

@@ -1,4 +1,4 @@
-// Random settings that load() would accept, for properties that must hold of all of them.
+// Generates random settings that load() accepts, for property tests.
 #pragma once
 
 #include "consensus/base/random.h"

@@ -52,7 +52,7 @@ void eject(cluster::ClusterMap& map, std::string_view name) {
                   serial_of(map, name), cluster::Cause::kEvidence, false, {raft::MemberId{1}}});
 }
 
-/// The backend that each of some keys goes to.
+/// Returns the backend of each sample key.
 std::vector<std::string> owners(const relay::ServingPlan& plan) {
   std::vector<std::string> found;
   for (int i = 0; i < 200; ++i) {
