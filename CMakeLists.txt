@@ -1,5 +1,5 @@
-# quorate: one program, built from a pure part (links nothing but the standard library) and a thin
-# part that touches the world. The split is proved at link time: tests/simulation links no other.
+# quorate is built from pure libraries, which use no socket, file, clock or thread, and from a thin
+# layer that does the I/O. The simulations link without that layer, so the linker checks the split.
 cmake_minimum_required(VERSION 3.25)
 project(quorate VERSION 0.1.0 LANGUAGES C CXX)
 
@@ -7,38 +7,45 @@ set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+set(CMAKE_OPTIMIZE_DEPENDENCIES ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 option(QUORATE_LTO "link the program with link-time optimization" OFF)
 option(QUORATE_TESTS "build the tests" ON)
-option(QUORATE_BENCH "build the micro-benchmarks" OFF)
 option(QUORATE_FUZZ "build the libFuzzer targets (clang only)" OFF)
-option(QUORATE_BY_FOLDER "compile each folder as one: quick from scratch, slow after a change" OFF)
+option(QUORATE_BY_FOLDER "compile each folder as one unit, for a faster full build" OFF)
+option(QUORATE_LARGE_UNITS "with QUORATE_BY_FOLDER: also merge related folders" OFF)
+option(QUORATE_PCH "with QUORATE_BY_FOLDER: precompile the standard headers; no ccache" OFF)
 set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 
 find_program(CCACHE ccache)
-if(CCACHE)
-  # Paths count from the checkout, so that clones can share the cache. Builds by folder do not:
-  # their generated sources hold absolute paths.
+if(CCACHE AND NOT QUORATE_PCH)
+  # Relative paths let clones share the cache. Builds by folder cannot share it, because their
+  # generated sources contain absolute paths.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
       CCACHE_NOHASHDIR=1 ${CCACHE})
 endif()
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual
                     -Wimplicit-fallthrough -Wundef -Wno-missing-field-initializers -Werror)
-# gcc 12 finds overlaps in "text" + std::to_string(…) that cannot be (its bug 105651).
+# gcc 12 warns falsely about "text" + std::to_string(…) (gcc bug 105651).
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
+# Line tables are enough for stack traces and profiles. The preset "debug" has full debug information.
+add_compile_options($<$<CONFIG:RelWithDebInfo>:-g1>)
+# For code that takes longer to optimize than to run. gcc compiles faster at -Og than even at -O0,
+# but its warning about uninitialized values is unreliable there.
+set(COMPILE_QUICKLY $<$<CONFIG:RelWithDebInfo>:-Og>
+    $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 if(QUORATE_SANITIZE)
-  # -O1: what sanitizers add takes the optimizer longer than all the rest.
   add_compile_options(-fsanitize=${QUORATE_SANITIZE} -fno-sanitize-recover=all
-                      -fno-omit-frame-pointer -O1 -g1)
+                      -fno-omit-frame-pointer ${COMPILE_QUICKLY})
   add_link_options(-fsanitize=${QUORATE_SANITIZE})
 endif()
 if(QUORATE_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
 if(QUORATE_LTO)
-  # Fat objects: the program links with LTO, the tests take the ordinary code of the same objects.
+  # With fat objects, the many test programs can link the same libraries without LTO.
   add_compile_options(-flto=auto -ffat-lto-objects)
 endif()
 
@@ -56,8 +63,16 @@ pkg_check_modules(LIBUV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 pkg_check_modules(LIBMEMCACHED REQUIRED IMPORTED_TARGET libmemcached)
 
-# Most of what a source takes to compile are its headers. So no two sources of a folder may use one
-# name for two things, not even in an unnamed namespace.
+if(QUORATE_PCH)
+  file(CONFIGURE OUTPUT empty.cpp CONTENT "")
+  add_library(standard_headers OBJECT ${CMAKE_BINARY_DIR}/empty.cpp)
+  target_precompile_headers(standard_headers PRIVATE <algorithm> <charconv> <chrono> <deque>
+    <functional> <map> <memory> <mutex> <optional> <ranges> <set> <span> <sstream>
+    <string> <unordered_map> <unordered_set> <variant> <vector>)
+endif()
+
+# Headers and templates take most of the compile time, so the sources of a folder are compiled as one
+# unit. Two sources of a unit must not use one name for two things, even in an unnamed namespace.
 function(quorate_by_folder target)
   if(NOT QUORATE_BY_FOLDER)
     return()
@@ -67,14 +82,23 @@ function(quorate_by_folder target)
     cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE folder)
     cmake_path(GET folder PARENT_PATH folder)
     cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${CMAKE_SOURCE_DIR})
+    if(QUORATE_LARGE_UNITS)
+      string(REGEX REPLACE "^(backends/io|proxy/(admin|io|member|process))$" server folder ${folder})
+      string(REGEX REPLACE "^proxy/(session|relay|redis|memcached)$" data_path folder ${folder})
+      string(REGEX REPLACE "^proxy/(cli|config)$" command_line folder ${folder})
+      string(REGEX REPLACE "^(consensus|backends)/.*" "\\1" folder ${folder})
+    endif()
     string(MAKE_C_IDENTIFIER ${folder} group)
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
   endforeach()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP
     UNITY_BUILD_CODE_BEFORE_INCLUDE "// NOLINTNEXTLINE(bugprone-suspicious-include)")
+  if(QUORATE_PCH)
+    target_precompile_headers(${target} REUSE_FROM standard_headers)
+  endif()
 endfunction()
 
-# What decides: no socket, no file, no clock, no thread.
+# Builds a library from all sources in the given folders.
 function(quorate_library name)
   set(sources)
   foreach(folder ${ARGN})
@@ -89,36 +113,42 @@ include(backends/redis/scripts/embed.cmake)
 embed_acceptor_scripts(${CMAKE_BINARY_DIR}/backends/redis/acceptor_scripts.inc)
 embed_script_guard(${CMAKE_BINARY_DIR}/backends/redis/script_guard.inc)
 
+# The pure libraries.
 quorate_library(quorate_consensus consensus/base consensus/cluster consensus/group consensus/raft)
 quorate_library(quorate_backends backends/wire backends/link backends/redis
   backends/memcached)
 target_link_libraries(quorate_backends PUBLIC quorate_consensus OpenSSL::Crypto)
 quorate_library(quorate_replicate proxy/replicate)
 target_link_libraries(quorate_replicate PUBLIC quorate_backends)
-quorate_library(quorate_decides proxy/session proxy/relay proxy/redis proxy/memcached proxy/control)
+quorate_library(quorate_decides proxy/session proxy/relay proxy/redis proxy/memcached)
 target_link_libraries(quorate_decides PUBLIC quorate_backends quorate_replicate fmt::fmt)
+quorate_library(quorate_control proxy/control)
+target_link_libraries(quorate_control PUBLIC quorate_decides)
 
-# What members say to each other; pure but for OpenSSL's cryptography.
+# The protocol between cluster members. It is pure, except for OpenSSL's cryptography.
 quorate_library(quorate_peer proxy/peer)
 target_link_libraries(quorate_peer PUBLIC quorate_consensus OpenSSL::Crypto)
 
-# The data path: the compiler's default is shy of inlining, and a call is a tenth of a request.
-if(NOT QUORATE_SANITIZE)
-  foreach(library quorate_consensus quorate_backends quorate_replicate quorate_decides)
+if(QUORATE_SANITIZE)
+  target_compile_options(quorate_consensus PRIVATE -O1)  # the simulations spend their time here
+else()
+  # The data path needs the inlining of -O3: a call can cost a tenth of a request.
+  foreach(library quorate_consensus quorate_backends quorate_replicate quorate_decides
+          quorate_control)
     target_compile_options(${library} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O3>)
   endforeach()
 endif()
 
-# The log on disk: it acts, but through an interface that the simulated disk has too.
+# The Raft log does its I/O through an interface that the simulated disk also implements.
 quorate_library(quorate_storage consensus/storage)
 target_link_libraries(quorate_storage PUBLIC quorate_consensus)
 
-# What acts.
+# The I/O layer.
 quorate_library(quorate_acts backends/io proxy/config proxy/admin proxy/cli proxy/io proxy/member
   proxy/process)
-target_link_libraries(quorate_acts PUBLIC quorate_decides quorate_peer quorate_storage PkgConfig::LIBUV PkgConfig::HIREDIS
-  PkgConfig::LIBMEMCACHED OpenSSL::Crypto fmt::fmt spdlog::spdlog yaml-cpp ${HTTP_PARSER}
-  Threads::Threads)
+target_link_libraries(quorate_acts PUBLIC quorate_control quorate_peer quorate_storage
+  PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto fmt::fmt
+  spdlog::spdlog yaml-cpp ${HTTP_PARSER} Threads::Threads)
 
 add_executable(quorate proxy/main.cpp)
 target_link_libraries(quorate PRIVATE quorate_acts)
@@ -130,9 +160,7 @@ if(QUORATE_TESTS)
   pkg_check_modules(LUA51 REQUIRED IMPORTED_TARGET lua5.1)
   enable_testing()
   add_subdirectory(tests)
-endif()
-if(QUORATE_BENCH)
-  add_subdirectory(bench)
+  add_subdirectory(bench EXCLUDE_FROM_ALL)
 endif()
 if(QUORATE_FUZZ)
   enable_testing()

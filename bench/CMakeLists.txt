@@ -1,5 +1,5 @@
-# Programs that measure; built with -DQUORATE_BENCH=ON, never run by ctest.
-#   placement_bench   prints what placing a key costs
+# Benchmark programs. Only the bench targets of the Makefile build and run them.
+#   placement_bench   measures the time to place a key
 #   memcached_load    the memcached client of `make bench` (bench/side_by_side)
 #   replicated_load   SET, and SET with WAIT, for `make bench-quorum` (bench/quorum)
 add_executable(placement_bench micro/placement_bench.cpp)

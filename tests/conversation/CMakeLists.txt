@@ -1,4 +1,5 @@
-# Commands in text files, then the expected transcript. `PROGRAM --rewrite FILE` writes what happened
-# instead; the difference is reviewed as code.
+# A conversation is a text file with commands and their expected transcript. `PROGRAM --rewrite FILE`
+# writes the actual transcript into the file; review the difference like code.
+add_compile_options(${COMPILE_QUICKLY})
 add_subdirectory(raft)
 add_subdirectory(relay)

@@ -1,16 +1,27 @@
-# One libFuzzer target for each codec (clang; preset "fuzz"). ctest gives each a short, bounded run
-# over the seeds; to look for longer: build-fuzz/resp_request_fuzz FOLDER tests/fuzz/corpus/resp_request
+# Each codec has a fuzz target. With the preset "fuzz", ctest gives each target a short libFuzzer run.
+# Other builds only replay the corpus. For a longer search:
+#   build-fuzz/resp_request_fuzz FOLDER tests/fuzz/corpus/resp_request
 set(QUORATE_FUZZ_RUNS 50000 CACHE STRING "runs of each fuzz target under ctest")
-set(QUORATE_FUZZ_SECONDS 20 CACHE STRING "seconds at most of each fuzz target under ctest")
+set(QUORATE_FUZZ_SECONDS 20 CACHE STRING "time limit in seconds for each fuzz target under ctest")
 
-add_custom_target(fuzzers)  # all of them, and nothing else
+add_custom_target(fuzzers)
+if(NOT QUORATE_FUZZ)
+  add_compile_options(${COMPILE_QUICKLY})
+  add_library(fuzz_replay OBJECT replay.cpp)
+endif()
 
 function(quorate_fuzz_target name)
   add_executable(${name}_fuzz ${name}_fuzz.cpp)
   add_dependencies(fuzzers ${name}_fuzz)
   target_link_libraries(${name}_fuzz PRIVATE quorate_backends ${ARGN})
+  set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
+  if(NOT QUORATE_FUZZ)
+    target_link_libraries(${name}_fuzz PRIVATE fuzz_replay)
+    add_test(NAME fuzz/${name} COMMAND ${name}_fuzz ${corpus})
+    return()
+  endif()
   target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
-  # What a run finds is kept in the first folder: not in the seeds.
+  # libFuzzer writes new inputs to its first folder, so the corpus stays unchanged.
   set(found ${CMAKE_CURRENT_BINARY_DIR}/found/${name})
   file(MAKE_DIRECTORY ${found})
   # The entropic schedule and the names of new functions would use up a short run of a large target.
@@ -18,7 +29,7 @@ function(quorate_fuzz_target name)
     COMMAND ${name}_fuzz -seed=1 -runs=${QUORATE_FUZZ_RUNS} -max_total_time=${QUORATE_FUZZ_SECONDS}
       -max_len=4096 -rss_limit_mb=1024 -timeout=10 -entropic=0 -print_funcs=0
       -artifact_prefix=${CMAKE_CURRENT_BINARY_DIR}/${name}-
-      ${found} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
+      ${found} ${corpus})
 endfunction()
 
 quorate_fuzz_target(resp_request)
@@ -31,12 +42,16 @@ quorate_fuzz_target(cluster_codec)
 quorate_fuzz_target(peer_connection quorate_peer)
 quorate_fuzz_target(replicated_command)
 quorate_fuzz_target(joined_reply quorate_decides)
-# The rest of its folder would need proxy/config.
+# The rest of proxy/control would need proxy/config.
 target_sources(joined_reply_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/proxy/control/discovery.cpp)
 quorate_fuzz_target(relay quorate_decides)
-target_sources(relay_fuzz PRIVATE ../simulation/relay/relay_loop.cpp ../simulation/relay/plans.cpp)
-set_target_properties(relay_fuzz PROPERTIES UNITY_BUILD ${QUORATE_BY_FOLDER})
-# With the fuzzer's instrumentation, optimizing these takes much longer than the short runs do.
-foreach(target quorate_replicate quorate_decides relay_fuzz)
-  target_compile_options(${target} PRIVATE -O0)
-endforeach()
+if(QUORATE_FUZZ)
+  target_sources(relay_fuzz PRIVATE ../simulation/relay/relay_loop.cpp ../simulation/relay/plans.cpp)
+  set_target_properties(relay_fuzz PROPERTIES UNITY_BUILD ${QUORATE_BY_FOLDER})
+  # With the fuzzer's instrumentation, optimizing these targets takes much longer than the short runs.
+  foreach(target quorate_replicate quorate_decides relay_fuzz)
+    target_compile_options(${target} PRIVATE -O0)
+  endforeach()
+else()
+  target_link_libraries(relay_fuzz PRIVATE relay_loop)
+endif()

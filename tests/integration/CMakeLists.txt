@@ -1,6 +1,5 @@
-# The program itself between real clients and real servers: each *_test.py is one ctest entry.
-#   ctest -L integration        these
-# Under sanitizers they wait longer and do less of the same (see harness.py).
+# These tests run quorate between real clients and real servers. Each *_test.py is one ctest entry with
+# the label "integration". Under sanitizers the tests wait longer and repeat less (see harness.py).
 set(environment "QUORATE=$<TARGET_FILE:quorate>" "PYTHONDONTWRITEBYTECODE=1")
 set(time_limit 900)
 if(QUORATE_SANITIZE)
@@ -18,13 +17,18 @@ foreach(program ${programs})
     ENVIRONMENT "${environment}" LABELS integration TIMEOUT ${time_limit})
 endforeach()
 
-# Preloaded into proxies and servers by quorum_locks_test.py, which finds it beside the program.
+# ctest starts the longest tests first, so that no long test runs alone at the end.
+set_tests_properties(integration/quorum_moves integration/quorum integration/hostile
+  PROPERTIES COST 100)
+
+# quorum_locks_test.py finds this library beside quorate and preloads it into proxies and servers.
 add_library(wrong_clock MODULE wrong_clock.cpp)
 set_target_properties(wrong_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
   COMPILE_OPTIONS "" LINK_OPTIONS "")
 add_dependencies(quorate wrong_clock)
 
-# Parts of the program alone, against real servers that each of these starts for itself.
+# These tests check single parts of the program. Each test starts its own real servers.
+add_compile_options(${COMPILE_QUICKLY})
 add_subdirectory(redis_commands)
 add_subdirectory(placement)
 quorate_test_program(memcached_differential_test memcached_differential_test.cpp memcached_server.cpp)
@@ -32,7 +36,7 @@ target_link_libraries(memcached_differential_test PRIVATE quorate_backends)
 add_test(NAME integration/memcached_differential COMMAND memcached_differential_test)
 set_tests_properties(integration/memcached_differential PROPERTIES TIMEOUT ${time_limit})
 
-# What the simulator believes of backends, against a real one.
+# Compares the simulator's model of a backend with a real Redis.
 quorate_test_program(acceptor_differential_test acceptor_differential_test.cpp
   redis_commands/own_server.cpp)
 target_link_libraries(acceptor_differential_test PRIVATE quorate_backends acceptor_model

@@ -1,5 +1,5 @@
-# The sources of the Raft group, of the layer above it and of their tests once more, with planted faults that can be switched on:
-# `make mutations`. Nothing of this is built otherwise.
+# Builds consensus/ and its tests again, with planted faults that can be switched on. Only
+# `make mutations` builds these targets.
 set(tests ${PROJECT_SOURCE_DIR}/tests)
 file(GLOB raft_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/consensus/base/*.cpp
      ${PROJECT_SOURCE_DIR}/consensus/raft/*.cpp ${PROJECT_SOURCE_DIR}/consensus/storage/*.cpp)

@@ -1,5 +1,5 @@
-# Deterministic, by seed. These link neither libuv nor hiredis nor libmemcached: the linker proves that
-# what decides touches no socket, file, clock or thread.
+# A seed determines a whole simulation. The programs link neither libuv nor hiredis nor libmemcached,
+# so the linker checks that the pure libraries do not use them.
 add_subdirectory(raft)
 add_subdirectory(group)
 add_subdirectory(relay)

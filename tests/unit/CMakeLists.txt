@@ -1,31 +1,39 @@
-# One program; ctest shows it folder by folder of the tree that tests/unit mirrors.
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
-quorate_test_program(unit_tests ${sources})
-target_link_libraries(unit_tests PRIVATE quorate_acts simulated_disk acceptor_model replicate_history)
-# They are compiled as quickly as can be: what they test is not.
-target_compile_definitions(unit_tests PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
-target_compile_options(unit_tests PRIVATE -O1 -g1)
+# tests/unit mirrors the source tree, and each folder is one ctest entry. Each part of the tree has
+# its own test program, so that `make test ONLY=part` builds only that part.
+add_compile_definitions(DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+add_compile_options(${COMPILE_QUICKLY})
 if(QUORATE_SANITIZE MATCHES undefined)
-  target_compile_options(unit_tests PRIVATE -fno-sanitize=undefined)
+  add_compile_options(-fno-sanitize=undefined)
 endif()
-# Tests of the configuration read conf/ wherever they are run.
-set_source_files_properties(proxy/config/world.cpp PROPERTIES COMPILE_DEFINITIONS
-  QUORATE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 
-set(folders)
-foreach(source ${sources})
-  cmake_path(GET source PARENT_PATH folder)
-  string(REGEX REPLACE "[^A-Za-z0-9]" "_" list ${folder})
-  list(APPEND folders ${folder})
-  cmake_path(RELATIVE_PATH source BASE_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} OUTPUT_VARIABLE name)
-  list(APPEND files_${list} */tests/unit/${name})
-endforeach()
-list(REMOVE_DUPLICATES folders)
-list(REMOVE_ITEM folders ${CMAKE_CURRENT_SOURCE_DIR})  # main.cpp
-foreach(folder ${folders})
-  string(REGEX REPLACE "[^A-Za-z0-9]" "_" list ${folder})
-  list(JOIN files_${list} "," files)
-  cmake_path(RELATIVE_PATH folder OUTPUT_VARIABLE name)
-  add_test(NAME unit/${name} COMMAND unit_tests --source-file=${files})
-  set_tests_properties(unit/${name} PROPERTIES FAIL_REGULAR_EXPRESSION "test cases: +0 ")
-endforeach()
+add_library(unit_main OBJECT main.cpp)
+add_custom_target(unit_tests)
+file(GLOB_RECURSE remaining CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cpp)
+list(REMOVE_ITEM remaining main.cpp)
+
+# Builds PART_unit_tests from the remaining folders that match `pattern`. ARGN names the libraries.
+function(quorate_unit_tests part pattern)
+  set(sources ${remaining})
+  list(FILTER sources INCLUDE REGEX "^(${pattern})/")
+  list(REMOVE_ITEM remaining ${sources})
+  set(remaining ${remaining} PARENT_SCOPE)
+  quorate_test_program(${part}_unit_tests ${sources})
+  target_link_libraries(${part}_unit_tests PRIVATE unit_main ${ARGN})
+  add_dependencies(unit_tests ${part}_unit_tests)
+
+  list(TRANSFORM sources REPLACE "/[^/]*$" "" OUTPUT_VARIABLE folders)
+  list(REMOVE_DUPLICATES folders)
+  foreach(folder ${folders})
+    add_test(NAME unit/${folder} COMMAND ${part}_unit_tests --source-file=*tests/unit/${folder}/*)
+    set_tests_properties(unit/${folder} PROPERTIES FAIL_REGULAR_EXPRESSION "test cases: +0 ")
+  endforeach()
+endfunction()
+
+quorate_unit_tests(consensus consensus simulated_disk PkgConfig::LIBMEMCACHED OpenSSL::Crypto)
+quorate_unit_tests(backends backends quorate_backends)
+quorate_unit_tests(relay "proxy/(relay|session|redis|memcached)" quorate_decides)
+quorate_unit_tests(replicate "proxy/replicate|simulation" quorate_replicate acceptor_model
+  replicate_history)
+quorate_unit_tests(control ".*" quorate_acts simulated_disk)
+# The configuration tests read conf/.
+target_compile_definitions(control_unit_tests PRIVATE QUORATE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

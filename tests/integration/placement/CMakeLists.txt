@@ -1,4 +1,4 @@
-# Keys written through a real nutcracker lie where Placement says, on real servers.
+# Writes keys through a real nutcracker, and checks that Placement names the servers that got them.
 quorate_test_program(twemproxy_owners twemproxy_owners.cpp)
 target_link_libraries(twemproxy_owners PRIVATE quorate_acts)
 

@@ -1,4 +1,4 @@
-# The command table against a real redis-server, which each of these starts for itself.
+# Compares the command table with a real redis-server. Each test starts its own server.
 add_test(NAME integration/redis_commands_table
   COMMAND ${CMAKE_SOURCE_DIR}/backends/wire/generate_command_table.py
           --check ${CMAKE_SOURCE_DIR}/backends/wire/redis_command_table.inc)

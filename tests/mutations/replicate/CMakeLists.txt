@@ -16,6 +16,8 @@ quorate_test_program(replicate_simulation_mutant ${simulation_sources})
 quorate_test_program(replicate_cases_mutant ${tests}/unit/main.cpp ${cases}/copies_test.cpp
   ${cases}/patrol_test.cpp ${cases}/screening_test.cpp
   ${cases}/owners_test.cpp ${cases}/reads_test.cpp ${cases}/scene.cpp ${cases}/sweeps_test.cpp)
+target_compile_definitions(replicate_cases_mutant PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+target_compile_options(replicate_cases_mutant PRIVATE ${COMPILE_QUICKLY})
 foreach(program replicate_simulation_mutant replicate_cases_mutant)
   target_link_libraries(${program} PRIVATE replicate_mutant)
 endforeach()

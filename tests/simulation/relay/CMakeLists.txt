@@ -1,4 +1,6 @@
-# The data path without the world: what drives a relay here links quorate_decides and nothing that
-# acts. Programs that use it are the proof that what decides needs neither libuv nor a client library.
+# Drives a relay without I/O. The programs that link this library show that the data path needs
+# neither libuv nor a client library.
 add_library(relay_loop STATIC relay_loop.cpp plans.cpp)
+quorate_by_folder(relay_loop)
+target_compile_options(relay_loop PRIVATE ${COMPILE_QUICKLY})
 target_link_libraries(relay_loop PUBLIC quorate_decides)

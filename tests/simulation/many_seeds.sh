@@ -1,5 +1,6 @@
 #!/bin/sh
-# Many seeds on all cores: soak.sh PROGRAM FROM COUNT [OPTION …]. Ends at the first violation with its seed.
+# many_seeds.sh PROGRAM FROM COUNT [OPTION...]
+# Spreads the seeds over all cores. Each process stops at its first violation and prints the seed.
 set -eu
 program=$1
 from=$2
