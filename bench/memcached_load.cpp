@@ -3,11 +3,11 @@
 //   memcached_load (--port P | --unix PATH) --operation get|set --connections N --requests N
 //                  --keys N --value-size BYTES
 //
-// One thread, one epoll. A connection sends one command, waits for the whole reply, and sends the
-// next. Prints "requests-per-second p50 p99", the latencies in microseconds. A get that misses or
-// any reply but the expected one ends the program with exit code 1: what it measured would be
-// something else. Keys are those of redis-benchmark, "key:000000000042", picked at random from a
-// fixed seed. Not a general tool: no pipelining, no binary protocol, no reconnecting.
+// The program uses one thread and epoll. Each connection sends a command and waits for the whole
+// reply. The output is "requests-per-second p50 p99", with latencies in microseconds. A miss or an
+// unexpected reply would falsify the result, so the program then exits with code 1. Keys look like
+// redis-benchmark's ("key:000000000042") and are drawn from a fixed seed. Pipelining, the binary
+// protocol and reconnecting are not supported.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -189,7 +189,7 @@ class Loop {
   std::string hit_head(const Connection& connection) const {
     return "VALUE " + connection.key + " 0 " + std::to_string(value_.size()) + "\r\n";
   }
-  // A miss or an error is shorter than what is waited for.
+  // A miss or an error is shorter than the expected reply.
   static bool ends_early(const Connection& connection) {
     return !connection.reply.starts_with("VALUE ") && connection.reply.ends_with("\r\n");
   }

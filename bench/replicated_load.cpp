@@ -4,11 +4,11 @@
 //   replicated_load --host A --port P --connections N --requests N --keys N --value-size BYTES
 //                   [--wait REPLICAS]
 //
-// One thread, one epoll. A connection sends SET (and WAIT, in one write), waits for the replies and
-// sends the next. Prints "sets-per-second p50 p99", the latencies in microseconds. Any reply but
-// +OK and, of WAIT, as many replicas as were asked for, ends the program with exit code 1: what it
-// measured would be something else. Keys are those of redis-benchmark, picked at random from a
-// fixed seed. Not a general tool: no pipelining, no reconnecting.
+// The program uses one thread and epoll. Each connection sends SET (and WAIT, in one write) and
+// waits for the replies. The output is "sets-per-second p50 p99", with latencies in microseconds.
+// The program exits with code 1 unless SET returns +OK and WAIT confirms the requested replicas.
+// Keys look like redis-benchmark's and are drawn from a fixed seed. Pipelining and reconnecting are
+// not supported.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -1,12 +1,12 @@
-"""How fast a cluster decides, how fast its proxies route around a dead backend (beside Redis Sentinel),
-and how fast dead leaders and dead proxies are replaced: `make bench-cluster`.
+"""`make bench-cluster`: measures a cluster's commit rate, its failover time against Redis Sentinel,
+and the time to detect dead leaders and proxies.
 
     cluster --build build                 everything; writes bench/results/ (20 minutes)
     cluster --build build --mode quick    a short round into BUILD/bench-results
-    cluster --build build leaders deaths  these parts again, the others as they were measured last
+    cluster --build build leaders deaths  repeats these parts and keeps the other results
 
-Everything runs on loopback of this machine, with the harness of the integration tests, and ends with
-this program. What was measured is kept in BUILD/bench-cluster.
+Everything runs on loopback of this machine, with the harness of the integration tests, and ends
+with this program. The results are saved in BUILD/bench-cluster.
 """
 import argparse
 import json
@@ -46,7 +46,7 @@ def main():
     for name in given.parts or parts:
         before = os.getloadavg()[0]
         values = parts[name]()
-        # Others' load and its own, as one figure.
+        # The load average includes this benchmark.
         load = max(before, os.getloadavg()[0])
         with open(os.path.join(kept, name + ".json"), "w", encoding="utf-8") as file:
             json.dump({"load": load, "values": values}, file)

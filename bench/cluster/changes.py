@@ -1,6 +1,6 @@
-"""Committed changes per second and their latency, as an operator's client sees them: POSTs to the
-leader's admin port, one connection for each client, each change waited for. Every change is synced to a
-majority of disks, applied, and published to the workers."""
+"""Measures the rate and latency of committed changes. Each client posts to the leader's admin port
+on its own connection and waits for each reply. Every change is synced to a majority of disks,
+applied, and published to the workers."""
 import http.client
 import json
 import os
@@ -37,12 +37,12 @@ class Client(threading.Thread):
                 self.latencies.append(time.monotonic() - began)
             else:
                 self.failures += 1
-            if answer.status in (200, 409):  # 409: an earlier client has left it that way
+            if answer.status in (200, 409):  # 409: the backend is already in this state
                 number += 1
 
 
 def measure(seconds):
-    """[(members, clients, changes a second, [latency])]; times in seconds."""
+    """Returns [(members, clients, changes a second, [latency])]; times in seconds."""
     rows = []
     for count in (1, 3, 5):
         with stage() as on:

@@ -1,5 +1,5 @@
-"""From the end of a sidecar (kill -9, or SIGSTOP) until its session has ended, as the leader's table of
-members shows it. Default times."""
+"""Measures the time from kill -9 or SIGSTOP of a sidecar until the leader's member list shows that
+its session has ended. Timeouts are the defaults."""
 import time
 
 from cluster import ClusterTest
@@ -8,7 +8,7 @@ from stage import stage
 
 
 def measure(runs):
-    """{how: [seconds]}."""
+    """Returns {how: [seconds]}."""
     ClusterTest.TIMES = {}  # the defaults
     found = {"kill -9": [], "SIGSTOP": []}
     with stage() as on:

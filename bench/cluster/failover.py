@@ -1,9 +1,9 @@
-"""From kill -9 of a server until each of 20 clients writes without an error again: through sidecars of
-quorate (three voters, seventeen observers), and with Redis Sentinel, run about, on the same machine.
+"""Measures the time from kill -9 of a server until each of 20 clients can write again. Runs
+alternate between quorate sidecars (three voters, seventeen observers) and Redis Sentinel.
 
-quorate at its default times: a backend is gone when it has refused connections for 200 ms (so that a quick
-restart ejects nothing) and a majority of voters then saw two probes in a row fail. Sentinel runs with
-down-after-milliseconds 100 and 400, one on each side of that.
+With default timeouts, quorate ejects a backend after 200 ms of refused connections, once a majority
+of voters has seen two health checks in a row fail. Sentinel runs with a shorter and a longer
+down-after-milliseconds: 100 and 400.
 """
 import threading
 import time
@@ -19,7 +19,7 @@ KEY = "k"
 
 
 class Sidecar:
-    """A client of one of them."""
+    """A client of one sidecar."""
 
     def __init__(self, address):
         self.connection = Resp(address)
@@ -29,8 +29,8 @@ class Sidecar:
 
 
 def waits_of(clients, key, kill):
-    """Seconds from the kill until each of them writes; each on a thread of its own, and after an error
-    it tries again 5 ms later."""
+    """Returns each client's seconds from the kill to its first successful write. Each client has
+    its own thread, and retries 5 ms after an error."""
     wait_until(lambda: all(one.writes(key) for one in clients), "all to serve", 120)
     waits = [0.0] * len(clients)
     killed = threading.Event()
@@ -67,7 +67,8 @@ class Quorate:
         self.clients = [Sidecar(one.proxy.address()) for one in self.members]
 
     def _used_by_all(self):
-        """Called by an operator: by itself it would have to wait longer after each run."""
+        """Readmits the backend by an operator command; automatic readmission takes longer after
+        each run."""
         victim = self.servers[0].address
         if all(one.state(victim) == "up" for one in self.members):
             return True
@@ -95,7 +96,7 @@ def run_sentinel(down_after_ms, failover_timeout_ms):
 
 
 def measure(runs, default_runs):
-    """{who: [[seconds for each client] for each run]}."""
+    """Returns {who: [[seconds for each client] for each run]}."""
     found = {}
     with stage() as on:
         quorate = Quorate(on)

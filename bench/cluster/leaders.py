@@ -1,5 +1,5 @@
-"""From kill -9 of the leader, under load, until another member leads and until the next change is
-acknowledged. Default times of [cluster]. Nothing that was acknowledged may be missing at the end."""
+"""Measures the time from kill -9 of the leader, under load, to a new leader and to the next
+acknowledged change. Timeouts are the defaults. Fails if an acknowledged change is lost."""
 import time
 
 from cluster import ClusterTest
@@ -9,7 +9,7 @@ from stage import stage
 
 
 def changes_again(rest, began):
-    """Seconds until a change that is asked for now is acknowledged."""
+    """Requests a change, and returns the seconds until it is acknowledged."""
     number = 0
     while True:
         number += 1
@@ -21,7 +21,7 @@ def changes_again(rest, began):
 
 
 def measure(kills):
-    """{members: ([seconds until another one leads], [… until a change is acknowledged])}."""
+    """Returns {members: ([seconds to a new leader], [seconds to an acknowledged change])}."""
     ClusterTest.TIMES = {}  # the defaults
     found = {}
     for count, times in kills.items():

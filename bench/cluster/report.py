@@ -19,7 +19,7 @@ def spans(values):
 
 
 class Measured:
-    """What the parts have found, as it was kept."""
+    """The saved results of all parts."""
 
     def __init__(self, kept):
         self.loads = {}
@@ -30,34 +30,34 @@ class Measured:
             self.loads[part] = found["load"]
 
     def note(self, part):
-        return f"Load average of the machine meanwhile: {self.loads[part]:.0f}."
+        return f"Load average during the run: {self.loads[part]:.0f}."
 
 
 def write(folder, kept):
     it = Measured(kept)
     _write_values(folder, it)
-    lines = ["# A cluster: how fast it decides, how fast its proxies act", "",
-             f"On a shared machine with {os.cpu_count()} cores, where others work at the same time; all "
-             "processes on loopback of it. Times differ from run to run: compare rows that stand side by "
-             "side. Times of [cluster] are the defaults.", "",
+    lines = ["# A cluster: commit rate and failover times", "",
+             f"All processes ran on loopback of a shared machine with {os.cpu_count()} cores. Times "
+             "vary between runs, so compare only rows of the same table. The [cluster] timeouts are "
+             "the defaults.", "",
              "## Committed changes", "",
-             "Posted to the leader's admin port; each synced to a majority of disks, applied and published "
-             f"before it is answered. {it.note('changes')}", "",
+             "Clients post changes to the leader's admin port. Each change is synced to a majority "
+             f"of disks, applied and published before the reply. {it.note('changes')}", "",
              "| members | clients | changes/s | p50 ms | p99 ms |", "|---|---|---|---|---|"]
     lines += [f"| {members} | {clients} | {rate:.0f} | {ms(percentile(every, 0.5)):.2f} | "
               f"{ms(percentile(every, 0.99)):.2f} |" for members, clients, rate, every in it.changes]
     lines += ["", "![distribution](changes.png)", "",
               "## From an operator's command until every sidecar serves with the new epoch", "",
-              "All proxies and all changes; the commit and its synced disks are included. CPU: of all "
-              f"proxies together, for one change. {it.note('spread')}", "",
+              "The times cover all proxies and all changes, and include the commit and its disk "
+              f"syncs. CPU is the total of all proxies for one change. {it.note('spread')}", "",
               "| proxies | changes | p50 ms | p99 ms | worst ms | CPU ms |", "|---|---|---|---|---|---|"]
     lines += [f"| {one['proxies']} | {len(one['reached']) // one['proxies']} | "
               f"{spans(one['reached'])} | {ms(one['cpu']):.1f} |" for one in it.spread]
     lines += ["", "## After kill -9 of a server, until writes to its keys succeed again", "",
-              "20 clients: each through a quorate of its own (pool: three servers, `rehash`), or each asking "
-              "Sentinel (three of them; a master with two replicas). Rounds take turns. What they offer "
-              "differs: Sentinel promotes a copy of the data; this pool goes on with the servers that are "
-              f"left, without what the dead one held. {it.note('failover')}", "",
+              "Each of 20 clients uses its own quorate (three servers, `rehash`) or asks Sentinel "
+              "(three sentinels, a primary, two replicas). The rounds alternate. The results of a "
+              "failover differ: Sentinel promotes a replica, while this pool continues without the "
+              f"dead server's data. {it.note('failover')}", "",
               "| | runs | all clients: p50 ms | p99 ms | worst ms | last client: median ms | times quorate |",
               "|---|---|---|---|---|---|---|"]
     lasts = {who: percentile([max(ones) for ones in runs], 0.5) for who, runs in it.failover.items()}
@@ -95,8 +95,7 @@ def write(folder, kept):
 
 
 def _write_values(folder, it):
-    """Every single value, for whoever wants to see more than these tables; of the changes, of which there
-    are too many, the tables."""
+    """Writes the raw values as TSV. Changes are too many to list, so they get only a summary."""
     with open(os.path.join(folder, "cluster.tsv"), "w", encoding="utf-8") as file:
         file.write("members\tclients\tchanges_per_second\tp50_ms\tp99_ms\n")
         for members, clients, rate, every in it.changes:

@@ -1,5 +1,5 @@
-"""Redis Sentinel as Debian has it: a master, two replicas, three sentinels, all for one run; and clients
-that do what its guide for clients says: ask a sentinel for the master, use it, ask again on any error."""
+"""Runs Debian's Redis Sentinel with a primary, two replicas and three sentinels. Clients follow
+Sentinel's client guide: they ask a sentinel for the primary, and ask again after any error."""
 from harness import HOST, free_port, wait_until
 from resp import Error, Resp
 
@@ -7,7 +7,7 @@ NAME = "mymaster"
 
 
 class Sentinel:
-    """Replicated, ready, all three sentinels knowing each other and both replicas."""
+    """A ready deployment: all three sentinels know each other and both replicas."""
 
     def __init__(self, on, down_after_ms, failover_timeout_ms):
         self.on = on
@@ -15,7 +15,7 @@ class Sentinel:
         self.servers = [self.master] + [
             self._server("--replicaof", HOST, self.master.port) for _ in range(2)]
         self.sentinels = [self._sentinel(down_after_ms, failover_timeout_ms) for _ in range(3)]
-        # A sentinel asks servers whom they know every ten seconds.
+        # A sentinel polls the primary for its replicas every ten seconds.
         wait_until(self._complete, "the sentinels to know each other and the replicas", 60)
 
     def _server(self, *options):
@@ -62,11 +62,11 @@ class Sentinel:
 class Client:
     def __init__(self, sentinels, first):
         self.sentinels = sentinels
-        self.first = first % len(sentinels)  # each begins with one of them
+        self.first = first % len(sentinels)  # spreads the clients over the sentinels
         self.connection = None
 
     def writes(self, key):
-        """Whether a write succeeded now."""
+        """Tries one write. Returns True if the write succeeded."""
         try:
             if self.connection is None:
                 with Resp(self.sentinels[self.first]) as asked:

@@ -1,6 +1,5 @@
-"""How long a change takes to every one of many sidecars: from the operator's request, which is forwarded,
-synced to a majority of disks and applied, until each proxy serves with the new epoch. And what that
-costs: the CPU time of all of them for one change, which no neighbour can disturb."""
+"""Measures the time from an operator's request until each of many sidecars serves with the new
+epoch. Also measures the CPU time of all proxies per change, which does not depend on other load."""
 import os
 import time
 
@@ -9,7 +8,7 @@ from stage import stage
 
 
 def cpu_seconds(members):
-    """Of all threads of all of them, since they began."""
+    """Returns the total CPU seconds of the proxies since their start."""
     total = 0
     for one in members:
         tasks = f"/proc/{one.proxy.pid}/task"
@@ -20,14 +19,14 @@ def cpu_seconds(members):
 
 
 def change(leader, address, number):
-    """Ejects it and calls it back, in turn; its epoch."""
+    """Ejects or readmits the backend, in turn. Returns the new epoch."""
     verb = "ready" if number % 2 else "eject"
     status, answer = leader.change(**{"do": f"backend {verb}", "force": True, "name": address})
     return answer["epoch"] if status == 200 else 0
 
 
 def cost(members, leader, address, changes):
-    """CPU seconds of all proxies for one change, beyond what they take anyway."""
+    """Returns the CPU seconds of all proxies for one change, minus their idle use."""
     seconds = 3
     began = cpu_seconds(members)
     time.sleep(seconds)
@@ -35,7 +34,7 @@ def cost(members, leader, address, changes):
     began, start = cpu_seconds(members), time.monotonic()
     for number in range(changes):
         change(leader, address, number)
-    time.sleep(0.5)  # for those that have not done it yet
+    time.sleep(0.5)  # lets the slower proxies apply the change
     return (cpu_seconds(members) - began - idle * (time.monotonic() - start)) / changes
 
 
@@ -61,6 +60,7 @@ def measure_one(observers, changes):
 
 
 def measure(counts):
-    """[{proxies, reached: [seconds, one for each proxy and change], cpu: seconds for one change}]."""
+    """Returns [{proxies, reached: [seconds, one for each proxy and change], cpu: seconds for one
+    change}]."""
     ClusterTest.TIMES = {}  # the defaults
     return [measure_one(observers, changes) for observers, changes in counts.items()]

@@ -6,7 +6,7 @@ from cluster import ClusterTest
 
 class Stage(ClusterTest):
     def runTest(self):
-        """Nothing: a stage is only set up and cleared."""
+        """Does nothing: only the harness's setup and cleanup are used."""
 
 
 @contextlib.contextmanager

@@ -1,11 +1,10 @@
-// What placing a key costs: nanoseconds for each hash, each step of a lookup, and each
-// distribution.
+// Measures key placement: nanoseconds per hash, per lookup step, and per distribution.
 //
-//   cmake --preset release -DQUORATE_BENCH=ON && cmake --build build && build/placement_bench
+//   cmake --preset release && ninja -C build placement_bench && build/placement_bench
 //
-// Keys are many more than the branch predictor remembers, and the best of several rounds is
-// printed: the machine's other work only ever adds. One lookup does not wait for the one before it,
-// as in a proxy, where keys come from different clients; "each waits" is the other extreme.
+// The keys are too many for the branch predictor to learn. The program prints the best of several
+// rounds, because other load only adds time. Lookups are independent, as in a proxy with many
+// clients; in the rows "each waits", every lookup depends on the previous result.
 #include <algorithm>
 #include <chrono>
 #include <cstdint>

@@ -1,12 +1,12 @@
-"""What a pool with consistency = "quorum" costs, and what its clients notice when something dies:
-`make bench-quorum`.
+"""`make bench-quorum`: measures the cost and the failover times of a pool with consistency =
+"quorum".
 
     quorum --build build                 everything; writes bench/results/ (35 minutes)
     quorum --build build --mode quick    a short round into BUILD/bench-results
-    quorum --build build cost memory     these parts again, the others as the page has them
+    quorum --build build cost memory     repeats these parts and keeps the other results
 
-Everything runs on loopback of this machine, with the harness of the integration tests, and ends with
-this program. What was measured is kept in BUILD/bench-quorum.
+Everything runs on loopback of this machine, with the harness of the integration tests, and ends
+with this program. The results are saved in BUILD/bench-quorum.
 """
 import argparse
 import json
@@ -52,7 +52,7 @@ def main():
     for name in given.parts or parts:
         before = os.getloadavg()[0]
         values = parts[name]()
-        load = max(before, os.getloadavg()[0])  # others' and its own, as one figure
+        load = max(before, os.getloadavg()[0])  # includes this benchmark
         with open(os.path.join(kept, name + ".json"), "w", encoding="utf-8") as file:
             json.dump({"load": load, "values": values}, file)
     results = os.path.join(TOP, "bench", "results") if full else os.path.join(build, "bench-results")

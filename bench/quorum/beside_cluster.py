@@ -1,13 +1,13 @@
-"""The load and the faults under which Jepsen has shown Redis Cluster to lose writes: 1,000 additions of
-unique values to sets a second, and every 5 s a process that is killed, or one that is cut off from its
-fellows while its clients still reach it. A quorum pool and a real Redis Cluster, one after the other,
-under the same script. Afterwards all is healed, every set is read, and what was acknowledged is looked
-for.
+"""Counts lost writes under the load and faults of Jepsen's Redis Cluster test, for a quorum pool
+and for a real Redis Cluster. Clients add 1,000 unique values per second to sets. Every 5 s a
+process is killed, or is cut off from its peers while clients still reach it. At the end, the script
+heals all faults and looks for every acknowledged value.
 
-Redis Cluster: three primaries and three replicas that log to disk (appendonly), whose bus and
-replication go through relays. quorate: three proxies, whose links go through relays, and five servers
-that keep nothing on disk; a killed one comes back empty. What is killed is any server or proxy; what is
-cut off, a server of Redis Cluster, a proxy of quorate: servers behind quorate do not know each other."""
+Redis Cluster has three primaries and three replicas with appendonly; its bus and replication go
+through relays. quorate has three proxies, linked through relays, and five servers that restart
+empty. A kill hits any server or proxy. A partition hits a Redis Cluster server or a quorate proxy,
+because the servers behind quorate have no links to each other.
+"""
 import binascii
 import random
 import socket
@@ -24,7 +24,7 @@ CLIENTS = 10
 SETS = 60
 PERIOD = 5.0   # from one fault to the next
 LASTS = 3.5    # each fault
-PATIENCE = 2.0  # of a client
+PATIENCE = 2.0  # a client's timeout
 NODES = 6
 SLOTS = 16384
 REFUSALS = (b"CLUSTERDOWN", b"TRYAGAIN", b"MOVED", b"ASK", b"LOADING", b"READONLY", b"MASTERDOWN",
@@ -32,7 +32,7 @@ REFUSALS = (b"CLUSTERDOWN", b"TRYAGAIN", b"MOVED", b"ASK", b"LOADING", b"READONL
 
 
 class Adder(threading.Thread):
-    """Adds its numbers to sets, at its share of the rate, and writes down what it was told."""
+    """Adds numbers to sets at its share of the rate, and records each outcome."""
 
     def __init__(self, number, store):
         super().__init__(daemon=True)
@@ -47,7 +47,7 @@ class Adder(threading.Thread):
         begin, count = time.monotonic(), 0
         while not self.stopping:
             count += 1
-            # Who was held up does not make up for it: that would be another load.
+            # A delayed client does not catch up, because a burst would change the load.
             begin = max(begin, time.monotonic() - 1)
             due = begin + 1 / (RATE / CLIENTS)
             time.sleep(max(0.0, due - time.monotonic()))
@@ -64,7 +64,7 @@ class Client:
         self.connections = {}
 
     def ask(self, address, *words):
-        """A reply, or None: nobody knows what became of it."""
+        """Returns the reply, or None if the outcome is unknown."""
         try:
             if address not in self.connections:
                 self.connections[address] = Resp(address, PATIENCE)
@@ -86,7 +86,7 @@ class Quorum(MovesTest):
     """Three proxies and five servers."""
 
     def runTest(self):
-        """Nothing: it is only set up and cleared."""
+        """Does nothing: only the harness's setup and cleanup are used."""
 
     def begin(self):
         self.links = Links()
@@ -137,7 +137,7 @@ class RedisCluster(MovesTest):
     """Six servers."""
 
     def runTest(self):
-        """Nothing: it is only set up and cleared."""
+        """Does nothing: only the harness's setup and cleanup are used."""
 
     def begin(self):
         self.links = Links()
@@ -158,7 +158,7 @@ class RedisCluster(MovesTest):
                        "--cluster-announce-port", front, "--cluster-announce-bus-port", bus_front]
             self.nodes.append(Server(self, [str(word) for word in command], f"{host}:{port}").start())
             self.fronts.append((front, bus_front))
-            # Clients do not go through the relay: they still reach who is cut off.
+            # Clients do not go through the relay: they still reach a partitioned server.
             self.real[f"{HOST}:{front}"] = f"{host}:{port}"
         for number, node in enumerate(self.nodes):
             with Resp(node.address) as client:
@@ -189,7 +189,7 @@ class RedisCluster(MovesTest):
             return b""
 
     def slots(self):
-        """{slot: the address of its primary}, as the first node says that answers."""
+        """Returns {slot: address of its primary}, from the first node that replies."""
         for node in self.nodes:
             try:
                 with Resp(node.address, PATIENCE) as client:
@@ -205,7 +205,7 @@ class RedisCluster(MovesTest):
         store = self
 
         class Follows(Client):
-            """As cluster clients do: asks whom it knows, follows MOVED, asks anew after trouble."""
+            """A cluster client: follows MOVED, and reloads the slot map after an error."""
             slots = store.slots()
 
             def add(self, name, value):
@@ -250,7 +250,7 @@ class RedisCluster(MovesTest):
 
 
 def free_port(host):
-    """Below those that are given to who asks for any."""
+    """Returns a free port below the ephemeral range."""
     while True:
         port = random.randrange(15_000, 30_000)
         with socket.socket() as tried:
@@ -262,7 +262,7 @@ def free_port(host):
 
 
 def measure(seconds):
-    """{who: {figure: count}}."""
+    """Returns {who: {figure: count}}."""
     found = {}
     for who, store in (("quorum pool", Quorum()), ("Redis Cluster", RedisCluster())):
         store.setUp()

@@ -1,5 +1,5 @@
-"""CPU time of all servers and all proxies for one GET or SET: through a quorum pool, and the same
-through a pool without replicas. The load's own CPU time is not in it."""
+"""Measures the CPU time of all servers and proxies per GET or SET, in a quorum pool and in a pool
+without replicas. The load generator's CPU time is not counted."""
 import statistics
 
 from setting import benchmark, cpu_ns, fill, setting
@@ -19,7 +19,7 @@ def measure_one(on, pool, operation, requests, pipeline, connections):
 
 
 def measure(rounds, seconds):
-    """[{proxies, pipeline, operation, pool, figures…}], medians of the rounds."""
+    """Returns [{proxies, pipeline, operation, pool, figures…}], medians of the rounds."""
     rows = []
     for proxies in (1, 3):
         with setting(proxies) as on:
@@ -50,7 +50,7 @@ def measure(rounds, seconds):
 
 
 def latencies(rounds):
-    """{operation: {who: [(p50 ms, p99 ms) …]}} of one connection that asks again and again."""
+    """Returns {operation: {who: [(p50 ms, p99 ms) …]}} for one connection without pipelining."""
     found = {}
     with setting(3) as on:
         for pool in "pn":

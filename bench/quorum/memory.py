@@ -1,4 +1,4 @@
-"""What a key costs a backend in memory: keys of 16 bytes, values of 100."""
+"""Measures a backend's memory per key, with 16-byte keys and 100-byte values."""
 from resp import Resp
 from setting import VALUE, fill, setting
 
@@ -10,7 +10,7 @@ def used(server):
 
 
 def measure(keys):
-    """{who: bytes per key and copy}."""
+    """Returns {who: bytes per key and copy}."""
     with setting(1) as on:
         before = sum(map(used, on.quorum_servers))
         fill(on.members[0].proxy.address("p"), keys)

@@ -1,6 +1,5 @@
-"""How long clients wait when something dies: kill -9 of a proxy that owns slots, until writes to its
-slots succeed again through the others; kill -9 of one of three backends, the longest pause of any
-client. Every client has a key of its own and sets it again and again."""
+"""Measures how long clients wait after kill -9 of a proxy that owns slots, and after kill -9 of one
+of three backends. Every client sets its own key in a loop."""
 import threading
 import time
 
@@ -12,7 +11,7 @@ CLIENTS = 32
 
 
 class Writer(threading.Thread):
-    """SET of one key, again and again, through one proxy at a time."""
+    """Sets one key in a loop, through one proxy at a time."""
 
     def __init__(self, number, addresses):
         super().__init__(daemon=True)
@@ -40,7 +39,7 @@ class Writer(threading.Thread):
             time.sleep(0.002 if how == "acknowledged" else 0.005)
 
     def resumed_after(self, moment):
-        """Seconds from `moment` until a write that was asked later is acknowledged."""
+        """Returns the seconds from `moment` until a write sent after `moment` is acknowledged."""
         return min((end - moment for asked, end, how in self.ends
                     if asked >= moment and how == "acknowledged"), default=float("inf"))
 
@@ -66,7 +65,7 @@ def count(writers, since):
 
 
 def coordinators(kills):
-    """{"kills": [[seconds until each client's writes go on]], "ends": {how: count}}."""
+    """Returns the seconds until each client writes again, per kill, and the counts of outcomes."""
     found = {"leader": [], "other": []}
     with setting(3) as on:
         began = time.monotonic()
@@ -106,7 +105,7 @@ def owned(member):
 
 
 def backends(kills):
-    """[(longest pause of each client …)], one list for each kill, and all ends."""
+    """Returns each client's longest pause, per kill, and the counts of outcomes."""
     pauses, ended = [], {}
     for number in range(kills):
         with setting(3) as on:

@@ -1,5 +1,4 @@
-"""How soon all replicas have the same again: one of which holds an older version of every tenth key,
-and one that lost its memory."""
+"""Measures the resync time of a replica with every tenth key stale, and of an empty replica."""
 import threading
 import time
 
@@ -23,7 +22,7 @@ def metas(server, numbers):
 
 
 def make_stale(on, numbers):
-    """The first server gets back what it had before these keys were set again."""
+    """Overwrites the keys, then restores their old versions on the first server."""
     victim = on.quorum_servers[0]
     old = metas(victim, numbers)
     with Resp(on.members[0].proxy.address(), 60) as client:
@@ -64,7 +63,7 @@ def is_sweeping(on):
 
 
 def wait_for_sweep(on, numbers):
-    """(seconds until all servers have the same of these keys, those of them since a sweep began)."""
+    """Returns (seconds until all servers agree on these keys, seconds since the sweep began)."""
     began = time.monotonic()
     wait_until(lambda: is_sweeping(on), "a sweep", 400)
     swept_from = time.monotonic()
@@ -74,8 +73,8 @@ def wait_for_sweep(on, numbers):
 
 
 def measure(stale_of, lost):
-    """[{what, keys, stale, seconds, sweep}]: every tenth of `stale_of` keys is stale; then all of each
-    of `lost` are."""
+    """Returns [{what, keys, stale, seconds, sweep}]. `stale_of` is the key count of the stale
+    replica; `lost` lists the key counts for the empty replica."""
     rows = []
 
     def note(what, keys, stale, seconds, sweep):

@@ -1,4 +1,4 @@
-"""Tables (Markdown, TSV) and plots of what the parts have found."""
+"""Writes the results as tables (Markdown, TSV) and plots."""
 import json
 import os
 
@@ -9,7 +9,7 @@ TARGETS = {"GET": 2.5, "SET": 5.0}  # times the CPU of a pool without replicas, 
 
 
 class Measured:
-    """What was kept; a part that was never run in this build's folder is None."""
+    """The saved results. A part that never ran in this build folder is None."""
 
     def __init__(self, kept):
         self.loads = {}
@@ -24,7 +24,7 @@ class Measured:
             self.loads[part] = found["load"]
 
     def note(self, part):
-        return f"Load average of the machine meanwhile: {self.loads[part]:.0f}."
+        return f"Load average during the run: {self.loads[part]:.0f}."
 
 
 def middle(values):
@@ -33,11 +33,11 @@ def middle(values):
 
 def write(folder, kept):
     it = Measured(kept)
-    lines = ["# A pool with consistency = \"quorum\": what it costs, and what its clients notice", "",
-             f"On a shared machine with {os.cpu_count()} cores, where others work at the same time; servers, "
-             "proxies and load on loopback of it. Times differ from run to run: compare rows that stand "
-             "side by side, which were measured in turn. Three redis-servers, three replicas, one worker "
-             "in each proxy, values of 100 bytes.", ""]
+    lines = ["# A pool with consistency = \"quorum\": cost and failover times", "",
+             f"All processes ran on loopback of a shared machine with {os.cpu_count()} cores. Times "
+             "vary between runs, so compare only rows of the same table, which were measured in "
+             "turn. The pool has three servers and three replicas, each proxy has one worker, and "
+             "values have 100 bytes.", ""]
     page = os.path.join(folder, "quorum.md")
     before = _sections(page)
     for part, (title, section) in SECTIONS.items():
@@ -51,7 +51,7 @@ def write(folder, kept):
 
 
 def _sections(page):
-    """{title: text} of a page that was written before."""
+    """Returns {title: text} of a page that was written before."""
     if not os.path.exists(page):
         return {}
     with open(page, encoding="utf-8") as file:
@@ -60,11 +60,10 @@ def _sections(page):
 
 
 def _cost(folder, it):
-    lines = ["Microseconds, beside the same command through a pool without replicas of the same proxies. "
-             "With three proxies, the client talks to one of them, and two thirds of the slots are owned "
-             "by the others: their writes are forwarded. Deep pipelines save a pool without replicas "
-             "nearly all of its system calls; here the servers' time for their scripts and the "
-             "coordinator's own remain.", "",
+    lines = ["The table compares a quorum pool with a pool without replicas on the same proxies. "
+             "With three proxies, the client uses one proxy, which forwards two thirds of the writes "
+             "to the slots' owners. Deep pipelines remove nearly all system calls, but a quorum "
+             "pool still pays for its scripts and its coordinator.", "",
              "| proxies | command | pipeline | proxies µs | servers µs | sum | without replicas: sum | "
              "times | target |", "|---|---|---|---|---|---|---|---|---|"]
     bars = []
@@ -83,7 +82,7 @@ def _cost(folder, it):
 
 
 def _pairs(rows):
-    """(of the quorum pool, of the other one), measured in turn."""
+    """Returns pairs of rows: (quorum pool, pool without replicas)."""
     return [(one, other) for one in rows for other in rows
             if one["pool"] == "p" and other["pool"] == "n" and
             all(one[name] == other[name] for name in ("proxies", "pipeline", "operation"))]
@@ -98,8 +97,9 @@ def _latency(_, it):
 
 
 def _waited(_, it):
-    lines = ["WAIT 2 says that both replicas of a plain primary have it. A failover may lose it all the "
-             "same; what a quorum pool acknowledges, no minority of its servers can lose.", "",
+    lines = ["WAIT 2 confirms that both replicas of a plain primary have the write, but a failover "
+             "may still lose it. A write that a quorum pool acknowledges survives the loss of any "
+             "minority of its servers.", "",
              "| | SET/s | p50 ms | p99 ms | CPU µs of servers and proxies |", "|---|---|---|---|---|"]
     for who, rows in it.waited.items():
         rate, p50, p99, used = (middle(column) for column in zip(*rows))
@@ -115,8 +115,8 @@ def _memory(_, it):
 
 def _coordinators(folder, it):
     found = it.coordinators["resumed"]
-    lines = ["32 clients of the two other proxies, each with a key of its own. For each kill the client "
-             "that waited longest; default times.", "",
+    lines = ["32 clients use the two other proxies, each with its own key. The table shows the "
+             "longest wait per kill, with default timeouts.", "",
              "| the proxy | kills | p50 ms | p99 ms | worst ms |", "|---|---|---|---|---|"]
     worst = {"led the group too": [max(one) for one in found["leader"]],
              "did not lead": [max(one) for one in found["other"]]}
@@ -124,8 +124,8 @@ def _coordinators(folder, it):
     lines += [f"| {who} | {len(values)} | {middle(values) * 1000:.0f} | "
               f"{percentile(values, 0.99) * 1000:.0f} | {max(values) * 1000:.0f} |"
               for who, values in worst.items() if values]
-    lines += ["", f"What clients were told from first to last: {_ends(it.coordinators['ends'])}. Unknown "
-              "are writes that were on the way through the proxy that died.", "",
+    lines += ["", f"Outcomes of the whole run: {_ends(it.coordinators['ends'])}. The unknown writes "
+              "were in flight through the killed proxy.", "",
               "![distribution](quorum_takeover.png)", ""]
     del worst["all"]
     _draw_steps(os.path.join(folder, "quorum_takeover.png"),
@@ -138,7 +138,7 @@ def _backends(folder, it):
     lines = ["| kills | clients | p50 ms | p99 ms | worst ms |", "|---|---|---|---|---|",
              f"| {len(it.backends['pauses'])} | {len(pauses)} | {middle(pauses) * 1000:.0f} | "
              f"{percentile(pauses, 0.99) * 1000:.0f} | {max(pauses) * 1000:.0f} |", "",
-             f"What clients were told in the three seconds after: {_ends(it.backends['ends'])}.", "",
+             f"Outcomes in the three seconds after each kill: {_ends(it.backends['ends'])}.", "",
              "![distribution](quorum_backend.png)", ""]
     _draw_steps(os.path.join(folder, "quorum_backend.png"),
                 "After kill -9 of one of three servers: longest pause of each client",
@@ -148,14 +148,15 @@ def _backends(folder, it):
 
 def _cluster(_, it):
     figures = list(next(iter(it.cluster.values())))
-    return ["1,000 additions of unique values to sets a second, by ten clients. Every 5 s, or as soon as "
-            "the last fault is healed, a process is killed, or cut off from its fellows for 3.5 s while its "
-            "clients still reach it (Jepsen's test of Redis Cluster). The same script for both: a quorum "
-            "pool of five servers without disks behind three proxies, of which any is killed, or a proxy is "
-            "cut off from the others; a Redis Cluster of three primaries and three replicas with appendonly, "
-            "a node timeout of 1 s and without full coverage, of which any server is killed or cut off. Faults "
-            "never overlap, so that the slower to heal has fewer; a client waits up to 2 s for an answer, "
-            "and does not make up for it. Lost: acknowledged, and not there when all was healed.", "",
+    return ["Ten clients add 1,000 unique values per second to sets, as in Jepsen's test of Redis "
+            "Cluster. Every 5 s, or once the last fault has healed, a process is killed, or is cut "
+            "off from its peers for 3.5 s while clients still reach it. The quorum pool has five "
+            "servers without persistence and three proxies; kills hit any process, and partitions "
+            "hit a proxy. Redis Cluster has three primaries and three replicas with appendonly, a "
+            "node timeout of 1 s, and no required full coverage; faults hit any server. Faults never "
+            "overlap, so the system that heals more slowly gets fewer faults. A client waits up to "
+            "2 s for a reply and does not catch up afterwards. A write is lost if it was "
+            "acknowledged but is missing at the end.", "",
             f"| | {' | '.join(figures)} |", "|---" * (len(figures) + 1) + "|",
             *(f"| {who} | {' | '.join(str(row[one]) for one in figures)} |"
               for who, row in it.cluster.items()), ""]
@@ -208,10 +209,10 @@ def _draw_steps(path, title, series):
 SECTIONS = {
     "cost": ("CPU of all servers and proxies for a command", _cost),
     "latency": ("Latency of one client that waits for each answer", _latency),
-    "waited": ("SET that three servers have, 50 clients", _waited),
+    "waited": ("SET replicated to three servers, 50 clients", _waited),
     "memory": ("Memory of a server for a key of 16 bytes with a value of 100", _memory),
-    "coordinators": ("After kill -9 of a proxy that owns slots, until writes to them go on", _coordinators),
+    "coordinators": ("After kill -9 of a proxy that owns slots, until writes resume", _coordinators),
     "backends": ("After kill -9 of one of three servers: the longest pause of a client", _backends),
     "cluster": ("The load under which Redis Cluster loses writes", _cluster),
-    "repair": ("Until all replicas have the same again", _repair),
+    "repair": ("Resync time", _repair),
 }

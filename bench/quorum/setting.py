@@ -1,6 +1,6 @@
-"""The setting of every part: proxies of one cluster, each with two pools in front of servers of their
-own: "p" with consistency = "quorum" over three replicas, "n" without. So what else a proxy does is in
-both figures, and the two are asked in turn."""
+"""The setup of every part: a cluster of proxies with two pools on separate servers. Pool "p" has
+consistency = "quorum" and three replicas; pool "n" has no replicas. The pools are measured in turn,
+so both figures include the proxies' background work."""
 import contextlib
 import socket
 import subprocess
@@ -16,7 +16,7 @@ VALUE = 100
 
 class Setting(ClusterTest):
     def runTest(self):
-        """Nothing: it is only set up and cleared."""
+        """Does nothing: only the harness's setup and cleanup are used."""
 
     def build(self, proxies, backends=3, replicas=3):
         self.quorum_servers = [self.redis() for _ in range(backends)]
@@ -78,7 +78,7 @@ def fill(address, keys=KEYS, size=VALUE, begin=0):
 
 
 def benchmark(address, operation, requests, connections=50, pipeline=1):
-    """(per second, p50 ms, p99 ms) of redis-benchmark."""
+    """Returns (per second, p50 ms, p99 ms) of redis-benchmark."""
     host, port = address.rsplit(":", 1)
     done = run("redis-benchmark", "-h", host, "-p", port, "--csv", "--precision", "3", "-c",
                connections, "-n", requests, "-P", pipeline, "-r", KEYS, "-d", VALUE, "-t",

@@ -1,5 +1,5 @@
-"""SET through a quorum pool beside SET and WAIT 2 on a plain primary with two replicas, which promises
-less: that three have it in memory, not that a failover keeps it."""
+"""Compares SET in a quorum pool with SET and WAIT 2 on a plain primary with two replicas. WAIT
+promises less: three servers have the write in memory, but a failover may lose it."""
 import os
 
 from harness import run, wait_until
@@ -17,7 +17,7 @@ def load(program, address, requests, connections, *options):
 
 
 def measure(build, rounds, seconds, connections=50):
-    """{who: [(sets/s, p50 us, p99 us, CPU us of all servers and proxies per SET)]}."""
+    """Returns {who: [(sets/s, p50 us, p99 us, CPU us of all servers and proxies per SET)]}."""
     program = os.path.join(build, "replicated_load")
     found = {}
     with setting(1) as one, setting(3) as three:

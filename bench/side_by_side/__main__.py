@@ -1,4 +1,4 @@
-"""quorate beside haproxy, nutcracker and no proxy at all: `make bench`.
+"""`make bench`: compares quorate with haproxy, nutcracker and a direct connection.
 
     side_by_side --build build                 everything; writes bench/results/ (about 15 minutes)
     side_by_side --build build --mode quick    one short round into BUILD/bench-results (2 minutes)
@@ -75,8 +75,8 @@ def main():
 
     quick = arguments.mode == "quick"
     results = os.path.join(arguments.build, "bench-results") if quick else RESULTS
-    # Many short rounds: how the load's connections fall into step differs from run to run by more
-    # than it wanders within one.
+    # Many short rounds are better than a few long rounds: the batching of requests varies more
+    # between runs than within a run.
     seconds, rounds = (0.25, 1) if quick else (0.7, 9)
     os.makedirs(results, exist_ok=True)
     started = time.monotonic()

@@ -1,8 +1,7 @@
 """Processes that the benchmark starts, and the folder they work in.
 
-A child dies with the benchmark, however that ends: the kernel kills it (PR_SET_PDEATHSIG). The
-folder goes with it too: a process of its own waits for the benchmark's end and removes it. Ports
-are free ones of the loopback interface.
+The kernel kills every child when the benchmark ends (PR_SET_PDEATHSIG), and a separate process then
+removes the folder. Children listen on free loopback ports.
 """
 import ctypes
 import os
@@ -15,7 +14,7 @@ import tempfile
 import time
 
 PR_SET_PDEATHSIG = 1
-START_TIMEOUT_S = 60  # a program under callgrind takes its time
+START_TIMEOUT_S = 60  # a program under callgrind starts slowly
 
 _libc = ctypes.CDLL(None)
 
@@ -30,7 +29,7 @@ def make_work_folder():
     folder = tempfile.mkdtemp(prefix="quorate-bench-")
     read_end, write_end = os.pipe()
     if os.fork() == 0:
-        os.setsid()  # a Ctrl-C is not meant for it
+        os.setsid()  # the cleanup process must survive Ctrl-C
         os.close(write_end)
         os.read(read_end, 1)  # returns when the last holder of the other end is gone
         shutil.rmtree(folder, ignore_errors=True)
@@ -52,7 +51,7 @@ def _prepare_child(parent):
 
 
 class Child:
-    """One server or proxy; what it prints goes to NAME.log in the work folder."""
+    """One server or proxy. Its output goes to NAME.log in the work folder."""
 
     def __init__(self, folder, name, command):
         self.name = name
@@ -68,11 +67,10 @@ class Child:
         return self.process.pid
 
     def cpu_ns(self):
-        """CPU time of all its threads, the ended ones too, in nanoseconds.
+        """Returns the CPU nanoseconds of all threads, ended threads included.
 
-        The process' CPU clock (clock_getcpuclockid): the scheduler's own account, exact at the
-        moment of the call, unlike the ticks of /proc/PID/stat and unlike schedstat, which lags
-        behind what runs now and forgets threads that ended.
+        The process's CPU clock (clock_getcpuclockid) is exact. /proc/PID/stat counts only ticks,
+        and schedstat lags and omits ended threads.
         """
         cpu_clock_of_process = 2
         return time.clock_gettime_ns((~self.pid << 3) | cpu_clock_of_process)
@@ -93,7 +91,7 @@ class Child:
             return log.read()[-2000:]
 
     def stop(self):
-        """Ends it as an operator would; what its exit writes is complete on return."""
+        """Stops the process gracefully. Its output files are complete on return."""
         if self.process.poll() is None:
             self.process.send_signal(signal.SIGTERM)
             try:
@@ -104,7 +102,7 @@ class Child:
 
 
 def run_tool(command, **options):
-    """Runs a program to its end; returns its standard output. It dies with the benchmark too."""
+    """Runs a program and returns its standard output. The program dies with the benchmark."""
     parent = os.getpid()
     done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.PIPE, text=True, check=False,

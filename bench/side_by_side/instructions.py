@@ -1,4 +1,4 @@
-"""User-space instructions and system calls per request: the figures that noise cannot touch.
+"""Counts user-space instructions and system calls per request. These figures have little noise.
 
 Instructions are counted by callgrind, over the whole program, as the difference of two runs that
 differ only in the number of requests, so that start and end cancel out. System calls are counted by

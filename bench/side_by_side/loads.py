@@ -20,7 +20,7 @@ class Load:
 
 
 def run_load(workload, requests, memcached_load, port=None, socket_path=None):
-    """`requests` of `workload` to a port, or to a unix socket if one is given."""
+    """Sends `requests` requests of `workload` to the port, or to the unix socket if given."""
     if workload.protocol == "redis":
         return _redis(workload, requests, port, socket_path)
     return _memcached(workload, requests, memcached_load, port, socket_path)

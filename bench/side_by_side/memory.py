@@ -1,9 +1,9 @@
-"""What a client connection costs a proxy in memory: 10,000 of them, unused, then after one GET each.
+"""Measures a proxy's memory per client connection, with 10,000 connections.
 
-The figure is the growth of the proxy's private pages (Private_Dirty of smaps_rollup), divided by the
-connections; what the kernel holds for a socket is the same for all and not in it. "after one GET":
-every connection has asked once, a few hundred at a time as clients do, and all are idle again.
-"After a burst": all of them asked at the same moment.
+The figure is the growth of the proxy's private pages (Private_Dirty of smaps_rollup) per
+connection. Kernel socket memory is equal for all proxies and is not counted. Connections are
+measured while idle: unused, after one GET each (a few hundred at a time), and after a burst (all at
+once).
 """
 import selectors
 import socket
@@ -27,7 +27,7 @@ def _private_bytes(child):
 
 
 def _settled_private_bytes(child):
-    """Once it has not changed for half a second."""
+    """Returns the private bytes once they have been stable for half a second."""
     last, since = _private_bytes(child), time.monotonic()
     while time.monotonic() - since < 0.5:
         time.sleep(0.05)
@@ -38,7 +38,7 @@ def _settled_private_bytes(child):
 
 
 def _ask_all(connections):
-    """One GET on each, all at once; returns when every reply is complete."""
+    """Sends one GET on every connection at once, and waits for all replies."""
     key = key_name(0)
     request = b"*2\r\n$3\r\nGET\r\n$%d\r\n%b\r\n" % (len(key), key)
     expected = len(b"$100\r\n") + 100 + 2
@@ -63,7 +63,7 @@ def _ask_all(connections):
 
 
 def measure(folder, placement, program, connections=CONNECTIONS):
-    """peer -> figure -> bytes per connection."""
+    """Returns peer -> figure -> bytes per connection."""
     server = Server(folder, "redis", 0)
     fill(server, "redis", 1, 100)
     result = {}
@@ -76,7 +76,7 @@ def measure(folder, placement, program, connections=CONNECTIONS):
             clients = [socket.create_connection(("127.0.0.1", proxy.port))
                        for _ in range(connections)]
             figures = {"unused": _settled_private_bytes(proxy.child)}
-            _ask_all(clients[-1:])  # the last one is accepted, too
+            _ask_all(clients[-1:])  # proves that the last connection was accepted
             for begin in range(0, connections, AT_A_TIME):
                 _ask_all(clients[begin:begin + AT_A_TIME])
             figures["after one GET"] = _settled_private_bytes(proxy.child)

@@ -68,8 +68,8 @@ def _nutcracker(folder, name, protocol, servers, port, socket_path, _program):
 """
         pools += "".join(f"   - 127.0.0.1:{server.port}:1\n" for server in servers)
     _write(path, pools)
-    # At its default verbosity it composes a line for every request that it then does not print, a
-    # third of its instructions: -v 4 is the choice in its favour.
+    # At its default verbosity nutcracker formats an unused log line for every request, at a
+    # third of its instructions. -v 4 saves that work.
     return ["nutcracker", "-v", "4", "-c", path, "-s", str(free_port()), "-a", "127.0.0.1"]
 
 

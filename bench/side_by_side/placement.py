@@ -1,10 +1,9 @@
-"""Which core runs what: proxies have the last core for themselves, servers and load the others.
+"""Pins the proxies to the last core, and the servers and the load to the other cores.
 
-Left to the scheduler, the three processes of a run are now on one core, now on two, and a wake-up
-across cores costs several microseconds: one and the same proxy then takes 2.9 or 7.3 us of CPU for a
-GET, and the ratio of two proxies wandered from 0.4 to 1.1 between rounds. Pinned, rounds agree within
-a few percent. A proxy apart from servers and load is also the less flattering choice: with all on one
-core everything that is asked at once is served at once, and quorate's ratio is lower by a fifth.
+A wake-up across cores costs several microseconds. Without pinning, the same proxy took 2.9 or 7.3
+us of CPU per GET, and the ratio of two proxies varied from 0.4 to 1.1. With pinning, rounds agree
+within a few percent. This layout does not favour quorate: with all processes on one core, batches
+are larger and quorate's ratio is a fifth lower.
 """
 import os
 
@@ -17,7 +16,7 @@ class Placement:
         self._others = set(cores[:-1]) if self.is_pinned else set(cores)
 
     def pin_self(self):
-        """This process, and what it starts from now on: servers and load."""
+        """Pins this process and its future children: the servers and the load."""
         os.sched_setaffinity(0, self._others)
 
     def pin_proxy(self, child):

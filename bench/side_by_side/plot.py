@@ -1,7 +1,7 @@
-"""The plot: CPU time per request by workload and peer, nutcracker's as the unit, by gnuplot.
+"""Plots the CPU time per request by workload and peer, relative to nutcracker.
 
-One panel for one backend, one for three. Above each bar stands its CPU time in microseconds; a black
-line across quorate's bar is its target.
+The panels show one and three backends. A bar's label is its CPU time in microseconds. A black line
+across quorate's bar marks the target.
 """
 import subprocess
 

@@ -19,7 +19,7 @@ def write(path, counts):
 
 
 def read_quorate(path):
-    """case -> instructions."""
+    """Returns case -> instructions."""
     with open(path, encoding="utf-8") as file:
         lines = file.read().splitlines()
     if lines[0] != HEAD:
@@ -29,7 +29,7 @@ def read_quorate(path):
 
 
 def check(path, count_now):
-    """Compares each recorded case with count_now(case); True if none has grown."""
+    """Returns True if count_now(case) is within the allowed growth for every recorded case."""
     good = True
     for name, before in read_quorate(path).items():
         now = count_now(name)

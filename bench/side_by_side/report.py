@@ -1,4 +1,4 @@
-"""The results as a page (Markdown), as tables for programs (TSV), and what was not reached."""
+"""Writes the results as Markdown and TSV, and lists the missed targets."""
 import datetime
 import os
 import platform
@@ -16,7 +16,7 @@ def verdict(value, limit):
 
 
 def _compare(row, figure, lower_is_better):
-    """quorate against nutcracker: within the spread of the rounds a difference means nothing."""
+    """Compares quorate with nutcracker. A difference within the spread of the rounds is noise."""
     excess = row.ratio(figure) - 1 if lower_is_better else 1 - row.ratio(figure)
     if excess <= 0:
         return REACHED
@@ -80,10 +80,10 @@ def _cpu_section(rows):
             f"{_number(slowest[0])} / {_number(slowest[1])} "
             + _compare(row, "p99_ms", lower_is_better=True)])
     return ["## CPU time of the proxy per request, in µs", "",
-            "quorate / nutcracker is the measure; throughput (thousand requests per second) and p99 "
-            "(ms) are quorate's and nutcracker's in the same rounds. "
-            f"{WITHIN_NOISE}: worse, but by no more than the middle half of one proxy's rounds differ "
-            "(a single round cannot tell).",
+            "The ratio is quorate / nutcracker. Throughput (thousand requests per second) and p99 "
+            "(ms) show both proxies in the same rounds. "
+            f"{WITHIN_NOISE} means worse, but within the noise (the interquartile range of one "
+            "proxy's rounds; unknown for a single round).",
             "", *_table(["workload, 100 B", "backends", *PEERS[1:], "ratio", "target",
                          "throughput", "p99"], table)]
 
@@ -97,7 +97,7 @@ def _instruction_section(counts):
                     for peer in ("nutcracker", "quorate")]
         table.append([name, _number(count["nutcracker"]), _number(value), reached, *syscalls])
     return ["## User-space instructions and system calls per request", "",
-            "Instructions by callgrind; system calls by the kernel's tracepoints, at full speed.", "",
+            "callgrind counts the instructions. Kernel tracepoints count the system calls, at full speed.", "",
             *_table(["", "nutcracker", "quorate", "target", "system calls: nutcracker", "quorate"],
                     table)]
 
@@ -109,8 +109,8 @@ def _memory_section(memory):
         reached = f"≤ {target:,} {verdict(value, target)}" if target else "–"
         table.append([figure, _number(memory["nutcracker"][figure]), _number(value), reached])
     return ["## Memory per client connection, in bytes", "",
-            "10,000 connections, all accepted; growth of the proxy's private pages. After one GET each "
-            "(a few hundred at a time) and after a burst (all at the same moment), idle again.", "",
+            "The table shows the growth of the proxy's private pages with 10,000 idle connections: "
+            "unused, after one GET each (a few hundred at a time), and after a burst (all at once).", "",
             *_table(["", "nutcracker", "quorate", "target"], table)]
 
 
@@ -125,7 +125,7 @@ def _backend_section(rows):
                               peer, "backend_us")) for peer in PEERS],
                           *[_number((straight if peer == "direct" else row).median(
                               peer, "p50_ms")) for peer in PEERS]])
-    return ["## What the proxy does to the backend and to the client, one backend", "",
+    return ["## Backend CPU time and client latency, one backend", "",
             "CPU time of the server per request in µs, and the client's median latency in ms. Direct "
             "is always over TCP; a client \"unix\" reaches the proxy over a unix socket.", "",
             *_table(["workload", *(f"{peer} µs" for peer in PEERS), *(f"{peer} ms" for peer in PEERS)],
@@ -133,7 +133,7 @@ def _backend_section(rows):
 
 
 def missed(rows, counts, memory):
-    """What is not reached, a line each."""
+    """Returns one line for each missed target."""
     lines = []
     for row in rows:
         name = f"{row.workload.name}, {row.backends} backend(s)"
@@ -165,9 +165,9 @@ def write_page(path, rows, counts, memory, program, placement, measured):
         "![CPU time per request](side_by_side.png)", "",
         *_cpu_section(rows), *_instruction_section(counts), *_memory_section(memory),
         *_backend_section(rows),
-        "## Not reached", "",
+        "## Missed targets", "",
         *([f"- {line}" for line in short] or ["Nothing."]), "",
-        "Why, by the profile of one such run: [profile.md](profile.md).", ""]
+        "A profile of one run shows the reasons: [profile.md](profile.md).", ""]
     with open(path, "w", encoding="utf-8") as file:
         file.write("\n".join(lines))
     return short

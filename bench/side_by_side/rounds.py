@@ -1,7 +1,7 @@
 """The side-by-side rounds: every workload with every peer, peers alternating within a round.
 
-A round asks each peer in turn, beginning with another one each time, so that what else the machine
-does meets all of them alike. The figures of a peer are the medians of its rounds.
+Each round starts with a different peer, so that other load on the machine affects all peers
+equally. A peer's figures are the medians of its rounds.
 """
 import math
 import resource
@@ -34,10 +34,8 @@ class Row:
         return statistics.median(self.samples[peer][figure]) if peer in self.samples else None
 
     def spread(self, figure, peers=("nutcracker", "quorate")):
-        """How far apart the middle half of one peer's rounds is, relative to their median: noise.
-
-        A single round does not tell: infinity.
-        """
+        """Returns the noise: the interquartile range of a peer's rounds, relative to their median.
+        Returns infinity for a single round."""
         widest = 0.0
         for peer in peers:
             values = self.samples[peer][figure]

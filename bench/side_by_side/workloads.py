@@ -1,6 +1,6 @@
-"""What is asked of the proxies: the workloads of the table, with the targets of their CPU ratios.
+"""The workloads and their targets.
 
-A target is quorate's CPU time per request over nutcracker's, at most, with one and three backends.
+A target is the highest allowed ratio of quorate's CPU time per request to nutcracker's.
 """
 from dataclasses import dataclass
 
@@ -32,7 +32,7 @@ class Workload:
 
     @property
     def is_direct_too(self):
-        """Whether the client is also put straight in front of a server: unix sockets are the proxies'."""
+        """Returns True if the workload also runs without a proxy. Only proxies have unix sockets."""
         return self.transport == "tcp"
 
 
