@@ -12,7 +12,7 @@ class Describer {
  public:
   explicit Describer(const ClusterMap& map) : map_(map) {}
 
-  std::string operator()(const FoundCluster&) const { return "found the cluster"; }
+  std::string operator()(const FoundCluster&) const { return "create the cluster"; }
   std::string operator()(const AddMember& c) const {
     return "add member " + c.name + " at " + c.address;
   }
@@ -20,21 +20,21 @@ class Describer {
     return "member " + plain(number(c.member)) + " is " + c.name + " at " + c.address;
   }
   std::string operator()(const RemoveMember& c) const {
-    return "forget member " + plain(number(c.member));
+    return "remove member " + plain(number(c.member));
   }
   std::string operator()(const OpenSession& c) const {
-    return "open a session of " + (c.name.empty() ? "a nameless proxy" : c.name) +
-           (c.coordinator ? ", a coordinator" : "");
+    return "open a session for " + (c.name.empty() ? "an unnamed proxy" : c.name) +
+           (c.coordinator ? " (coordinator)" : "");
   }
   std::string operator()(const EndSession& c) const {
-    constexpr const char* kWhy[] = {"it left", "it is not heard", "it expired"};
+    constexpr const char* kWhy[] = {"the proxy left", "the proxy is unreachable", "expired"};
     const auto session = map_.sessions.find(c.session);
     const std::string name = session == map_.sessions.end() ? "" : " of " + session->second.name;
     return "end session " + plain(number(c.session)) + name + ": " +
            kWhy[static_cast<size_t>(c.cause)];
   }
   std::string operator()(const DefinePool& c) const {
-    return "define pool " + c.rules.name + " of " + plain(c.backends.size()) + " backends";
+    return "define pool " + c.rules.name + " with " + plain(c.backends.size()) + " backends";
   }
   std::string operator()(const RemovePool& c) const { return "remove pool " + name_of(c.pool); }
   std::string operator()(const AddBackend& c) const {
@@ -44,33 +44,34 @@ class Describer {
     return "eject " + name_of(c.backend) + because(c.cause, c.witnesses);
   }
   std::string operator()(const ReadyBackend& c) const {
-    return "use " + name_of(c.backend) + because(c.cause, c.witnesses);
+    return "put " + name_of(c.backend) + " into service" + because(c.cause, c.witnesses);
   }
   std::string operator()(const DrainBackend& c) const { return "drain " + name_of(c.backend); }
   std::string operator()(const RemoveBackend& c) const { return "remove " + name_of(c.backend); }
   std::string operator()(const NoteIdentity& c) const {
-    return name_of(c.backend) + " runs as " + c.run_id;
+    return name_of(c.backend) + " has run_id " + c.run_id;
   }
   std::string operator()(const AdmitBackend& c) const { return "admit " + name_of(c.backend); }
   std::string operator()(const DismissBackend& c) const {
     return "dismiss " + name_of(c.backend) +
-           (c.for_good ? ", which is given up" : ", which has thrown keys away or follows another");
+           (c.for_good ? ", which is lost permanently"
+                       : ", which evicted keys or replicates another server");
   }
   std::string operator()(const SetSlotOwner& c) const {
     return slots(c.pool, c.first, c.count) + " go to session " + plain(number(c.owner));
   }
   std::string operator()(const RaiseSlotConfiguration& c) const {
-    return "another configuration of " + slots(c.pool, c.first, c.count);
+    return "raise the configuration number of " + slots(c.pool, c.first, c.count);
   }
   std::string operator()(const TakeLease& c) const {
-    return std::string("lease for a ") + (c.kind == LeaseKind::kDrill ? "drill" : "fault") +
+    return std::string("take a lease for a ") + (c.kind == LeaseKind::kDrill ? "drill" : "fault") +
            " of " + plain(c.ttl_ms) + " ms";
   }
   std::string operator()(const RenewLease& c) const {
     return "renew lease " + plain(number(c.lease));
   }
   std::string operator()(const EndLease& c) const {
-    return "end lease " + plain(number(c.lease)) + (c.expired ? ": it expired" : "");
+    return "end lease " + plain(number(c.lease)) + (c.expired ? ": expired" : "");
   }
   std::string operator()(const Recover& c) const {
     return "recover: generation " + plain(c.generation) + " begins";
@@ -101,9 +102,9 @@ class Describer {
            name_of(pool);
   }
   static std::string because(Cause cause, const std::vector<MemberId>& witnesses) {
-    if (cause == Cause::kOperator) return ", as an operator asked";
-    if (cause == Cause::kOperatorForced) return ", as an operator insisted";
-    std::string text = ", as seen by";
+    if (cause == Cause::kOperator) return ", requested by an operator";
+    if (cause == Cause::kOperatorForced) return ", forced by an operator";
+    std::string text = ", after health checks by members";
     for (const MemberId id : witnesses) text += " " + plain(number(id));
     return text;
   }

@@ -44,7 +44,7 @@ void erase_sessions_of(ClusterMap& map, MemberId member) {
 // ---- The cluster.
 
 Verdict check(const ClusterMap& map, const FoundCluster& change) {
-  if (!change.cluster) return refuse(RefusalKind::kInvalid, "a cluster's id is not zero");
+  if (!change.cluster) return refuse(RefusalKind::kInvalid, "the cluster id must not be zero");
   if (map.cluster) return refuse(RefusalKind::kConflict, "the cluster has its id already");
   return std::nullopt;
 }
@@ -61,11 +61,12 @@ Verdict check(const ClusterMap& map, const Recover& change) {
   }
   if (change.least_session > kMaxSessionFloor || change.raise_epochs_by > kMaxEpochRaise ||
       change.raise_configurations_by > kMaxConfigurationRaise) {
-    return refuse(RefusalKind::kInvalid, "numbers are raised too far");
+    return refuse(RefusalKind::kInvalid,
+                  "the recovery raises a session, epoch or configuration number too far");
   }
   for (const auto& [serial, pool] : map.pools) {
     if (configurations_end(pool, 0, kSlots, change.raise_configurations_by)) {
-      return refuse(RefusalKind::kLimit, "a slot has used up its configurations");
+      return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
     }
   }
   return std::nullopt;
@@ -88,7 +89,9 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
 
 Verdict check(const ClusterMap& map, const AddMember& change) {
   if (!is_name(change.name)) return refuse(RefusalKind::kInvalid, "a member needs a name");
-  if (!is_address(change.address)) return refuse(RefusalKind::kInvalid, "not an address");
+  if (!is_address(change.address)) {
+    return refuse(RefusalKind::kInvalid, "the address is empty or too long");
+  }
   if (const Member* member = map.find_member(change.name)) {
     return refuse(RefusalKind::kConflict, "member " + std::to_string(number(member->id)) +
                                               " is named " + quoted(change.name));
@@ -106,7 +109,9 @@ Applied carry_out(ClusterMap& map, const AddMember& change) {
 Verdict check(const ClusterMap& map, const DescribeMember& change) {
   if (!map.members.contains(change.member)) return no_such("member");
   if (!is_name(change.name)) return refuse(RefusalKind::kInvalid, "a member needs a name");
-  if (!is_address(change.address)) return refuse(RefusalKind::kInvalid, "not an address");
+  if (!is_address(change.address)) {
+    return refuse(RefusalKind::kInvalid, "the address is empty or too long");
+  }
   const Member* named = map.find_member(change.name);
   if (named != nullptr && named->id != change.member) {
     return refuse(RefusalKind::kConflict, "member " + std::to_string(number(named->id)) +
@@ -142,9 +147,9 @@ Applied carry_out(ClusterMap& map, const RemoveMember& change) {
 // ---- Sessions.
 
 Verdict check(const ClusterMap& map, const OpenSession& change) {
-  if (!change.nonce) return refuse(RefusalKind::kInvalid, "a session's nonce is not zero");
+  if (!change.nonce) return refuse(RefusalKind::kInvalid, "a session's nonce must not be zero");
   if (!fits(change.name) || !fits(change.address)) {
-    return refuse(RefusalKind::kInvalid, "a name or an address that is too long");
+    return refuse(RefusalKind::kInvalid, "the name or the address is too long");
   }
   if (change.member != MemberId{} && !map.members.contains(change.member)) {
     return no_such("member");
@@ -157,7 +162,7 @@ Verdict check(const ClusterMap& map, const OpenSession& change) {
   }
   if (map.sessions.size() >= kMaxSessions) return too_many("sessions", kMaxSessions);
   if (map.next_session == UINT32_MAX) {
-    return refuse(RefusalKind::kLimit, "all session numbers have been given away");
+    return refuse(RefusalKind::kLimit, "the cluster has run out of session numbers");
   }
   return std::nullopt;
 }
@@ -201,9 +206,9 @@ Applied carry_out(ClusterMap& map, const EndSession& change) {
 // ---- Leases.
 
 Verdict check(const ClusterMap& map, const TakeLease& change) {
-  if (!change.nonce) return refuse(RefusalKind::kInvalid, "a lease's nonce is not zero");
+  if (!change.nonce) return refuse(RefusalKind::kInvalid, "a lease's nonce must not be zero");
   if (change.ttl_ms == 0 || change.ttl_ms > kMaxLeaseMs) {
-    return refuse(RefusalKind::kInvalid, "a lease lasts between 1 ms and 24 h");
+    return refuse(RefusalKind::kInvalid, "a lease must last between 1 ms and 24 h");
   }
   if (change.what.size() > kMaxTextBytes) {
     return refuse(RefusalKind::kInvalid, "a lease's description is too long");

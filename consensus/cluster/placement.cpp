@@ -115,7 +115,7 @@ std::optional<Distribution> distribution_named(std::string_view name) {
 
 std::optional<std::string> problem_with(const PlacementRules& rules, MemberSpan members) {
   if (!rules.hash_tag.empty() && rules.hash_tag.size() != 2) {
-    return "a hash tag is two characters, or none";
+    return "a hash tag must be two characters, or empty";
   }
   const bool ring = rules.distribution == Distribution::kRing;
   if (ring && (rules.points < 1 || rules.points > kMaxPointsPerWeight)) {

@@ -134,9 +134,10 @@ Verdict check_replicas(const ClusterMap& map, const Backend& backend) {
            other.state != BackendState::kDraining && other.state != BackendState::kRemoved;
   });
   if (others >= rules.replicas) return std::nullopt;
-  return refuse(RefusalKind::kFloor,
-                "without " + name_of(map, backend) + " there would be " + std::to_string(others) +
-                    " backends for " + std::to_string(rules.replicas) + " replicas: add one first");
+  return refuse(RefusalKind::kFloor, "without " + name_of(map, backend) + " the pool would have " +
+                                         std::to_string(others) + " backends for " +
+                                         std::to_string(rules.replicas) +
+                                         " replicas: add a backend first");
 }
 
 /// Refuses if a slot would lose its majority without `backend`.
@@ -160,10 +161,9 @@ Verdict check_majorities(const ClusterMap& map, const Backend& backend) {
     if (is_lost(run.members) || (moves && is_lost(run.next))) lost += run.count;
   }
   if (lost == 0) return std::nullopt;
-  return refuse(RefusalKind::kFloor, "without " + name_of(map, backend) + " " +
-                                         std::to_string(lost) +
-                                         " slots would have no majority: nothing could be read or "
-                                         "written there");
+  return refuse(RefusalKind::kFloor,
+                "without " + name_of(map, backend) + ", " + std::to_string(lost) +
+                    " slots would have no majority and would refuse reads and writes");
 }
 
 Verdict check_zone(const ClusterMap& map, const Backend& backend) {
@@ -174,18 +174,19 @@ Verdict check_zone(const ClusterMap& map, const Backend& backend) {
            other.rules.zone == backend.rules.zone && other.state == BackendState::kUp;
   });
   if (another || mutated(Mutation::kForgetZone)) return std::nullopt;
-  return refuse(RefusalKind::kZone, name_of(map, backend) + " is the last one of zone " +
-                                        backend.rules.zone + " that is up");
+  return refuse(
+      RefusalKind::kZone,
+      name_of(map, backend) + " is the last backend that is up in zone " + backend.rules.zone);
 }
 
 Verdict check_witnesses(Cause cause, const std::vector<MemberId>& witnesses) {
   if (witnesses.size() > kMaxWitnesses) return refuse(RefusalKind::kInvalid, "too many witnesses");
   if (cause == Cause::kEvidence && witnesses.empty()) {
-    return refuse(RefusalKind::kInvalid, "evidence without a witness");
+    return refuse(RefusalKind::kInvalid, "an automatic change needs a witness");
   }
   const bool ascending =
       std::ranges::adjacent_find(witnesses, std::greater_equal<>()) == witnesses.end();
-  if (!ascending) return refuse(RefusalKind::kInvalid, "witnesses out of order");
+  if (!ascending) return refuse(RefusalKind::kInvalid, "the witnesses are not sorted");
   return std::nullopt;
 }
 
@@ -200,20 +201,20 @@ std::optional<std::string> problem_with(const DetectionRules& rules) {
     return value >= low && value <= high;
   };
   if (rules.count == 1 || rules.count > kMaxDetectionCount) {
-    return "a backend is ejected after 2..100 failures in a row, or never (0)";
+    return "the number of failed health checks must be 2 to 100, or 0 (never eject)";
   }
   if (!in_range(rules.readmit_count, 1, kMaxDetectionCount)) {
-    return "a backend is used again after 1..100 answers in a row";
+    return "the number of passed health checks must be 1 to 100";
   }
   if (!in_range(rules.interval_ms, 10, kMaxDetectionMs)) {
-    return "probes are between 10 ms and one hour apart";
+    return "the probe interval must be between 10 ms and one hour";
   }
   if (!in_range(rules.deadline_ms, 1, kMaxDetectionMs)) {
-    return "a probe's deadline is between 1 ms and one hour";
+    return "the probe timeout must be between 1 ms and one hour";
   }
   if (rules.backoff_ms > rules.backoff_max_ms || rules.backoff_max_ms > kMaxDetectionMs ||
       rules.steady_ms > kMaxDetectionMs) {
-    return "times off are at most one hour, and the first not above the longest";
+    return "backoff times must be at most one hour, and the first must not exceed the maximum";
   }
   return std::nullopt;
 }
@@ -222,21 +223,21 @@ std::optional<std::string> replicas_problem(const PoolRules& rules) {
   const uint32_t n = rules.replicas;
   switch (rules.consistency) {
     case Consistency::kNone:
-      if (n != 1) return "without consistency there is one replica";
+      if (n != 1) return "consistency \"none\" allows only 1 replica";
       return std::nullopt;
     case Consistency::kAsync:
     case Consistency::kAll:
-      if (n < 2 || n > kMaxReplicas) return "it takes 2..7 replicas";
+      if (n < 2 || n > kMaxReplicas) return "this consistency needs 2 to 7 replicas";
       break;
     case Consistency::kQuorum:
-      if (n != 3 && n != 5) return "a quorum takes 3 or 5 replicas";
+      if (n != 3 && n != 5) return "a quorum needs 3 or 5 replicas";
       break;
     case Consistency::kByzantine:
-      if (n != 4 && n != 7) return "byzantine consistency takes 4 or 7 replicas";
+      if (n != 4 && n != 7) return "byzantine consistency needs 4 or 7 replicas";
       break;
   }
   if (rules.placement.distribution != Distribution::kRing) {
-    return "replicas are placed on a ring only";
+    return "a replicated pool needs distribution \"ring\"";
   }
   return std::nullopt;
 }
@@ -309,7 +310,7 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
   const PoolRules& after = change.rules;
   if (before.protocol != after.protocol || before.consistency != after.consistency) {
     return refuse(RefusalKind::kConflict, "protocol and consistency of pool " + before.name +
-                                              " cannot change: it takes a new pool");
+                                              " cannot change: create a new pool");
   }
   if (!before.versioned()) return std::nullopt;
   if (before.placement != after.placement) {
@@ -324,14 +325,14 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
       return conflict(map, backend, "holds replicas: drain and remove it first");
     }
     if (named->address != backend.rules.address || named->spare != backend.rules.spare) {
-      return conflict(map, backend, "holds replicas: add another one in its place");
+      return conflict(map, backend, "holds replicas: replace it with a new backend");
     }
     if (backend.state == BackendState::kDraining && !backend.rules.spare) --places;
   }
   if (after.replicas > before.replicas && places < after.replicas) {
     return refuse(RefusalKind::kFloor, "pool " + before.name + " has " + std::to_string(places) +
                                            " backends for " + std::to_string(after.replicas) +
-                                           " replicas: add some first");
+                                           " replicas: add backends first");
   }
   return std::nullopt;
 }
@@ -339,10 +340,12 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
 }  // namespace
 
 std::optional<std::string> problem_with(const PoolRules& rules) {
-  if (!is_pool_name(rules.name)) return "a pool's name is 1..64 of A-Z a-z 0-9 _ -";
+  if (!is_pool_name(rules.name)) {
+    return "a pool's name must be 1 to 64 characters from A-Z a-z 0-9 _ -";
+  }
   if (auto problem = replicas_problem(rules)) return problem;
   if (rules.min_up == 0 && rules.on_eject != OnEject::kKeep) {
-    return "min_up is zero only with on_eject = \"keep\"";
+    return "min_up = 0 needs on_eject = \"keep\"";
   }
   return problem_with(rules.detection);
 }
@@ -363,7 +366,7 @@ Verdict check(const ClusterMap& map, const DefinePool& change) {
     return refuse(RefusalKind::kLimit, "there are too many pools");
   }
   if (pool != nullptr && change.only_if_absent) {
-    return refuse(RefusalKind::kConflict, "there is a pool " + change.rules.name + " already");
+    return refuse(RefusalKind::kConflict, "pool " + change.rules.name + " already exists");
   }
   if (!has_room(map, change.backends.size())) {
     return refuse(RefusalKind::kLimit, "there are too many backends");
@@ -423,7 +426,7 @@ Verdict check(const ClusterMap& map, const AddBackend& change) {
   const auto pool = map.pools.find(change.pool);
   if (pool == map.pools.end()) return no_such("pool");
   if (const Backend* known = map.find_backend(change.pool, change.rules.name)) {
-    return conflict(map, *known, "is there already");
+    return conflict(map, *known, "already exists");
   }
   if (!has_room(map, 1)) {
     return refuse(RefusalKind::kLimit, "there are too many backends");
@@ -444,7 +447,7 @@ Verdict check_address(const ClusterMap& map, const PoolRules& pool, const std::s
     if (other.state == BackendState::kRemoved || other.rules.address != address) continue;
     if (!keeps_copies(pool.consistency) && !keeps_copies(rules_of(map, other).consistency))
       continue;
-    return conflict(map, other, "has this address: replicas need a server of their own");
+    return conflict(map, other, "already has this address: each replica needs its own server");
   }
   return std::nullopt;
 }
@@ -464,7 +467,7 @@ Verdict advise(const ClusterMap& map, const DefinePool& change) {
 Verdict advise(const ClusterMap& map, const AddBackend& change) {
   const PoolRules& pool = map.pools.at(change.pool).rules;
   if (pool.versioned() && change.rules.spare) {
-    return refuse(RefusalKind::kInvalid, "with replicas no backend waits to stand in");
+    return refuse(RefusalKind::kInvalid, "a replicated pool cannot have spares");
   }
   return check_address(map, pool, change.rules.address);
 }
@@ -489,7 +492,7 @@ Verdict check(const ClusterMap& map, const EjectBackend& change) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   }
   if (!by_operator && rules_of(map, *backend).detection.count == 0) {
-    return conflict(map, *backend, "is in a pool that ejects nobody by itself");
+    return conflict(map, *backend, "is in a pool with automatic ejection turned off");
   }
   if (change.cause == Cause::kOperatorForced) return std::nullopt;
   if (Verdict refusal = check_floor(map, *backend, BackendState::kEjected)) return refusal;
@@ -533,7 +536,7 @@ Verdict check(const ClusterMap& map, const ReadyBackend& change) {
     return conflict(map, *backend, "was taken out by an operator");
   }
   if (replicated && backend->state == BackendState::kJoining && !holds_its_slots(map, *backend)) {
-    return conflict(map, *backend, "has to be filled first");
+    return conflict(map, *backend, "must finish its resync first");
   }
   return std::nullopt;
 }
@@ -580,8 +583,8 @@ Verdict check(const ClusterMap& map, const RemoveBackend& change) {
   }
   if (may_have_the_rest(map.pools.at(backend->pool), change.backend)) {
     return conflict(map, *backend,
-                    "may have stored what its pool has lost: quorate pool recover first goes on "
-                    "with that, or without (--without)");
+                    "may have the only copy of some keys: run quorate pool recover first "
+                    "(--without gives that copy up)");
   }
   return std::nullopt;
 }
@@ -625,9 +628,9 @@ void forget_memory(ClusterMap& map, Backend& backend) {
 Verdict check(const ClusterMap& map, const NoteIdentity& change) {
   const Backend* backend = find(map, change.backend);
   if (backend == nullptr) return no_such("backend");
-  if (!is_name(change.run_id)) return refuse(RefusalKind::kInvalid, "not a run_id");
+  if (!is_name(change.run_id)) return refuse(RefusalKind::kInvalid, "invalid run_id");
   if (backend->run_id != change.expected_run_id || backend->run_id == change.run_id) {
-    return conflict(map, *backend, "runs as \"" + backend->run_id + "\" by now");
+    return conflict(map, *backend, "now has run_id \"" + backend->run_id + "\"");
   }
   return std::nullopt;
 }
@@ -646,13 +649,13 @@ Applied carry_out(ClusterMap& map, const NoteIdentity& change) {
 Verdict check(const ClusterMap& map, const AdmitBackend& change) {
   const Backend* backend = find(map, change.backend);
   if (backend == nullptr) return no_such("backend");
-  if (!change.incarnation) return refuse(RefusalKind::kInvalid, "an incarnation is not zero");
+  if (!change.incarnation) return refuse(RefusalKind::kInvalid, "the incarnation must not be zero");
   if (!rules_of(map, *backend).versioned()) {
-    return conflict(map, *backend, "is in a pool without replicas, which admits nobody");
+    return conflict(map, *backend, "needs no admission: its pool has no replicas");
   }
   if (backend->state == BackendState::kRemoved) return conflict(map, *backend, "is removed");
   if (backend->incarnation != change.expected) {
-    return conflict(map, *backend, "has another incarnation by now");
+    return conflict(map, *backend, "was admitted or dismissed in the meantime");
   }
   return std::nullopt;
 }
@@ -677,10 +680,10 @@ Verdict check(const ClusterMap& map, const DismissBackend& change) {
   const Backend* backend = find(map, change.backend);
   if (backend == nullptr) return no_such("backend");
   if (backend->incarnation != change.expected) {
-    return conflict(map, *backend, "has another incarnation by now");
+    return conflict(map, *backend, "was admitted or dismissed in the meantime");
   }
   if (!change.expected && !has_places(map.pools.at(backend->pool), change.backend)) {
-    return conflict(map, *backend, "has nothing that would count");
+    return conflict(map, *backend, "is not admitted and holds no replicas");
   }
   return std::nullopt;
 }

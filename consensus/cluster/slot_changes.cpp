@@ -111,7 +111,7 @@ Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, ui
                   "pool " + pool->second.rules.name + " has no replicas, and so no slots");
   }
   if (!in_range(first, count)) {
-    return refuse(RefusalKind::kInvalid, "slots are 0.." + std::to_string(kSlots - 1));
+    return refuse(RefusalKind::kInvalid, "slots must be in 0.." + std::to_string(kSlots - 1));
   }
   return std::nullopt;
 }
@@ -176,7 +176,7 @@ Applied carry_out(ClusterMap& map, const SetSlotOwner& change) {
 Verdict check(const ClusterMap& map, const RaiseSlotConfiguration& change) {
   if (Verdict refusal = check_range(map, change.pool, change.first, change.count)) return refusal;
   if (configurations_end(map.pools.at(change.pool), change.first, change.count, 1)) {
-    return refuse(RefusalKind::kLimit, "a slot has used up its configurations");
+    return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
   }
   return std::nullopt;
 }

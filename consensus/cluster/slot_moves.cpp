@@ -89,21 +89,21 @@ Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots
   }
   if (slots.empty() || slots.size() > kMaxSlotsInMove) {
     return refuse(RefusalKind::kInvalid,
-                  "1.." + std::to_string(kMaxSlotsInMove) + " slots move at once");
+                  "a move must have 1 to " + std::to_string(kMaxSlotsInMove) + " slots");
   }
   int before = -1;
   for (const auto& slot : slots) {
     if (slot.slot >= kSlots || slot.slot <= before) {
-      return refuse(RefusalKind::kInvalid, "slots out of order");
+      return refuse(RefusalKind::kInvalid, "the slots are not sorted, or out of range");
     }
     before = slot.slot;
     const SlotRun& run = run_of(pool->second, slot.slot);
     if (run.configuration != slot.configuration || run.phase != expected) {
       return refuse(RefusalKind::kConflict,
-                    "slot " + std::to_string(slot.slot) + " has another configuration by now");
+                    "slot " + std::to_string(slot.slot) + " was reconfigured in the meantime");
     }
     if (run.configuration == UINT32_MAX) {
-      return refuse(RefusalKind::kLimit, "a slot has used up its configurations");
+      return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
     }
   }
   return std::nullopt;
@@ -235,7 +235,7 @@ Verdict check(const ClusterMap& map, const BeginMove& change) {
       if (before.contains(serial)) continue;
       if (!backend->second.incarnation || backend->second.state == BackendState::kRemoved) {
         return refuse(RefusalKind::kConflict,
-                      backend->second.rules.name + " is not admitted, so nothing moves to it");
+                      backend->second.rules.name + " is not admitted and cannot receive slots");
       }
     }
   }
@@ -266,11 +266,11 @@ Verdict check(const ClusterMap& map, const EndMove& change) {
   for (const EndMove::Slot& end : change.slots) {
     const SlotRun& slot = run_of(pool, end.slot);
     if (change.back && slot.only_onward) {
-      return refuse(RefusalKind::kConflict, "a slot has not all of its keys where it was");
+      return refuse(RefusalKind::kConflict, "a slot cannot move back: its old replicas lack keys");
     }
     // The new members had all keys when EndMove was requested, but may have lost them since.
     if (!change.back && !pool.member_sets[slot.next].has_majority()) {
-      return refuse(RefusalKind::kConflict, "a majority of a slot's new members has lost it");
+      return refuse(RefusalKind::kConflict, "a majority of a slot's new replicas has lost data");
     }
   }
   return std::nullopt;
@@ -298,7 +298,7 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
   const Pool& pool = found->second;
   if (std::ranges::adjacent_find(change.returned, std::greater_equal<>(),
                                  &ThawSlots::Returned::backend) != change.returned.end()) {
-    return refuse(RefusalKind::kInvalid, "backends out of order");
+    return refuse(RefusalKind::kInvalid, "the backends are not sorted");
   }
   for (const auto& [serial, run_id] : change.returned) {
     const auto backend = map.backends.find(serial);
@@ -307,7 +307,7 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
     }
     if (backend->second.incarnation || backend->second.run_id != run_id) {
       return refuse(RefusalKind::kConflict,
-                    backend->second.rules.name + " was emptied, or started again, meanwhile");
+                    backend->second.rules.name + " was emptied or restarted in the meantime");
     }
   }
   const auto places = places_of_slots(map, pool);
@@ -316,7 +316,7 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
     if (!is_frozen(pool, run)) continue;
     frozen += run.count;
     if (run.configuration == UINT32_MAX) {
-      return refuse(RefusalKind::kLimit, "a slot has used up its configurations");
+      return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
     }
     bool is_left = false;
     for (const uint16_t set : {run.members, run.next}) {
@@ -326,23 +326,23 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
       is_left = is_left || members.count > 0;
       for (const SlotMembers::Place& place : pool.member_sets[set].all()) {
         if (place.former == BackendSerial{} || members.contains(place.former)) continue;
-        return refuse(RefusalKind::kConflict,
-                      map.backends.at(place.former).rules.name +
-                          " was started again, and may have stored what is missing, but is not "
-                          "there with it yet");
+        return refuse(
+            RefusalKind::kConflict,
+            map.backends.at(place.former).rules.name +
+                " has restarted and may have the missing keys on disk, but is not available yet");
       }
     }
     for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
       if (is_left || !beginners(map, places[slot]).empty()) continue;
       return refuse(RefusalKind::kConflict,
-                    "nothing is left of slot " + std::to_string(slot) +
-                        ", and no backend that it belongs to is there to begin anew");
+                    "no copy is left of slot " + std::to_string(slot) +
+                        ", and none of its backends is available to start it empty");
     }
   }
   if (frozen > 0) return std::nullopt;
-  return refuse(RefusalKind::kConflict, "no slot of " + pool.rules.name +
-                                            " is frozen: each has a majority that has lost "
-                                            "nothing");
+  return refuse(RefusalKind::kConflict,
+                "no slot of " + pool.rules.name +
+                    " needs recovery: every slot has a majority of intact copies");
 }
 
 Applied carry_out(ClusterMap& map, const ThawSlots& change) {

@@ -103,7 +103,7 @@ void Group::State::watch_map() {
   }
   const bool removed = raft_.removed();
   if (removed && !removed_) {
-    note(EventKind::kMembership, "this member does not belong to the group any more");
+    note(EventKind::kMembership, "this member was removed from the group");
     feed_.part(Goodbye::Reason::kRemoved);
   }
   removed_ = removed;

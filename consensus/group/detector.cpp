@@ -79,7 +79,7 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
     watch.run_id = result.run_id.substr(0, cluster::kMaxNameBytes);
     if (watch.answers == watch.rules.readmit_count) {
       news_.push_back(
-          {EventKind::kOpinion, watch.address + " answers steadily", Condition::kHealthy});
+          {EventKind::kOpinion, watch.address + " passes its health checks", Condition::kHealthy});
     }
     return;
   }
@@ -87,8 +87,9 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   watch.failures = std::min(watch.failures, UINT32_MAX - 1) + 1;
   watch.failure = result.failure;
   if (watch.failures == watch.rules.count) {
-    news_.push_back(
-        {EventKind::kOpinion, watch.address + " fails: " + watch.failure, Condition::kUnhealthy});
+    news_.push_back({EventKind::kOpinion,
+                     watch.address + " fails its health checks: " + watch.failure,
+                     Condition::kUnhealthy});
   }
 }
 

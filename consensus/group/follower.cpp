@@ -33,8 +33,8 @@ void Follower::State::on_time(Instant now) {
   now_ = now;
   const Duration patience = interval() * options_.follow_patience;
   if (link_ == Link::kNone && now >= next_try_) connect();
-  if (link_ == Link::kConnecting && now > heard_ + patience) leave("it does not answer");
-  if (link_ == Link::kOpen && now > heard_ + patience) leave("it is silent");
+  if (link_ == Link::kConnecting && now > heard_ + patience) leave("connect timed out");
+  if (link_ == Link::kOpen && now > heard_ + patience) leave("the voter stopped responding");
   if (link_ == Link::kOpen && now >= next_confirm_) confirm();
   expire_requests();
   want_session();
@@ -121,8 +121,8 @@ void Follower::State::expire_requests() {
   }
   for (const uint64_t number : over) {
     const bool sent = pending_.at(number).sent;
-    finish(number,
-           sent ? Outcome(Unknown{}) : Outcome(Refused{Reason::kNoLeader, "no voter is reached"}));
+    finish(number, sent ? Outcome(Unknown{})
+                        : Outcome(Refused{Reason::kNoLeader, "no voter is reachable"}));
   }
 }
 

@@ -80,7 +80,7 @@ void Follower::State::lose() {
 }
 
 void Follower::State::leave(const std::string& why) {
-  note(EventKind::kFollowing, "leaves " + voter_ + ": " + why);
+  note(EventKind::kFollowing, "disconnecting from " + voter_ + ": " + why);
   lose();
   output_.disconnect = true;
 }
@@ -106,7 +106,7 @@ void Follower::State::on_connected(Instant now) {
 void Follower::State::on_lost(Instant now) {
   now_ = now;
   if (link_ == Link::kNone) return;
-  if (link_ == Link::kOpen) note(EventKind::kFollowing, "has lost " + voter_);
+  if (link_ == Link::kOpen) note(EventKind::kFollowing, "lost the connection to " + voter_);
   lose();
 }
 
@@ -116,7 +116,7 @@ bool Follower::State::on_message(std::string_view bytes, Instant now) {
   auto message = decode_voter_message(bytes);
   if (!message) {
     note(EventKind::kProtocol, voter_ + " sent an invalid message");
-    leave("it sent an invalid message");
+    leave("the voter sent an invalid message");
     return false;
   }
   if (!std::exchange(heard_anything_, true)) note(EventKind::kFollowing, "follows " + voter_);
@@ -133,7 +133,9 @@ void Follower::State::handle(Piece message) {
   ++messages_;
   if (message.offset == 0) snapshot_.clear();
   if (message.offset != snapshot_.size()) return leave("a piece of a snapshot is missing");
-  if (message.size > options_.raft.max_snapshot_bytes) return leave("its snapshot is too large");
+  if (message.size > options_.raft.max_snapshot_bytes) {
+    return leave("the voter's snapshot is too large");
+  }
   snapshot_ += message.data;
   if (snapshot_.size() == message.size) take_map(std::exchange(snapshot_, {}));
   if (link_ == Link::kOpen) confirm();
@@ -146,16 +148,18 @@ void Follower::State::take_map(const std::string& bytes) {
     if (upgrade_needed_) {
       note(EventKind::kUpgradeNeeded, "the map of " + voter_ + " needs a newer quorate");
     }
-    return leave("its map cannot be read");
+    return leave("the voter's map cannot be read");
   }
   cluster::ClusterMap& map = decoded.value();
   const bool other = has_map_ && map_.cluster && map.cluster != map_.cluster;
   // Never go back to an older map. The new voter may lag behind the previous voter.
   const bool older = has_map_ && (map.generation < map_.generation ||
                                   (map.generation == map_.generation && map.index < map_.index));
-  if (other) return leave("its map is of another cluster");
-  if (older) return leave("its map is older than the one that is known");
-  if (map.index > map_.index + raft::kMaxCatchUp) return leave("its index is absurd");
+  if (other) return leave("the voter's map belongs to another cluster");
+  if (older) return leave("the voter's map is older than this proxy's map");
+  if (map.index > map_.index + raft::kMaxCatchUp) {
+    return leave("the voter's log index is implausibly high");
+  }
   map_ = std::move(map);
   has_map_ = true;
   watch_map();
@@ -165,7 +169,9 @@ void Follower::State::handle(const Changes& message) {
   ++messages_;
   const bool gap = !has_map_ || message.previous != map_.index;
   if (gap && !mutated(Mutation::kFollowerSkipsGaps)) return leave("changes are missing");
-  if (message.last > map_.index + raft::kMaxCatchUp) return leave("its index is absurd");
+  if (message.last > map_.index + raft::kMaxCatchUp) {
+    return leave("the voter's log index is implausibly high");
+  }
   for (const FeedEntry& entry : message.entries) {
     if (entry.index > map_.index && !apply(entry)) return;
   }
@@ -191,8 +197,8 @@ bool Follower::State::apply(const FeedEntry& entry) {
   }
   watch_map();
   upgrade_needed_ = true;
-  note(EventKind::kUpgradeNeeded, "change " + std::to_string(entry.index) + " is not known here (" +
-                                      to_string(change.error()) +
+  note(EventKind::kUpgradeNeeded, "change " + std::to_string(entry.index) +
+                                      " is unknown to this version (" + to_string(change.error()) +
                                       "): this proxy keeps serving with the previous map");
   leave("this proxy must be upgraded");
   return false;
@@ -214,7 +220,7 @@ void Follower::State::handle(const Beat& message) {
   term_ = message.term;
   leader_ = message.leader;
   if (leader_) led_ = now_;
-  if (!leader_ && now_ - led_ >= options_.leaderless_timeout) leave("it knows no leader");
+  if (!leader_ && now_ - led_ >= options_.leaderless_timeout) leave("the voter knows no leader");
 }
 
 void Follower::State::handle(const Goodbye& message) { leave(to_string(message.reason)); }

@@ -130,10 +130,11 @@ std::optional<Message> decode(std::string_view bytes) {
 
 const char* to_string(Goodbye::Reason reason) {
   switch (reason) {
-    case Goodbye::Reason::kOtherCluster: return "it belongs to another cluster";
-    case Goodbye::Reason::kTooMany: return "it has too many observers";
-    case Goodbye::Reason::kRemoved: return "it is no member any more";
-    case Goodbye::Reason::kProtocol: return "it speaks another version";
+    case Goodbye::Reason::kOtherCluster: return "the voter belongs to another cluster";
+    case Goodbye::Reason::kTooMany: return "the voter has too many observers";
+    case Goodbye::Reason::kRemoved: return "the voter was removed from the group";
+    case Goodbye::Reason::kProtocol:
+      return "this observer timed out at the voter, or their protocol versions differ";
   }
   return "?";
 }

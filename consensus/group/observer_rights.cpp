@@ -22,7 +22,7 @@ std::optional<Refused> ObserverRights::judge(ConnectionId connection, const Requ
   const auto* open = std::get_if<cluster::OpenSession>(std::get_if<cluster::Change>(&request));
   if (open == nullptr || !is_session_of_observer(*open) || (own && own != open->nonce)) {
     refused_.push_back(connection);
-    return Refused{Refused::Reason::kInvalid, kMayOrderNothing};
+    return Refused{Refused::Reason::kInvalid, kObserverRefusal};
   }
   own = open->nonce;
   if (map.sessions.size() >= kMostSessions) {

@@ -13,8 +13,8 @@
 
 namespace quorate::group {
 
-inline constexpr const char* kMayOrderNothing =
-    "a proxy that has only observer_secret may order nothing: give the command at a voter";
+inline constexpr const char* kObserverRefusal =
+    "a proxy that has only observer_secret cannot change the cluster: run the command on a voter";
 
 class ObserverRights {
  public:

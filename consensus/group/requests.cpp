@@ -34,9 +34,9 @@ const char* to_text(raft::ChangeError error) {
     case raft::ChangeError::kNotMember: return "it does not belong to the group";
     case raft::ChangeError::kNoVoter: return "nobody would be left to vote";
     case raft::ChangeError::kTooMany: return "the group would have too many members";
-    case raft::ChangeError::kBadAddress: return "not an address";
+    case raft::ChangeError::kBadAddress: return "invalid address";
   }
-  return "it is not possible";
+  return "invalid membership change";
 }
 
 }  // namespace
@@ -259,7 +259,7 @@ void Group::State::expire_requests() {
   for (const uint64_t id : over) {
     const Pending& pending = pending_.at(id);
     if (pending.stage == Stage::kWaiting) {
-      finish(id, Refused{Reason::kNoLeader, "no leader is reached"});
+      finish(id, Refused{Reason::kNoLeader, "no leader is reachable"});
     } else {
       finish(id, Unknown{});
     }

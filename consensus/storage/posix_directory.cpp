@@ -138,7 +138,7 @@ Result<std::unique_ptr<Directory>> open_directory(const std::string& path) {
   Descriptor fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!fd.open()) return failure(ErrorKind::kInput, path, "open");
   if (::flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
-    return failure(ErrorKind::kLocked, path, "another process uses it");
+    return failure(ErrorKind::kLocked, path, "in use by another process");
   }
   return std::unique_ptr<Directory>(std::make_unique<PosixDirectory>(std::move(fd), path));
 }

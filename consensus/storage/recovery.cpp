@@ -217,7 +217,7 @@ class Recoverer {
     }
     // No complete segment exists. This is valid only if no segment was ever completed.
     if (incomplete_ > 1)
-      return corrupt(segment_name(incomplete_), 0, "the log before it is missing");
+      return corrupt(segment_name(incomplete_), 0, "the log before this file is missing");
     if (newest_snapshot_) return corrupt(snapshot_name(*newest_snapshot_), 0, "its log is missing");
     result_.highest_number = 0;
     return Done{};

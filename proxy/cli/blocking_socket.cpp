@@ -151,7 +151,7 @@ std::string BlockingSocket::receive_line(size_t most, std::string& line) {
   line.clear();
   // Reading byte by byte is fast enough for one short line.
   for (std::string byte; !line.ends_with("\r\n"); line += byte) {
-    if (line.size() > most) return "the answer is not memcached's";
+    if (line.size() > most) return "a line of the reply is too long";
     if (std::string problem = receive(1, byte); !problem.empty()) return problem;
   }
   line.resize(line.size() - 2);

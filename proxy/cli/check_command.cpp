@@ -164,7 +164,7 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
 
 int run_check(const CheckOptions& options, std::ostream& out, std::ostream& err) {
   if (options.file.empty()) {
-    err << "quorate check: no configuration file is named\n";
+    err << "quorate check: no configuration file was given\n";
     return kExitUsage;
   }
   const auto loaded = config::load_file(options.file, options.environment);

@@ -124,7 +124,7 @@ std::vector<std::string> strays_in_plan(const ChangeOptions& options, const Json
     if (count != 0)
       lines.push_back(fmt::format("{}{} {}", is_partial ? "at least " : "", count, what));
   };
-  tell("strays", "keys are strays: they lie on a server that does not own them");
+  tell("strays", "keys are strays: they are on a server that does not own them");
   if (!options.drop_strays)
     tell("returning", "strays are served again: their old values come back");
   tell("leaving", "keys become strays: their old owner keeps its copy");
@@ -161,7 +161,8 @@ int drop_strays_after(const ChangeOptions& options, const Json& done, std::ostre
     }
     std::this_thread::sleep_for(kBetweenLooks);
   }
-  err << "quorate: the change is not on the ring yet. When it is: quorate backend strays --drop\n";
+  err << "quorate: the change is not on the ring yet. Afterwards, run: quorate backend strays "
+         "--drop\n";
   return kExitFailed;
 }
 

@@ -147,7 +147,8 @@ void check_cluster(const ClusterSettings& cluster, const TableFindings& table) {
   check_election_times(cluster, table);
   if (table.sound({"probe_failures"}) && cluster.probe_failures == 1) {
     table.error("probe_failures",
-                "probe_failures: must be at least 2, so that one slow reply ejects no backend");
+                "probe_failures: must be 0 (never eject) or at least 2; with 1, one slow reply "
+                "would eject a backend");
   }
   if (!table.sound({"member"})) return;
   if (!cluster.grouped()) return check_alone(cluster, table);

@@ -52,8 +52,9 @@ void Alone::publish() {
 void Alone::request(group::Request request, Answer answer) {
   const auto* change = std::get_if<cluster::Change>(&request);
   if (change == nullptr) {
-    return answer(group::Refused{group::Refused::Reason::kInvalid,
-                                 "this proxy decides alone: its configuration has no [cluster]"});
+    return answer(
+        group::Refused{group::Refused::Reason::kInvalid,
+                       "this proxy is not in a cluster: its configuration has no [cluster]"});
   }
   const group::Outcome outcome = decide(*change);
   if (std::holds_alternative<group::Done>(outcome)) publish();

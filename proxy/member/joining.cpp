@@ -24,7 +24,7 @@ base::Result<Value, std::string> decode(const std::string& text, Read read) {
     }
     return read(json);
   } catch (const nlohmann::json::exception&) {
-    return base::Failure{std::string("not understood: another version?")};
+    return base::Failure{std::string("invalid message; the peer may run another version")};
   }
 }
 
@@ -67,7 +67,7 @@ base::Result<Question, std::string> decode_question(const std::string& text) {
                             json.at("joining")});
     }
     if (op == "members") return Question(ListMembers{});
-    return base::Failure{std::string("not understood: another version?")};
+    return base::Failure{std::string("invalid message; the peer may run another version")};
   });
 }
 

@@ -266,7 +266,7 @@ void PeerPort::note_refused_order(uint64_t id) {
   if (link == nullptr) return;
   refusals_.add(
       "order", link->address,
-      link->connection->remote().name + " has only observer_secret and has ordered a change");
+      link->connection->remote().name + " has only observer_secret and requested a change");
 }
 
 PeerPort::Taken PeerPort::take_frames(uint64_t id) {

@@ -40,7 +40,7 @@ base::Result<cluster::ClusterMap, std::string> map_of(const raft::Durable& durab
   if (durable.snapshot != nullptr) {
     auto decoded = cluster::decode_map(durable.snapshot->state);
     if (!decoded) {
-      return Failure{std::string("the snapshot is not understood: ") + to_string(decoded.error())};
+      return Failure{std::string("the snapshot cannot be read: ") + to_string(decoded.error())};
     }
     map = std::move(decoded).value();
     if (map.index < durable.snapshot->head.index) map.index = durable.snapshot->head.index;
@@ -52,7 +52,7 @@ base::Result<cluster::ClusterMap, std::string> map_of(const raft::Durable& durab
       const auto change = cluster::decode_change(command->bytes);
       if (!change) {
         return Failure{"entry " + std::to_string(entry->index) +
-                       " is not understood: " + to_string(change.error())};
+                       " cannot be read: " + to_string(change.error())};
       }
       // A refused change has no effect, here as on every member.
       (void)cluster::apply(map, entry->index, change.value());
@@ -118,7 +118,7 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
                                                   bool write) {
   const auto identity = read_identity(directory);
   if (!identity) return Failure{storage::to_string(identity.error())};
-  if (!identity.value()) return Failure{std::string("there is no member in this folder")};
+  if (!identity.value()) return Failure{std::string("this folder has no member's data")};
   const Identity& self = *identity.value();
   auto opened = storage::Storage::open(directory);
   if (!opened) return Failure{storage::to_string(opened.error())};

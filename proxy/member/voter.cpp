@@ -193,8 +193,8 @@ void Voter::start_group(const raft::Durable& durable) {
     io::log_error("the term on this disk is absurd",
                   {{"term", durable.hard_state.term},
                    {"hint",
-                    "if the other members have a leader, replace this one; if not, stop all and "
-                    "run quorate member recover on the one with the longest log"}});
+                    "if the other members have a leader, replace this member; if not, stop all "
+                    "members and run quorate member recover on the member with the longest log"}});
   }
   port_->local().hello.member = identity_.id;
   port_->local().hello.cluster_id = wire(identity_.cluster);
@@ -386,7 +386,7 @@ void Voter::stop_member(const std::string& why) {
 
 void Voter::close() {
   // Late calls, such as a worker's last report, must find a stopped member: the timers are gone.
-  if (stopped_.empty()) stopped_ = "this proxy is ending";
+  if (stopped_.empty()) stopped_ = "this proxy is shutting down";
   requests_.clear();
   upcalls_ = {};
   port_->close();
@@ -506,9 +506,9 @@ std::string Voter::objection_to(const peer::Hello& remote) const {
 /// Stops a founder that has lost its disk, so that it cannot found a second cluster.
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
   if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
-  stop_member(
-      "member " + std::to_string(raft::number(by)) + ": " + why +
-      ". This proxy founds no new cluster: empty data_dir, and put `join` in place of `bootstrap`");
+  stop_member("member " + std::to_string(raft::number(by)) + ": " + why +
+              ". This proxy will not create a new cluster: empty data_dir, and put `join` in place "
+              "of `bootstrap`");
 }
 
 void Voter::answer_question(uint64_t link, const std::string& text,
@@ -517,7 +517,7 @@ void Voter::answer_question(uint64_t link, const std::string& text,
   if (!question) return answer(encode_error(question.error()));
   if (port_->is_restricted(link) && !std::holds_alternative<ListMembers>(question.value())) {
     port_->note_refused_order(link);
-    return answer(encode_error(group::kMayOrderNothing));
+    return answer(encode_error(group::kObserverRefusal));
   }
   if (!group_) return answer(encode_error("this member has not joined its cluster yet"));
   if (const auto* one = std::get_if<Register>(&question.value())) {
@@ -526,12 +526,12 @@ void Voter::answer_question(uint64_t link, const std::string& text,
   if (const auto* two = std::get_if<Admit>(&question.value())) {
     return answer_admit(*two, std::move(answer));
   }
-  if (!group_->status().leads) return answer(encode_error("does not lead"));
+  if (!group_->status().leads) return answer(encode_error("this member is not the leader"));
   answer(encode_table(table()));
 }
 
 void Voter::answer_register(const Register& question, std::function<void(std::string)> answer) {
-  if (!map_->cluster) return answer(encode_error("the cluster is not founded yet"));
+  if (!map_->cluster) return answer(encode_error("the cluster has not been created yet"));
   const cluster::Member* known = map_->find_member(question.name);
   if (known != nullptr && known->role != cluster::MemberRole::kObserver) {
     return answer(encode_error("a member named " + question.name +
@@ -558,7 +558,7 @@ void Voter::answer_admit(const Admit& question, std::function<void(std::string)>
   if (group_->configuration().contains(question.id)) return answer(encode_admitted());
   if (!map_->members.contains(question.id)) {
     return answer(encode_error("there is no member " + std::to_string(raft::number(question.id)) +
-                               ": it was removed; empty its data_dir to join anew"));
+                               ": it was removed; empty its data_dir to join again"));
   }
   const raft::Change change{raft::AddLearner{question.id, question.address, question.joining}};
   request(change, [answer = std::move(answer)](const group::Outcome& outcome) {

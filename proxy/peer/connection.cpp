@@ -145,7 +145,7 @@ void Connection::on_proof(std::string_view payload, base::Instant now) {
   } else if (side_ == Side::kListener) {
     refuse("observer_secret differs, or the voter has none", now);
   } else {
-    end("has not proved the voter key: it is no voter, or the voters have a new secret");
+    end("has not proved the voter key: the peer is not a voter, or the voters have a new secret");
   }
   offence_ = Offence::kSecret;
 }
@@ -198,7 +198,8 @@ std::string Connection::problem_with(const Hello& remote) const {
     return "another cluster of the same name: its id differs";
   }
   if (raft::number(own.member) != 0 && remote.member == own.member) {
-    return "has the id of this member: itself, or a copy of its data directory";
+    return "has the id of this member: the peer is this proxy itself, or uses a copy of its "
+           "data_dir";
   }
   if (peer_is_restricted() && raft::number(remote.member) != 0) {
     return "claims to be a member, but offers only observer_secret";

@@ -27,8 +27,9 @@ OrMessage<const cluster::Pool*> pool_named(const cluster::ClusterMap& map,
   if (pool != nullptr) return pool;
   std::string known;
   for (const auto& [serial, one] : map.pools) known += (known.empty() ? "" : ", ") + one.rules.name;
-  return Failure{(name.empty() ? std::string("which pool?") : "there is no pool \"" + name + "\"") +
-                 " There are: " + (known.empty() ? "none" : known)};
+  return Failure{(name.empty() ? std::string("which pool? Name it with --pool.")
+                               : "there is no pool \"" + name + "\".") +
+                 " Known pools: " + (known.empty() ? "none" : known)};
 }
 
 /// Finds a backend by its ring name or its address. Fails if several backends match.
@@ -48,7 +49,7 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
   }
   if (found.size() == 1) return found.front();
   if (found.empty()) return Failure{"there is no backend \"" + name + "\""};
-  return Failure{"\"" + name + "\" is " + std::to_string(found.size()) +
+  return Failure{"\"" + name + "\" matches " + std::to_string(found.size()) +
                  " backends: give --pool and the backend's name in that pool"};
 }
 

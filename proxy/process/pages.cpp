@@ -335,7 +335,9 @@ std::string cluster_line(const member::Standing& standing, bool known) {
     return "[-]" + who + "this member was removed and receives no more changes: stop this proxy";
   }
   if (!standing.in_touch) {
-    return "[!]" + who + "out of touch; serving with the last agreed map, " + at + problem;
+    return "[!]" + who +
+           "quorum lost, or this proxy is cut off; serving with the last agreed map, " + at +
+           problem;
   }
   const std::string leader = standing.leads                ? "leads"
                              : standing.role == "observer" ? "follows " + standing.voter

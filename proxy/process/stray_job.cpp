@@ -82,7 +82,7 @@ StrayJob::Answer StrayJob::answer(const std::string& text, const Context& contex
   deletes_ = body["drop"] == true;
   if (deletes_ && !context.in_touch) {
     return stray_refusal("no_leader",
-                         "this proxy is out of touch with its group: its ring may be outdated");
+                         "this proxy cannot reach its cluster: its ring may be outdated");
   }
   const auto after = command.steps.empty()
                          ? context.plan
@@ -110,7 +110,7 @@ void StrayJob::begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finde
   }
   thread_ = std::jthread([this, order, all = std::move(finders)](std::stop_token stop) mutable {
     order.interruption = [&]() -> std::string {
-      if (is_outdated_) return "the ring has changed, or the group is out of reach";
+      if (is_outdated_) return "the ring has changed, or the cluster is unreachable";
       const bool is_abandoned = io::monotonic_now() - asked_at_.load() > kSweepPatience;
       return is_abandoned || stop.stop_requested() ? "the sweep was interrupted" : "";
     };

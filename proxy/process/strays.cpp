@@ -40,14 +40,14 @@ StrayFinder::StrayFinder(std::shared_ptr<const relay::BackendPlan> backend, cons
     } else if (other->database != server_->database) {
       other_databases_.insert(other->database);
     } else if (other->pool != server_->pool) {
-      objection_ = "pool " + now->pools[other->pool]->name + " uses it, too";
+      objection_ = "pool " + now->pools[other->pool]->name + " uses this server, too";
     }
   }
   // The database number is unknown for a pool that only other proxies serve.
   for (const auto& [serial, other] : map.backends) {
     if (served.contains(serial) || other.state == cluster::BackendState::kRemoved) continue;
     if (other.rules.address != address_) continue;
-    objection_ = "pool " + map.pools.at(other.pool).rules.name + " uses it, too";
+    objection_ = "pool " + map.pools.at(other.pool).rules.name + " uses this server, too";
   }
   if (now->backends[now_.pool->members.front()]->is_nobody()) {
     objection_ = "no backend is on the ring, so no key has an owner";

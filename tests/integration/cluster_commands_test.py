@@ -109,7 +109,7 @@ class Commands(ClusterTest):
         self.assertEqual(self.observer.cli("pool", "set", "--probe-interval", "50").returncode, 2)
         refused = self.observer.cli("pool", "set", "--probe-failures", "1", "--yes")
         self.assertEqual(refused.returncode, 1)
-        self.assertIn("2..100", refused.stderr)
+        self.assertIn("2 to 100", refused.stderr)
         done = json.loads(self.ok(self.observer.cli(*words, "--yes", "-o", "json")))
         self.assertTrue(done["ok"])
         self.assertGreater(done["index"], 0)

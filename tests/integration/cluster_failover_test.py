@@ -277,7 +277,7 @@ class Observers(ClusterTest):
             self.assertEqual(one.state(servers[1].address), "ejected")
             status, text = one.get("/readyz?verbose")
             self.assertEqual(status, 200)
-            self.assertIn("out of touch; serving with the last agreed map", text)
+            self.assertIn("cut off; serving with the last agreed map", text)
             self.assertEqual(one.proxy.metric("quorate_group_in_touch"), 0)
         # When the quorum is back, the members continue from their epoch. No epoch decreases.
         epochs = []

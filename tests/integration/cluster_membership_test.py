@@ -70,7 +70,7 @@ class Founding(ClusterTest):
         self.assertEqual(alone.cli("status").returncode, 5)
         status, text = alone.get("/readyz?verbose")
         self.assertEqual(status, 200)
-        self.assertIn("out of touch; serving with the last agreed map", text)
+        self.assertIn("cut off; serving with the last agreed map", text)
         self.assertEqual(alone.proxy.metric("quorate_group_in_touch"), 0)
         # Two members restore the quorum.
         members[1].start()
@@ -201,7 +201,7 @@ class Replacing(ClusterTest):
         behind.start()
         blank.start()
         wait_until(lambda: "has lost its disk" in behind.proxy.log(), "it to notice")
-        wait_until(lambda: "founds no new cluster" in blank.proxy.log(), "the other to be told")
+        wait_until(lambda: "will not create a new cluster" in blank.proxy.log(), "the other to be told")
         self.assertFalse(behind.standing()["in_touch"])
         keeper.start()
         self.leader([behind, keeper])
@@ -223,7 +223,7 @@ class Replacing(ClusterTest):
             status, text = one.get("/readyz?verbose")
             self.assertEqual(status, 503)
             self.assertIn("has lost its disk", text)
-            self.assertIn("founds no new cluster", text)
+            self.assertIn("will not create a new cluster", text)
             self.assertEqual(one.epoch(), 0)
 
     def test_one_member_goes_on_alone_after_the_majority_is_lost(self):
@@ -275,7 +275,7 @@ class Disks(ClusterTest):
                            join=[member.peer])
         done = run(harness.QUORATE, "run", "--config", twin.config, env=self.env)
         self.assertEqual(done.returncode, 1)
-        self.assertIn("another process uses it", done.stderr)
+        self.assertIn("in use by another process", done.stderr)
 
     def test_a_damaged_log_refuses_to_start_and_says_where(self):
         pool = {"backends": [self.redis().address]}

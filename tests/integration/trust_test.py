@@ -88,7 +88,7 @@ class Observers(QuorumTest):
         wait_until(lambda: "o" in observer.members(), "its session")
         new = self.redis().address
         done = observer.cli("backend", "replace", self.pool["backends"][0], new, "--yes")
-        self.assertIn("may order nothing", done.stderr)
+        self.assertIn("cannot change the cluster", done.stderr)
         self.assertEqual(refused(voter, "order"), 1)
         self.assertIsNone(voter.state(new))
         self.ok(voter.cli("backend", "add", new, "--yes"))
@@ -102,7 +102,7 @@ class Observers(QuorumTest):
             for question in (b'{"op":"register","name":"x","address":"h:1"}',
                              b'{"op":"admit","id":2,"address":"h:1","joining":true}'):
                 peer.send(REQUEST, question)
-                self.assertIn(b"may order nothing", peer.receive(RESPONSE))
+                self.assertIn(b"cannot change the cluster", peer.receive(RESPONSE))
 
             def propose(request):
                 peer.send(FOLLOW, struct.pack("<BQ", 3, 1) + request)
@@ -117,7 +117,7 @@ class Observers(QuorumTest):
                                   "remove a pool": change(8, struct.pack("<I", 1)),
                                   "remove a voter": struct.pack("<BIBQ", 2, 1, 3, 1),
                                   "another leader": struct.pack("<BQ", 3, 1)}.items():
-                self.assertIn(b"may order nothing", propose(request), what)
+                self.assertIn(b"cannot change the cluster", propose(request), what)
             peer.send(MEMBER, request_vote(1000))
             peer.wait_for_end()
         self.assertLess(voter.standing()["term"], 1000)

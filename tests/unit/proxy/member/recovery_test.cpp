@@ -138,7 +138,7 @@ TEST_CASE("who recovers again, from an older disk, is above what the first one g
 
 TEST_CASE("a folder without a member, and one of a cluster that was never founded, are refused") {
   simulation::SimulatedDisk empty(1);
-  CHECK(recover(empty, "h:1", kNow, true).error() == "there is no member in this folder");
+  CHECK(recover(empty, "h:1", kNow, true).error() == "this folder has no member's data");
   simulation::SimulatedDisk young(1);
   fill(young, {});
   CHECK(!recover(young, "h:1", kNow, true).ok());

@@ -108,7 +108,9 @@ TEST_CASE("members of clusters with different names or ids refuse each other") {
 
 TEST_CASE("a member with this member's own id is refused; two without any are not") {
   Pair same(member(3), member(3));
-  check_refused(same, "has the id of this member: itself, or a copy of its data directory");
+  check_refused(
+      same,
+      "has the id of this member: the peer is this proxy itself, or uses a copy of its data_dir");
   Pair unknown(member(0), member(0));
   unknown.settle();
   CHECK(unknown.dialer.established());

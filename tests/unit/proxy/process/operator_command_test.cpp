@@ -79,7 +79,7 @@ TEST_CASE("a pool's rules are changed by name, and what is not named stays") {
   REQUIRE(nothing.ok());
   CHECK(nothing.value().steps.empty());
   CHECK(refusal(R"({"do":"pool set","min_up":2})").starts_with("which pool?"));
-  CHECK(refusal(R"({"do":"pool set","pool":"q","probe_failures":1})").find("2..100") !=
+  CHECK(refusal(R"({"do":"pool set","pool":"q","probe_failures":1})").find("2 to 100") !=
         std::string::npos);
   CHECK(refusal(R"({"do":"pool set","pool":"q","on_eject":"drop"})").find("\"rehash\"") !=
         std::string::npos);
