@@ -119,9 +119,14 @@ Verdict check_floor(const ClusterMap& map, const Backend& backend, BackendState 
   if (after >= places_in_service(map, backend.pool)) return std::nullopt;
   const PoolRules& rules = rules_of(map, backend);
   if (after >= rules.min_up || mutated(Mutation::kForgetFloor)) return std::nullopt;
-  return refuse(RefusalKind::kFloor, "without " + name_of(map, backend) + " only " +
-                                         std::to_string(after) + " would be up, and min_up is " +
-                                         std::to_string(rules.min_up));
+  const std::string left =
+      after == 0 ? "no backend" : "only " + std::to_string(after) + " of the backends";
+  const std::string min_up = std::to_string(rules.min_up);
+  return Refusal{.kind = RefusalKind::kFloor,
+                 .text = left + " of " + rules.name + " would be left without " +
+                         backend.rules.name + " (min_up = " + min_up + ")",
+                 .wire_text = "without " + name_of(map, backend) + " only " +
+                              std::to_string(after) + " would be up, and min_up is " + min_up};
 }
 
 /// Refuses if the pool would have fewer backends than replicas without `backend`.
