@@ -98,7 +98,7 @@ class Membership {
 
   /// Returns this process's session, or 0 if the map has none.
   virtual cluster::SessionId session() const { return {}; }
-  /// See PeerPort for the forwarding methods. flush_forwards() writes the queued messages.
+  /// See PeerOutbox for the forwarding methods. flush_forwards() writes the queued messages.
   virtual Delivery forward_to_member(raft::MemberId, std::string_view, Pieces) {
     return Delivery::kNobody;
   }

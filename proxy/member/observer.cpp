@@ -100,7 +100,7 @@ void Observer::pump() {
     group::FollowerOutput output = follower_->take_output();
     if (output.disconnect) port_->disconnect_from_voter();
     if (output.connect) port_->connect_to_voter(*output.connect);
-    for (const group::Bytes& bytes : output.send) port_->send_to_voter(*bytes);
+    for (const group::Bytes& bytes : output.send) port_->outbox().send_to_voter(*bytes);
     log_events(output.events);
     if (output.map != nullptr) {
       map_ = output.map;
@@ -131,7 +131,7 @@ void Observer::connect_to_owners() {
 }
 
 Delivery Observer::forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) {
-  return port_->forward_to_member(to, bytes, std::move(more));
+  return port_->outbox().forward_to_member(to, bytes, std::move(more));
 }
 
 void Observer::arm_timer() {

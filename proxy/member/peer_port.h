@@ -5,7 +5,7 @@
 //   observers   dial a voter; the first message marks the connection as an observer's
 //   newcomers   dial any member and send a request (joining.h)
 //
-// peer::Connection does the framing and the authentication, and limits the queues. Sending only
+// peer::Connection does the framing and the authentication, and limits the queues. PeerOutbox only
 // queues a message; flush() writes. The loop delivers received messages through the upcalls.
 #pragma once
 
@@ -13,19 +13,17 @@
 
 #include <functional>
 #include <map>
-#include <memory>
-#include <optional>
-#include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "backends/io/dialer.h"
 #include "backends/io/stream.h"
-#include "consensus/base/random.h"
 #include "consensus/group/output.h"
 #include "proxy/io/refusals.h"
+#include "proxy/member/dialed_members.h"
 #include "proxy/member/membership.h"
+#include "proxy/member/peer_links.h"
+#include "proxy/member/peer_outbox.h"
 #include "proxy/peer/connection.h"
 #include "proxy/peer/peer_budget.h"
 
@@ -73,6 +71,8 @@ class PeerPort final : private io::Stream::Listener {
 
   /// Returns this member's identity for handshakes. A change applies to new connections.
   peer::Local& local() { return local_; }
+  PeerOutbox& outbox() { return outbox_; }
+  const PeerOutbox& outbox() const { return outbox_; }
 
   /// Returns true if the peer has only observer_secret, or if the connection is gone.
   bool is_restricted(uint64_t id) const;
@@ -82,44 +82,24 @@ class PeerPort final : private io::Stream::Listener {
 
   /// Sets the members to dial. Closes dialed connections to all other members.
   void set_members(const std::map<raft::MemberId, std::string>& addresses);
-  /// The message may be lost; on_member_lost reports a loss.
-  void send_to_member(raft::MemberId to, std::string_view bytes);
   /// Returns true if a connection attempt to every member has succeeded or failed.
-  bool has_tried_all() const;
-  /// Returns kOnItsWay if the forward is queued; any other result means "certainly not sent". A
-  /// queued forward arrives whole, possibly out of order, and ends in a reply or in on_member_lost.
-  /// A forward never causes the connection to close.
-  Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more);
-  /// Returns false if the connection is gone or the reply is too long. Otherwise queues the reply.
-  bool reply_forward(uint64_t way_back, std::string_view bytes, Pieces more);
-  /// Returns false if so many replies wait on the connection that new requests must be refused.
-  bool takes_replies(uint64_t way_back) const;
-  /// The messages arrive in order, or the connection closes.
-  void send_to_observer(group::ConnectionId to, std::string_view bytes);
+  bool has_tried_all() const { return members_.has_tried_all(); }
   void close_observer(group::ConnectionId connection);
 
   void connect_to_voter(const std::string& address);
   void disconnect_from_voter();
-  void send_to_voter(std::string_view bytes);
 
   /// Sends one request on a new connection. `done` gets the response, or else a problem.
-  void ask(const std::string& address, const std::string& question,
-           std::function<void(std::string answer, std::string problem)> done);
+  void ask(const std::string& address, const std::string& question, PeerLink::OnAnswer done);
 
   /// Writes the queued messages and closes failed connections.
   void flush();
 
  private:
-  enum class Purpose : uint8_t { kMember, kIncoming, kVoter, kQuestion };
-  struct Link;
-  struct Dialed;
+  using Purpose = PeerLink::Purpose;
 
-  Link& add_link(Purpose purpose);
-  Link* find(uint64_t id) { return const_cast<Link*>(std::as_const(*this).find(id)); }
-  const Link* find(uint64_t id) const;
-  void begin(Link& link, peer::Side side, io::Stream* stream);
   void dial_member(raft::MemberId member);
-  void dial(Link& link, const std::string& address);
+  void dial(const PeerLink& link);
   void on_dialed(uint64_t id, io::Stream* stream);
   void accept();
   struct Taken {
@@ -127,21 +107,12 @@ class PeerPort final : private io::Stream::Listener {
     bool others = false;
   };
   Taken take_frames(uint64_t id);
-  bool dispatch(Link& link, peer::Frame& frame);
-  void on_established(Link& link);
-  void ask_time(Link& link, base::Instant now);
-  bool on_time_frame(Link& link, const peer::Frame& frame);
-  void answer(uint64_t id, const std::string& text);
-  peer::SendResult send(Link& link, peer::FrameKind kind, std::string_view bytes);
-  Link* link_to(raft::MemberId member);
-  const Link* link_to(raft::MemberId member) const;
-  Link* voter_link();
-  void write(Link& link);
-  void lose(Link& link, const std::string& why);
-  void expel(Link& link, std::string_view reason, const std::string& why);
-  void keep_budget(const Link& link);
-  void note_end(const Link& link, const std::string& why);
-  void sweep();
+  bool dispatch(PeerLink& link, peer::Frame& frame);
+  void on_established(PeerLink& link);
+  void lose(PeerLink& link, const std::string& why);
+  void expel(PeerLink& link, std::string_view reason, const std::string& why);
+  void keep_budget(const PeerLink& link);
+  void note_end(const PeerLink& link, const std::string& why);
   void tick();
   void finish_event();
 
@@ -155,17 +126,15 @@ class PeerPort final : private io::Stream::Listener {
   peer::Local local_;
   Upcalls upcalls_;
   io::Dialer dialer_;
-  base::Random random_;
+  PeerLinks links_;
+  DialedMembers members_;
+  PeerOutbox outbox_;
   uv_tcp_t* listener_ = nullptr;
   uv_timer_t* timer_ = nullptr;
   peer::PeerBudget budget_;
   io::Refusals refusals_{"peer refused",
                          {"handshake", "secret", "frame", "message", "order", "limit"}};
-  uint64_t last_id_ = 0;
-  std::map<uint64_t, std::unique_ptr<Link>> links_;
-  std::map<raft::MemberId, Dialed> members_;
   std::map<std::string, std::string> voter_problems_;  ///< last logged problem by address
-  std::set<raft::MemberId> undelivered_;               ///< members whose messages were dropped
 };
 
 }  // namespace quorate::member

@@ -288,15 +288,15 @@ cluster::SessionId Voter::session() const {
 
 Delivery Voter::forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) {
   if (!stopped_.empty()) return Delivery::kNobody;
-  return port_->forward_to_member(to, bytes, std::move(more));
+  return port_->outbox().forward_to_member(to, bytes, std::move(more));
 }
 
 bool Voter::reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) {
-  return stopped_.empty() && port_->reply_forward(way_back, bytes, std::move(more));
+  return stopped_.empty() && port_->outbox().reply_forward(way_back, bytes, std::move(more));
 }
 
 bool Voter::takes_replies(uint64_t way_back) const {
-  return !stopped_.empty() || port_->takes_replies(way_back);
+  return !stopped_.empty() || port_->outbox().takes_replies(way_back);
 }
 
 void Voter::flush_forwards() {
@@ -329,10 +329,10 @@ bool Voter::carry_out(group::Output& output) {
   if (output.persist) disk_->write(std::move(*output.persist));
   if (output.peers) port_->set_members(*output.peers);
   for (const group::MemberEnvelope& one : output.to_members) {
-    port_->send_to_member(one.to, *one.bytes);
+    port_->outbox().send_to_member(one.to, *one.bytes);
   }
   for (const group::ObserverEnvelope& one : output.to_observers) {
-    port_->send_to_observer(one.to, *one.bytes);
+    port_->outbox().send_to_observer(one.to, *one.bytes);
   }
   for (const group::ConnectionId connection : output.refused_orders) {
     port_->note_refused_order(group::number(connection));

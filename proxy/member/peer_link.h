@@ -1,0 +1,81 @@
+// PeerLink: one connection of the peer port. Joins a socket to a peer::Connection, writes the
+// queued frames and exchanges clock readings. A dialed link has no socket until begin().
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "backends/io/stream.h"
+#include "consensus/raft/ids.h"
+#include "proxy/peer/connection.h"
+
+namespace quorate::member {
+
+class Timekeeper;
+
+class PeerLink {
+ public:
+  enum class Purpose : uint8_t { kMember, kIncoming, kVoter, kQuestion };
+  using OnAnswer = std::function<void(std::string answer, std::string problem)>;
+
+  PeerLink(uint64_t id, Purpose purpose, std::string address, raft::MemberId member)
+      : id_(id), purpose_(purpose), member_(member), address_(std::move(address)) {}
+  PeerLink(const PeerLink&) = delete;
+  PeerLink& operator=(const PeerLink&) = delete;
+
+  uint64_t id() const { return id_; }
+  Purpose purpose() const { return purpose_; }
+  /// Returns the dialed member of a kMember link.
+  raft::MemberId member() const { return member_; }
+  /// Returns the dialed address, or the source address of a kIncoming link.
+  const std::string& address() const { return address_; }
+  /// Returns nullptr before begin().
+  peer::Connection* connection() { return connection_ ? &*connection_ : nullptr; }
+  const peer::Connection* connection() const { return connection_ ? &*connection_ : nullptr; }
+  bool established() const { return connection_ && connection_->established(); }
+  /// Returns true if the handshake was completed, even if the connection failed later.
+  bool was_established() const { return was_established_; }
+  /// Returns true for an incoming link that has received an observer's message.
+  bool is_observer() const { return is_observer_; }
+  void set_observer(bool observer) { is_observer_ = observer; }
+
+  /// Takes over the connected stream and starts the handshake.
+  void begin(peer::Side side, const peer::Local& local, io::Stream* stream);
+  /// Closes the socket. The link must not write afterwards.
+  void close();
+  /// Returns true if these bytes complete the handshake.
+  bool receive(std::string_view bytes);
+  /// Queues a frame. REQUIRES: begin() was called.
+  peer::SendResult send(peer::FrameKind kind, std::string_view bytes);
+  /// Writes a limited number of queued bytes directly, then gives one part of the rest to libuv.
+  void write();
+
+  /// Requests the peer's time, if the peer is a member and a request is due.
+  void ask_time(base::Instant now);
+  /// Returns false if the frame is malformed, or if a peer that is not a member sends its time.
+  bool on_time_frame(const peer::Frame& frame, Timekeeper* timekeeper);
+
+  /// Stores the request of a kQuestion link until the handshake is complete.
+  void set_question(std::string question, OnAnswer on_answer);
+  void send_question() { send(peer::FrameKind::kRequest, question_); }
+  /// Returns the callback of the question. Later calls return an empty function.
+  OnAnswer take_on_answer() { return std::exchange(on_answer_, nullptr); }
+
+ private:
+  uint64_t id_;
+  Purpose purpose_;
+  raft::MemberId member_;
+  std::string address_;
+  io::Stream* stream_ = nullptr;
+  std::optional<peer::Connection> connection_;
+  bool was_established_ = false;
+  bool is_observer_ = false;
+  base::Instant ask_time_at_{};
+  std::string question_;
+  OnAnswer on_answer_;
+};
+
+}  // namespace quorate::member
