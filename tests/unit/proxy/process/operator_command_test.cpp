@@ -141,6 +141,20 @@ TEST_CASE("a new backend has the name that its ring gives it, unless it is told 
   CHECK(!refusal(R"({"do":"backend add","pool":"p","address":"h:1","name":"a"})").empty());
 }
 
+TEST_CASE("a number that does not fit its field is refused, not truncated or ignored") {
+  for (const std::string start : {R"({"do":"backend weight","pool":"p","name":"a","weight":)",
+                                  R"({"do":"backend add","pool":"p","address":"h:1","weight":)",
+                                  R"({"do":"pool replicas","pool":"p","replicas":)",
+                                  R"({"do":"pool set","pool":"p","min_up":)"}) {
+    CHECK(refusal(start + "1}").empty());
+    for (const char* number : {"4294967297", "18446744073709551617", "-1", "1.5"}) {
+      const std::string json = start + number + "}";
+      CAPTURE(json);
+      CHECK(refusal(json).ends_with("is out of range or not a whole number"));
+    }
+  }
+}
+
 TEST_CASE("a member that is not in the group any more is only forgotten") {
   const auto command = parse_operator_command(R"({"do":"member remove","name":"m"})", two_pools());
   REQUIRE(command.ok());
