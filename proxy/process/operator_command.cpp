@@ -70,6 +70,9 @@ class Planner {
       : request_(request), map_(map), returned_(returned) {}
 
   OrMessage<OperatorCommand> plan() {
+    if (request_.invalid_number) {
+      return Failure{*request_.invalid_number + " is out of range or not a whole number"};
+    }
     command_.dry_run = request_.dry_run;
     const std::string& what = request_.action;
     const size_t space = what.find(' ');
@@ -198,7 +201,7 @@ class Planner {
     cluster::DefinePool definition = definition_of(pool);
     const auto rules =
         std::ranges::find(definition.backends, backend.rules.name, &cluster::BackendRules::name);
-    rules->weight = static_cast<uint32_t>(request_.number_or("weight", 0));
+    rules->weight = request_.number_or("weight", 0);
     std::string problem = add_step(definition);
     command_.text = fmt::format("change the weight of {}/{} from {} to {}", pool.rules.name,
                                 backend.rules.name, backend.rules.weight, rules->weight);
@@ -210,7 +213,7 @@ class Planner {
     if (!pool.ok()) return pool.error();
     const cluster::PoolRules& before = pool.value()->rules;
     cluster::DefinePool definition = definition_of(*pool.value());
-    definition.rules.replicas = static_cast<uint32_t>(request_.number_or("replicas", 0));
+    definition.rules.replicas = request_.number_or("replicas", 0);
     std::string problem = add_step(definition);
     command_.text = fmt::format("change the replicas of pool {} from {} to {}", before.name,
                                 before.replicas, definition.rules.replicas);
@@ -270,7 +273,7 @@ class Planner {
     cluster::DefinePool definition = definition_of(*pool.value());
     cluster::PoolRules& rules = definition.rules;
     const auto set = [this](const char* key, uint32_t& value) {
-      value = static_cast<uint32_t>(std::min<uint64_t>(request_.number_or(key, value), UINT32_MAX));
+      value = request_.number_or(key, value);
     };
     set("probe_interval_ms", rules.detection.interval_ms);
     set("probe_timeout_ms", rules.detection.deadline_ms);
@@ -318,7 +321,7 @@ class Planner {
                                                     pool.value()->rules.placement.distribution)
                      : request_.name;
     rules.zone = request_.zone;
-    rules.weight = static_cast<uint32_t>(request_.number_or("weight", rules.weight));
+    rules.weight = request_.number_or("weight", rules.weight);
     rules.spare = request_.spare;
     command_.consequences.emplace_back(
         pool.value()->rules.versioned()

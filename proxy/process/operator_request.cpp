@@ -14,7 +14,7 @@ std::string string_or_empty(const nlohmann::json& value) {
 
 }  // namespace
 
-uint64_t OperatorRequest::number_or(const std::string& key, uint64_t fallback) const {
+uint32_t OperatorRequest::number_or(const std::string& key, uint32_t fallback) const {
   const auto found = numbers.find(key);
   return found != numbers.end() ? found->second : fallback;
 }
@@ -37,7 +37,11 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
     for (const auto& name : body["without"]) request.without.push_back(string_or_empty(name));
   }
   for (const auto& [key, value] : body.items()) {
-    if (value.is_number_unsigned()) request.numbers[key] = value.get<uint64_t>();
+    if (value.is_number_unsigned() && value.get<uint64_t>() <= UINT32_MAX) {
+      request.numbers[key] = value.get<uint32_t>();
+    } else if (value.is_number()) {
+      request.invalid_number = key;
+    }
   }
   return request;
 }

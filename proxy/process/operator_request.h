@@ -22,12 +22,13 @@ struct OperatorRequest {
   std::string zone;
   std::string on_eject;
   std::vector<std::string> without;         ///< backends that "pool recover" gives up
-  std::map<std::string, uint64_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
+  std::map<std::string, uint32_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
+  std::optional<std::string> invalid_number;  ///< key of a number that does not fit uint32_t
   bool spare = false;
   bool force = false;
   bool dry_run = false;
 
-  uint64_t number_or(const std::string& key, uint64_t fallback) const;
+  uint32_t number_or(const std::string& key, uint32_t fallback) const;
 };
 
 /// Returns nullopt if `json` is not a JSON object.
