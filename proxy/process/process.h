@@ -129,6 +129,7 @@ class Process final : private admin::Commands {
 
   WorkerQueries queries_{workers_, mailbox_};
   Forwarding forwarding_{workers_, mailbox_};
+  // These parts are constructed before loop_ is initialized and before settings_ is loaded.
   Discoverer discoverer_;
   Evidence evidence_;
   ReplicaUpkeep upkeep_;
