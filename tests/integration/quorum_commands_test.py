@@ -427,5 +427,20 @@ class OnOneKey(QuorumTest):
         second.release()
 
 
+class ExpiredKeys(QuorumTest):
+    def test_the_first_read_of_an_expired_key_gets_the_reply_of_a_server(self):
+        (member,), _ = self.quorum(proxies="a")
+        client = self.enterContext(Resp(member.proxy.address()))
+        plain = self.enterContext(Resp(self.redis().address))
+        forms = ["HSCAN {} 0", "SSCAN {} 0", "ZSCAN {} 0", "XPENDING {} g", "XINFO STREAM {}",
+                 "LRANGE {} x y"]
+        reads = {f"k{i}": form.format(f"k{i}").split() for i, form in enumerate(forms * 20)}
+        for key in [*reads, "last"]:
+            self.assertEqual(client.ask("SET", key, "v", "PX", 30), b"OK")
+        harness.wait_until(lambda: client.ask("EXISTS", "last") == 0, "the keys to expire")
+        for words in reads.values():
+            self.assertEqual(client.ask(*words), plain.ask(*words), words)
+
+
 if __name__ == "__main__":
     harness.main()
