@@ -217,6 +217,7 @@ void append_absent(const ReplicatedCommand& command, std::string& out) {
     case kEmptyArray: out.append("*0\r\n"); return;
     case kEmptyMap: out.append("%0\r\n"); return;
     case kEmptySet: out.append("~0\r\n"); return;
+    case kEmptyScan: out.append("*2\r\n$1\r\n0\r\n*0\r\n"); return;
     case kNilEach: return repeat(count - 2, "_\r\n");
     case kZeroEach: return repeat(count - 2, ":0\r\n");
     case kZeroPerGet: return repeat((count - 2) / 3, ":0\r\n");

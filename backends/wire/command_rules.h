@@ -100,6 +100,7 @@ enum class AbsentReply : uint8_t {
   kEmptyArray,
   kEmptyMap,
   kEmptySet,
+  kEmptyScan,   ///< the cursor 0 and no elements
   kNilEach,     ///< an array with nil for each argument after the key
   kZeroEach,    ///< an array with 0 for each argument after the key
   kNilOrEmpty,  ///< nil, or an empty array if a count follows the key
