@@ -5,7 +5,7 @@
 
 #include "consensus/base/release.h"
 #include "proxy/io/clock.h"
-#include "proxy/redis/replication.h"
+#include "proxy/redis/replication/replication.h"
 
 namespace quorate::io {
 

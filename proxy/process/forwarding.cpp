@@ -5,7 +5,7 @@
 
 #include "consensus/base/release.h"
 #include "proxy/peer/pieces.h"
-#include "proxy/redis/forwards.h"
+#include "proxy/redis/replication/forwards.h"
 
 namespace quorate::process {
 

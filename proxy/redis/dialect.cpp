@@ -9,7 +9,7 @@
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_write.h"
 #include "backends/wire/route_class.h"
-#include "proxy/redis/versioned_links.h"
+#include "proxy/redis/replication/versioned_links.h"
 
 namespace quorate::redis {
 

@@ -5,6 +5,15 @@
 //                     +--> Dispatcher (may it run now?) --> Router --> family
 //
 // A family calls only the families that its constructor takes. The members below are in that order.
+// Each folder uses only the folders that are listed above it:
+//
+//   common/        Command, the proxy's own replies, and questions to backends
+//   pushes/        messages that servers send unasked: channels, invalidations, MONITOR
+//   replication/   the way from commands of versioned pools to their coordinators and replicas
+//   data/          commands that backends execute: on one key, split, on all backends, scripts
+//   blocking/      BLPOP, WAIT and the other commands that wait
+//   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
+//   versioned/     the command families of versioned pools
 #pragma once
 
 #include <optional>
@@ -12,54 +21,54 @@
 #include <string_view>
 
 #include "backends/wire/resp_request.h"
-#include "proxy/redis/admin_commands.h"
-#include "proxy/redis/blocking.h"
-#include "proxy/redis/blocking_steps.h"
-#include "proxy/redis/broadcasts.h"
-#include "proxy/redis/client_commands.h"
-#include "proxy/redis/client_questions.h"
-#include "proxy/redis/cluster_emulation.h"
-#include "proxy/redis/command.h"
-#include "proxy/redis/connection_commands.h"
-#include "proxy/redis/databases.h"
+#include "proxy/redis/blocking/blocking.h"
+#include "proxy/redis/blocking/blocking_steps.h"
+#include "proxy/redis/blocking/rounds.h"
+#include "proxy/redis/blocking/unblocker.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/errors.h"
+#include "proxy/redis/common/failed_questions.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/client_commands.h"
+#include "proxy/redis/connection/client_questions.h"
+#include "proxy/redis/connection/cluster_emulation.h"
+#include "proxy/redis/connection/connection_commands.h"
+#include "proxy/redis/connection/exec_replies.h"
+#include "proxy/redis/connection/info_command.h"
+#include "proxy/redis/connection/local_commands.h"
+#include "proxy/redis/connection/pubsub.h"
+#include "proxy/redis/connection/quorate_command.h"
+#include "proxy/redis/connection/tracking_commands.h"
+#include "proxy/redis/connection/transactions.h"
+#include "proxy/redis/connection/users.h"
+#include "proxy/redis/data/admin_commands.h"
+#include "proxy/redis/data/broadcasts.h"
+#include "proxy/redis/data/databases.h"
+#include "proxy/redis/data/forwarder.h"
+#include "proxy/redis/data/guarded_scripts.h"
+#include "proxy/redis/data/keyed_commands.h"
+#include "proxy/redis/data/learned_commands.h"
+#include "proxy/redis/data/paused_writes.h"
+#include "proxy/redis/data/replica_reads.h"
+#include "proxy/redis/data/scans.h"
+#include "proxy/redis/data/script_guards.h"
+#include "proxy/redis/data/scripts.h"
+#include "proxy/redis/data/split_commands.h"
 #include "proxy/redis/dispatcher.h"
-#include "proxy/redis/errors.h"
-#include "proxy/redis/exec_replies.h"
-#include "proxy/redis/failed_questions.h"
-#include "proxy/redis/forwarder.h"
-#include "proxy/redis/guarded_scripts.h"
-#include "proxy/redis/info_command.h"
-#include "proxy/redis/invalidations.h"
 #include "proxy/redis/joined_replies.h"
-#include "proxy/redis/keyed_commands.h"
 #include "proxy/redis/large_commands.h"
-#include "proxy/redis/learned_commands.h"
-#include "proxy/redis/local_commands.h"
-#include "proxy/redis/monitors.h"
-#include "proxy/redis/own_replies.h"
-#include "proxy/redis/paused_writes.h"
-#include "proxy/redis/pubsub.h"
-#include "proxy/redis/quorate_command.h"
+#include "proxy/redis/pushes/invalidations.h"
+#include "proxy/redis/pushes/monitors.h"
+#include "proxy/redis/pushes/subscriptions.h"
 #include "proxy/redis/redirects.h"
-#include "proxy/redis/relay_names.h"
-#include "proxy/redis/replica_reads.h"
-#include "proxy/redis/replication.h"
-#include "proxy/redis/rounds.h"
+#include "proxy/redis/replication/replication.h"
 #include "proxy/redis/router.h"
-#include "proxy/redis/scans.h"
-#include "proxy/redis/script_guards.h"
-#include "proxy/redis/scripts.h"
-#include "proxy/redis/split_commands.h"
-#include "proxy/redis/subscriptions.h"
-#include "proxy/redis/tracking_commands.h"
-#include "proxy/redis/transactions.h"
-#include "proxy/redis/unblocker.h"
-#include "proxy/redis/users.h"
-#include "proxy/redis/versioned_blocking.h"
-#include "proxy/redis/versioned_commands.h"
+#include "proxy/redis/versioned/versioned_blocking.h"
+#include "proxy/redis/versioned/versioned_commands.h"
+#include "proxy/redis/versioned/versioned_scripts.h"
+#include "proxy/redis/versioned/versioned_transactions.h"
 #include "proxy/redis/versioned_router.h"
-#include "proxy/redis/versioned_scripts.h"
-#include "proxy/redis/versioned_transactions.h"
 
 namespace quorate::redis {
 

@@ -3,7 +3,7 @@
 #include "backends/wire/command_error.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/errors.h"
+#include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
 

@@ -6,9 +6,9 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/config_secrets.h"
-#include "proxy/redis/errors.h"
-#include "proxy/redis/versioned_commands.h"
+#include "proxy/redis/common/errors.h"
+#include "proxy/redis/data/config_secrets.h"
+#include "proxy/redis/versioned/versioned_commands.h"
 
 namespace quorate::redis {
 

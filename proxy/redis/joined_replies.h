@@ -3,10 +3,10 @@
 
 #include <string>
 
-#include "proxy/redis/exec_replies.h"
-#include "proxy/redis/info_command.h"
-#include "proxy/redis/relay_names.h"
-#include "proxy/redis/scans.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/exec_replies.h"
+#include "proxy/redis/connection/info_command.h"
+#include "proxy/redis/data/scans.h"
 
 namespace quorate::redis {
 

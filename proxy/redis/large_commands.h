@@ -6,11 +6,11 @@
 #include <string_view>
 
 #include "backends/wire/resp_request.h"
-#include "proxy/redis/command.h"
-#include "proxy/redis/databases.h"
-#include "proxy/redis/own_replies.h"
-#include "proxy/redis/relay_names.h"
-#include "proxy/redis/users.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/users.h"
+#include "proxy/redis/data/databases.h"
 
 namespace quorate::redis {
 

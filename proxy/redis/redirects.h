@@ -13,8 +13,8 @@
 // the right server when the client tries again.
 #pragma once
 
-#include "proxy/redis/relay_names.h"
-#include "proxy/redis/transactions.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/transactions.h"
 
 namespace quorate::redis {
 

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "backends/wire/route_class.h"
-#include "proxy/redis/backend_queries.h"
+#include "proxy/redis/common/backend_queries.h"
 
 namespace quorate::redis {
 

@@ -2,21 +2,21 @@
 // checked that the command may run now.
 #pragma once
 
-#include "proxy/redis/admin_commands.h"
-#include "proxy/redis/blocking.h"
-#include "proxy/redis/broadcasts.h"
-#include "proxy/redis/command.h"
-#include "proxy/redis/forwarder.h"
-#include "proxy/redis/keyed_commands.h"
-#include "proxy/redis/local_commands.h"
-#include "proxy/redis/own_replies.h"
-#include "proxy/redis/pubsub.h"
-#include "proxy/redis/relay_names.h"
-#include "proxy/redis/scans.h"
-#include "proxy/redis/scripts.h"
-#include "proxy/redis/split_commands.h"
-#include "proxy/redis/tracking_commands.h"
-#include "proxy/redis/transactions.h"
+#include "proxy/redis/blocking/blocking.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/local_commands.h"
+#include "proxy/redis/connection/pubsub.h"
+#include "proxy/redis/connection/tracking_commands.h"
+#include "proxy/redis/connection/transactions.h"
+#include "proxy/redis/data/admin_commands.h"
+#include "proxy/redis/data/broadcasts.h"
+#include "proxy/redis/data/forwarder.h"
+#include "proxy/redis/data/keyed_commands.h"
+#include "proxy/redis/data/scans.h"
+#include "proxy/redis/data/scripts.h"
+#include "proxy/redis/data/split_commands.h"
 
 namespace quorate::redis {
 

@@ -2,14 +2,14 @@
 // refused before anything is sent, with an error that names the consistency mode.
 #pragma once
 
-#include "proxy/redis/command.h"
-#include "proxy/redis/own_replies.h"
-#include "proxy/redis/relay_names.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/router.h"
-#include "proxy/redis/versioned_blocking.h"
-#include "proxy/redis/versioned_commands.h"
-#include "proxy/redis/versioned_scripts.h"
-#include "proxy/redis/versioned_transactions.h"
+#include "proxy/redis/versioned/versioned_blocking.h"
+#include "proxy/redis/versioned/versioned_commands.h"
+#include "proxy/redis/versioned/versioned_scripts.h"
+#include "proxy/redis/versioned/versioned_transactions.h"
 
 namespace quorate::redis {
 

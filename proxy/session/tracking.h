@@ -1,6 +1,6 @@
 // Tracking: a session's state after CLIENT TRACKING ON: the options, and the session's own backend
-// connections, on which the servers track its keys (proxy/redis/invalidations.h).
-// Monitor: a session's state after MONITOR (proxy/redis/monitors.h).
+// connections, on which the servers track its keys (proxy/redis/pushes/invalidations.h).
+// Monitor: a session's state after MONITOR (proxy/redis/pushes/monitors.h).
 #pragma once
 
 #include <array>

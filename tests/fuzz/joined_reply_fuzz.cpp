@@ -15,8 +15,8 @@
 #include "consensus/base/assert.h"
 #include "proxy/control/discovery.h"
 #include "proxy/memcached/stats_sum.h"
-#include "proxy/redis/config_secrets.h"
-#include "proxy/redis/info_text.h"
+#include "proxy/redis/connection/info_text.h"
+#include "proxy/redis/data/config_secrets.h"
 #include "proxy/relay/join.h"
 
 using namespace quorate;

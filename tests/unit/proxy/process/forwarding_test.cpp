@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "proxy/redis/forwards.h"
+#include "proxy/redis/replication/forwards.h"
 
 namespace quorate::process {
 namespace {

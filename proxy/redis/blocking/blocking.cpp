@@ -1,0 +1,141 @@
+#include "proxy/redis/blocking/blocking.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "backends/redis/waiting_command.h"
+#include "backends/wire/key_walk.h"
+#include "backends/wire/resp_request.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/common/errors.h"
+
+namespace quorate::redis {
+
+using session::BlockedCommand;
+using wire::CommandSpec;
+using wire::RedisCommand;
+
+Progress Blocking::block(const Command& command) {
+  Session& session = command.session;
+  if (session.input_ended && !session.is_half_closed()) {
+    session.closing = true;
+    return kDone;
+  }
+  const wire::KeyWalk keys(command.spec, command.arguments);
+  // The command has no key or invalid arguments, so any server can answer.
+  if (keys.empty()) return block_on_one(command, any_to_wait_on(session));
+  bool crosses = false;
+  link::Backend& backend = *backend_of_keys(relay_, command, crosses);
+  const bool elsewhere = session.pin != nullptr && session.pin->backend() != backend.number();
+  if (elsewhere && !session.holds_pin) {  // the replies on the old pinned link come first
+    return Wait::kAnswered;
+  }
+  if (!crosses && !elsewhere) return block_on_one(command, backend);
+  if (!has_trait(command.spec.id, wire::CommandTrait::kFromAnyKey) || session.holds_pin) {
+    return replies_.refuse(session, kCrossSlot);
+  }
+  return block_on_several(command);
+}
+
+Progress Blocking::wait_for_replicas(const Command& command) {
+  Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  PoolRuntime& pool = relay_.pools[session.pool];
+  const bool on_one = pool.plan->members.size() == 1;
+  if (session.input_ended && (!on_one || !session.is_half_closed())) {
+    session.closing = true;
+    return kDone;
+  }
+  const auto timeout = timeout_of(command.spec.id, arguments);
+  const bool is_valid = timeout && base::parse_integer<int64_t>(arguments[1]);
+  if (session.slots.in_flight() != 0) return Wait::kAnswered;
+  if (on_one || !is_valid) return block_on_one(command, any_to_wait_on(session));
+  if (session.pin != nullptr) return replies_.refuse(session, kCrossSlot);
+  auto blocked = std::make_unique<BlockedCommand>();
+  const auto& without_slots = pool.plan->without_slots;  // these nodes may have no replicas
+  for (const cluster::BackendId member : pool.plan->members) {
+    if (std::ranges::find(without_slots, member) != without_slots.end()) continue;
+    blocked->runs.push_back({.backend = member, .group = member, .keys = {}});
+  }
+  blocked->words.assign(arguments.begin(), arguments.end());
+  blocked->is_wait = true;
+  blocked->deadline =
+      *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
+  session.blocked = std::move(blocked);
+  rounds_.begin(session, false);
+  steps_.next(session);
+  return kDone;
+}
+
+base::Instant Blocking::deadline_of(std::string_view request) const {
+  wire::Request framed;
+  if (!frame_again(request, framed)) return base::kNever;
+  const auto lookup = wire::look_up_command(framed.arguments);
+  if (lookup.error != wire::CommandError::kNone) return base::kNever;
+  // A server refuses an invalid timeout at once.
+  const auto timeout = timeout_of(lookup.spec->id, framed.arguments);
+  if (timeout == Milliseconds::zero()) return base::kNever;
+  return relay_.turn.now() + timeout.value_or(Milliseconds::zero()) + kServerLateness;
+}
+
+link::Backend& Blocking::any_to_wait_on(const Session& session) {
+  if (session.holds_pin) return relay_.backends[session.pin->backend()];
+  return relay_.backends.any(relay_.pools[session.pool], session);
+}
+
+Progress Blocking::block_on_one(const Command& command, link::Backend& backend) {
+  Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  if (!backend.available()) return replies_.refuse_unavailable(session, backend);
+  if (const Stop stop = databases_.require(session, backend)) return *stop;
+  if (const Stop stop = replies_.check(session, backend, relay_.links.pin(session, backend))) {
+    return *stop;
+  }
+  relay_.requests.select_database(*session.pin, session.database);
+  invalidations_.send_caching(session, *session.pin);
+  if (spec.id == RedisCommand::kWait) forwarder_.send_quietly(session, "PING");
+  const base::Instant until = deadline_of(command.raw);
+  const bool is_write =
+      !spec.flags.has(wire::CommandFlag::kReadonly) && spec.id != RedisCommand::kWait;
+  if (!command.form().is_known) session.pin->fences.ran_unknown = true;
+  relay_.requests.forward_blocking(session, command.raw,
+                                   {.is_write = is_write, .detail = session.database}, until);
+  if (session.has_left) unblocker_.stop_waiting(session);
+  return kDone;
+}
+
+Progress Blocking::block_on_several(const Command& command) {
+  Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  const Arguments arguments = command.arguments;
+  PoolRuntime& pool = relay_.pools[session.pool];
+  const wire::KeyWalk keys(spec, arguments);
+  const auto timeout = timeout_of(spec.id, arguments);
+  if (!timeout) {  // any server refuses the timeout before it reads a key
+    return block_on_one(command, any_to_wait_on(session));
+  }
+  if (const auto error = error_of_pop(spec.id, arguments)) return replies_.refuse(session, *error);
+  if (session.slots.in_flight() != 0) return Wait::kAnswered;
+  auto blocked = std::make_unique<BlockedCommand>();
+  for (const auto key : keys) {
+    link::Backend& backend = relay_.backends.for_key(pool, arguments[key.index]);
+    if (const Stop stop = databases_.require(session, backend)) return *stop;
+    const uint32_t group = pool.plan->group_of(arguments[key.index], backend.number());
+    if (blocked->runs.empty() || blocked->runs.back().group != group) {
+      blocked->runs.push_back({.backend = backend.number(), .group = group, .keys = {}});
+    }
+    blocked->runs.back().keys.push_back(key.index);
+  }
+  blocked->words.assign(arguments.begin(), arguments.end());
+  blocked->deadline =
+      *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
+  session.blocked = std::move(blocked);
+  rounds_.begin(session, true);
+  steps_.next(session);
+  return kDone;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,65 @@
+// Blocking: starts the commands that block on a server: BLPOP and similar pops, XREAD BLOCK, and
+// WAIT.
+//
+// If all keys belong to one backend, the command goes there unchanged, on a pinned link, and the
+// backend applies the timeout. The session dispatches nothing meanwhile. Its socket is still read,
+// so that no element is popped for a client that has left. With several backends, BlockingSteps
+// continues the command.
+//
+// WAIT counts the replicas that have all writes of its connection. The client's writes used shared
+// links and are already answered. A PING moves the pinned link to the server's current replication
+// offset, which includes these writes.
+#pragma once
+
+#include <string_view>
+
+#include "proxy/redis/blocking/blocking_steps.h"
+#include "proxy/redis/blocking/rounds.h"
+#include "proxy/redis/blocking/unblocker.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/data/databases.h"
+#include "proxy/redis/data/forwarder.h"
+#include "proxy/redis/pushes/invalidations.h"
+
+namespace quorate::redis {
+
+class Blocking {
+ public:
+  Blocking(Core& relay, Invalidations& invalidations, Rounds& rounds, OwnReplies& replies,
+           Databases& databases, Forwarder& forwarder, BlockingSteps& steps, Unblocker& unblocker)
+      : relay_(relay),
+        invalidations_(invalidations),
+        rounds_(rounds),
+        replies_(replies),
+        databases_(databases),
+        forwarder_(forwarder),
+        steps_(steps),
+        unblocker_(unblocker) {}
+
+  /// Starts any blocking command except WAIT.
+  Progress block(const Command& command);
+  /// Starts WAIT.
+  Progress wait_for_replicas(const Command& command);
+  /// Returns the time by which a blocking request is answered if it is sent now, or kNever.
+  base::Instant deadline_of(std::string_view request) const;
+
+ private:
+  /// Returns a backend for a command without keys. A session has only one pinned link, so the
+  /// backend of its WATCH comes first.
+  link::Backend& any_to_wait_on(const Session& session);
+  Progress block_on_one(const Command& command, link::Backend& backend);
+  Progress block_on_several(const Command& command);
+
+  Core& relay_;
+  Invalidations& invalidations_;
+  Rounds& rounds_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  Forwarder& forwarder_;
+  BlockingSteps& steps_;
+  Unblocker& unblocker_;
+};
+
+}  // namespace quorate::redis

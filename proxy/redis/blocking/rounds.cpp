@@ -1,0 +1,92 @@
+#include "proxy/redis/blocking/rounds.h"
+
+#include <string>
+
+namespace quorate::redis {
+
+void Rounds::begin(Session& session, bool is_write) {
+  session.blocked->slot = relay_.output.open_slot(session, session.blocked->is_silent);
+  if (is_write) {
+    session.last_write_slot = session.blocked->slot;
+    session.has_written = true;
+  }
+  session.hold_later_commands(Wait::kBlocked);
+}
+
+void Rounds::send(Session& session, std::string_view bytes, relay::RequestTraits traits) {
+  relay_.requests.send(*session.pin, bytes, *this,
+                       {.owner = session.id,
+                        .slot = session.blocked->slot,
+                        .detail = traits.detail,
+                        .arrival = relay_.turn.now(),
+                        .opcode = traits.opcode,
+                        .is_write = traits.is_write});
+}
+
+void Rounds::send_blocking(Session& session, std::string_view bytes, relay::RequestTraits traits,
+                           base::Instant until) {
+  send(session, bytes, traits);
+  session.pin->pendings().back().is_blocking = true;
+  session.pin->pendings().back().arrival = until;
+}
+
+void Rounds::end(Session& session, std::string_view reply) {
+  const auto blocked = std::move(session.blocked);
+  if (blocked->is_silent) reply = {};
+  relay_.output.fill_slot(session, blocked->slot, reply.data(), reply.size(), true);
+}
+
+bool Rounds::end_unsent(Session& session, std::string_view reply) {
+  link::Link& link = *session.pin;
+  const link::Pending waiting = link.pendings().back();
+  if (waiting.end <= link.requests().sent()) return false;
+  for (uint32_t i = 0; i < link.pendings().size(); ++i) {  // a step may be a whole transaction
+    link::Pending& pending = link.pendings()[i];
+    if (pending.slot == waiting.slot) pending.kind = link::PendingKind::kDiscard;
+  }
+  relay_.lent.lose_pin(session);
+  if (session.dead) return true;  // an earlier request was lost too, and that closed the client
+  if (receives(waiting)) {
+    relay_.clients.schedule(session);
+  } else {
+    if (waiting.shape == relay::kSilent) reply = {};
+    relay_.output.fill_slot(session, waiting.slot, reply.data(), reply.size(), true);
+  }
+  return true;
+}
+
+void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) {
+  Session* session = relay_.clients.find_live(pending.owner);
+  if (session == nullptr || session->blocked == nullptr) {
+    pending.kind = link::PendingKind::kDiscard;
+    return;
+  }
+  const RoundPart part = judge_(*session, pending, piece);
+  if (!part.is_reply) {
+    if (!piece.last) pending.kind = link::PendingKind::kDiscard;
+    return;
+  }
+  pending.kind = link::PendingKind::kClient;
+  pending.shape = session->blocked->is_silent ? relay::kSilent : relay::kAsIs;
+  session->blocked.reset();
+  link::ReplyPiece shown = piece;
+  shown.bytes += part.without;
+  shown.size -= part.without;
+  if (piece.view() == kUnblocked) {
+    shown.bytes = unblocked_error_.data();
+    shown.size = unblocked_error_.size();
+  }
+  relay_.delivery.to_client(link, pending, shown);
+}
+
+void Rounds::on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd outcome) {
+  Session* session = relay_.clients.find_live(pending.owner);
+  if (session == nullptr || session->blocked == nullptr) return;
+  ++relay_.pools[session->pool].counters.own_errors;
+  if (relay_.clients.hang_up(*session)) return;
+  std::string error;
+  relay_.dialects.of(*session).append_end(error, backend, pending, outcome);
+  end(*session, error);
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,58 @@
+// Rounds: the requests of a blocking command that takes several steps (session.blocked), such as a
+// BLPOP on the keys of two backends. The command has one reply slot. Each step is a request on the
+// session's pinned link, and the reply to one of the steps becomes the command's reply.
+#pragma once
+
+#include <functional>
+#include <string_view>
+#include <utility>
+
+#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/common/relay_names.h"
+
+namespace quorate::redis {
+
+/// The meaning of the reply to one step.
+struct RoundPart {
+  bool is_reply = false;  ///< the step's reply is the command's reply
+  size_t without = 0;     ///< so many bytes at its front are not sent to the client
+};
+
+class Rounds final : public Receiver {
+ public:
+  /// Decides on the first piece of a step's reply.
+  using Judge = std::function<RoundPart(Session&, const link::Pending&, const link::ReplyPiece&)>;
+
+  Rounds(Core& relay, Judge judge)
+      : Receiver(relay.receivers), relay_(relay), judge_(std::move(judge)) {}
+
+  /// Opens the slot of session.blocked. The session's next commands wait for end().
+  void begin(Session& session, bool is_write);
+  /// Sends one step on the session's pinned link.
+  void send(Session& session, std::string_view bytes, relay::RequestTraits traits);
+  /// Sends a step that may block on the server until `until`.
+  void send_blocking(Session& session, std::string_view bytes, relay::RequestTraits traits,
+                     base::Instant until);
+  /// Ends session.blocked with `reply`.
+  void end(Session& session, std::string_view reply);
+  /// Returns false if the session's blocking request has already been sent. Otherwise closes the
+  /// pinned link: a plain blocking command ends with `reply`, and session.blocked gets its next
+  /// step.
+  bool end_unsent(Session& session, std::string_view reply);
+
+  /// Returns the reply of a command that is unblocked with an error.
+  std::string_view unblocked_error() const { return unblocked_error_; }
+  /// Makes unblocked_error() name the shutdown.
+  void on_shutdown() { unblocked_error_ = kShuttingDown; }
+
+  void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
+  void on_no_reply(link::Backend& backend, const link::Pending& pending,
+                   RequestEnd outcome) override;
+
+ private:
+  Core& relay_;
+  const Judge judge_;
+  std::string_view unblocked_error_ = kUnblocked;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,118 @@
+#include "proxy/redis/blocking/unblocker.h"
+
+#include "backends/wire/resp_write.h"
+#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/common/command.h"
+
+namespace quorate::redis {
+
+using session::BlockedCommand;
+using wire::RedisCommand;
+
+namespace {
+
+/// Returns true if the reply to the blocking command has begun to reach the client.
+bool is_replying(const link::Link& pin) {
+  return pin.partly_delivered() && pin.pendings().size() == 1;
+}
+
+/// Returns the reply slot of the session's blocking command.
+uint32_t slot_of_waiting(const Session& session) {
+  return session.blocked != nullptr ? session.slots.head() : session.pin->pendings().back().slot;
+}
+
+}  // namespace
+
+void Unblocker::unblock(Session& session, bool with_error) {
+  if (session.blocked != nullptr) {
+    session.blocked->unblock =
+        with_error ? BlockedCommand::Unblock::kError : BlockedCommand::Unblock::kTimeout;
+    if (!session.blocked->pops.empty()) return relay_.clients.schedule(session);
+  }
+  link::Link* pin = session.pin;
+  if (pin == nullptr || pin->pendings().empty() || is_replying(*pin)) return;
+  // If the blocking command has not been sent yet, the server has nothing to unblock.
+  const auto command = static_cast<RedisCommand>(session.last_command);
+  const std::string_view reply =
+      with_error ? rounds_.unblocked_error() : nothing_of(command, is_resp3(session));
+  if (rounds_.end_unsent(session, reply)) return;
+  // A polling step is answered soon, and the command ends then.
+  if (!pin->pendings().back().is_blocking) return;
+  link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
+  // Without a second link or the pinned link's client ID, only closing the link ends the command.
+  // The client then gets an "outcome unknown" error.
+  if (link == nullptr || pin->redis.client_id == 0) return relay_.lent.lose_pin(session);
+  ask_to_unblock(session, *link, with_error);
+}
+
+void Unblocker::unblock_for_shutdown(Session& session) {
+  rounds_.on_shutdown();
+  if (session.pin != nullptr && !session.pin->pendings().empty()) {
+    link::Pending& last = session.pin->pendings().back();
+    if (last.is_blocking && last.shape == relay::kAsIs) {
+      last.shape = relay::kRepeat;  // for replace_reply()
+    }
+  }
+  unblock(session, true);
+}
+
+void Unblocker::stop_waiting(Session& session) {
+  if (session.blocked != nullptr) {
+    const BlockedCommand& blocked = *session.blocked;
+    const bool is_in_first_round = blocked.turn == 0 && blocked.next < blocked.runs.size();
+    const bool is_popping = blocked.is_asked || (!blocked.pops.empty() && blocked.turn == 0);
+    if (blocked.is_wait || !(is_in_first_round || is_popping)) relay_.clients.kill(session);
+    return;
+  }
+  link::Link* pin = session.pin;
+  if (pin == nullptr || pin->pendings().empty() || pin->pendings().back().shape == relay::kSilent) {
+    return relay_.clients.kill(session);
+  }
+  if (is_replying(*pin)) return;
+  pin->pendings().back().shape = relay::kRepeat;  // replace_reply() sees the reply
+  const bool is_open =
+      pin->state() == link::LinkState::kReady || pin->state() == link::LinkState::kRetiring;
+  if (!is_open) return;  // the end of the handshake calls this function again
+  link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
+  if (link == nullptr || pin->redis.client_id == 0) return relay_.clients.kill(session);
+  ask_to_unblock(session, *link, true);
+}
+
+bool Unblocker::replace_reply(Session& session, const link::Pending& pending,
+                              std::string_view reply) {
+  if (reply != kUnblocked) return false;
+  if (session.has_left) session.closing = true;
+  relay_.output.answer_slot(session.id, pending.slot, session.has_left ? "" : kShuttingDown);
+  return true;
+}
+
+void Unblocker::ask_to_unblock(Session& session, link::Link& link, bool with_error) {
+  link::Link& pin = *session.pin;
+  // A late CLIENT UNBLOCK must not hit the link's next user.
+  if (!session.holds_pin && session.tracking == nullptr) pin.retire();
+  text_.clear();
+  wire::append_command(text_, {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id),
+                               with_error ? "ERROR" : "TIMEOUT"});
+  ask(session, link, text_, slot_of_waiting(session), with_error ? 1 : 0);
+}
+
+void Unblocker::on_answer(Session* session, link::Link&, const link::Pending& question,
+                          std::string_view answer) {
+  if (session == nullptr) return;
+  const bool is_blocked =
+      session->wait == Wait::kBlocked && session->slots.is_open(question.detail);
+  if (!is_blocked || answer == ":1\r\n") return;
+  // CLIENT UNBLOCK has its own link, so it can overtake the blocking command.
+  const bool was_early = answer == ":0\r\n";
+  if (session->has_left) {
+    was_early ? stop_waiting(*session) : relay_.clients.kill(*session);
+  } else if (was_early) {
+    unblock(*session, question.opcode != 0);
+  }
+}
+
+void Unblocker::on_no_answer(Session& session, link::Backend&, const link::Pending&) {
+  if (session.has_left && session.wait == Wait::kBlocked) relay_.clients.kill(session);
+}
+
+}  // namespace quorate::redis

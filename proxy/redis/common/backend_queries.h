@@ -1,0 +1,24 @@
+// Facts about the backends of a pool that several command families need.
+#pragma once
+
+#include <string_view>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/relay_names.h"
+
+namespace quorate::redis {
+
+/// Returns the backend of the command's first key, or nullptr if the command has no key. Sets
+/// `crosses` if the keys belong to several backends, or to several slots of a Redis Cluster.
+link::Backend* backend_of_keys(Core& relay, const Command& command, bool& crosses);
+
+/// Returns the pool's first available backend, or its first backend if none is available.
+link::Backend& first_backend(Core& relay, PoolRuntime& pool);
+
+/// Returns true if requests have waited for the backend for a while, perhaps behind a script.
+bool seems_busy(Core& relay, const Session& session, link::Backend& backend);
+
+/// Returns the Redis version that the proxy reports to the session's client.
+std::string_view server_version(Core& relay, const Session& session);
+
+}  // namespace quorate::redis

@@ -1,0 +1,66 @@
+// Command: one framed command of a client, as the command families see it, and the facts about
+// commands and sessions that several families need.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "backends/wire/command_rules.h"
+#include "backends/wire/known_forms.h"
+#include "backends/wire/resp_request.h"
+#include "backends/wire/route_class.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/relay/join.h"
+#include "proxy/relay/progress.h"
+#include "proxy/session/session.h"
+
+namespace quorate::redis {
+
+using Arguments = std::span<const std::string_view>;
+
+/// The views are valid only while the command is being dispatched.
+struct Command {
+  session::Session& session;
+  const wire::CommandSpec& spec;
+  Arguments arguments;   ///< the first argument is the command's name
+  std::string_view raw;  ///< the whole command, as a RESP array
+
+  /// Returns the reply types that the command can have with these options.
+  wire::CommandForm form() const { return wire::form_of(spec.id, arguments); }
+};
+
+/// The result of one stage of a dispatch: nothing if the next stage follows, otherwise the
+/// command's result.
+using Stop = std::optional<Progress>;
+
+inline bool is_resp3(const session::Session& session) {
+  return session.flavor == link::Flavor::kResp3;
+}
+
+/// Returns true between MULTI and its EXEC or DISCARD.
+inline bool in_multi(const session::Session& session) {
+  return session.transaction != nullptr && session.transaction->open;
+}
+
+/// Makes the EXEC of an open transaction fail.
+inline void abort_transaction(session::Session& session) {
+  if (in_multi(session)) session.transaction->aborted = true;
+}
+
+inline bool is_evalsha(wire::RedisCommand id) { return has_trait(id, wire::CommandTrait::kBySha); }
+
+/// Returns true if the command may write, so that a lost reply means an unknown outcome.
+inline bool may_write(const wire::CommandSpec& spec) {
+  if (spec.flags.has(wire::CommandFlag::kReadonly)) return false;
+  if (spec.id == wire::RedisCommand::kUnknown) return !spec.name.ends_with("|help");
+  return wire::rule_of(spec.id).effect == wire::CommandEffect::kMayWrite;
+}
+
+/// Returns the kind of join that combines replies as `how` demands.
+JoinKind join_kind(wire::ReplyJoin how);
+
+/// Returns false if `request` is not a whole command. Frames a request that was accepted before.
+bool frame_again(std::string_view request, wire::Request& framed);
+
+}  // namespace quorate::redis

@@ -1,0 +1,26 @@
+#include "proxy/redis/common/errors.h"
+
+namespace quorate::redis {
+
+using wire::CommandSpec;
+
+std::string no_permission(const CommandSpec& spec) {
+  return "NOPERM this user has no permissions to run the '" + std::string(spec.name) + "' command";
+}
+
+void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd end) {
+  switch (end) {
+    case RequestEnd::kNotExecuted:
+      out.append("-ERR backend ").append(backend.label()).append(" unavailable\r\n");
+      return;
+    case RequestEnd::kTimedOut:
+      out.append("-ERR backend ").append(backend.label()).append(" timed out\r\n");
+      return;
+    case RequestEnd::kUnknown:
+      out.append("-INDETERMINATE backend ").append(backend.label());
+      out.append(": outcome unknown\r\n");
+      return;
+  }
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,31 @@
+// The reply texts that several command families use. The error constants have no leading "-".
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "backends/link/backend.h"
+#include "backends/wire/redis_commands.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/relay/join.h"
+
+namespace quorate::redis {
+
+inline constexpr std::string_view kOkReply = "+OK\r\n";
+
+inline constexpr std::string_view kBadName =
+    "ERR Client names cannot contain spaces, newlines or special characters.";
+inline constexpr std::string_view kCrossSlot =
+    "CROSSSLOT Keys in request don't hash to the same backend";
+inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
+inline constexpr std::string_view kReservedKey =
+    "ERR keys that begin with \"~q:\" are the proxy's own in a pool that keeps replicas";
+inline constexpr std::string_view kSyntaxError = "ERR syntax error";
+
+/// Returns the error for a command that the user may not run, without the leading "-".
+std::string no_permission(const wire::CommandSpec& spec);
+
+/// Appends the RESP error for a request to `backend` that ended without a reply.
+void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd end);
+
+}  // namespace quorate::redis

@@ -1,0 +1,89 @@
+#include "proxy/redis/common/own_replies.h"
+
+#include <utility>
+
+#include "backends/wire/command_error.h"
+#include "backends/wire/resp_write.h"
+#include "proxy/redis/common/errors.h"
+
+namespace quorate::redis {
+
+using wire::CommandSpec;
+
+Progress OwnReplies::send(Session& session, std::string_view reply) {
+  relay_.output.reply(session, reply);
+  return kDone;
+}
+
+Progress OwnReplies::ok(Session& session) { return send(session, kOkReply); }
+
+void OwnReplies::send_error(Session& session, std::string_view error) {
+  text_.clear();
+  wire::append_error(text_, error);
+  relay_.output.reply_own_error(session, text_);
+}
+
+Progress OwnReplies::refuse(Session& session, std::string_view error) {
+  send_error(session, error);
+  return kDone;
+}
+
+Progress OwnReplies::refuse_and_abort(Session& session, std::string_view error) {
+  abort_transaction(session);
+  return refuse(session, error);
+}
+
+Progress OwnReplies::refuse_arity(Session& session, const CommandSpec& spec) {
+  text_.clear();
+  wire::append_wrong_arity(text_, spec);
+  relay_.output.reply_own_error(session, text_);
+  return kDone;
+}
+
+Progress OwnReplies::refuse_form(const Command& command, std::string_view container) {
+  return refuse(command.session,
+                std::string("ERR unknown subcommand or wrong number of arguments for '")
+                    .append(command.arguments[1])
+                    .append("'. Try ")
+                    .append(container)
+                    .append(" HELP."));
+}
+
+Progress OwnReplies::refuse_subcommand(Session& session, Arguments arguments) {
+  text_.clear();
+  wire::append_unknown_subcommand(text_, arguments);
+  relay_.output.reply_own_error(session, text_);
+  return kDone;
+}
+
+Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& backend) {
+  if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
+    return refuse(session, std::exchange(session.tracking->refusal, {}));
+  }
+  if (session.side_deadline == relay_.turn.now() && backend.available()) {
+    return refuse(session,
+                  "ERR all side_connections to backend " + backend.label() + " are in use");
+  }
+  if (auto failure = failed_.take(session)) {
+    text_ = std::move(failure->reply);
+    if (failure->is_lost && relay_.clients.hang_up(session, true)) return kDone;
+  } else {
+    if (relay_.clients.hang_up(session, true)) return kDone;
+    text_.clear();
+    append_no_reply(text_, backend, RequestEnd::kNotExecuted);
+  }
+  relay_.output.reply_own_error(session, text_);
+  return kDone;
+}
+
+Stop OwnReplies::check(Session& session, const link::Backend& backend, OrWait<PinResult> pin) {
+  switch (pin.result) {
+    case PinResult::kWait: return pin.wait;
+    case PinResult::kUnavailable: return refuse_unavailable(session, backend);
+    case PinResult::kAllLent: return refuse(session, relay::Links::all_lent_error(backend));
+    case PinResult::kPinned: break;
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,53 @@
+// OwnReplies: the replies that the proxy sends in place of a backend: OK, and errors.
+//
+// A reply finishes its command, so the functions that return Progress all return kDone.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/failed_questions.h"
+#include "proxy/redis/common/relay_names.h"
+
+namespace quorate::redis {
+
+class OwnReplies {
+ public:
+  OwnReplies(Core& relay, FailedQuestions& failed) : relay_(relay), failed_(failed) {}
+
+  /// Sends `reply`, which is RESP.
+  Progress send(Session& session, std::string_view reply);
+  Progress ok(Session& session);
+
+  /// Sends an error. `error` has no leading "-" and no line end.
+  void send_error(Session& session, std::string_view error);
+  /// Finishes the command with send_error().
+  Progress refuse(Session& session, std::string_view error);
+  /// Refuses the command, and makes the EXEC of an open transaction fail.
+  Progress refuse_and_abort(Session& session, std::string_view error);
+  Progress refuse_arity(Session& session, const wire::CommandSpec& spec);
+  /// Refuses a subcommand of `container` that has the wrong arguments.
+  Progress refuse_form(const Command& command, std::string_view container);
+  Progress refuse_subcommand(Session& session, Arguments arguments);
+  /// Refuses a command that got no link to `backend`, with the most specific reason. In a pool with
+  /// close_on_failure, a lost backend closes the client instead.
+  Progress refuse_unavailable(Session& session, const link::Backend& backend);
+
+  /// Returns nothing if `pick` is a link. Otherwise the command waits, or is refused.
+  Stop check(Session& session, const link::Backend& backend, OrWait<Pick> pick) {
+    if (pick.result == Pick::kLink) [[likely]]
+      return std::nullopt;
+    return pick.result == Pick::kWait ? pick.wait : refuse_unavailable(session, backend);
+  }
+  /// Returns nothing if the session has its pinned link. Otherwise the command waits, or is
+  /// refused.
+  Stop check(Session& session, const link::Backend& backend, OrWait<PinResult> pin);
+
+ private:
+  Core& relay_;
+  FailedQuestions& failed_;
+  std::string text_;  // scratch buffer
+};
+
+}  // namespace quorate::redis

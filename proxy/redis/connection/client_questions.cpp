@@ -1,0 +1,143 @@
+#include "proxy/redis/connection/client_questions.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "backends/wire/resp_write.h"
+#include "proxy/redis/connection/client_info.h"
+
+namespace quorate::redis {
+
+using session::ClientAnswer;
+using session::ClientFilter;
+using session::ClientQuestion;
+using wire::RedisCommand;
+
+namespace {
+
+bool matches(const ClientFilter& filter, const Session& session) {
+  if (filter.other_types_only || session.pool != filter.pool || session.dead) return false;
+  if (session.io == nullptr) return false;
+  if (filter.skip == session.client_id) return false;
+  if (filter.subscribed && *filter.subscribed != session.is_subscribed()) return false;
+  if (!filter.ids.empty() && !std::ranges::binary_search(filter.ids, session.client_id)) {
+    return false;
+  }
+  if (filter.user && *filter.user != user_name_of(session)) return false;
+  if (filter.local_address && *filter.local_address != session.local_address()) return false;
+  return !filter.address || *filter.address == session.peer.text(session.local_address());
+}
+
+}  // namespace
+
+Progress ClientQuestions::gather(Session& session, ClientQuestion question) {
+  question.asker = session.client_id;
+  if (kills_asker(session, question)) session.closing = true;  // its later commands are dropped
+  const uint32_t slot = relay_.output.open_slot(session, question.is_silent);
+  relay_.turn.gatherings.push_back({session.id, slot, std::move(question)});
+  relay_.turn.attend(session);
+  return kDone;
+}
+
+ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
+  ClientAnswer answer;
+  switch (question.kind) {
+    case ClientQuestion::Kind::kList:
+      relay_.clients.for_each([&](Session& session) {
+        if (!matches(question.filter, session)) return;
+        const bool asks = session.client_id == question.asker;
+        // The asking client's line shows CLIENT LIST, even if that client has sent more commands.
+        const auto last = std::exchange(
+            session.last_command,
+            asks ? static_cast<uint16_t>(RedisCommand::kClientList) : session.last_command);
+        append_client_info(session, asks ? question.asker_bytes : 0, relay_.turn.now(),
+                           answer.lines);
+        session.last_command = last;
+      });
+      break;
+    case ClientQuestion::Kind::kKill: {
+      std::vector<Session*> killed;
+      relay_.clients.for_each([&](Session& session) {
+        if (matches(question.filter, session)) killed.push_back(&session);
+      });
+      for (Session* session : killed) {
+        if (!kills_asker(*session, question)) relay_.clients.kill(*session);
+      }
+      answer.count = killed.size();
+      break;
+    }
+    case ClientQuestion::Kind::kPause:
+      relay_.pauses.begin(question.filter.pool, std::chrono::milliseconds(question.pause_ms),
+                          question.pause_writes_only);
+      break;
+    case ClientQuestion::Kind::kUnpause: relay_.pauses.end(question.filter.pool); break;
+    case ClientQuestion::Kind::kUnblock:
+      relay_.clients.for_each([&](Session& session) {
+        if (!matches(question.filter, session) || session.wait != Wait::kBlocked) return;
+        unblocker_.unblock(session, question.unblock_with_error);
+        ++answer.count;
+      });
+      break;
+    case ClientQuestion::Kind::kLocate:
+      relay_.clients.for_each([&](Session& session) {
+        if (!matches(question.filter, session)) return;
+        session.own_subscriber().is_redirect_target = true;
+        answer.place = {.worker = relay_.worker, .session = session.id};
+      });
+      break;
+  }
+  return answer;
+}
+
+void ClientQuestions::on_gathered(const relay::Gathering& gathering,
+                                  const std::vector<session::ClientAnswer>& answers) {
+  Session* session = relay_.clients.find_live(gathering.session);
+  if (session == nullptr) return;
+  if (gathering.question.kind == ClientQuestion::Kind::kLocate) {
+    tracking_.on_located(*session, answers);
+    return relay_.clients.on_answer(session->id);
+  }
+  std::string reply;
+  if (!gathering.question.is_silent) append_gathered(reply, *session, gathering.question, answers);
+  relay_.output.answer_slot(session->id, gathering.slot, reply);
+  if (kills_asker(*session, gathering.question)) {
+    session->closing = true;
+    relay_.turn.attend(*session);
+  }
+}
+
+bool ClientQuestions::kills_asker(const Session& session, const ClientQuestion& question) {
+  return question.kind == ClientQuestion::Kind::kKill && session.client_id == question.asker &&
+         matches(question.filter, session);
+}
+
+void ClientQuestions::append_gathered(std::string& out, const Session& session,
+                                      const ClientQuestion& question,
+                                      const std::vector<ClientAnswer>& answers) {
+  ClientAnswer sum;
+  for (const ClientAnswer& one : answers) {
+    sum.lines.append(one.lines);
+    sum.count += one.count;
+  }
+  switch (question.kind) {
+    case ClientQuestion::Kind::kList:
+      wire::append_verbatim(out, sum.lines, is_resp3(session));
+      return;
+    case ClientQuestion::Kind::kKill: {
+      const bool old_form = question.filter.address && !question.filter.skip &&
+                            question.filter.ids.empty() && !question.filter.user;
+      if (!old_form) return wire::append_integer(out, static_cast<int64_t>(sum.count));
+      if (sum.count == 0) return wire::append_error(out, "ERR No such client");
+      out.append("+OK\r\n");
+      return;
+    }
+    case ClientQuestion::Kind::kUnblock:
+      return wire::append_integer(out, static_cast<int64_t>(sum.count));
+    case ClientQuestion::Kind::kPause:
+    case ClientQuestion::Kind::kUnpause: out.append("+OK\r\n"); return;
+    case ClientQuestion::Kind::kLocate: return;  // a search has no reply
+  }
+}
+
+}  // namespace quorate::redis

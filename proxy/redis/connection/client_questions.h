@@ -1,0 +1,43 @@
+// ClientQuestions: the CLIENT commands that concern the clients of all workers, such as LIST, KILL
+// and PAUSE.
+//
+//   gather() --> Turn::gatherings --> answer() in every worker --> on_gathered() --> reply
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "proxy/redis/blocking/unblocker.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/tracking_commands.h"
+
+namespace quorate::redis {
+
+class ClientQuestions {
+ public:
+  ClientQuestions(Core& relay, TrackingCommands& tracking, Unblocker& unblocker)
+      : relay_(relay), tracking_(tracking), unblocker_(unblocker) {}
+
+  /// Opens the command's reply slot, and queues the question for all workers.
+  Progress gather(Session& session, session::ClientQuestion question);
+  /// Returns this worker's answer. Applies the question to this worker's clients.
+  session::ClientAnswer answer(const session::ClientQuestion& question);
+  /// Takes the answers of all workers, and replies to the client.
+  void on_gathered(const relay::Gathering& gathering,
+                   const std::vector<session::ClientAnswer>& answers);
+
+ private:
+  /// Returns true if the session's own CLIENT KILL matches it. The session gets its reply before it
+  /// is closed.
+  static bool kills_asker(const Session& session, const session::ClientQuestion& question);
+  static void append_gathered(std::string& out, const Session& session,
+                              const session::ClientQuestion& question,
+                              const std::vector<session::ClientAnswer>& answers);
+
+  Core& relay_;
+  TrackingCommands& tracking_;
+  Unblocker& unblocker_;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,143 @@
+#include "proxy/redis/connection/connection_commands.h"
+
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/common/errors.h"
+#include "proxy/redis/connection/client_info.h"
+
+namespace quorate::redis {
+
+using base::equal_ignoring_case;
+
+namespace {
+
+constexpr std::string_view kWrongPassword =
+    "WRONGPASS invalid username-password pair or user is disabled.";
+
+}  // namespace
+
+Progress ConnectionCommands::auth(const Command& command) {
+  Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  if (arguments.size() > 3) return replies_.refuse(session, "ERR syntax error");
+  const bool named = arguments.size() == 3;
+  if (!named && users_.password_matches(session, "default", "")) {
+    return replies_.refuse(
+        session,
+        "ERR AUTH <password> called without any password configured for the default "
+        "user. Are you sure your configuration is correct?");
+  }
+  const std::string_view user = named ? arguments[1] : "default";
+  if (relay_.logins.must_wait(session, user)) return Wait::kLogin;
+  if (!users_.authenticate(session, user, arguments.back())) {
+    relay_.logins.on_failure(session, user);
+    return replies_.refuse(session, kWrongPassword);
+  }
+  return replies_.ok(session);
+}
+
+Progress ConnectionCommands::hello(const Command& command) {
+  Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  link::Flavor flavor = session.flavor;
+  if (arguments.size() >= 2) {
+    const auto version = base::parse_integer<int64_t>(arguments[1]);
+    if (!version || std::to_string(*version) != arguments[1]) {
+      return replies_.refuse(session, "ERR Protocol version is not an integer or out of range");
+    }
+    if (*version < 2 || *version > 3) {
+      return replies_.refuse(session, "NOPROTO unsupported protocol version");
+    }
+    flavor = *version == 3 ? link::Flavor::kResp3 : link::Flavor::kResp2;
+  }
+  std::optional<std::pair<std::string_view, std::string_view>> credentials;
+  bool authenticated = session.authenticated;
+  for (size_t i = 2; i < arguments.size(); ++i) {
+    const size_t left = arguments.size() - i - 1;
+    if (equal_ignoring_case(arguments[i], "AUTH") && left >= 2) {
+      if (relay_.logins.must_wait(session, arguments[i + 1])) return Wait::kLogin;
+      if (!users_.password_matches(session, arguments[i + 1], arguments[i + 2])) {
+        relay_.logins.on_failure(session, arguments[i + 1]);
+        return replies_.refuse(session, kWrongPassword);
+      }
+      credentials = {arguments[i + 1], arguments[i + 2]};
+      authenticated = true;
+      i += 2;
+    } else if (equal_ignoring_case(arguments[i], "SETNAME") && left >= 1) {
+      if (!is_client_name(arguments[i + 1])) return replies_.refuse(session, kBadName);
+      session.own_details().name = arguments[i + 1];
+      i += 1;
+    } else {
+      return replies_.refuse(
+          session,
+          std::string("ERR Syntax error in HELLO option '").append(arguments[i]).append("'"));
+    }
+  }
+  if (!authenticated) {
+    return replies_.refuse(
+        session,
+        "NOAUTH HELLO must be called with the client already authenticated, otherwise the "
+        "HELLO AUTH <user> <pass> option can be used to authenticate the client "
+        "and select the RESP protocol version at the same time");
+  }
+  if (!switch_flavor(session, flavor)) return Wait::kAnswered;
+  if (credentials) users_.authenticate(session, credentials->first, credentials->second);
+  session.restrict_commands();  // RESP2 restricts the commands of a subscriber
+
+  return send_hello_reply(session);
+}
+
+Progress ConnectionCommands::reset(Session& session) {
+  const bool has_connections = session.tracking != nullptr || session.pin != nullptr;
+  if (has_connections && session.slots.in_flight() != 0) {
+    return Wait::kAnswered;  // RESET closes these links, which would lose their replies
+  }
+  if (!switch_flavor(session, link::Flavor::kResp2)) return Wait::kAnswered;
+  if (session.pin != nullptr) relay_.lent.drop_pin(session);  // closing clears the server's state
+  session.end_transaction();
+  session.database = 0;
+  session.replies_off = false;
+  session.details.reset();
+  invalidations_.turn_off(session);
+  monitors_.end(session);
+  subscriptions_.forget(session);
+  users_.begin(session);
+  return replies_.send(session, "+RESET\r\n");
+}
+
+bool ConnectionCommands::switch_flavor(Session& session, link::Flavor flavor) {
+  if (session.flavor == flavor) return true;
+  if (session.slots.in_flight() != 0) return false;
+  // A WATCH is on a link of the old protocol, so its keys now count as changed.
+  if (session.pin != nullptr) relay_.lent.lose_pin(session);
+  session.flavor = flavor;
+  return true;
+}
+
+Progress ConnectionCommands::send_hello_reply(Session& session) {
+  text_.clear();
+  wire::append_map(text_, 7, is_resp3(session));
+  wire::append_bulk(text_, "server");
+  wire::append_bulk(text_, "redis");
+  wire::append_bulk(text_, "version");
+  wire::append_bulk(text_, server_version(relay_, session));
+  wire::append_bulk(text_, "proto");
+  wire::append_integer(text_, is_resp3(session) ? 3 : 2);
+  wire::append_bulk(text_, "id");
+  wire::append_integer(text_, static_cast<int64_t>(session.client_id));
+  wire::append_bulk(text_, "mode");
+  wire::append_bulk(text_,
+                    relay_.pools[session.pool].plan->emulates_cluster ? "cluster" : "standalone");
+  wire::append_bulk(text_, "role");
+  wire::append_bulk(text_, "master");
+  wire::append_bulk(text_, "modules");
+  wire::append_array(text_, 0);
+  return replies_.send(session, text_);
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,46 @@
+// ConnectionCommands: AUTH, HELLO and RESET, which change the user or the protocol of a connection.
+#pragma once
+
+#include <string>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/users.h"
+#include "proxy/redis/pushes/invalidations.h"
+#include "proxy/redis/pushes/monitors.h"
+#include "proxy/redis/pushes/subscriptions.h"
+
+namespace quorate::redis {
+
+class ConnectionCommands {
+ public:
+  ConnectionCommands(Core& relay, Subscriptions& subscriptions, Invalidations& invalidations,
+                     Monitors& monitors, OwnReplies& replies, Users& users)
+      : relay_(relay),
+        subscriptions_(subscriptions),
+        invalidations_(invalidations),
+        monitors_(monitors),
+        replies_(replies),
+        users_(users) {}
+
+  Progress auth(const Command& command);
+  Progress hello(const Command& command);
+  Progress reset(Session& session);
+
+ private:
+  /// Returns false if requests are still in flight. Otherwise changes the session's protocol. Each
+  /// protocol has its own links, so a new request could overtake an old request.
+  bool switch_flavor(Session& session, link::Flavor flavor);
+  Progress send_hello_reply(Session& session);
+
+  Core& relay_;
+  Subscriptions& subscriptions_;
+  Invalidations& invalidations_;
+  Monitors& monitors_;
+  OwnReplies& replies_;
+  Users& users_;
+  std::string text_;  // scratch buffer
+};
+
+}  // namespace quorate::redis

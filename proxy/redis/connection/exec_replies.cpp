@@ -1,0 +1,115 @@
+#include "proxy/redis/connection/exec_replies.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "backends/wire/resp_reply.h"
+#include "backends/wire/resp_write.h"
+#include "backends/wire/route_class.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/common/errors.h"
+#include "proxy/redis/data/config_secrets.h"
+
+namespace quorate::redis {
+
+using session::Transaction;
+using wire::CommandSpec;
+
+namespace {
+
+/// Returns the size of the first reply in `bytes`, or of all bytes if that reply is incomplete.
+size_t size_of_first(std::string_view bytes) {
+  wire::ReplyScanner scanner;
+  const auto progress = scanner.feed(bytes.data(), bytes.data() + bytes.size());
+  return progress.done ? progress.consumed : bytes.size();
+}
+
+}  // namespace
+
+bool ExecReplies::is_own(const Command& command) {
+  if (!has_trait(command.spec.id, wire::CommandTrait::kProxyInMulti)) return false;
+  // While other workers are asked, a message could arrive inside the reply of EXEC.
+  return !has_trait(command.spec.id, wire::CommandTrait::kAsksWorkers) ||
+         !command.session.listens();
+}
+
+void ExecReplies::forward(const Command& command) {
+  Session& session = command.session;
+  const bool skips = session.skip_next_reply;
+  execs_[session] = {.own = std::move(session.transaction->own)};
+  Join& join = relay_.joins.open(session, JoinKind::kExec, 1, true);
+  join.is_write = true;
+  relay_.requests.append(*session.pin, command.raw);
+  relay_.joins.forward_fragment(session, *session.pin, join, 0, true);
+  session.skip_next_reply = skips;
+}
+
+void ExecReplies::keep(const Session& session, const Join& join) {
+  std::string& reply = execs_[session].reply;
+  if (session.tracking != nullptr) session.tracking->keeps_exec = true;
+  const relay::Fragment& fragment = join.memory.fragments[0];
+  if (join.is_too_large()) {
+    wire::append_error(reply, "ERR EXEC was executed, but its reply is larger than max_split");
+  } else if (fragment.end != relay::FragmentEnd::kAnswered) {
+    append_no_reply(reply, relay_.backends[fragment.backend], fragment.request_end());
+  } else {
+    reply = fragment.reply;
+  }
+}
+
+bool ExecReplies::send_kept(Session& session) {
+  Exec* found = execs_.find(session);
+  if (found == nullptr || found->reply.empty()) return false;
+  const Exec kept = std::move(*found);
+  execs_.erase(session);
+  if (session.tracking != nullptr) session.tracking->keeps_exec = false;
+  send(session, kept.reply, kept.own);
+  return true;
+}
+
+void ExecReplies::send(Session& session, std::string_view reply,
+                       const std::vector<Transaction::Own>& own) {
+  const size_t line_end = reply.find("\r\n");
+  const auto count = base::parse_integer<int64_t>(reply.substr(1, line_end - 1));
+  if (!reply.starts_with('*') || !count || *count < 0) return relay_.output.reply(session, reply);
+  // The reply fills several slots, and CLIENT REPLY SKIP must apply to all these slots.
+  const bool were_off = session.replies_off;
+  session.replies_off = were_off || std::exchange(session.skip_next_reply, false);
+  reply.remove_prefix(line_end + 2);
+  std::string text;
+  const auto masked =
+      static_cast<size_t>(std::ranges::count_if(own, &Transaction::Own::is_config_get));
+  const size_t all = static_cast<size_t>(*count) + own.size() - masked;
+  wire::append_array(text, all);
+  auto next = own.begin();
+  for (size_t place = 0; place < all && !session.dead; ++place) {
+    if (next == own.end() || next->place != place) {
+      const size_t size = size_of_first(reply);
+      text.append(reply.substr(0, size));
+      reply.remove_prefix(size);
+      continue;
+    }
+    if (next->is_config_get()) {
+      const size_t size = size_of_first(reply);
+      text.append(without_secrets(reply.substr(0, size)));
+      reply.remove_prefix(size);
+      ++next;
+      continue;
+    }
+    if (!text.empty()) relay_.output.reply(session, text);
+    text.clear();
+    run_own(session, next->command);
+    ++next;
+  }
+  if (!text.empty()) relay_.output.reply(session, text);
+  session.replies_off = were_off;
+}
+
+void ExecReplies::run_own(Session& session, std::string_view raw) {
+  wire::frame_request(raw.data(), raw.data() + raw.size(), {}, framed_);
+  const CommandSpec& spec = *wire::look_up_command(framed_.arguments).spec;
+  const Progress progress = local_.run({session, spec, framed_.arguments, raw});
+  ASSERT(progress.is_done());  // is_own() accepts no command that waits
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,151 @@
+#include "proxy/redis/connection/info_command.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <span>
+
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/connection/info_text.h"
+
+namespace quorate::redis {
+
+namespace {
+
+/// The sections and lines of the reply when no backend answers.
+constexpr std::string_view kOwnSections =
+    "# Server\r\nredis_version:\r\nredis_mode:\r\nos:\r\narch_bits:64\r\nprocess_id:\r\n"
+    "run_id:\r\nuptime_in_seconds:\r\nuptime_in_days:\r\nio_threads_active:\r\n"
+    "# Clients\r\nconnected_clients:\r\nblocked_clients:\r\nmaxclients:\r\n"
+    "# Memory\r\nused_memory:0\r\nused_memory_human:0B\r\nused_memory_rss:0\r\nmaxmemory:0\r\n"
+    "maxmemory_policy:noeviction\r\n"
+    "# Persistence\r\nloading:0\r\nasync_loading:0\r\n"
+    "# Stats\r\ntotal_connections_received:\r\ntotal_commands_processed:\r\n"
+    "total_net_input_bytes:\r\ntotal_net_output_bytes:\r\n"
+    "# Replication\r\nrole:\r\nconnected_slaves:\r\n"
+    "# Cluster\r\ncluster_enabled:\r\n";
+
+/// Returns the text of a bulk or verbatim string, or nothing for another reply.
+std::optional<std::string_view> bulk_text_of(std::string_view reply) {
+  const size_t line_end = reply.find("\r\n");
+  if (reply.empty() || (reply[0] != '$' && reply[0] != '=')) return std::nullopt;
+  if (line_end == std::string_view::npos || reply.size() < line_end + 4) return std::nullopt;
+  std::string_view text = reply.substr(line_end + 2, reply.size() - line_end - 4);
+  if (reply[0] == '=' && text.size() >= 4) text.remove_prefix(4);
+  return text;
+}
+
+/// Returns the line "keys=75,…" of a versioned pool with an estimate of the clients' keys. The
+/// servers also count one meta key for each key, one fence each, and the metas of deleted keys. A
+/// server that did not answer is assumed to have the average.
+std::string keys_of_clients(std::string_view line, size_t answered, size_t servers,
+                            size_t replicas) {
+  constexpr std::string_view kKeys = "keys=";
+  if (!line.starts_with(kKeys)) return std::string(line);
+  const std::string_view digits = line.substr(kKeys.size(), line.find(',') - kKeys.size());
+  const auto all = base::parse_integer<uint64_t>(digits).value_or(0);
+  const uint64_t there = (all - std::min<uint64_t>(all, answered)) * servers / answered;
+  const uint64_t keys = there / (2 * replicas);
+  return std::string(kKeys) + std::to_string(keys) + ",expires=0,avg_ttl=0";
+}
+
+}  // namespace
+
+Progress InfoCommand::send(const Command& command) {
+  Session& session = command.session;
+  PoolRuntime& pool = relay_.pools[session.pool];
+  links_.clear();
+  for (const cluster::BackendId member : pool.plan->holders) {
+    link::Link* link = nullptr;
+    const auto pick = relay_.links.pick(session, relay_.backends[member], Use::kShared, link);
+    switch (pick.result) {
+      case Pick::kWait: return pick.wait;
+      case Pick::kUnavailable: break;
+      case Pick::kLink: links_.push_back(link); break;
+    }
+  }
+  if (links_.empty()) {
+    text_.clear();
+    append_info(session, {}, text_);
+    return replies_.send(session, text_);
+  }
+  Join& join =
+      relay_.joins.open(session, JoinKind::kInfo, static_cast<uint32_t>(links_.size()), false);
+  for (uint32_t i = 0; i < links_.size(); ++i) {
+    relay_.requests.append(*links_[i], command.raw);
+    relay_.joins.forward_fragment(session, *links_[i], join, i, false);
+  }
+  return kDone;
+}
+
+void InfoCommand::render(const Session& session, const Join& join, std::string& out) {
+  std::vector<std::string_view> texts;
+  for (const relay::Fragment& fragment : join.memory.fragments) {
+    if (fragment.end != relay::FragmentEnd::kAnswered) continue;
+    if (const auto text = bulk_text_of(fragment.reply)) texts.push_back(*text);
+  }
+  append_info(session, texts, out);
+}
+
+void InfoCommand::append_info(const Session& session, const std::vector<std::string_view>& texts,
+                              std::string& out) {
+  InfoText info = InfoText::parse(texts.empty() ? kOwnSections : texts.front());
+  if (!texts.empty()) info.merge(std::span(texts).subspan(1));
+
+  const relay::ProcessFacts& facts = relay_.facts;
+  const PoolPlan& plan = *relay_.pools[session.pool].plan;
+  const auto number = [&info](std::string_view name, uint64_t value) {
+    info.set(name, std::to_string(value));
+  };
+  const auto uptime =
+      std::chrono::duration_cast<std::chrono::seconds>(relay_.turn.wall_time() - facts.started)
+          .count();
+  const auto seconds = static_cast<uint64_t>(std::max<int64_t>(uptime, 0));
+  if (texts.empty()) {
+    info.set("redis_version", server_version(relay_, session));
+    const uint64_t bytes = facts.resident_bytes.load(std::memory_order_relaxed);
+    number("used_memory", bytes);
+    number("used_memory_rss", bytes);
+    info.set("used_memory_human", std::to_string(bytes >> 20) + "M");
+  }
+  if (plan.replica_table != nullptr) {
+    if (std::string* line = info.find("db0")) {
+      *line =
+          keys_of_clients(*line, texts.size(), plan.holders.size(), plan.replica_table->replicas());
+    }
+  }
+  info.put("Server", "quorate_version", facts.version);
+  info.set("redis_mode", plan.emulates_cluster ? "cluster" : "standalone");
+  info.set("os", facts.os);
+  number("process_id", static_cast<uint64_t>(facts.process_id));
+  info.set("run_id", facts.run_id);
+  number("uptime_in_seconds", seconds);
+  number("uptime_in_days", seconds / 86400);
+  number("io_threads_active", facts.workers > 1 ? 1 : 0);
+  for (const std::string_view name : {"executable", "config_file", "process_supervised"}) {
+    info.remove(name);
+  }
+  number("connected_clients", facts.pool_clients[session.pool].load(std::memory_order_relaxed));
+  number("blocked_clients", facts.pool_blocked[session.pool].load(std::memory_order_relaxed));
+  number("tracking_clients", facts.pool_tracking[session.pool].load(std::memory_order_relaxed));
+  number("maxclients", plan.limits.max_clients);
+  const auto since = [&number](std::string_view name, const std::atomic<uint64_t>& before,
+                               const std::atomic<uint64_t>& value) {
+    const uint64_t sum = value.load(std::memory_order_relaxed);
+    number(name, sum - std::min(sum, before.load(std::memory_order_relaxed)));
+  };
+  since("total_connections_received", facts.before.connections_received,
+        facts.connections_received);
+  since("total_commands_processed", facts.before.commands_processed, facts.commands_processed);
+  since("total_net_input_bytes", facts.before.bytes_in, facts.bytes_in);
+  since("total_net_output_bytes", facts.before.bytes_out, facts.bytes_out);
+  info.set("role", "master");
+  info.set("connected_slaves", "0");
+  info.remove_numbered("slave");
+  info.set("cluster_enabled", plan.emulates_cluster ? "1" : "0");
+  wire::append_verbatim(out, info.render(), is_resp3(session));
+}
+
+}  // namespace quorate::redis

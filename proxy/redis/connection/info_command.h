@@ -1,0 +1,35 @@
+// InfoCommand: INFO, as if the pool were one server. The backends' data counters are added up, and
+// the process fields are the proxy's own.
+//
+// A backend that does not reply is left out, so that a client's readiness check depends on no
+// backend. If no backend replies, the reply has only the proxy's fields.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+
+namespace quorate::redis {
+
+class InfoCommand {
+ public:
+  InfoCommand(Core& relay, OwnReplies& replies) : relay_(relay), replies_(replies) {}
+
+  Progress send(const Command& command);
+  void render(const Session& session, const Join& join, std::string& out);
+
+ private:
+  void append_info(const Session& session, const std::vector<std::string_view>& texts,
+                   std::string& out);
+
+  Core& relay_;
+  OwnReplies& replies_;
+  std::vector<link::Link*> links_;
+  std::string text_;  // scratch buffer
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,102 @@
+#include "proxy/redis/connection/local_commands.h"
+
+#include "backends/wire/resp_write.h"
+#include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/common/errors.h"
+
+namespace quorate::redis {
+
+using wire::CommandSpec;
+using wire::RedisCommand;
+
+Progress LocalCommands::run(const Command& command) {
+  Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  text_.clear();
+  switch (spec.id) {
+    case RedisCommand::kPing: return ping(command);
+    case RedisCommand::kEcho: wire::append_bulk(text_, command.arguments[1]); break;
+    case RedisCommand::kQuit:
+      relay_.output.reply(session, kOkReply);
+      session.closing = true;
+      return kDone;
+    case RedisCommand::kTime: {
+      const int64_t now =
+          (session.versioned() ? replication_.pools().now().wall : relay_.turn.wall_time()).count();
+      wire::append_array(text_, 2);
+      wire::append_bulk(text_, std::to_string(now / 1'000'000));
+      wire::append_bulk(text_, std::to_string(now % 1'000'000));
+      break;
+    }
+    case RedisCommand::kRole: text_ = "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"; break;
+    case RedisCommand::kHello: return connection_.hello(command);
+    case RedisCommand::kAuth: return connection_.auth(command);
+    case RedisCommand::kSelect: return databases_.select(command);
+    case RedisCommand::kReset: return connection_.reset(session);
+    case RedisCommand::kInfo: return info_.send(command);
+    case RedisCommand::kPubsub:
+    case RedisCommand::kPubsubChannels:
+    case RedisCommand::kPubsubNumpat:
+    case RedisCommand::kPubsubNumsub:
+    case RedisCommand::kPubsubShardchannels:
+    case RedisCommand::kPubsubShardnumsub: return pubsub_.describe(command);
+    case RedisCommand::kAclWhoami:
+    case RedisCommand::kAclUsers:
+    case RedisCommand::kAclList: return users_.acl(command);
+    default: {
+      if (spec.id == RedisCommand::kClient || spec.container == RedisCommand::kClient) {
+        return client_.run(command);
+      }
+      const bool is_cluster =
+          spec.id == RedisCommand::kCluster || spec.container == RedisCommand::kCluster ||
+          spec.id == RedisCommand::kAsking || spec.id == RedisCommand::kReadonly ||
+          spec.id == RedisCommand::kReadwrite;
+      if (is_cluster && !relay_.pools[session.pool].plan->emulates_cluster) {
+        return replies_.refuse(session, "ERR This instance has cluster support disabled");
+      }
+      if (is_cluster) return cluster_.run(command);
+      return replies_.refuse(session, std::string("ERR '").append(spec.name).append(
+                                          "' is not answered by this version of quorate"));
+    }
+  }
+  return replies_.send(session, text_);
+}
+
+Progress LocalCommands::ping(const Command& command) {
+  Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  if (arguments.size() > 2) return replies_.refuse_arity(session, command.spec);
+  if (const auto use = use_for_ping(session)) {
+    const PoolPlan& plan = *relay_.pools[session.pool].plan;
+    return forwarder_.send_on(command, relay_.backends[plan.members.front()], *use);
+  }
+  text_.clear();
+  if (session.in_subscriber_mode()) {
+    wire::append_array(text_, 2);
+    wire::append_bulk(text_, "pong");
+    wire::append_bulk(text_, arguments.size() == 2 ? arguments[1] : "");
+  } else if (arguments.size() == 2) {
+    wire::append_bulk(text_, arguments[1]);
+  } else {
+    text_ = "+PONG\r\n";
+  }
+  return replies_.send(session, text_);
+}
+
+std::optional<Use> LocalCommands::use_for_ping(const Session& session) {
+  const PoolPlan& plan = *relay_.pools[session.pool].plan;
+  const bool is_plain = plan.members.size() == 1 && !plan.by_slot && !session.versioned();
+  if (!is_plain || session.in_subscriber_mode() || session.slots.in_flight() != 0) {
+    return std::nullopt;
+  }
+  link::Backend& backend = relay_.backends[plan.members.front()];
+  if (!backend.available()) return Use::kShared;         // the client gets the backend's error
+  if (session.tracking != nullptr) return Use::kShared;  // PONG must follow earlier invalidations
+  if (backend.main_link(session.flavor, session.id.place).pendings().empty()) return Use::kShared;
+  if (!seems_busy(relay_, session, backend) || !relay_.links.keep_side_ready(session, backend)) {
+    return std::nullopt;
+  }
+  return Use::kLarge;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,201 @@
+#include "proxy/redis/connection/tracking_commands.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/common/errors.h"
+#include "proxy/redis/connection/client_info.h"
+
+namespace quorate::redis {
+
+using base::equal_ignoring_case;
+using session::ClientQuestion;
+using session::Tracking;
+using session::TrackingOptions;
+using wire::RedisCommand;
+
+Progress TrackingCommands::client_tracking(const Command& command) {
+  Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  TrackingOptions options;
+  std::vector<std::string> prefixes;
+  for (size_t i = 3; i < arguments.size(); ++i) {
+    const bool has_value = i + 1 < arguments.size();
+    if (has_value && equal_ignoring_case(arguments[i], "redirect")) {
+      if (options.redirect != 0) {
+        return replies_.refuse(session, "ERR A client can only redirect to a single other client");
+      }
+      const auto id = base::parse_integer<int64_t>(arguments[++i]);
+      if (!id) return replies_.refuse(session, "ERR value is not an integer or out of range");
+      Target& target = targets_[session];
+      if (!target.is_answered) {
+        if (!std::exchange(target.is_asked, true)) locate(session, static_cast<uint64_t>(*id));
+        return Wait::kQuestion;
+      }
+      if (!target.place) {
+        return replies_.refuse(session, "ERR The client ID you want redirect to does not exist");
+      }
+      options.redirect = static_cast<uint64_t>(*id);
+      options.target = *target.place;
+    } else if (has_value && equal_ignoring_case(arguments[i], "prefix")) {
+      prefixes.emplace_back(arguments[++i]);
+    } else if (equal_ignoring_case(arguments[i], "bcast")) {
+      options.broadcasts = true;
+    } else if (equal_ignoring_case(arguments[i], "optin")) {
+      options.opts_in = true;
+    } else if (equal_ignoring_case(arguments[i], "optout")) {
+      options.opts_out = true;
+    } else if (equal_ignoring_case(arguments[i], "noloop")) {
+      options.skips_own = true;
+    } else {
+      return replies_.refuse(session, kSyntaxError);
+    }
+  }
+  if (equal_ignoring_case(arguments[2], "off")) {
+    if (session.slots.in_flight() != 0) return Wait::kAnswered;
+    invalidations_.turn_off(session);
+    return replies_.ok(session);
+  }
+  if (!equal_ignoring_case(arguments[2], "on")) return replies_.refuse(session, kSyntaxError);
+  return turn_on(session, std::move(options), prefixes);
+}
+
+Progress TrackingCommands::client_caching(const Command& command) {
+  Session& session = command.session;
+  const std::string_view mode = command.arguments[2];
+  Tracking* tracking = session.tracking.get();
+  if (tracking == nullptr) {
+    return replies_.refuse(
+        session,
+        "ERR CLIENT CACHING can be called only when the client is in tracking mode with "
+        "OPTIN or OPTOUT mode enabled");
+  }
+  if (equal_ignoring_case(mode, "yes")) {
+    if (!tracking->options.opts_in) {
+      return replies_.refuse(
+          session, "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.");
+    }
+  } else if (equal_ignoring_case(mode, "no")) {
+    if (!tracking->options.opts_out) {
+      return replies_.refuse(
+          session, "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.");
+    }
+  } else {
+    return replies_.refuse(session, kSyntaxError);
+  }
+  tracking->caching = true;
+  return replies_.ok(session);
+}
+
+Progress TrackingCommands::client_trackinginfo(Session& session) {
+  const TrackingOptions none;
+  const bool is_on = session.tracking != nullptr;
+  const TrackingOptions& options = is_on ? session.tracking->options : none;
+  std::vector<std::string_view> flags = {is_on ? "on" : "off"};
+  if (options.broadcasts) flags.push_back("bcast");
+  if (options.opts_in) flags.push_back("optin");
+  if (options.opts_in && session.tracking->caching) flags.push_back("caching-yes");
+  if (options.opts_out) flags.push_back("optout");
+  if (options.opts_out && session.tracking->caching) flags.push_back("caching-no");
+  if (options.skips_own) flags.push_back("noloop");
+  if (is_on && session.tracking->lost_target) flags.push_back("broken_redirect");
+  text_.clear();
+  wire::append_map(text_, 3, is_resp3(session));
+  wire::append_bulk(text_, "flags");
+  wire::append_header(text_, is_resp3(session) ? '~' : '*', static_cast<int64_t>(flags.size()));
+  for (const std::string_view flag : flags) wire::append_bulk(text_, flag);
+  wire::append_bulk(text_, "redirect");
+  wire::append_integer(text_, redirect_of(session));
+  wire::append_bulk(text_, "prefixes");
+  std::vector<std::string> prefixes = options.prefixes;
+  std::ranges::sort(prefixes);
+  wire::append_array(text_, prefixes.size());
+  for (const std::string& prefix : prefixes) wire::append_bulk(text_, prefix);
+  return replies_.send(session, text_);
+}
+
+Progress TrackingCommands::monitor(const Command& command) {
+  Session& session = command.session;
+  PoolRuntime& pool = relay_.pools[session.pool];
+  if (session.user == nullptr) return replies_.refuse(session, no_permission(command.spec));
+  if (pool.plan->by_slot) return refuse_in_cluster(session, "MONITOR");
+  if (session.slots.in_flight() != 0) return Wait::kAnswered;
+  if (session.monitor != nullptr && session.monitor->has_begun) {
+    return kDone;  // a server does not reply to a second MONITOR
+  }
+  const auto verdict = monitors_.begin(session);
+  switch (verdict.result) {
+    case Monitors::Verdict::kReady: return replies_.ok(session);
+    case Monitors::Verdict::kWait: return verdict.wait;
+    case Monitors::Verdict::kRefused: return replies_.refuse(session, monitors_.refusal());
+    case Monitors::Verdict::kUnavailable: break;
+  }
+  return replies_.refuse_unavailable(session, relay_.backends[pool.plan->members.front()]);
+}
+
+void TrackingCommands::on_located(const Session& session,
+                                  const std::vector<session::ClientAnswer>& answers) {
+  Target& target = targets_[session];
+  target.is_answered = true;
+  for (const session::ClientAnswer& answer : answers) {
+    if (answer.place) target.place = answer.place;
+  }
+}
+
+void TrackingCommands::end_tracked_command(Session& session, const wire::CommandSpec* spec) {
+  session.tracking->refusal.clear();
+  const bool is_of_client = spec != nullptr && (spec->id == RedisCommand::kClient ||
+                                                spec->container == RedisCommand::kClient);
+  const bool is_queued = in_multi(session);
+  if (session.tracking->caching && !is_of_client && !is_queued) {
+    invalidations_.end_caching(session);
+  }
+}
+
+Progress TrackingCommands::turn_on(Session& session, TrackingOptions options,
+                                   const std::vector<std::string>& prefixes) {
+  PoolRuntime& pool = relay_.pools[session.pool];
+  if (pool.plan->by_slot) return refuse_in_cluster(session, "CLIENT TRACKING");
+  if (session.slots.in_flight() != 0) return Wait::kAnswered;
+  if (session.tracking != nullptr) options.prefixes = session.tracking->options.prefixes;
+  for (const std::string& prefix : prefixes) options.prefixes.push_back(prefix);
+  const bool is_all = options.broadcasts && prefixes.empty();
+  if (is_all && std::ranges::find(options.prefixes, "") == options.prefixes.end()) {
+    options.prefixes.emplace_back();
+  }
+  constexpr size_t kBytesOfPrefix = 32;  // the memory of a prefix besides its text
+  size_t bytes = options.prefixes.size() * kBytesOfPrefix;
+  for (const std::string& prefix : options.prefixes) bytes += prefix.size();
+  if (bytes > limits::kPrefixBytes) {
+    return replies_.refuse(session,
+                           "ERR the prefixes of CLIENT TRACKING are too long, or too many");
+  }
+  const auto verdict = invalidations_.turn_on(session, std::move(options), prefixes);
+  switch (verdict.result) {
+    case Invalidations::Verdict::kReady: return replies_.ok(session);
+    case Invalidations::Verdict::kWait: return verdict.wait;
+    case Invalidations::Verdict::kRefused:
+      return replies_.refuse(session, invalidations_.refusal());
+    case Invalidations::Verdict::kUnavailable: break;
+  }
+  return replies_.refuse_unavailable(session, relay_.backends[pool.plan->members.front()]);
+}
+
+void TrackingCommands::locate(Session& session, uint64_t client_id) {
+  relay_.turn.gatherings.push_back(
+      {.session = session.id,
+       .slot = 0,
+       .question = {.kind = ClientQuestion::Kind::kLocate,
+                    .filter = {.pool = session.pool, .ids = {client_id}}}});
+  relay_.turn.attend(session);
+}
+
+Progress TrackingCommands::refuse_in_cluster(Session& session, std::string_view what) {
+  return replies_.refuse(session, std::string("ERR ").append(what).append(
+                                      " is not possible in a pool with discovery = \"cluster\", "
+                                      "where keys move between the nodes"));
+}
+
+}  // namespace quorate::redis

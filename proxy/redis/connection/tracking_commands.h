@@ -1,0 +1,64 @@
+// TrackingCommands: CLIENT TRACKING, CLIENT CACHING, CLIENT TRACKINGINFO and MONITOR. This class
+// parses the commands; Invalidations and Monitors do the work.
+//
+// The backends check that the options of CLIENT TRACKING ON fit each other and the earlier options.
+// The client gets their error.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/per_command.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/pushes/invalidations.h"
+#include "proxy/redis/pushes/monitors.h"
+
+namespace quorate::redis {
+
+class TrackingCommands {
+ public:
+  TrackingCommands(Core& relay, Invalidations& invalidations, Monitors& monitors,
+                   OwnReplies& replies)
+      : relay_(relay), invalidations_(invalidations), monitors_(monitors), replies_(replies) {}
+
+  Progress client_tracking(const Command& command);
+  Progress client_caching(const Command& command);
+  Progress client_trackinginfo(Session& session);
+  /// Starts MONITOR. It shows the commands of all clients, so only configured users may run it.
+  Progress monitor(const Command& command);
+
+  /// Takes the workers' answers to the search for the client of REDIRECT.
+  void on_located(const Session& session, const std::vector<session::ClientAnswer>& answers);
+  /// Ends the effect of CLIENT CACHING after a command, except after a CLIENT command and inside
+  /// MULTI. `spec` is nullptr for an unknown command. REQUIRES: session.tracking is set.
+  void end_tracked_command(Session& session, const wire::CommandSpec* spec);
+  void end_command(const Session& session) { targets_.erase(session); }
+
+ private:
+  /// The search for the client that REDIRECT names.
+  struct Target {
+    bool is_asked = false;  // another event may resume the session before the answer
+    bool is_answered = false;
+    std::optional<session::ClientPlace> place;
+  };
+
+  Progress turn_on(Session& session, session::TrackingOptions options,
+                   const std::vector<std::string>& prefixes);
+  /// Asks all workers for the client with this ID.
+  void locate(Session& session, uint64_t client_id);
+  /// Refuses a command that would have to follow the slots of a Redis Cluster from node to node.
+  Progress refuse_in_cluster(Session& session, std::string_view what);
+
+  Core& relay_;
+  Invalidations& invalidations_;
+  Monitors& monitors_;
+  OwnReplies& replies_;
+  PerCommand<Target> targets_;
+  std::string text_;  // scratch buffer
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,348 @@
+#include "proxy/redis/connection/transactions.h"
+
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "backends/wire/key_walk.h"
+#include "backends/wire/resp_write.h"
+#include "backends/wire/route_class.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/common/errors.h"
+
+namespace quorate::redis {
+
+using session::Transaction;
+using wire::CommandSpec;
+using wire::RedisCommand;
+using wire::RouteClass;
+
+namespace {
+
+constexpr std::string_view kAborted = "EXECABORT Transaction discarded because of previous errors.";
+constexpr std::string_view kTooLarge = "ERR transaction is larger than max_split";
+
+/// Returns true if the command changes the connection's state. On a lent link, that change would
+/// outlast the transaction. A server allows some of these commands inside MULTI.
+bool changes_connection(const CommandSpec& spec) {
+  if (spec.id == RedisCommand::kUnknown) return false;  // learned from a backend
+  if (has_trait(spec.id, wire::CommandTrait::kBackendInMulti)) return false;
+  const auto to = wire::route_of(spec.id).to;
+  return to == RouteClass::kLocal || to == RouteClass::kAdminDenied ||
+         (to == RouteClass::kConnectionBound && !spec.flags.has(wire::CommandFlag::kBlocking));
+}
+
+/// Returns true if a configured user sends an admin command that a server can queue, such as CONFIG
+/// SET.
+bool operates_server(const Session& session, const CommandSpec& spec) {
+  return session.user != nullptr && wire::route_of(spec.id).to == RouteClass::kAdminDenied &&
+         !has_trait(spec.id, wire::CommandTrait::kDeniedToAll);
+}
+
+/// Returns true if the command reads or changes all backends. SCRIPT LOAD is an exception, because
+/// the other backends get the script when they need it.
+bool needs_all_backends(const CommandSpec& spec, std::span<const std::string_view> arguments) {
+  const auto to = wire::route_of(spec, arguments).to;
+  return spec.id != RedisCommand::kScriptLoad &&
+         (to == RouteClass::kAllBackends || to == RouteClass::kByCursor);
+}
+
+}  // namespace
+
+Progress Transactions::run(const Command& command) {
+  Session& session = command.session;
+  const bool open = in_multi(session);
+  switch (command.spec.id) {
+    case RedisCommand::kMulti:
+      if (open) return replies_.refuse(session, "ERR MULTI calls can not be nested");
+      session.begin_transaction().open = true;
+      session.begin_transaction().multi = command.raw;
+      return replies_.ok(session);
+    case RedisCommand::kExec:
+      if (open) return exec(command);
+      return exec_replies_.send_kept(session) ? kDone
+                                              : replies_.refuse(session, "ERR EXEC without MULTI");
+    case RedisCommand::kDiscard:
+      if (!open) return replies_.refuse(session, "ERR DISCARD without MULTI");
+      return discard(session);
+    case RedisCommand::kWatch:
+      if (open) return replies_.refuse(session, "ERR WATCH inside MULTI is not allowed");
+      return watch(command);
+    case RedisCommand::kUnwatch:
+      if (!open) return unwatch(session);
+      break;
+    case RedisCommand::kReset:
+    case RedisCommand::kQuit: return local_.run(command);
+    default: break;
+  }
+  return enqueue(command);
+}
+
+Progress Transactions::enqueue(const Command& command) {
+  Session& session = command.session;
+  Transaction& transaction = *session.transaction;
+  if (const auto error = queueing_error(command)) return replies_.refuse_and_abort(session, *error);
+  if (ExecReplies::is_own(command)) return hold(command);
+  const std::vector<cluster::BackendId>& members = relay_.pools[session.pool].plan->members;
+  const bool one_backend = members.size() == 1;
+  transaction.writes = transaction.writes || paused_writes_.may_replicate(command);
+  const wire::KeyWalk keys(command.spec, command.arguments);
+  if (keys.error() == wire::KeyError::kAskServer && !one_backend) {
+    return replies_.refuse_and_abort(
+        session,
+        std::string("ERR the keys of '").append(command.spec.name).append("' cannot be told"));
+  }
+  bool crosses = false;
+  link::Backend* backend = backend_of_keys(relay_, command, crosses);
+  if (backend == nullptr && session.holds_pin) {
+    backend = relay_.backends.find(session.pin->backend());
+  } else if (backend == nullptr && one_backend) {
+    backend = relay_.backends.find(members.front());
+  }
+  if (backend != nullptr && waits_for_pin(session, *backend)) return Wait::kAnswered;
+  const bool elsewhere =
+      backend != nullptr && session.holds_pin && session.pin->backend() != backend->number();
+  if (crosses || elsewhere) return replies_.refuse_and_abort(session, kCrossSlot);
+  if (backend == nullptr || transaction.aborted || transaction.watch_lost) return hold(command);
+  const Stop stop = queue_on(command, *backend);
+  if (stop && stop->is_done()) transaction.aborted = true;  // the command was refused
+  return stop.value_or(kDone);
+}
+
+void Transactions::on_refused(Session& session, const CommandSpec* spec) {
+  if (session.transaction == nullptr) return;
+  if (spec != nullptr && spec->id == RedisCommand::kExec) return drop(session);
+  abort_transaction(session);
+}
+
+bool Transactions::on_watch_refused(Session& session, uint32_t slot) {
+  Transaction* transaction = session.transaction.get();
+  if (transaction == nullptr || transaction->watches == 0) return true;
+  if (static_cast<int32_t>(slot - transaction->first_watch) < 0) return true;  // an old transaction
+  if (--transaction->watches > 0) return false;
+  transaction->watching = false;
+  if (!transaction->open) end(session);
+  return true;
+}
+
+void Transactions::on_pin_moved(Session& session) {
+  if (session.transaction == nullptr || session.transaction->begun) return;
+  on_pin_lost(session);
+  relay_.lent.unpin(session);
+}
+
+void Transactions::on_pin_lost(Session& session) {
+  if (session.transaction == nullptr) return;
+  Transaction& transaction = *session.transaction;
+  if (transaction.begun) transaction.aborted = true;
+  if (transaction.watching) transaction.watch_lost = true;
+  transaction.begun = transaction.watching = false;
+}
+
+Progress Transactions::watch(const Command& command) {
+  Session& session = command.session;
+  bool crosses = false;
+  link::Backend& backend = *backend_of_keys(relay_, command, crosses);
+  if (waits_for_pin(session, backend)) return Wait::kAnswered;
+  const bool elsewhere = session.holds_pin && session.pin->backend() != backend.number();
+  if (crosses || elsewhere) return replies_.refuse(session, kCrossSlot);
+  if (const Stop stop = begin_on(session, backend)) return *stop;
+  relay_.requests.forward(session, *session.pin, command.raw.data(), command.raw.size(),
+                          {.opcode = kWatching, .detail = session.database});
+  Transaction& transaction = session.begin_transaction();
+  transaction.watching = true;
+  if (transaction.watches++ == 0) {
+    transaction.first_watch = session.pin->pendings().back().slot;
+  }
+  return kDone;
+}
+
+Progress Transactions::unwatch(Session& session) {
+  if (session.pin == nullptr || session.transaction == nullptr) {
+    session.end_transaction();
+    return replies_.ok(session);
+  }
+  text_.clear();
+  wire::append_command(text_, {"UNWATCH"});
+  relay_.requests.forward(session, *session.pin, text_.data(), text_.size(),
+                          {.detail = session.database});
+  end(session);
+  return kDone;
+}
+
+Progress Transactions::discard(Session& session) {
+  const Transaction& transaction = *session.transaction;
+  if (session.pin != nullptr && (transaction.begun || transaction.watching)) {
+    text_.clear();
+    wire::append_command(text_, {transaction.begun ? "DISCARD" : "UNWATCH"});
+    relay_.requests.forward(session, *session.pin, text_.data(), text_.size(),
+                            {.detail = session.database});
+  } else {
+    relay_.output.reply(session, kOkReply);
+  }
+  end(session);
+  return kDone;
+}
+
+Progress Transactions::exec(const Command& command) {
+  Session& session = command.session;
+  Transaction& transaction = *session.transaction;
+  if (transaction.aborted) {
+    if (!transaction.begun && relay_.facts.pool_monitors[session.pool] != 0) {
+      show_as_empty(session, command.raw);
+    }
+    drop(session);
+    return replies_.refuse(session, kAborted);
+  }
+  if (transaction.watch_lost) {
+    relay_.output.reply(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
+    end(session);
+    return kDone;
+  }
+  if (!session.holds_pin && transaction.queued.empty()) {
+    const auto own = std::move(transaction.own);
+    end(session);
+    exec_replies_.send(session, "*0\r\n", own);
+    return kDone;
+  }
+  if (!transaction.begun) {
+    // No queued command has a key. EXEC uses the pinned link if the session still has that link,
+    // and otherwise the backend where scripts without keys run.
+    link::Backend& backend = session.pin != nullptr
+                                 ? relay_.backends[session.pin->backend()]
+                                 : first_backend(relay_, relay_.pools[session.pool]);
+    if (const Stop stop = begin_on(session, backend)) {
+      if (stop->is_done()) end(session);  // EXEC was refused, so nothing will run
+      return *stop;
+    }
+  }
+  if (!transaction.own.empty()) {
+    exec_replies_.forward(command);
+    end(session);
+    return Wait::kAnswered;
+  }
+  relay_.requests.forward(session, *session.pin, command.raw.data(), command.raw.size(),
+                          {.is_write = true, .detail = session.database});
+  end(session);
+  return kDone;
+}
+
+void Transactions::show_as_empty(Session& session, std::string_view exec) {
+  link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);
+  link::Link* link = relay_.links.for_question(any);
+  if (link == nullptr) return;
+  relay_.requests.forward_quietly(session, *link, session.transaction->multi, link->redis.database);
+  relay_.requests.forward_quietly(session, *link, exec, link->redis.database);
+}
+
+std::optional<std::string> Transactions::queueing_error(const Command& command) {
+  Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  const Transaction& transaction = *session.transaction;
+  if (spec.flags.has(wire::CommandFlag::kNoMulti)) {
+    return "ERR Command not allowed inside a transaction";
+  }
+  const bool is_config_get = spec.id == RedisCommand::kConfigGet;
+  constexpr size_t kMostLists = 16;  // all client lists are in memory at once
+  const size_t most = spec.id == RedisCommand::kClientList ? kMostLists : limits::kOwnInTransaction;
+  if (transaction.own.size() >= most && !transaction.aborted &&
+      (is_config_get || ExecReplies::is_own(command))) {
+    return "ERR too many commands of this kind in a MULTI";
+  }
+  if (ExecReplies::is_own(command)) return std::nullopt;
+  const bool one_backend = relay_.pools[session.pool].plan->members.size() == 1;
+  if (changes_connection(spec) && !(one_backend && operates_server(session, spec))) {
+    return std::string("ERR '").append(spec.name).append("' is not queued by this proxy");
+  }
+  if (!one_backend && needs_all_backends(spec, command.arguments)) {
+    return std::string("ERR '").append(spec.name).append(
+        "' is about all backends, and a transaction is on "
+        "one of them");
+  }
+  return std::nullopt;
+}
+
+Progress Transactions::hold(const Command& command) {
+  Session& session = command.session;
+  Transaction& transaction = *session.transaction;
+  if (transaction.aborted || transaction.watch_lost) return replies_.send(session, "+QUEUED\r\n");
+  transaction.held_bytes += sizeof(std::string) + command.raw.size();
+  if (transaction.held_bytes > relay_.pools[session.pool].plan->limits.max_split) {
+    return replies_.refuse_and_abort(session, kTooLarge);
+  }
+  if (ExecReplies::is_own(command)) {
+    transaction.own.push_back({transaction.queue_length, std::string(command.raw)});
+  } else {
+    transaction.queued.emplace_back(command.raw);
+    if (command.spec.id == RedisCommand::kConfigGet) {
+      transaction.own.push_back({transaction.queue_length, {}});
+    }
+    scripts_.update_shelf(command);
+    const bool by_name = is_evalsha(command.spec.id);
+    if (by_name) transaction.scripts.insert(base::lower(command.arguments[1]));
+  }
+  ++transaction.queue_length;
+  return replies_.send(session, "+QUEUED\r\n");
+}
+
+Stop Transactions::queue_on(const Command& command, link::Backend& backend) {
+  Session& session = command.session;
+  Transaction& transaction = *session.transaction;
+  if (command.spec.categories.has(wire::AclCategory::kScripting)) {
+    if (const Stop stop = scripts_.prepare(command, backend)) return stop;
+    scripts_.update_shelf(command);
+  }
+  if (const Stop stop = begin_on(session, backend)) return stop;
+  if (command.spec.id == RedisCommand::kConfigGet) {
+    transaction.own.push_back({transaction.queue_length, {}});
+    // A server that refused MULTI sends the settings at once, so this reply is masked too.
+    forwarder_.send_config_get(command, *session.pin);
+  } else {
+    relay_.requests.forward(session, *session.pin, command.raw.data(), command.raw.size(),
+                            {.detail = session.database});
+  }
+  if (!command.form().is_known) session.pin->fences.ran_unknown = true;
+  ++transaction.queue_length;
+  return std::nullopt;
+}
+
+bool Transactions::waits_for_pin(const Session& session, const link::Backend& backend) {
+  return session.pin != nullptr && !session.holds_pin && session.pin->backend() != backend.number();
+}
+
+Stop Transactions::begin_on(Session& session, link::Backend& backend) {
+  if (const Stop stop = replies_.check(session, backend, relay_.links.pin(session, backend))) {
+    return stop;
+  }
+  session.holds_pin = true;
+  if (relay_.links.waits_for(session, *session.pin)) return Wait::kBackend;
+  relay_.requests.select_database(*session.pin, session.database);
+  Transaction& transaction = session.begin_transaction();
+  if (!transaction.open || transaction.begun) return std::nullopt;
+  transaction.begun = true;
+  scripts_.load_queued(session);
+  invalidations_.send_caching(session, *session.pin);
+  relay_.requests.forward_quietly(session, *session.pin, transaction.multi, session.database);
+  for (const std::string& command : transaction.queued) {
+    relay_.requests.forward_quietly(session, *session.pin, command, session.database);
+  }
+  if (!transaction.queued.empty()) session.pin->fences.ran_unknown = true;  // mostly scripts
+  transaction.queued.clear();
+  return std::nullopt;
+}
+
+void Transactions::drop(Session& session) {
+  const Transaction& transaction = *session.transaction;
+  if (session.pin != nullptr && (transaction.begun || transaction.watching)) {
+    forwarder_.send_quietly(session, transaction.begun ? "DISCARD" : "UNWATCH");
+  }
+  end(session);
+}
+
+void Transactions::end(Session& session) {
+  session.end_transaction();
+  relay_.lent.unpin(session);
+}
+
+}  // namespace quorate::redis

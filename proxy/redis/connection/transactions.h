@@ -1,0 +1,104 @@
+// Transactions: MULTI, EXEC, DISCARD, WATCH and UNWATCH. A transaction runs on one pinned link. Its
+// first key chooses the backend, and a key of another backend is refused.
+//
+//   MULTI          The proxy answers, because no backend is chosen yet.
+//   PING, …        The proxy answers QUEUED and holds a command without keys until a backend is
+//                  chosen. In a pool with one backend, the command is sent at once.
+//   SET k v        The key's backend gets MULTI and the held commands, and replies from now on.
+//   CLIENT ID, …   The proxy answers QUEUED, and runs the command at EXEC (exec_replies.h).
+//   EXEC           The backend replies, and the link is given back.
+//
+// WATCH pins the link too. If the link is lost, the watched keys count as changed and EXEC replies
+// nil. If the link is lost after the backend got MULTI, EXEC is refused. Neither case executes
+// anything.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/exec_replies.h"
+#include "proxy/redis/connection/local_commands.h"
+#include "proxy/redis/data/forwarder.h"
+#include "proxy/redis/data/paused_writes.h"
+#include "proxy/redis/data/scripts.h"
+#include "proxy/redis/pushes/invalidations.h"
+
+namespace quorate::redis {
+
+class Transactions {
+ public:
+  Transactions(Core& relay, Invalidations& invalidations, OwnReplies& replies, Forwarder& forwarder,
+               Scripts& scripts, PausedWrites& paused_writes, LocalCommands& local,
+               ExecReplies& exec_replies)
+      : relay_(relay),
+        invalidations_(invalidations),
+        replies_(replies),
+        forwarder_(forwarder),
+        scripts_(scripts),
+        paused_writes_(paused_writes),
+        local_(local),
+        exec_replies_(exec_replies) {}
+
+  /// The Pending::opcode of WATCH.
+  static constexpr uint16_t kWatching = 1;
+
+  /// Runs one of the five commands, or any command inside MULTI.
+  Progress run(const Command& command);
+  /// Queues a command. REQUIRES: in_multi(command.session).
+  Progress enqueue(const Command& command);
+  /// Aborts the transaction after a refused command, or discards the transaction after a refused
+  /// EXEC. `spec` is nullptr for an unknown command.
+  void on_refused(Session& session, const wire::CommandSpec* spec);
+
+  /// Returns false if the transaction still watches other keys. Handles an error in the reply
+  /// `slot` of a WATCH.
+  bool on_watch_refused(Session& session, uint32_t slot);
+  /// Handles keys that have moved to another cluster node. Watched keys count as changed, and the
+  /// link is given back. After MULTI, the server itself refuses the EXEC.
+  void on_pin_moved(Session& session);
+  /// Makes EXEC fail, because the transaction's state on the server is lost.
+  static void on_pin_lost(Session& session);
+
+ private:
+  Progress watch(const Command& command);
+  Progress unwatch(Session& session);
+  Progress discard(Session& session);
+  Progress exec(const Command& command);
+  /// Sends an empty MULTI and EXEC for an aborted transaction that reached no server, so that
+  /// MONITOR shows the transaction as a server would.
+  void show_as_empty(Session& session, std::string_view exec);
+
+  /// Returns the error if the command cannot be part of a transaction.
+  std::optional<std::string> queueing_error(const Command& command);
+  /// Answers QUEUED, and holds the command until EXEC or until a key chooses the backend. A
+  /// transaction that will not run holds nothing.
+  Progress hold(const Command& command);
+  /// Returns nothing if the command was sent to `backend`. Otherwise the command waits, or is
+  /// refused.
+  Stop queue_on(const Command& command, link::Backend& backend);
+
+  /// Returns true if the link of an ended transaction still awaits replies from another backend.
+  static bool waits_for_pin(const Session& session, const link::Backend& backend);
+  /// Returns nothing if the session has a pinned link to `backend` with room. Inside MULTI, the
+  /// first call sends MULTI and the held commands.
+  Stop begin_on(Session& session, link::Backend& backend);
+  /// Ends the transaction and its WATCH on the server too. The client gets no reply.
+  void drop(Session& session);
+  void end(Session& session);
+
+  Core& relay_;
+  Invalidations& invalidations_;
+  OwnReplies& replies_;
+  Forwarder& forwarder_;
+  Scripts& scripts_;
+  PausedWrites& paused_writes_;
+  LocalCommands& local_;
+  ExecReplies& exec_replies_;
+  std::string text_;  // scratch buffer
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,150 @@
+#include "proxy/redis/connection/users.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "backends/wire/resp_write.h"
+#include "proxy/redis/common/errors.h"
+
+namespace quorate::redis {
+
+using wire::AclUser;
+using wire::CommandSpec;
+using wire::RedisCommand;
+
+namespace {
+
+constexpr std::string_view kDefault = "default";
+
+}  // namespace
+
+void Users::begin(Session& session) {
+  session.user = find(session, kDefault);
+  session.authenticated = password_matches(session, kDefault, "");
+  session.reads_replicas = relay_.pools[session.pool].plan->reads_from_replicas;
+  session.restrict_commands();
+}
+
+bool Users::renew(Session& session) {
+  const bool is_named = session.details != nullptr && session.details->user != kDefault;
+  const std::string_view name = is_named ? std::string_view(session.details->user) : kDefault;
+  const auto before = std::exchange(session.user, find(session, name));
+  session.restrict_commands();
+  if (session.user == nullptr) return !is_named;
+  if (!session.user->enabled) return false;
+  if (before != nullptr && before->line() == session.user->line()) return true;
+  abort_transaction(session);
+  return may_keep_subscriptions(session);
+}
+
+std::shared_ptr<const AclUser> Users::find(const Session& session, std::string_view name) const {
+  const auto& users = relay_.pools[session.pool].plan->users;
+  const AclUser* found = users != nullptr ? users->find(name) : nullptr;
+  if (found == nullptr) return nullptr;
+  return {users, found};  // keeps the whole user list alive
+}
+
+bool Users::password_matches(const Session& session, std::string_view user,
+                             std::string_view password) const {
+  if (const auto named = find(session, user)) return named->accepts(password);
+  if (user != kDefault) return false;
+  const std::string& secret = relay_.pools[session.pool].plan->password;
+  return secret.empty() || wire::sha256_hex(password) == wire::sha256_hex(secret);
+}
+
+bool Users::authenticate(Session& session, std::string_view user, std::string_view password) {
+  if (!password_matches(session, user, password)) return false;
+  session.user = find(session, user);
+  session.authenticated = true;
+  session.restrict_commands();
+  session.own_details().user = user;
+  return true;
+}
+
+std::optional<std::string> Users::violation(const Command& command) {
+  const CommandSpec& spec = command.spec;
+  const Arguments arguments = command.arguments;
+  const AclUser& user = *command.session.user;
+  std::string error;
+  if (!user.allows(spec)) {
+    error = no_permission(spec);
+  } else if (!user.allows_keys(spec, arguments)) {
+    error = "NOPERM this user has no permissions to access one of the keys used as arguments";
+  } else if (!user.allows_channels(spec, arguments)) {
+    error = "NOPERM this user has no permissions to access one of the channels used as arguments";
+  } else if (const auto option = user.refused_pattern(spec, arguments); !option.empty()) {
+    error = "ERR " + std::string(option) +
+            " option of SORT denied due to insufficient ACL permissions.";
+  } else {
+    return std::nullopt;
+  }
+  if (spec.id == RedisCommand::kExec) {
+    error = "EXECABORT Transaction discarded because of: " + error;
+  }
+  return error;
+}
+
+bool Users::needs_named_user(const Command& command) const {
+  if (command.spec.id == RedisCommand::kAclList) {  // shows the other users' password hashes
+    return relay_.pools[command.session.pool].plan->users != nullptr;
+  }
+  return has_trait(command.spec.id, wire::CommandTrait::kNeedsNamedUser);
+}
+
+bool Users::may_stream(const Command& command) const {
+  const Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  const Arguments arguments = command.arguments;
+  if (!session.restricted) return true;
+  if (session.versioned() || !session.authenticated || session.in_subscriber_mode()) return false;
+  if (session.user == nullptr || spec.single_key == 0) return false;
+  // Later arguments decide whether these commands read, write, or do both.
+  const bool may_do_both = spec.id == RedisCommand::kSet || spec.id == RedisCommand::kBitfield;
+  return spec.single_key < arguments.size() && session.user->allows(spec) &&
+         (!may_do_both || session.user->allows_all_of(arguments[spec.single_key])) &&
+         session.user->allows_keys(spec, arguments) &&
+         (spec.id != RedisCommand::kSortRo || session.user->reads_all_keys());
+}
+
+Progress Users::acl(const Command& command) {
+  Session& session = command.session;
+  const auto& users = relay_.pools[session.pool].plan->users;
+  text_.clear();
+  if (command.spec.id == RedisCommand::kAclWhoami) {
+    wire::append_bulk(text_, session.details != nullptr ? session.details->user : kDefault);
+    return replies_.send(session, text_);
+  }
+  AclUser unlimited{.name = std::string(kDefault), .enabled = true};
+  const std::string& secret = relay_.pools[session.pool].plan->password;
+  unlimited.needs_no_password = secret.empty();
+  if (!secret.empty()) unlimited.passwords.push_back(wire::sha256_hex(secret));
+  unlimited.keys = {{"*", true, true}};
+  unlimited.channels = {"*"};
+  unlimited.command_rules = "+@all";
+  std::vector<const AclUser*> all;
+  if (users == nullptr || users->find(kDefault) == nullptr) all.push_back(&unlimited);
+  if (users != nullptr) {
+    for (const AclUser& user : users->users) all.push_back(&user);
+  }
+  wire::append_array(text_, all.size());
+  for (const AclUser* user : all) {
+    wire::append_bulk(text_, command.spec.id == RedisCommand::kAclList ? user->line() : user->name);
+  }
+  return replies_.send(session, text_);
+}
+
+bool Users::may_keep_subscriptions(const Session& session) const {
+  if (session.subscriber != nullptr && !session.subscriber->wanted.empty()) return false;
+  if (!session.is_subscribed()) return true;
+  using Kind = session::TopicKind;
+  return std::ranges::all_of(
+      std::array{Kind::kChannel, Kind::kPattern, Kind::kShard}, [&](Kind kind) {
+        return std::ranges::all_of(subscriptions_.names(session, kind), [&](auto name) {
+          return session.user->allows_channel(name, kind == Kind::kPattern);
+        });
+      });
+}
+
+}  // namespace quorate::redis

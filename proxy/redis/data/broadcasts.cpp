@@ -1,0 +1,92 @@
+#include "proxy/redis/data/broadcasts.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "proxy/redis/common/backend_queries.h"
+
+namespace quorate::redis {
+
+using wire::CommandSpec;
+using wire::RedisCommand;
+
+Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
+  Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  PoolRuntime& pool = relay_.pools[session.pool];
+  const auto& members = pool.plan->members;
+  parts_.clear();
+  // Reads skip an ejected backend. Writes include it, so that it keeps no deleted data.
+  std::set<cluster::BackendId> targets = pool.plan->holders;
+  if (may_write(spec)) targets.insert(members.begin(), members.end());
+  for (const cluster::BackendId target : targets) {
+    parts_.push_back({.backend = relay_.backends.find(target), .link = nullptr});
+  }
+  if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[members.front()]);
+  const bool kills = spec.id == RedisCommand::kScriptKill || spec.id == RedisCommand::kFunctionKill;
+  if (const Stop stop = kills ? pick_links_for_kill(session) : pick_links(session)) return *stop;
+  const wire::CommandForm form = command.form();
+  if (parts_.size() == 1) {
+    const relay::Fenced fenced(relay_.fences, *parts_[0].link, !form.is_known);
+    relay_.requests.forward(
+        session, *parts_[0].link, command.raw.data(), command.raw.size(),
+        {.is_write = may_write(spec), .detail = session.database, .wrong_types = form.wrong_types});
+    return kDone;
+  }
+  Join& join =
+      relay_.joins.open(session, join_kind(how), static_cast<uint32_t>(parts_.size()), false);
+  join.is_write = may_write(spec);
+  if (spec.id == RedisCommand::kScriptExists) scripts_.mark_shelved(command, join);
+  if (spec.id == RedisCommand::kRandomkey) {
+    join.opaque = static_cast<uint32_t>(relay_.random.below(parts_.size()));
+  }
+  for (uint32_t i = 0; i < parts_.size(); ++i) {
+    const relay::Fenced fenced(relay_.fences, *parts_[i].link, !form.is_known);
+    relay_.requests.append(*parts_[i].link, command.raw);
+    relay_.joins.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
+                                  form.wrong_types);
+  }
+  return kDone;
+}
+
+Stop Broadcasts::pick_links(Session& session) {
+  for (Part& part : parts_) {
+    if (const Stop stop = databases_.pick(session, *part.backend, Use::kShared, part.link)) {
+      return stop;
+    }
+  }
+  return std::nullopt;
+}
+
+Stop Broadcasts::pick_links_for_kill(Session& session) {
+  const link::Backend* urgent = choose_where_to_kill(session);
+  for (auto part = parts_.begin(); part != parts_.end();) {
+    // A kill needs no database, and a server that runs a long script refuses SELECT.
+    const Use use = part->backend == urgent ? Use::kUrgent : Use::kShared;
+    const auto pick = relay_.links.pick(session, *part->backend, use, part->link);
+    if (pick.result == Pick::kUnavailable && parts_.size() > 1) {
+      part = parts_.erase(part);
+      continue;
+    }
+    if (const Stop stop = replies_.check(session, *part->backend, pick)) return stop;
+    ++part;
+  }
+  return std::nullopt;
+}
+
+const link::Backend* Broadcasts::choose_where_to_kill(const Session& session) {
+  const auto busy = std::ranges::find_if(
+      parts_, [&](const Part& part) { return seems_busy(relay_, session, *part.backend); });
+  if (busy != parts_.end()) {
+    parts_ = {*busy};
+    return parts_.front().backend;
+  }
+  const auto ejected =
+      std::ranges::find_if(parts_, [](const Part& part) { return part.backend->merely_ejected(); });
+  if (ejected == parts_.end()) return parts_.size() == 1 ? parts_.front().backend : nullptr;
+  std::swap(*ejected, parts_.back());  // the side link is taken after all other links
+  return parts_.back().backend;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,46 @@
+// Broadcasts: the commands that go to all backends of a pool, such as FLUSHALL, KEYS and SCRIPT
+// LOAD.
+#pragma once
+
+#include <vector>
+
+#include "backends/wire/route_class.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/data/databases.h"
+#include "proxy/redis/data/scripts.h"
+
+namespace quorate::redis {
+
+class Broadcasts {
+ public:
+  Broadcasts(Core& relay, OwnReplies& replies, Databases& databases, Scripts& scripts)
+      : relay_(relay), replies_(replies), databases_(databases), scripts_(scripts) {}
+
+  /// Sends the command to every backend. `how` makes one reply of their replies.
+  Progress send(const Command& command, wire::ReplyJoin how);
+
+ private:
+  struct Part {
+    link::Backend* backend;
+    link::Link* link;
+  };
+
+  /// Returns nothing if every part has a link.
+  Stop pick_links(Session& session);
+  /// Returns nothing if every remaining part has a link. Drops the parts of unavailable backends.
+  Stop pick_links_for_kill(Session& session);
+  /// Returns the backend that gets a side link even if it is ejected, or nullptr. SCRIPT KILL must
+  /// not queue behind the script. The command goes to the backend that seems busy; otherwise to all
+  /// available backends and one ejected backend, which the script may have made unresponsive.
+  const link::Backend* choose_where_to_kill(const Session& session);
+
+  Core& relay_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  Scripts& scripts_;
+  std::vector<Part> parts_;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,52 @@
+#include "proxy/redis/data/forwarder.h"
+
+#include <string>
+
+#include "backends/wire/resp_write.h"
+
+namespace quorate::redis {
+
+using wire::CommandSpec;
+using wire::RedisCommand;
+
+Progress Forwarder::send(const Command& command, link::Backend& backend) {
+  return send_on(command, backend,
+                 command.raw.size() > limits::kReadBytes ? Use::kLarge : Use::kAny);
+}
+
+Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use use) {
+  Session& session = command.session;
+  const CommandSpec& spec = command.spec;
+  link::Link* link = nullptr;
+  const Stop stop =
+      has_trait(spec.id, wire::CommandTrait::kSkipsSelect)
+          ? replies_.check(session, backend, relay_.links.pick(session, backend, use, link))
+          : databases_.pick(session, backend, use, link);
+  if (stop) return *stop;
+  if (spec.id == RedisCommand::kConfigGet) {
+    send_config_get(command, *link);
+    return kDone;
+  }
+  const wire::CommandForm form = command.form();
+  const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
+  relay_.requests.forward(session, *link, command.raw.data(), command.raw.size(),
+                          {.is_write = may_write(spec),
+                           .shape = is_evalsha(spec.id) ? relay::kRepeat : relay::kAsIs,
+                           .detail = session.database,
+                           .wrong_types = form.wrong_types});
+  return kDone;
+}
+
+void Forwarder::send_config_get(const Command& command, link::Link& link) {
+  Join& join = relay_.joins.open(command.session, JoinKind::kSettings, 1, false);
+  relay_.requests.append(link, command.raw);
+  relay_.joins.forward_fragment(command.session, link, join, 0, false);
+}
+
+void Forwarder::send_quietly(Session& session, std::string_view command) {
+  std::string bytes;
+  wire::append_command(bytes, {command});
+  relay_.requests.forward_quietly(session, *session.pin, bytes, session.database);
+}
+
+}  // namespace quorate::redis

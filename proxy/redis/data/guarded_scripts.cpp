@@ -1,0 +1,79 @@
+#include "proxy/redis/data/guarded_scripts.h"
+
+#include <algorithm>
+#include <string>
+
+#include "backends/redis/script_guard.h"
+#include "backends/wire/resp_request.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/redis/common/errors.h"
+
+namespace quorate::redis {
+
+using wire::CommandSpec;
+using wire::RedisCommand;
+
+Progress GuardedScripts::run(const Command& command, const Next& next) {
+  Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  relay::ScriptShelf& shelf = relay_.facts.scripts;
+  const bool queues = in_multi(session);
+  switch (command.spec.id) {
+    case RedisCommand::kEval:
+    case RedisCommand::kEvalRo:
+      shelf.put(session.pool, arguments[1]);
+      return eval_guarded(command, arguments[1], next);
+    case RedisCommand::kEvalsha:
+    case RedisCommand::kEvalshaRo:
+      if (const auto script = shelf.find(session.pool, base::lower(arguments[1]))) {
+        return eval_guarded(command, *script, next);
+      }
+      if (!queues) return replies_.refuse(session, kNoScript);
+      // In a transaction, the error must be an element of the reply of EXEC.
+      return eval_guarded(command, "return {err='" + std::string(kNoScript) + "'}", next);
+    case RedisCommand::kScriptLoad: shelf.put(session.pool, arguments[2]); break;
+    case RedisCommand::kScriptExists:
+      if (!queues) return scripts_.exists_on_shelf(command);
+      break;
+    case RedisCommand::kFcall:
+    case RedisCommand::kFcallRo:
+    case RedisCommand::kUnknown:
+      return replies_.refuse_and_abort(session, no_permission(command.spec) +
+                                                    ": quorate can apply the rules of a restricted "
+                                                    "user only to EVAL and EVALSHA");
+    default: break;
+  }
+  return next(command);
+}
+
+Progress GuardedScripts::eval_guarded(const Command& command, std::string_view script,
+                                      const Next& next) {
+  Session& session = command.session;
+  // Before 7.0 a server pastes a script into a function, and the script can end that function.
+  const auto is_too_old = [this](cluster::BackendId member) {
+    const std::string_view version = relay_.backends[member].server_version;
+    return base::parse_integer<int>(version.substr(0, version.find('.'))).value_or(7) < 7;
+  };
+  if (std::ranges::any_of(relay_.pools[session.pool].plan->members, is_too_old)) {
+    return replies_.refuse_and_abort(session,
+                                     "NOPERM scripts of restricted users need Redis 7.0 or later");
+  }
+  const bool only_reads =
+      command.spec.id == RedisCommand::kEvalRo || command.spec.id == RedisCommand::kEvalshaRo;
+  const CommandSpec& eval = *wire::find_command(only_reads ? "eval_ro" : "eval");
+  std::string bytes;
+  wire::append_array(bytes, command.arguments.size());
+  wire::append_bulk(bytes, eval.name);
+  wire::append_bulk(bytes, guarded_script(guards_.of(session), script));
+  for (const auto argument : command.arguments.subspan(2)) {
+    wire::append_bulk(bytes, argument);
+  }
+  wire::Request guarded;
+  if (!frame_again(bytes, guarded)) {
+    return replies_.refuse_and_abort(session, "ERR the script is too large");
+  }
+  return next({session, eval, guarded.arguments, bytes});
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,45 @@
+// GuardedScripts: the scripts of users with restricted rights. No backend runs such a script
+// unchanged.
+//
+//   EVAL script     is sent with the user's guard in front (backends/redis/script_guard.h)
+//   EVALSHA name    becomes that EVAL, with the script from the shelf
+//   SCRIPT EXISTS   is answered from the shelf, because only shelved scripts can be guarded
+//   FCALL           is refused, because all users share a function's code
+#pragma once
+
+#include <functional>
+#include <string_view>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/data/script_guards.h"
+#include "proxy/redis/data/scripts.h"
+
+namespace quorate::redis {
+
+class GuardedScripts {
+ public:
+  GuardedScripts(Core& relay, ScriptGuards& guards, OwnReplies& replies, Scripts& scripts)
+      : relay_(relay), guards_(guards), replies_(replies), scripts_(scripts) {}
+
+  /// The rest of the dispatch, for the original or the rewritten command.
+  using Next = std::function<Progress(const Command&)>;
+
+  /// Returns true if the command must go through run().
+  bool applies(const Command& command) {
+    return command.spec.categories.has(wire::AclCategory::kScripting) &&
+           !guards_.of(command.session).empty();
+  }
+  Progress run(const Command& command, const Next& next);
+
+ private:
+  Progress eval_guarded(const Command& command, std::string_view script, const Next& next);
+
+  Core& relay_;
+  ScriptGuards& guards_;
+  OwnReplies& replies_;
+  Scripts& scripts_;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,45 @@
+// Scans: SCAN over several backends.
+//
+// A SCAN visits the backends in the order of their numbers. Its cursor names a backend and a
+// position there. The cursor has 53 bits, because some clients store cursors as floating point:
+//
+//   bits 43..52  1 + the backend's number in the process      bits 0..42  the backend's own cursor
+//
+// The SCAN skips a removed backend, and an ejected backend whose keys have other owners. Any other
+// unavailable backend causes an error, so that no key is missed. Numbers follow the configuration,
+// so proxies with the same configuration accept each other's cursors.
+//
+// With one backend, cursors pass unchanged. The exception is Sentinel, where a new primary has its
+// keys in another order. There the number is a hash of the address, so a failover restarts the
+// SCAN.
+#pragma once
+
+#include <string>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/data/databases.h"
+#include "proxy/redis/data/forwarder.h"
+
+namespace quorate::redis {
+
+class Scans {
+ public:
+  Scans(Core& relay, OwnReplies& replies, Databases& databases, Forwarder& forwarder)
+      : relay_(relay), replies_(replies), databases_(databases), forwarder_(forwarder) {}
+
+  Progress send(const Command& command);
+  /// Returns false if the backend's reply is malformed. Otherwise appends that reply with the
+  /// proxy's cursor.
+  bool render(const Join& join, std::string& out);
+
+ private:
+  Core& relay_;
+  OwnReplies& replies_;
+  Databases& databases_;
+  Forwarder& forwarder_;
+  std::string text_;  // scratch buffer
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,191 @@
+#include "proxy/redis/data/scripts.h"
+
+#include <utility>
+
+#include "backends/wire/resp_request.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "consensus/cluster/hash.h"
+
+namespace quorate::redis {
+
+using wire::RedisCommand;
+
+namespace {
+
+constexpr size_t kMostNotes = 16384;
+
+// A note is the state of one script on one backend. An even note means "loaded", and expires when
+// the backend may have restarted. An odd note means "not on the shelf", and expires when the shelf
+// gets another script.
+uint64_t loaded_note(const link::Backend& backend) {
+  return 2 + 2 * (backend.counters.connections_lost + backend.counters.connect_failures);
+}
+
+uint64_t unknown_note(const relay::ScriptShelf& scripts) { return 1 + 2 * scripts.puts(); }
+
+}  // namespace
+
+Progress Scripts::run(const Command& command, link::Backend& backend) {
+  update_shelf(command);
+  if (const Stop stop = prepare(command, backend)) return *stop;
+  // PING and SCRIPT KILL need an open side link, because a busy server accepts no connection.
+  if (relay_.pools[command.session.pool].plan->members.size() == 1) {
+    relay_.links.keep_side_ready(command.session, backend);
+  }
+  return forwarder_.send(command, backend);
+}
+
+Stop Scripts::prepare(const Command& command, link::Backend& backend) {
+  Session& session = command.session;
+  if (!is_evalsha(command.spec.id) || command.arguments[1].size() != relay::kScriptNameSize) {
+    return std::nullopt;
+  }
+  if (failed_.has(session)) return replies_.refuse_unavailable(session, backend);
+  drop_stale_notes();
+  std::string name = base::lower(command.arguments[1]);
+  uint64_t& note = note_of(backend, name);
+  const uint64_t unknown = unknown_note(relay_.facts.scripts);
+  if (note == loaded_note(backend) || note == unknown) return std::nullopt;
+  const auto body = relay_.facts.scripts.find(session.pool, name);
+  if (body == nullptr) {  // the backend has the script, or replies -NOSCRIPT
+    note = unknown;
+    return std::nullopt;
+  }
+  if (session.slots.in_flight() != 0) {  // the load must not overtake a SCRIPT FLUSH
+    return Wait::kAnswered;
+  }
+  link::Link* link = relay_.links.for_question(backend);
+  if (link == nullptr) return std::nullopt;  // sending the command will report the failure
+  std::string question;
+  wire::append_command(question, {"SCRIPT", "LOAD", *body});
+  loading_[session] = std::move(name);
+  ask(session, *link, question, link->redis.database);
+  return Wait::kQuestion;
+}
+
+void Scripts::load_queued(Session& session) {
+  for (const std::string& name : std::exchange(session.transaction->scripts, {})) {
+    const auto body = relay_.facts.scripts.find(session.pool, name);
+    if (body == nullptr) continue;
+    std::string load;
+    wire::append_command(load, {"SCRIPT", "LOAD", *body});
+    relay_.requests.forward_quietly(session, *session.pin, load, session.database);
+  }
+}
+
+bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pending,
+                    std::string_view reply) {
+  // Any other text is the result of a script, which may have written.
+  if (reply != "-NOSCRIPT No matching script. Please use EVAL.\r\n") return false;
+  if (link.front_begin() >= pending.end || pending.is_upload) return false;
+  std::string bytes;
+  relay_.requests.copy_front(link, pending, bytes);
+  wire::Request request;
+  const auto status = wire::frame_request(bytes.data(), bytes.data() + bytes.size(), {}, request);
+  if (status != wire::RequestStatus::kComplete || request.arguments.size() < 2) return false;
+  if (request.arguments[1].size() != relay::kScriptNameSize) return false;
+  const std::string name = base::lower(request.arguments[1]);
+  const auto note = std::exchange(note_of(relay_.backends[link.backend()], name), 0);
+  // A request that another server redirected counts as a first attempt here.
+  const bool was_loaded = note == loaded_note(relay_.backends[link.backend()]);
+  const auto body = relay_.facts.scripts.find(session.pool, name);
+  const bool is_alone = session.slots.in_flight() == 1;
+  if (body == nullptr || (pending.is_retry && (was_loaded || !link.redis.follows_redirects)) ||
+      !is_alone || link.state() != link::LinkState::kReady) {
+    return false;
+  }
+  std::string load;
+  wire::append_command(load, {"SCRIPT", "LOAD", *body});
+  const auto database = static_cast<uint16_t>(pending.detail);
+  relay_.requests.forward_quietly(session, link, load, link.redis.database);
+  relay_.requests.select_database(link, database);
+  relay_.requests.forward_again(link, pending, bytes);
+  note_of(relay_.backends[link.backend()], name) = loaded_note(relay_.backends[link.backend()]);
+  return true;
+}
+
+void Scripts::update_shelf(const Command& command) {
+  Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  switch (command.spec.id) {
+    case RedisCommand::kEval:
+    case RedisCommand::kEvalRo: {
+      // A server keeps no script of a command with an invalid number of keys.
+      const auto keys = base::parse_integer<int64_t>(arguments[2]);
+      const bool is_valid =
+          keys && *keys >= 0 && static_cast<size_t>(*keys) + 3 <= arguments.size();
+      if (is_valid) shelve(session, arguments[1]);
+      return;
+    }
+    case RedisCommand::kScriptLoad: return shelve(session, arguments[2]);
+    case RedisCommand::kScriptFlush:
+      if (is_valid_flush(arguments)) relay_.facts.scripts.flush(session.pool);
+      return;
+    default: return;
+  }
+}
+
+void Scripts::shelve(const Session& session, std::string_view body) {
+  if (!guards_.of(session).empty()) return;  // GuardedScripts has shelved the original
+  drop_stale_notes();
+  const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, body) ^ session.pool;
+  if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.pool, body);
+}
+
+void Scripts::mark_shelved(const Command& command, Join& join) {
+  const Arguments arguments = command.arguments;
+  for (size_t i = 2; i < arguments.size(); ++i) {
+    const bool known =
+        arguments[i].size() == relay::kScriptNameSize &&
+        relay_.facts.scripts.find(command.session.pool, base::lower(arguments[i])) != nullptr;
+    join.memory.order.push_back(known ? 1 : 0);
+  }
+}
+
+Progress Scripts::exists_on_shelf(const Command& command) {
+  const auto names = command.arguments.subspan(2);
+  text_.clear();
+  wire::append_array(text_, names.size());
+  for (const std::string_view name : names) {
+    const bool known =
+        relay_.facts.scripts.find(command.session.pool, base::lower(name)) != nullptr;
+    wire::append_integer(text_, known ? 1 : 0);
+  }
+  return replies_.send(command.session, text_);
+}
+
+bool Scripts::is_valid_flush(std::span<const std::string_view> arguments) {
+  if (arguments.size() == 2) return true;
+  return arguments.size() == 3 && (base::equal_ignoring_case(arguments[2], "sync") ||
+                                   base::equal_ignoring_case(arguments[2], "async"));
+}
+
+void Scripts::drop_stale_notes() {
+  const uint64_t flushes = relay_.facts.scripts.flushes();
+  if (flushes == script_flushes_ && seen_scripts_.size() < kMostNotes &&
+      loaded_scripts_.size() < kMostNotes) [[likely]]
+    return;
+  script_flushes_ = flushes;
+  seen_scripts_.clear();
+  loaded_scripts_.clear();
+}
+
+uint64_t& Scripts::note_of(const link::Backend& backend, const std::string& name) {
+  auto& notes = loaded_scripts_[name];
+  if (notes.size() <= backend.number()) notes.resize(backend.number() + 1, 0);
+  return notes[backend.number()];
+}
+
+void Scripts::on_answer(Session* session, link::Link& link, const link::Pending&,
+                        std::string_view) {
+  if (session == nullptr) return;
+  const link::Backend& backend = relay_.backends.of(link);
+  if (const auto name = loading_.take(*session)) note_of(backend, *name) = loaded_note(backend);
+}
+
+void Scripts::on_no_answer(Session& session, link::Backend& backend, const link::Pending&) {
+  failed_.on_lost(session, backend);
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,84 @@
+// Scripts: EVAL, EVALSHA and SCRIPT with several backends, or with a restarted backend. The proxy
+// keeps its clients' scripts on a shelf (script_shelf.h), and loads them where they are missing.
+//
+//   EVALSHA x   SCRIPT LOAD goes first, unless this worker knows that the backend has x.
+//   -NOSCRIPT   The script was flushed and certainly did not run. The proxy loads the script and
+//               retries, unless a later command of the client may have run already.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/failed_questions.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/per_command.h"
+#include "proxy/redis/common/question_receiver.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/data/forwarder.h"
+#include "proxy/redis/data/script_guards.h"
+
+namespace quorate::redis {
+
+class Scripts final : public QuestionReceiver {
+ public:
+  Scripts(Core& relay, ScriptGuards& guards, FailedQuestions& failed, OwnReplies& replies,
+          Forwarder& forwarder)
+      : QuestionReceiver(relay),
+        relay_(relay),
+        guards_(guards),
+        failed_(failed),
+        replies_(replies),
+        forwarder_(forwarder) {}
+
+  /// Sends a command that runs a script or a function.
+  Progress run(const Command& command, link::Backend& backend);
+  /// Returns nothing if the command can be sent now. Otherwise EVALSHA waits until `backend` has
+  /// loaded its script, or is refused.
+  Stop prepare(const Command& command, link::Backend& backend);
+  /// Loads all scripts of the transaction's queued commands on its pinned link, even scripts that
+  /// the backend should have. A -NOSCRIPT inside the reply of EXEC cannot be retried.
+  void load_queued(Session& session);
+  /// Returns true if `reply` is -NOSCRIPT and the EVALSHA was sent again, behind its script.
+  bool retry(Session& session, link::Link& link, const link::Pending& pending,
+             std::string_view reply);
+
+  /// Shelves the script of EVAL or SCRIPT LOAD, and empties the shelf for SCRIPT FLUSH.
+  void update_shelf(const Command& command);
+  void shelve(const Session& session, std::string_view body);
+  /// Marks the shelved scripts in the join of SCRIPT EXISTS, where they count as loaded.
+  void mark_shelved(const Command& command, Join& join);
+  /// Answers SCRIPT EXISTS from the shelf alone.
+  Progress exists_on_shelf(const Command& command);
+  /// Returns true if a server accepts these arguments of SCRIPT FLUSH.
+  static bool is_valid_flush(std::span<const std::string_view> arguments);
+
+  void end_command(const Session& session) { loading_.erase(session); }
+
+ private:
+  /// Drops all notes after a SCRIPT FLUSH in any worker, or when there are too many notes.
+  void drop_stale_notes();
+  uint64_t& note_of(const link::Backend& backend, const std::string& name);
+  void on_answer(Session* session, link::Link& link, const link::Pending& question,
+                 std::string_view answer) override;
+  void on_no_answer(Session& session, link::Backend& backend,
+                    const link::Pending& question) override;
+
+  Core& relay_;
+  ScriptGuards& guards_;
+  FailedQuestions& failed_;
+  OwnReplies& replies_;
+  Forwarder& forwarder_;
+  std::unordered_set<uint64_t> seen_scripts_;  // hashes of the scripts that are on the shelf
+  /// The state of each script on each backend, by script name and backend number.
+  std::unordered_map<std::string, std::vector<uint64_t>> loaded_scripts_;
+  uint64_t script_flushes_ = 0;
+  PerCommand<std::string> loading_;  // the name of the script that is being loaded
+  std::string text_;                 // scratch buffer
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,126 @@
+// Invalidations: CLIENT TRACKING. The backends remember the keys that a client has read, and send
+// an invalidation when such a key changes. This class keeps one rule:
+//
+//   The client receives an invalidation after the reply that carried the old value.
+//
+// Otherwise the client would cache the old value forever. A backend keeps this order only within
+// one connection. So a tracking session has its own connections and sends all commands on them. If
+// a reply waits for another backend's reply, the invalidations behind it wait, too.
+//
+//   RESP3   GET k ──► the session's connection ───► A   replies, and pushes between them
+//   RESP2   GET k ──► a RESP2 connection ─────────► A   replies only
+//                     a RESP3 connection ◄───────── A   invalidations (by REDIRECT); they wait for
+//                                                       the RESP2 replies in flight
+//
+// The REDIRECT target may be a client of any worker (relay/notice.h). As with a Redis server, the
+// target may get an invalidation before the tracking client gets its reply.
+//
+// All keys are invalidated when changes may have been missed: after a connection is lost, or after
+// keys move to other backends. With BCAST, a lost connection is reopened at once, and all keys are
+// invalidated again when it is ready.
+//
+// pinned_connections limits the connections. Waiting invalidations above a subscriber's output
+// limit are merged into one invalidation of all keys.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "backends/link/backend.h"
+#include "proxy/redis/common/question_receiver.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/relay/notice.h"
+#include "proxy/session/session.h"
+
+namespace quorate::redis {
+
+class Invalidations final : public QuestionReceiver {
+ public:
+  using Tracking = session::Tracking;
+
+  explicit Invalidations(Core& relay) : QuestionReceiver(relay), relay_(relay) {}
+
+  enum class Verdict : uint8_t {
+    kReady,
+    kWait,         ///< dispatch the command again later
+    kUnavailable,  ///< the backend is down
+    kRefused,      ///< refusal() has the error, without its "-"
+  };
+  /// Runs CLIENT TRACKING ON. Returns kReady once all available backends have confirmed. After
+  /// kRefused or kUnavailable, the previous options still apply. `prefixes` are added to the
+  /// client's prefixes.
+  OrWait<Verdict> turn_on(Session& session, session::TrackingOptions options,
+                          const std::vector<std::string>& prefixes);
+  const std::string& refusal() const { return refusal_; }
+  /// Ends tracking after CLIENT TRACKING OFF or RESET, or when the session closes.
+  void turn_off(Session& session);
+
+  /// Sets `link` to the connection for a tracking session's next command to `backend`. If a backend
+  /// has refused tracking, the result is kUnavailable and tracking->refusal has the error.
+  OrWait<Pick> pick(Session& session, const link::Backend& backend, link::Link*& link);
+  /// Sends the client's CLIENT CACHING, if any, on `link`. Call this before sending a command.
+  void send_caching(Session& session, link::Link& link);
+  /// Ends CLIENT CACHING after its command or transaction was sent or refused.
+  void end_caching(Session& session);
+
+  /// Takes an invalidation from another worker.
+  void on_notice(const relay::Notice& notice);
+
+  /// Takes the RESP3 pushes of lent links.
+  bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
+  void on_link_lost(Session& session, const link::Link& link) override;
+  void on_backend_ready(link::Backend&, const link::Link&) override { revive(); }
+  void on_plan() override { revive(); }
+  void on_time() override { revive(); }
+  void on_session_end(Session& session) override { turn_off(session); }
+  void on_keys_moved(uint32_t pool) override;
+  /// Returns true if invalidations still wait. Sends the invalidations whose replies have left.
+  bool after_event() override;
+
+ private:
+  using Source = Tracking::Source;
+  using Connection = Tracking::Connection;
+  /// The kind of a setup request, stored in Pending::detail.
+  enum Question : uint32_t { kTrackResp2, kTrackResp3, kClientId };
+  enum class Step : uint8_t { kReady, kAsked, kCrowded, kUnavailable, kRefused };
+
+  void on_answer(Session* session, link::Link& link, const link::Pending& question,
+                 std::string_view answer) override;
+  void on_no_answer(Session& session, link::Backend& backend,
+                    const link::Pending& question) override;
+  /// `answer` is empty if the question was lost.
+  void finish_question(Session& session, const link::Backend& backend,
+                       const link::Pending& question, std::string_view answer);
+  void on_invalidation(const link::Link& link, const link::ReplyPiece& piece);
+  /// Reconnects the lost links of BCAST sessions, where the backend is available.
+  void revive();
+
+  static Source& source_of(Session& session, const link::Backend& backend);
+  static std::optional<uint32_t> last_opened(const Session& session);
+  Step prepare(Session& session, Source& source);
+  Step open(Session& session, const Source& source, link::Flavor flavor, Connection& connection);
+  void ask_to_track(Session& session, Source& source, Connection& connection);
+  void on_tracked(Session& session, Source& source, Connection& connection);
+  void undo(Session& session);
+  void give_up(Session& session, const Connection& connection);
+  void mark_untracked(const Session& session, Source& source);
+
+  std::optional<uint32_t> slot_behind(const Source& source) const;
+  static bool may_leave(const Session& session, std::optional<uint32_t> behind);
+  void invalidate(Session& session, std::optional<uint32_t> behind, std::string_view keys);
+  void send(Session& session, std::string_view keys);
+  bool send_to_target(const session::ClientPlace& target, std::string_view keys);
+  void on_target_lost(Session& session);
+
+  Core& relay_;
+  std::vector<base::SlabId> waiting_;  // sessions with waiting invalidations
+  // BCAST: the (session, backend) pairs that have no tracking connection now.
+  std::vector<std::pair<base::SlabId, uint32_t>> untracked_;
+  std::string bytes_;
+  std::string refusal_;
+};
+
+}  // namespace quorate::redis

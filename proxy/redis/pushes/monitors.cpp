@@ -1,0 +1,160 @@
+#include "proxy/redis/pushes/monitors.h"
+
+#include <algorithm>
+
+#include "backends/wire/resp_write.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/relay/process_facts.h"
+
+namespace quorate::redis {
+
+using link::Backend;
+using session::Monitor;
+
+namespace {
+
+/// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
+/// command lookups, health checks (kProbe) and fences (link::Fence).
+constexpr std::string_view kOwnWords[] = {
+    "\"HELLO\"",           "\"AUTH\"", "\"SELECT\"", "\"COMMAND\" \"INFO\"", "\"Ping\"",
+    "\"ECHO\" \"QUORATE-",
+};
+
+bool is_proxy_request(std::string_view line) {
+  constexpr std::string_view kBehindAddress = "] ";
+  const size_t at = line.find(kBehindAddress);
+  if (at == std::string_view::npos) return false;
+  line.remove_prefix(at + kBehindAddress.size());
+  return std::ranges::any_of(kOwnWords,
+                             [line](std::string_view words) { return line.starts_with(words); });
+}
+
+}  // namespace
+
+Monitors::Feed* Monitors::feed_of(Session& session, const Backend& backend) {
+  for (Feed& feed : session.monitor->feeds) {
+    if (feed.link->backend() == backend.number()) return &feed;
+  }
+  return nullptr;
+}
+
+OrWait<Monitors::Verdict> Monitors::begin(Session& session) {
+  if (session.monitor == nullptr) {
+    session.monitor = std::make_unique<Monitor>();
+    session.note_lent();
+    sessions_.push_back(session.id);
+    ++relay_.facts.pool_monitors[session.pool];
+  }
+  Monitor& monitor = *session.monitor;
+  refusal_ = std::exchange(monitor.refusal, {});
+  const Wait wait = refusal_.empty() ? listen_to_all(session) : Wait::kNone;
+  if (wait != Wait::kNone && refusal_.empty()) return wait;
+  if (refusal_.empty() && !monitor.feeds.empty()) {
+    monitor.has_begun = true;
+    return Verdict::kReady;
+  }
+  end(session);
+  return refusal_.empty() ? Verdict::kUnavailable : Verdict::kRefused;
+}
+
+/// Returns a wait if a backend has not confirmed MONITOR yet, or too many links are connecting.
+Wait Monitors::listen_to_all(Session& session) {
+  Monitor& monitor = *session.monitor;
+  Wait wait = Wait::kNone;
+  for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+    Backend& backend = relay_.backends[member];
+    if (const Feed* feed = feed_of(session, backend)) {
+      if (!feed->is_confirmed) wait = Wait::kQuestion;
+      continue;
+    }
+    link::Link* link = nullptr;
+    switch (relay_.links.lend(session, backend, link::Flavor::kResp2, link)) {
+      case PinResult::kUnavailable: continue;
+      case PinResult::kAllLent: refusal_ = relay::Links::all_lent_error(backend); return wait;
+      case PinResult::kWait:
+        wait = Wait::kBackend;
+        if (!monitor.has_begun) relay::Links::wait_to_open(session, backend);
+        continue;
+      case PinResult::kPinned: break;
+    }
+    monitor.feeds.push_back({.link = link, .held = {}});
+    link->framer.expect_lines();
+    std::string bytes;
+    wire::append_command(bytes, {"MONITOR"});
+    ask(session, *link, bytes);
+    wait = Wait::kQuestion;
+  }
+  return wait;
+}
+
+void Monitors::end(Session& session) {
+  if (session.monitor == nullptr) return;
+  const auto monitor = std::move(session.monitor);
+  session.note_lent();
+  std::erase(sessions_, session.id);
+  --relay_.facts.pool_monitors[session.pool];
+  for (const Feed& feed : monitor->feeds) relay_.losses.give_up(*feed.link);
+}
+
+void Monitors::on_answer(Session* session, link::Link& link, const link::Pending&,
+                         std::string_view answer) {
+  if (session == nullptr || session->monitor == nullptr) return;
+  if (answer.starts_with('+')) {
+    if (Feed* feed = feed_of(*session, relay_.backends.of(link))) feed->is_confirmed = true;
+  } else if (session->monitor->has_begun) {
+    relay_.output.end_session(session->id, answer);
+  } else {
+    session->monitor->refusal = answer.substr(1, answer.find("\r\n") - 1);
+  }
+}
+
+bool Monitors::on_push(link::Link& link, const link::ReplyPiece& piece) {
+  if (!link.is_lent() || link.framer.piece_is_push()) return false;
+  Session* session = relay_.clients.find(link.owner);
+  if (session == nullptr || session->monitor == nullptr) return false;
+  auto& feeds = session->monitor->feeds;
+  const auto feed = std::ranges::find(feeds, &link, &Feed::link);
+  if (feed == feeds.end()) return false;
+  if (!session->monitor->has_begun || session->dead || session->closing) return true;
+  if (piece.whole()) {
+    if (!is_proxy_request(piece.view())) relay_.output.push(session->id, piece.view());
+    return true;
+  }
+  feed->held.append(piece.view());
+  if (feed->held.size() > limits::kSubscriberOutput) {
+    relay_.output.cut_off_subscriber(session->id);
+  } else if (piece.last) {
+    relay_.output.push(session->id, std::exchange(feed->held, {}));
+  }
+  return true;
+}
+
+void Monitors::on_link_lost(Session& session, const link::Link& link) {
+  if (session.monitor == nullptr) return;
+  auto& feeds = session.monitor->feeds;
+  const auto feed = std::ranges::find(feeds, &link, &Feed::link);
+  if (feed == feeds.end()) return;
+  const bool was_confirmed = feed->is_confirmed;
+  feeds.erase(feed);
+  const Backend& backend = relay_.backends[link.backend()];
+  if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;
+  std::string error;
+  wire::append_error(
+      error, "ERR backend " + backend.label() + " lost: what it is told is not shown any more");
+  relay_.output.end_session(session.id, error, true);
+}
+
+void Monitors::revive() {
+  for (const base::SlabId id : sessions_) {
+    Session* session = relay_.clients.find(id);
+    if (!session->monitor->has_begun || session->dead || session->closing) continue;
+    refusal_.clear();
+    listen_to_all(*session);
+    if (refusal_.empty()) continue;
+    std::string error;
+    wire::append_error(error, refusal_);
+    relay_.output.end_session(id, error);
+  }
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,138 @@
+// Subscriptions: the channels and patterns (topics) that this worker's clients have subscribed to.
+// Messages arrive on feeds. A feed is one connection per backend, and subscribes to each topic once
+// for all clients.
+//
+// The worker subscribes to every topic on every backend of the pool. PUBLISH goes to the channel's
+// home, the backend that the pool's placement selects. But scripts, transactions and keyspace
+// events publish on the backend where they run, and a home moves when the ring changes. Each
+// message is published on one backend, so it still arrives once.
+//
+// Messages may be lost with a feed. The affected clients get an error and are closed, as if the
+// server were gone. These are the subscribers of patterns, of keyspace events, and of channels
+// whose home is that backend. Other clients stay, and the feed reconnects.
+//
+// SUBSCRIBE is answered after the backends have confirmed it, so every message published after the
+// reply arrives. Until then the command waits and is dispatched again (relay/dialect.h). Messages
+// that arrive meanwhile follow the reply. UNSUBSCRIBE waits twice: first for the messages published
+// earlier, then for the confirmations, so that a later PUBLISH does not count this client.
+//
+// A Redis Cluster broadcasts each message to all nodes, so only the copy from the node with the
+// channel's slot is delivered. A shard channel is subscribed to on that node only.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "backends/link/backend.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/relay/subscriber_counts.h"
+#include "proxy/session/session.h"
+
+namespace quorate::redis {
+
+class Subscriptions final : public Receiver {
+ public:
+  using Kind = session::TopicKind;
+
+  explicit Subscriptions(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
+
+  enum class Verdict : uint8_t {
+    kReady,    ///< the backends send messages of all topics
+    kWait,     ///< the command must return Wait::kQuestion
+    kRefused,  ///< refusal() has the error, without its "-"
+    kLost,     ///< a backend is unavailable; refusal() has the error
+  };
+  /// Subscribes the feeds to `names`. Must return kReady before add() is called for these names.
+  Verdict prepare(Session& session, Kind kind, std::span<const std::string_view> names);
+  const std::string& refusal() const { return refusal_; }
+
+  /// Returns false if the session was subscribed already.
+  bool add(Session& session, Kind kind, std::string_view name);
+  /// Returns false if the session was not subscribed.
+  bool remove(Session& session, Kind kind, std::string_view name);
+  /// Sends the messages that arrived while SUBSCRIBE waited. Call this after the reply.
+  void send_early_messages(Session& session);
+  /// Returns true if all messages published so far have arrived. Otherwise the command must
+  /// return Wait::kQuestion. Call this before remove().
+  bool has_received_all(Session& session);
+  /// Returns true if a backend has not confirmed a remove() yet. The command must then return
+  /// Wait::kQuestion.
+  bool await_removals(Session& session);
+  /// Returns the session's topics. The views are valid until the next call to this class.
+  std::vector<std::string_view> names(const Session& session, Kind kind) const;
+  /// Removes all subscriptions of a session that has closed or sent RESET.
+  void forget(Session& session);
+
+  /// Takes everything that arrives on a feed.
+  bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
+  void on_feed_lost(link::Backend& backend, bool misses) override;
+  void on_backend_ready(link::Backend& backend, const link::Link& link) override;
+  void on_plan() override;
+  void check_timeouts(link::Backend& backend) override;
+
+ private:
+  struct Topic {
+    uint32_t number;
+    uint32_t pool;
+    Kind kind;
+    std::string name;
+    std::vector<base::SlabId> subscribers;
+    std::vector<base::SlabId> candidates{};  // sessions whose SUBSCRIBE is not answered
+  };
+  // One backend's feed. Requests are numbered in the order sent.
+  struct Feed {
+    uint64_t asked = 0;
+    uint64_t answered = 0;
+    base::Instant oldest{};                            // start of the wait for the next reply
+    base::Instant lost_at = base::kNever;              // end of the previous connection
+    std::unordered_map<uint32_t, uint64_t> topics;     // topic -> number of its SUBSCRIBE
+    std::unordered_map<uint32_t, std::string> errors;  // topic -> error reply to its SUBSCRIBE
+    // The request number and the topic of each unanswered SUBSCRIBE.
+    std::deque<std::pair<uint64_t, uint32_t>> subscribing;
+    std::deque<std::pair<uint64_t, base::SlabId>> waiters;
+    std::string held;          // a message that arrives in pieces
+    bool is_too_long = false;  // that message exceeds a subscriber's output limit
+  };
+
+  Topic* find(uint32_t pool, Kind kind, std::string_view name);
+  Topic& find_or_add(uint32_t pool, Kind kind, std::string_view name);
+  const std::string& key_of(uint32_t pool, Kind kind, std::string_view name);
+  bool is_broadcast(uint32_t pool, std::string_view channel, const link::Backend& from) const;
+  bool belongs(const Topic& topic, const link::Backend& backend) const;
+  bool comes_from_everywhere(const Topic& topic) const;
+  bool has_home(const Topic& topic, const link::Backend& backend) const;
+  bool is_used(uint32_t pool) const;
+
+  void on_piece(link::Link& feed, const link::ReplyPiece& piece);
+  /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
+  void revive(link::Backend& backend);
+  Feed& feed_of(const link::Backend& backend);
+  bool open_feed(link::Backend& backend);
+  void subscribe(link::Backend& backend, Feed& feed, const Topic& topic);
+  void send(link::Backend& backend, Feed& feed, std::initializer_list<std::string_view> words);
+  bool await_confirmation(Session& session, const link::Backend& backend, const Topic& topic);
+  void drop_if_unused(Topic& topic, session::Subscriber& last);
+  void release_wanted(Session& session);
+  void on_answered(Feed& feed, std::string_view error);
+  void on_feed_reply(Feed& feed, const link::Backend& backend, std::string_view reply);
+  void deliver(Topic& topic, std::string_view message);
+  void close_affected_subscribers(const link::Backend& backend);
+  void end_subscribers(Topic& topic, std::string_view error);
+
+  Core& relay_;
+  std::vector<std::unique_ptr<Topic>> topics_;  // by number; nullptr if the number is free
+  std::vector<uint32_t> free_numbers_;
+  // A tree, because clients can choose names that all have the same std::hash.
+  std::map<std::string, uint32_t> by_name_;   // see key_of()
+  std::vector<std::unique_ptr<Feed>> feeds_;  // by backend
+  std::string key_;
+  std::string bytes_;
+  std::string refusal_;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,150 @@
+#include "proxy/redis/replication/client_operations.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "consensus/base/release.h"
+#include "proxy/replicate/limits.h"
+
+namespace quorate::redis {
+
+bool ClientOperations::has_room(Session& session) {
+  if (operations_.size() < limits::kReplicatedOperations && !pools_.is_full(session.pool))
+      [[likely]]
+    return true;
+  wait_for_room(session);
+  return false;
+}
+
+void ClientOperations::wake_waiters() {
+  constexpr size_t kWokenAtOnce = 256;
+  // Without a running operation no further call is certain, so all sessions are resumed.
+  const size_t room = room_left(limits::kReplicatedOperations, operations_.size());
+  waiters_.wake(relay_.clients, operations_.size() == 0 ? SIZE_MAX : std::min(room, kWokenAtOnce));
+}
+
+[[gnu::always_inline]] inline ClientOperations::ClientOperation& ClientOperations::open(
+    Session& session, Kind kind) {
+  ClientOperation& operation = operations_.emplace(session.pool, kind);
+  operation.owner = session.id;
+  if (kind != Kind::kPop) operation.slot = relay_.output.open_slot(session, operation.is_silent);
+  operation.resp3 = session.flavor == link::Flavor::kResp3;
+  return operation;
+}
+
+Progress ClientOperations::submit(Session& session, const ReplicatedCommand& command) {
+  if (!has_room(session)) return Wait::kBackend;
+  ClientOperation& operation = open(session, Kind::kCommand);
+  begin(operation, command);
+  return kDone;
+}
+
+Progress ClientOperations::submit(Session& session, std::unique_ptr<LatchedScript> script) {
+  if (!has_room(session)) return Wait::kBackend;
+  ClientOperation& operation = open(session, Kind::kCommand);
+  operation.latched = std::move(script);
+  begin(operation, operation.latched->command());
+  if (session.slots.in_flight() != 0) session.hold_later_commands(session::Wait::kAnswered);
+  return kDone;
+}
+
+Progress ClientOperations::watch(Session& session, const ReplicatedCommand& command) {
+  if (!has_room(session)) return Wait::kBackend;
+  ClientOperation& operation = open(session, Kind::kWatch);
+  session.transaction->watch = operation.id;
+  begin(operation, command);
+  return kDone;
+}
+
+bool ClientOperations::try_to_pop(Session& session, const ReplicatedCommand& command) {
+  if (pools_.is_full(session.pool) || operations_.size() >= limits::kReplicatedOperations)
+    return false;
+  ClientOperation& operation = open(session, Kind::kPop);
+  begin(operation, command);
+  return true;
+}
+
+void ClientOperations::submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part,
+                                   bool resp3, const ReplicatedCommand& command) {
+  ClientOperation& operation = operations_.emplace(pool, Kind::kPart);
+  operation.owner = join;
+  operation.slot = part;
+  operation.resp3 = resp3;
+  ++running_parts_;
+  begin(operation, command);
+}
+
+void ClientOperations::submit_next_steps() {
+  for (const base::SlabId id : std::exchange(next_steps_, {})) {
+    ClientOperation& operation = *operations_.find(id);
+    if (pools_.is_full(operation.pool)) {
+      next_steps_.push_back(id);
+    } else {
+      begin(operation, operation.latched->command());
+    }
+  }
+}
+
+void ClientOperations::begin(ClientOperation& operation, const ReplicatedCommand& command) {
+  operation.shape = command.reply_shape();
+  if (!operation.resp3) operation.queued_shapes = command.queued_shapes();
+  if (!key_waiters_.empty() && operation.kind != Kind::kPop && !command.is_read() &&
+      key_waiters_.contains(command.key())) {
+    operation.wakes = command.key();
+  }
+  const base::SlabId id = operation.id;
+  ReplicatedPool* pool = pools_.find(operation.pool);
+  if (pool == nullptr) return finish(id, kUnknownPoolError);
+  pools_.coordinator_of(*pool).submit(replicate::OperationId{number_of(id)}, command, pools_.now());
+}
+
+void ClientOperations::finish(base::SlabId id, std::string_view reply) {
+  const ClientOperation* operation = operations_.find(id);
+  if (operation == nullptr) return;
+  std::optional<std::string> last_reply;
+  if (operation->latched != nullptr) {
+    last_reply = operation->latched->on_reply(reply);
+    if (!last_reply) return next_steps_.push_back(id);
+    reply = *last_reply;
+  }
+  if (operation->kind == Kind::kWatch) reply = store_watched(*operation, reply);
+  const bool got_nothing = reply == "_\r\n";
+  reply_.clear();
+  if (reply_.capacity() > replicate::limits::kWarmBytes) base::release(reply_);
+  if (!operation->resp3) {
+    wire::append_as_resp2(reply, operation->shape, operation->queued_shapes, reply_);
+    reply = reply_;
+  }
+  if (!operation->wakes.empty()) key_waiters_.wake(operation->wakes);
+  if (operation->is_silent) reply = {};
+  const base::SlabId owner = operation->owner;
+  const uint32_t slot = operation->slot;
+  const Kind kind = operation->kind;
+  operations_.erase(id);
+  if (kind == Kind::kPop) {
+    Session* session = relay_.clients.find_live(owner);
+    if (session != nullptr && session->blocked != nullptr) on_tried_(*session, got_nothing, reply);
+  } else if (kind == Kind::kPart) {
+    --running_parts_;
+    relay_.joins.answer_fragment(owner, slot, reply);
+  } else {
+    relay_.output.answer_slot(owner, slot, reply);
+  }
+}
+
+std::string_view ClientOperations::store_watched(const ClientOperation& operation,
+                                                 std::string_view reply) {
+  Session* session = relay_.clients.find(operation.owner);
+  session::Transaction* transaction = session == nullptr ? nullptr : session->transaction.get();
+  if (transaction == nullptr || transaction->watch != operation.id) return reply;
+  transaction->watch.reset();
+  const auto version = ReplicatedCommand::watched_version(reply);
+  if (!version) {
+    transaction->watch_lost = true;
+    return reply;
+  }
+  transaction->watched = *version;
+  return "+OK\r\n";
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,102 @@
+// ClientOperations: the clients' commands in replicated pools, from their submission to a
+// coordinator until their reply.
+//
+// Invariants: a session's commands are submitted in order, and each operation delivers one reply.
+// limits::kReplicatedOperations bounds the number of operations.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "backends/redis/latched_script.h"
+#include "backends/redis/replicated_command.h"
+#include "backends/wire/resp_downgrade.h"
+#include "consensus/base/slab.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/replication/key_waiters.h"
+#include "proxy/redis/replication/replicated_pools.h"
+#include "proxy/redis/replication/room_queue.h"
+
+namespace quorate::redis {
+
+class ClientOperations {
+ public:
+  /// Receives the result of try_to_pop().
+  using OnTried = std::function<void(Session& session, bool got_nothing, std::string_view reply)>;
+
+  ClientOperations(Core& relay, ReplicatedPools& pools, KeyWaiters& key_waiters, OnTried on_tried)
+      : relay_(relay), pools_(pools), key_waiters_(key_waiters), on_tried_(std::move(on_tried)) {}
+
+  /// Returns true if the session may submit an operation. Otherwise calls wait_for_room().
+  bool has_room(Session& session);
+  /// Queues the session for wake_waiters().
+  void wait_for_room(Session& session) { waiters_.add(session); }
+  size_t size() const { return operations_.size(); }
+  size_t running_parts() const { return running_parts_; }
+
+  /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
+  Progress submit(Session& session, const ReplicatedCommand& command);
+  /// Like the other submit(). The session's next command waits until the script has ended.
+  Progress submit(Session& session, std::unique_ptr<LatchedScript> script);
+  /// Like submit(), for WATCH. The key's version is stored in the session's transaction.
+  Progress watch(Session& session, const ReplicatedCommand& command);
+  /// Returns false if there is no room; the session does not wait. The result goes to OnTried.
+  bool try_to_pop(Session& session, const ReplicatedCommand& command);
+  /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.
+  void submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part, bool resp3,
+                   const ReplicatedCommand& command);
+
+  /// Delivers the coordinator's reply, which is in RESP3.
+  void finish(base::SlabId id, std::string_view reply);
+  /// Submits the next command of each LatchedScript whose previous command has ended.
+  void submit_next_steps();
+  /// Resumes as many waiting sessions as there is room for.
+  void wake_waiters();
+
+ private:
+  /// The destination of an operation's reply.
+  enum class Kind : uint8_t {
+    kCommand,  ///< a reply slot
+    kWatch,    ///< the session's transaction; a reply slot gets the OK
+    kPop,      ///< OnTried
+    kPart,     ///< a fragment of a join
+  };
+  struct ClientOperation {
+    ClientOperation(base::SlabId operation, cluster::PoolId pool_id, Kind destination)
+        : id(operation), pool(pool_id), kind(destination) {}
+
+    const base::SlabId id;
+    const cluster::PoolId pool;
+    const Kind kind;
+    bool is_silent = false;
+    bool resp3 = false;
+    base::SlabId owner{};  ///< the session; for kPart, the join
+    uint32_t slot = 0;     ///< the reply slot; for kPart, the fragment's number
+    wire::ReplyShape shape{};
+    std::vector<wire::ReplyShape> queued_shapes{};  ///< one per command of a transaction
+    std::string wakes{};                            ///< the written key, if a session waits for it
+    std::unique_ptr<LatchedScript> latched{};
+  };
+
+  ClientOperation& open(Session& session, Kind kind);
+  void begin(ClientOperation& operation, const ReplicatedCommand& command);
+  /// Returns the client's reply. Stores the watched key's version in the session's transaction, if
+  /// that WATCH is still open.
+  std::string_view store_watched(const ClientOperation& operation, std::string_view reply);
+
+  Core& relay_;
+  ReplicatedPools& pools_;
+  KeyWaiters& key_waiters_;
+  const OnTried on_tried_;
+  base::Slab<ClientOperation> operations_;
+  size_t running_parts_ = 0;
+  RoomQueue waiters_;
+  std::vector<base::SlabId> next_steps_;  // operations whose LatchedScript has a next command
+  std::string reply_;
+};
+
+}  // namespace quorate::redis

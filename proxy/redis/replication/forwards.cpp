@@ -1,0 +1,97 @@
+#include "proxy/redis/replication/forwards.h"
+
+#include <utility>
+
+#include "consensus/base/release.h"
+#include "proxy/replicate/limits.h"
+
+namespace quorate::redis {
+
+using replicate::End;
+
+namespace {
+
+/// Returns one byte for `end`, followed by the reply.
+std::string encode_outcome(End end, std::string_view reply) {
+  std::string text(1, static_cast<char>(end));
+  return text.append(reply);
+}
+
+}  // namespace
+
+std::string Forwards::not_delivered() { return encode_outcome(End::kNotDelivered, {}); }
+
+std::string Forwards::no_room() { return encode_outcome(End::kNotDelivered, "no room"); }
+
+std::string Forwards::too_long() {
+  return encode_outcome(End::kUnknown,
+                        "-INDETERMINATE executed, but the reply is too long to be passed on\r\n");
+}
+
+void Forwards::send(const ReplicatedPool& pool, const replicate::Output::Forwarded& forwarded) {
+  relay::Forward forward;
+  forward.header = {.from = relay_.pools.plan().session,
+                    .worker = relay_.worker,
+                    .to = forwarded.to,
+                    .pool = pool.table->pool(),
+                    .slot = forwarded.slot,
+                    .id = static_cast<uint64_t>(forwarded.id),
+                    .seen = forwarded.seen};
+  forwarded.command->encode(forward.bytes);
+  forward.is_local = forwarded.to == relay_.pools.plan().session;
+  relay_.turn.forwards.push_back(std::move(forward));
+}
+
+void Forwards::on_forward(const relay::Forward& forward) {
+  ReplicatedPool* pool = nullptr;
+  pools_.for_each([&](ReplicatedPool& one) {
+    if (one.table->pool() == forward.header.pool) pool = &one;
+  });
+  if (forward.is_reply) {
+    if (pool == nullptr || forward.bytes.empty()) return;
+    const auto end = static_cast<End>(forward.bytes[0]);
+    if (end > End::kNotDelivered) return;
+    return pools_.coordinator_of(*pool).on_forward_reply(
+        replicate::ForwardId{forward.header.id}, end, std::string_view(forward.bytes).substr(1),
+        pools_.now());
+  }
+  Guest& guest = guests_.emplace(forward);
+  const base::SlabId id = guest.id;
+  if (pool == nullptr || guests_.size() > limits::kReplicatedOperations ||
+      forward.header.to != relay_.pools.plan().session || !command_.decode(forward.bytes)) {
+    return answer_guest(id, End::kNotOwner, "0:0");
+  }
+  if (forward.is_restricted && !command_.is_allowed_to_clients()) {
+    return answer_guest(id, End::kFailed, "-NOPERM an observer may not forward this command\r\n");
+  }
+  pools_.coordinator_of(*pool).on_forward(replicate::GuestId{number_of(id)}, command_,
+                                          forward.header.seen, pools_.now());
+  if (command_.size() > replicate::limits::kWarmBytes) base::release(command_);
+}
+
+void Forwards::answer_guest(base::SlabId id, End end, std::string_view reply) {
+  const Guest* guest = guests_.find(id);
+  if (guest == nullptr) return;
+  relay::Forward forward;
+  forward.header = guest->header;
+  forward.bytes = encode_outcome(end, reply);
+  forward.way_back = guest->way_back;
+  forward.is_reply = true;
+  forward.is_local = guest->is_local;
+  relay_.turn.forwards.push_back(std::move(forward));
+  guests_.erase(id);
+}
+
+void Forwards::on_peer_lost(cluster::SessionId session) {
+  pools_.for_each([&](ReplicatedPool& pool) {
+    pools_.coordinator_of(pool).on_peer_lost(session, pools_.now());
+  });
+}
+
+void Forwards::on_peer_absent(cluster::SessionId session) {
+  pools_.for_each([&](ReplicatedPool& pool) {
+    pools_.coordinator_of(pool).on_peer_absent(session, pools_.now());
+  });
+}
+
+}  // namespace quorate::redis

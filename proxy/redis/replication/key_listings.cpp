@@ -1,0 +1,66 @@
+#include "proxy/redis/replication/key_listings.h"
+
+#include <string>
+
+#include "proxy/replicate/limits.h"
+
+namespace quorate::redis {
+
+Progress KeyListings::begin(Session& session, replicate::Listing::Wanted wanted) {
+  if (listings_.size() >= limits::kListings) {
+    operations_.wait_for_room(session);
+    return Wait::kBackend;
+  }
+  bool is_silent = false;
+  const uint32_t slot = relay_.output.open_slot(session, is_silent);
+  if (pools_.find(session.pool) == nullptr) {
+    relay_.output.answer_slot(session.id, slot, kUnknownPoolError);
+    return kDone;
+  }
+  ReplicatedPool& pool = pools_[session.pool];
+  const auto is_reachable = [&](cluster::BackendSerial serial) {
+    return pools_.link_to(pool, serial) != nullptr;
+  };
+  RunningListing& listing = listings_.emplace(
+      session.pool,
+      std::make_unique<replicate::Listing>(std::move(wanted), pool.table, is_reachable,
+                                           pools_.now().wall.count() / 1000, relay_.random.next()));
+  listing.session = session.id;
+  listing.slot = slot;
+  listing.is_silent = is_silent;
+  listing.resp3 = session.flavor == link::Flavor::kResp3;
+  advance(listing);
+  return kDone;
+}
+
+void KeyListings::on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer) {
+  RunningListing* listing = listings_.find(id);
+  if (listing == nullptr) return;
+  listing->keys->on_answer(tag, answer);
+  advance(*listing);
+}
+
+void KeyListings::advance(RunningListing& listing) {
+  const base::SlabId id = listing.id;
+  size_t remembered = 0;
+  listings_.for_each([&](const RunningListing& one) { remembered += one.keys->remembered(); });
+  const bool is_abandoned = relay_.clients.find(listing.session) == nullptr;
+  if (is_abandoned || remembered > replicate::limits::kListedKeys) listing.keys->give_up();
+  ReplicatedPool& pool = pools_[listing.pool];
+  for (const replicate::Listing::Asked& one : listing.keys->take_asked()) {
+    requests_.add(pool, one.backend, one.request, {}, id, one.tag);
+  }
+  pools_.touch(pool);  // pump() sends the requests and wakes the waiting sessions
+  if (!listing.keys->is_done()) return;
+  std::string reply;
+  if (!listing.is_silent) {
+    std::string resp3;
+    listing.keys->append_reply(*pool.table, resp3);
+    if (!listing.resp3) wire::append_as_resp2(resp3, wire::ReplyShape{}, reply);
+    if (listing.resp3) reply = std::move(resp3);
+  }
+  relay_.output.answer_slot(listing.session, listing.slot, reply);
+  listings_.erase(id);
+}
+
+}  // namespace quorate::redis

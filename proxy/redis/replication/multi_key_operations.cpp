@@ -1,0 +1,87 @@
+#include "proxy/redis/replication/multi_key_operations.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "consensus/base/assert.h"
+
+namespace quorate::redis {
+
+bool MultiKeyOperations::has_room(Session& session, size_t keys) {
+  if (keys <= limits::kPartsAtOnce) return operations_.has_room(session);
+  if (waiting_parts_.size() < limits::kLongCommands) return true;  // the parts wait for room
+  waiters_.add(session);
+  return false;
+}
+
+void MultiKeyOperations::submit_each(Session& session, base::SlabId join,
+                                     const wire::CommandSpec& spec,
+                                     std::span<const std::string_view> keys) {
+  Parts parts{.session = session.id,
+              .join = join,
+              .pool = session.pool,
+              .resp3 = session.flavor == link::Flavor::kResp3,
+              .spec = &spec};
+  // A long command leaves half of the room to other commands.
+  const size_t room = limits::kReplicatedOperations / (keys.size() > limits::kPartsAtOnce ? 2 : 1);
+  while (parts.next < keys.size() && operations_.size() < room && !pools_.is_full(parts.pool)) {
+    submit_part(parts, keys[parts.next]);
+  }
+  if (parts.next == keys.size()) return;
+  for (const std::string_view key : keys.subspan(parts.next)) parts.keys.emplace_back(key);
+  waiting_parts_.push_back(std::move(parts));
+  session.hold_later_commands(Wait::kAnswered);  // later commands may use these keys
+}
+
+void MultiKeyOperations::submit_part(Parts& parts, std::string_view key) {
+  const std::array<std::string_view, 2> one{parts.spec->name, key};
+  const auto refusal = command_.assign(*parts.spec, one, {});
+  ASSERT(!refusal);
+  operations_.submit_part(parts.pool, parts.join, parts.next++, parts.resp3, command_);
+}
+
+bool MultiKeyOperations::submit_some_parts(size_t count) {
+  Parts parts = std::move(waiting_parts_.front());
+  waiting_parts_.pop_front();
+  const uint32_t before = parts.next;
+  const bool is_abandoned = parts.spec->flags.has(wire::CommandFlag::kReadonly) &&
+                            relay_.clients.find(parts.session) == nullptr;
+  while (!parts.keys.empty() && parts.next < before + count) {
+    if (is_abandoned) {
+      relay_.joins.answer_fragment(parts.join, parts.next++, {});
+    } else if (!pools_.is_full(parts.pool)) {
+      submit_part(parts, parts.keys.front());
+    } else {
+      break;
+    }
+    parts.keys.pop_front();
+  }
+  const bool has_advanced = parts.next != before;
+  if (!parts.keys.empty()) waiting_parts_.push_back(std::move(parts));
+  return has_advanced;
+}
+
+size_t MultiKeyOperations::room_for_parts() const {
+  const size_t taken = operations_.size();
+  const size_t few = std::min(room_left(limits::kPartsWhenCrowded, operations_.running_parts()),
+                              room_left(limits::kReplicatedOperations, taken));
+  return std::max(room_left(limits::kReplicatedOperations / 2, taken), few);
+}
+
+void MultiKeyOperations::submit_waiting_parts() {
+  size_t stalled = 0;
+  while (stalled < waiting_parts_.size()) {
+    const size_t room = room_for_parts();
+    if (room == 0) return;
+    const bool has_advanced = submit_some_parts(std::min<size_t>(room, limits::kPartsAtOnce));
+    stalled = has_advanced ? 0 : stalled + 1;
+  }
+}
+
+void MultiKeyOperations::wake_waiters() {
+  const size_t places = room_left(limits::kLongCommands, waiting_parts_.size());
+  waiters_.wake(relay_.clients, waiting_parts_.empty() ? SIZE_MAX : places);
+}
+
+}  // namespace quorate::redis

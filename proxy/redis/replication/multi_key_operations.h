@@ -1,0 +1,62 @@
+// MultiKeyOperations: commands such as MGET and DEL in a replicated pool. Each key becomes one
+// operation (a part), and a join combines the replies.
+//
+// A command with more than limits::kPartsAtOnce keys is *long*. Long commands take turns submitting
+// their parts, and leave half of the room for operations to other commands.
+#pragma once
+
+#include <deque>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/replication/client_operations.h"
+
+namespace quorate::redis {
+
+class MultiKeyOperations {
+ public:
+  MultiKeyOperations(Core& relay, ReplicatedPools& pools, ClientOperations& operations)
+      : relay_(relay), pools_(pools), operations_(operations) {}
+
+  /// Returns true if a command with this many keys may start. Otherwise queues the session.
+  bool has_room(Session& session, size_t keys);
+  /// Runs the one-key command `spec` for each key; the replies go to `join`. If some parts have to
+  /// wait for room, the session waits for the command's reply.
+  void submit_each(Session& session, base::SlabId join, const wire::CommandSpec& spec,
+                   std::span<const std::string_view> keys);
+  /// Submits as many waiting parts as there is room for.
+  void submit_waiting_parts();
+  /// Resumes the sessions whose long command may start now.
+  void wake_waiters();
+
+ private:
+  /// The parts of one command that are not submitted yet.
+  struct Parts {
+    base::SlabId session{};
+    base::SlabId join{};
+    cluster::PoolId pool{};
+    bool resp3 = false;
+    const wire::CommandSpec* spec = nullptr;
+    uint32_t next = 0;               ///< the number of the next part
+    std::deque<std::string> keys{};  ///< the keys from part `next` on
+  };
+
+  void submit_part(Parts& parts, std::string_view key);
+  /// Returns false if the pool of the first waiting command is full. Submits up to `count` parts of
+  /// that command, or skips them if the command is a read whose client is gone.
+  bool submit_some_parts(size_t count);
+  /// Returns how many waiting parts may be submitted now. A few parts may run even if other
+  /// commands use more than half of the room.
+  size_t room_for_parts() const;
+
+  Core& relay_;
+  ReplicatedPools& pools_;
+  ClientOperations& operations_;
+  std::deque<Parts> waiting_parts_;  // at most one entry per session
+  RoomQueue waiters_;
+  ReplicatedCommand command_;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,218 @@
+#include "proxy/redis/replication/replica_requests.h"
+
+#include <algorithm>
+
+#include "backends/wire/known_forms.h"
+#include "backends/wire/resp_request.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/release.h"
+#include "proxy/redis/replication/versioned_links.h"
+#include "proxy/replicate/limits.h"
+
+namespace quorate::redis {
+
+namespace {
+
+/// Replies are held until the next fence. This limit keeps that delay short on a slow server.
+constexpr size_t kRequestsPerFence = 64;
+
+/// Returns true if the request passes a client's command of an unknown form to the server. Only
+/// reads can do that, because writes run inside the acceptor's scripts.
+bool has_unknown_form(const acceptor::Request& request) {
+  const auto* read = std::get_if<acceptor::Read>(&request.what);
+  if (read == nullptr || read->form != acceptor::ReadForm::kCommand) return false;
+  std::string bytes;
+  wire::append_array(bytes, read->argument_count);
+  bytes.append(read->arguments);
+  wire::Request framed;
+  const auto status = wire::frame_request(bytes.data(), bytes.data() + bytes.size(), {}, framed);
+  if (status != wire::RequestStatus::kComplete) return true;
+  const auto lookup = wire::look_up_command(framed.arguments);
+  return lookup.error != wire::CommandError::kNone ||
+         !wire::form_of(lookup.spec->id, framed.arguments).is_known;
+}
+
+/// Returns true if the answer is malformed, or the server has lost the scripts.
+bool must_be_renewed(const acceptor::Answer& answer) {
+  return answer.kind == acceptor::AnswerKind::kBroken ||
+         (answer.kind == acceptor::AnswerKind::kNack && answer.nack == acceptor::Nack::kNoScript);
+}
+
+}  // namespace
+
+void ReplicaRequests::adopt(const ReplicatedPool& pool) {
+  if (batches_.size() <= pool.id) batches_.resize(pool.id + 1);
+  std::erase_if(batches_[pool.id], [&](const Batch& batch) {
+    const bool is_empty = batch.requests.empty() && batch.puts.size() == 0;
+    return is_empty && !pool.backends.contains(batch.backend);
+  });
+}
+
+void ReplicaRequests::renew_broken_links() {
+  for (const auto& [backend, opening] : std::exchange(broken_, {})) {
+    renew_versioned(relay_, backend, opening);
+  }
+}
+
+void ReplicaRequests::report_unsent() {
+  for (const base::SlabId id : std::exchange(unsent_, {})) on_lost(id, true);
+}
+
+ReplicaRequests::Batch& ReplicaRequests::batch_for(ReplicatedPool& pool,
+                                                   cluster::BackendSerial backend) {
+  std::vector<Batch>& batches = batches_[pool.id];
+  const auto known = std::ranges::find(batches, backend, &Batch::backend);
+  if (known != batches.end()) return *known;
+  batches.emplace_back();
+  batches.back().backend = backend;
+  return batches.back();
+}
+
+void ReplicaRequests::add(ReplicatedPool& pool, cluster::BackendSerial backend,
+                          const acceptor::Request& request, replicate::RequestId id,
+                          base::SlabId listing, uint32_t tag) {
+  Batch& batch = batch_for(pool, backend);
+  if (acceptor::Puts::takes(request)) {
+    if (!batch.puts.has_room_for(request)) close_puts(pool, batch);
+    batch.puts.add(request);
+    batch.put_requests.push_back(id);
+    return;
+  }
+  if (!acceptor::only_reads(request)) close_puts(pool, batch);
+  if (!batch.has_room) {
+    const link::Link* link = pools_.link_to(pool, backend);
+    batch.has_room = link != nullptr && link->has_room();
+  }
+  AcceptorRequest& open = open_.emplace(pool.id);
+  open.request = id;
+  open.listing = listing;
+  open.tag = tag;
+  if (!*batch.has_room || batch.bytes.size() > limits::kRequestHighWater) {
+    unsent_.push_back(open.id);  // not encoded: a large request may be retried many times
+    return;
+  }
+  const size_t begin = batch.bytes.size();
+  acceptor::encode(request, batch.bytes);
+  open.expected = acceptor::expected_of(request);
+  open.replies_left = open.expected.replies;
+  batch.requests.push_back(
+      {open.id, open.expected.replies, batch.bytes.size() - begin, has_unknown_form(request)});
+}
+
+void ReplicaRequests::close_puts(ReplicatedPool& pool, Batch& batch) {
+  if (batch.puts.size() == 0) return;
+  const size_t begin = batch.bytes.size();
+  batch.puts.encode(batch.bytes);
+  batch.puts.clear();
+  AcceptorRequest& open = open_.emplace(pool.id);
+  open.puts = std::exchange(batch.put_requests, take_list());
+  open.expected.question = acceptor::Expected::Question::kPut;
+  batch.requests.push_back({open.id, 1, batch.bytes.size() - begin});
+}
+
+void ReplicaRequests::send(ReplicatedPool& pool) {
+  for (Batch& batch : batches_[pool.id]) {
+    close_puts(pool, batch);
+    batch.has_room.reset();
+    if (batch.requests.empty()) continue;
+    link::Link* link = pools_.link_to(pool, batch.backend);
+    std::string_view rest = batch.bytes;
+    if (link != nullptr) relay_.fences.add(*link, link::FencePurpose::kCheck);
+    size_t since_fence = 0;
+    const auto add_fence = [&] {
+      since_fence = 0;
+      relay_.fences.add(*link, link::FencePurpose::kBatch);
+    };
+    for (const BatchedRequest& request : batch.requests) {
+      if (link != nullptr && link->has_room()) {
+        if (request.is_alone) add_fence();
+        send_versioned(relay_, *this, *link, rest.substr(0, request.size), request.id,
+                       request.replies);
+        if (request.is_alone || ++since_fence == kRequestsPerFence) add_fence();
+      } else {
+        unsent_.push_back(request.id);
+      }
+      rest.remove_prefix(request.size);
+    }
+    if (link != nullptr) add_fence();
+    batch.requests.clear();
+    batch.bytes.clear();
+    if (batch.bytes.capacity() > replicate::limits::kWarmBytes) base::release(batch.bytes);
+  }
+}
+
+void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
+                               const link::ReplyPiece& piece) {
+  AcceptorRequest* open = open_.find(pending.owner);
+  if (open == nullptr) {
+    pending.kind = link::PendingKind::kDiscard;
+    return;
+  }
+  const bool is_only_piece = open->replies_left == 1 && open->replies.empty() && piece.whole();
+  if (!is_only_piece) {
+    open->replies.append(piece.bytes, piece.size);
+    if (!piece.last || --open->replies_left != 0) return;
+  }
+  const std::string kept = std::move(open->replies);
+  const std::string_view replies = is_only_piece ? piece.view() : std::string_view(kept);
+  ReplicatedPool& pool = pools_[open->pool];
+  if (!open->puts.empty()) return on_puts_answered(link, *open, replies);
+  const auto answer = acceptor::decode(open->expected, replies);
+  const replicate::RequestId request = open->request;
+  const base::SlabId listing = open->listing;
+  const uint32_t tag = open->tag;
+  open_.erase(open->id);
+  if (must_be_renewed(answer)) broken_.emplace_back(link.backend(), link.opening());
+  if (listing != base::SlabId{}) return on_listed_(listing, tag, &answer);
+  pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
+}
+
+void ReplicaRequests::on_puts_answered(link::Link& link, AcceptorRequest& open,
+                                       std::string_view reply) {
+  ReplicatedPool& pool = pools_[open.pool];
+  auto requests = std::move(open.puts);
+  open_.erase(open.id);
+  acceptor::PutAnswers answers(reply, requests.size());
+  bool is_fine = true;
+  for (const replicate::RequestId request : requests) {
+    const acceptor::Answer answer = answers.next();
+    is_fine = is_fine && !must_be_renewed(answer);
+    pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
+  }
+  if (!is_fine) broken_.emplace_back(link.backend(), link.opening());
+  recycle_list(std::move(requests));
+}
+
+void ReplicaRequests::on_lost(base::SlabId id, bool certainly_not_sent) {
+  AcceptorRequest* open = open_.find(id);
+  if (open == nullptr) return;
+  // A request with several replies was sent if its first reply has arrived.
+  const bool is_unsent = certainly_not_sent && open->replies.empty();
+  ReplicatedPool& pool = pools_[open->pool];
+  const replicate::RequestId request = open->request;
+  const base::SlabId listing = open->listing;
+  const uint32_t tag = open->tag;
+  auto puts = std::move(open->puts);
+  open_.erase(id);
+  if (listing != base::SlabId{}) return on_listed_(listing, tag, nullptr);
+  if (puts.empty())
+    return pools_.coordinator_of(pool).on_request_lost(request, is_unsent, pools_.now());
+  for (const replicate::RequestId put : puts) {
+    pools_.coordinator_of(pool).on_request_lost(put, is_unsent, pools_.now());
+  }
+  recycle_list(std::move(puts));
+}
+
+std::vector<replicate::RequestId> ReplicaRequests::take_list() {
+  if (spare_lists_.empty()) return {};
+  auto list = std::move(spare_lists_.back());
+  spare_lists_.pop_back();
+  return list;
+}
+
+void ReplicaRequests::recycle_list(std::vector<replicate::RequestId> list) {
+  list.clear();
+  spare_lists_.push_back(std::move(list));
+}
+
+}  // namespace quorate::redis

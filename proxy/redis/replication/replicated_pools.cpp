@@ -1,0 +1,99 @@
+#include "proxy/redis/replication/replicated_pools.h"
+
+#include <algorithm>
+
+#include "backends/redis/identity.h"
+#include "proxy/redis/replication/versioned_links.h"
+
+namespace quorate::redis {
+
+void ReplicatedPools::adopt() {
+  const relay::ServingPlan& plan = relay_.pools.plan();
+  for (const auto& pool : plan.pools) {
+    if (pool == nullptr || pool->replica_table == nullptr) continue;
+    if (pools_.size() <= pool->id) pools_.resize(pool->id + 1);
+    auto& replicas = pools_[pool->id];
+    if (replicas == nullptr) {
+      replicas = std::make_unique<ReplicatedPool>(
+          relay_, pool->id,
+          replicate::Options{.worker = relay_.worker,
+                             .workers = relay_.facts.workers,
+                             .request_timeout = pool->limits.request_timeout,
+                             .seed = relay_.random.next(),
+                             .pool = pool->replica_table->pool(),
+                             .sweep_rate = pool->limits.sweep_rate});
+    }
+    replicate::Coordinator& coordinator = coordinator_of(*replicas);
+    replicas->backends.clear();
+    for (const auto& backend : plan.backends) {
+      if (backend != nullptr && backend->pool == pool->id && !backend->is_nobody()) {
+        replicas->backends[backend->serial] = backend->id;
+      }
+    }
+    replicas->table = pool->replica_table;
+    coordinator.adopt(pool->replica_table, plan.session, now());
+  }
+}
+
+replicate::Now ReplicatedPools::now() const {
+  const base::WallTime offset(relay_.facts.cluster_offset_us.load(std::memory_order_relaxed));
+  if (offset == base::WallTime::zero()) return {relay_.turn.now(), relay_.turn.wall_time()};
+  return {
+      relay_.turn.now(),
+      std::chrono::duration_cast<base::WallTime>(relay_.turn.now().time_since_epoch()) + offset};
+}
+
+link::Link* ReplicatedPools::link_to(const ReplicatedPool& pool, cluster::BackendSerial backend) {
+  const auto known = pool.backends.find(backend);
+  if (known == pool.backends.end()) return nullptr;
+  return versioned_link(relay_, relay_.backends[known->second]);
+}
+
+link::GreetingVerdict ReplicatedPools::judge_greeting(const relay::BackendPlan& backend,
+                                                      const link::Link& link,
+                                                      std::string_view reply) {
+  Identity identity;
+  auto verdict = judge_replica_greeting(link.greeting_replies_left(), reply, identity);
+  if (verdict.refusal.empty() && !identity.process.empty()) {
+    verdict.refusal = mismatch(identity, backend.run_id);
+    if (ReplicatedPool* pool = find(backend.pool)) {
+      pool->coordinator.note_release(backend.serial, identity.release);
+    }
+  }
+  return verdict;
+}
+
+void ReplicatedPools::hand_over() {
+  for (const auto& pool : pools_) {
+    if (pool == nullptr) continue;
+    coordinator_of(*pool).hand_over(now());
+  }
+}
+
+bool ReplicatedPools::owns_slots() const {
+  return std::ranges::any_of(pools_, [](const auto& pool) {
+    return pool != nullptr && pool->coordinator.owned_slots() > 0;
+  });
+}
+
+replicate::Counters ReplicatedPools::counters(cluster::PoolId pool) const {
+  if (find(pool) == nullptr) return {};
+  return pools_[pool]->coordinator.counters();
+}
+
+replicate::SweepProgress ReplicatedPools::sweep_progress(cluster::PoolId pool) const {
+  if (find(pool) == nullptr) return {};
+  return pools_[pool]->coordinator.sweep_progress();
+}
+
+replicate::Alarms ReplicatedPools::alarms(cluster::PoolId pool) const {
+  if (find(pool) == nullptr) return {};
+  return pools_[pool]->coordinator.alarms();
+}
+
+uint32_t ReplicatedPools::owned_slots(cluster::PoolId pool) const {
+  if (find(pool) == nullptr) return 0;
+  return pools_[pool]->coordinator.owned_slots();
+}
+
+}  // namespace quorate::redis

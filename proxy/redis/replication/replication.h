@@ -1,0 +1,56 @@
+// Replication: connects one worker's clients and links to the coordinators of the replicated pools
+// (proxy/replicate). The coordinators make all decisions about replicas. This class owns the parts
+// around them, and hands each item of a coordinator's output to the part that carries it out.
+//
+//   session ◄─► ClientOperations ◄─► Coordinator ◄─► ReplicaRequests ◄─► one link per replica
+//                      ▲                  ▲                 ▲
+//                      │                  ▼                 ▼
+//             MultiKeyOperations       Forwards        KeyListings
+//                 (MGET, DEL)      (other workers)     (SCAN, KEYS)
+#pragma once
+
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/replication/client_operations.h"
+#include "proxy/redis/replication/forwards.h"
+#include "proxy/redis/replication/key_listings.h"
+#include "proxy/redis/replication/key_waiters.h"
+#include "proxy/redis/replication/multi_key_operations.h"
+#include "proxy/redis/replication/replica_requests.h"
+#include "proxy/redis/replication/replicated_pools.h"
+
+namespace quorate::redis {
+
+class Replication final : public Receiver {
+ public:
+  Replication(Core& relay, ClientOperations::OnTried on_tried);
+
+  ReplicatedPools& pools() { return pools_; }
+  KeyWaiters& key_waiters() { return key_waiters_; }
+  ClientOperations& operations() { return operations_; }
+  MultiKeyOperations& multi_key() { return multi_key_; }
+  KeyListings& listings() { return listings_; }
+  Forwards& forwards() { return forwards_; }
+
+  /// Returns true if pump() has work to do.
+  bool has_output() const { return pools_.is_any_touched(); }
+  /// Carries out the coordinators' output. The worker calls this at the end of a turn of the loop,
+  /// so that the turn's requests to one replica form one batch.
+  void pump();
+
+  void on_plan() override;
+  void on_time() override;
+
+ private:
+  void carry_out(ReplicatedPool& pool);
+
+  Core& relay_;
+  ReplicatedPools pools_;
+  KeyWaiters key_waiters_{relay_};
+  ReplicaRequests requests_;
+  ClientOperations operations_;
+  MultiKeyOperations multi_key_{relay_, pools_, operations_};
+  KeyListings listings_{relay_, pools_, requests_, operations_};
+  Forwards forwards_{relay_, pools_};
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,53 @@
+// VersionedBlocking: BLPOP and similar pops, and XREAD and XREADGROUP with BLOCK, in a versioned
+// pool. No server blocks. The proxy tries the keys one after another, each as one operation, and
+// repeats after a pause until a key has data or the client's timeout is over.
+//
+//   try a: nothing ─► try b: nothing ─► pause ─► try a …
+//                                         └─ ends early when this worker writes to a or b
+//
+// Only one try is in flight, so the command never pops two elements. No try starts after the client
+// has left. The pause grows with the number of blocked clients, which bounds the load. Unlike a
+// server, the proxies do not serve the longest-waiting client first. A read of several streams
+// returns only the first stream that has entries. The ID "$" is resolved once, before the first
+// try.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "backends/redis/replicated_command.h"
+#include "proxy/redis/blocking/rounds.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/replication/replication.h"
+
+namespace quorate::redis {
+
+class VersionedBlocking {
+ public:
+  VersionedBlocking(Core& relay, Replication& replication, Rounds& rounds, OwnReplies& replies)
+      : relay_(relay), replication_(replication), rounds_(rounds), replies_(replies) {}
+
+  Progress block(const Command& command);
+  /// Starts the next try of session.blocked if it is due, or ends the command.
+  void try_to_pop(Session& session);
+  /// Takes the reply to a try.
+  void on_tried(Session& session, bool got_nothing, std::string_view reply);
+
+ private:
+  /// Returns the error, if any. Makes replicated_ the command that reads the stream's last ID.
+  std::optional<std::string> ask_for_last_id(std::string_view key, const std::string& pool);
+  /// Replaces "$" by the stream's last ID. Without an ID, `reply` ends the command.
+  void read_from(Session& session, std::optional<std::string_view> id, std::string_view reply);
+  void pause(Session& session);
+
+  Core& relay_;
+  Replication& replication_;
+  Rounds& rounds_;
+  OwnReplies& replies_;
+  ReplicatedCommand replicated_;  // reused for each command
+};
+
+}  // namespace quorate::redis
