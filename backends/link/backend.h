@@ -31,7 +31,7 @@ namespace quorate::link {
 /// A backend gets a health check when it owes a reply and has sent nothing for this long.
 inline constexpr base::Duration kLateReply = std::chrono::milliseconds(100);
 
-/// A read that waits for a side link, to be sent or retried there.
+/// A read that waits for a side link, to be retried there.
 struct DeferredAsk {
   Pending pending;
   base::ByteChain bytes;
@@ -107,7 +107,6 @@ class Backend {
   }
 
   /// Returns the main link for the session at `place`. The link may be closed.
-  /// REQUIRES: available().
   Link& main_link(Flavor flavor, uint32_t place);
   /// Returns a free side or pinned link, which may be closed. Returns nullptr if all links are lent
   /// or in backoff.

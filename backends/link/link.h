@@ -53,7 +53,7 @@ struct RedisLinkState {
 struct LinkTimes {
   base::Instant opened{};
   base::Instant last_received{};  ///< the server sent bytes, or reading resumed
-  base::Instant progress{};  ///< a lent link: a piece of a large reply arrived, or the client read
+  base::Instant progress{};    ///< a piece of a large reply arrived, or a lent link's client read
   base::Instant not_before{};  ///< the end of the backoff; no command reopens the link earlier
 };
 

@@ -5,6 +5,7 @@
 //                     +--> Dispatcher (may it run now?) --> Router --> family
 //
 // A family calls only the families that its constructor takes. The members below are in that order.
+// Only Replication, Rounds and GuardedScripts call back, each through one function object.
 // Each folder uses only the folders that are listed above it:
 //
 //   common/        Command, the proxy's own replies, and questions to backends

@@ -3,6 +3,9 @@
 //
 //   name and arity --> login --> subscriber mode --> ACL --> script guard --> CLIENT PAUSE
 //     --> versioned pool, replica read or open transaction --> Router
+//
+// QUORATE and the commands of LearnedCommands skip subscriber mode, CLIENT PAUSE WRITE and replica
+// reads.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
 // Redirects: follows the redirections of Redis Cluster and Sentinel servers, in pools with
-// PoolPlan::follows_servers. The client sees none of these errors.
+// PoolPlan::follows_servers. The client gets an error only if no retry is possible in time.
 //
 //   MOVED, ASK       The request goes to the named server, behind the client's other requests
 //                    there. After MOVED, the control thread reads the slot map again.

@@ -2,7 +2,8 @@
 // socket is read, and how it is closed.
 //
 // A session that waits for a backend is not read, because that wait ends by itself. A session that
-// waits for its own client is read, because the client may be blocked in a write.
+// waits for its own client is read, because the client may be blocked in a write. A blocked or
+// paused session is read too, so that the proxy notices when its client leaves.
 //
 // Closing only marks a session as dead. Departures (departures.h) frees it when its socket is gone.
 #pragma once

@@ -37,8 +37,8 @@ class Dialect {
 
   /// Prepares a new session, and logs it in as the default user if that user needs no password.
   virtual void begin(Session& session) = 0;
-  /// Returns false if the session must be closed: its user was deleted, or lost a channel that the
-  /// session is subscribed to. Applies a changed user list.
+  /// Returns false if the session must be closed: its user was deleted or disabled, or lost a
+  /// channel that the session is subscribed to. Applies a changed user list.
   virtual bool renew_user(Session&) { return true; }
   /// Drops the dialect's state for a session that is being freed.
   virtual void forget(Session&) {}

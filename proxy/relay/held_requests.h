@@ -1,5 +1,5 @@
-// HeldRequests: requests that no server takes now, for example during a failover. They were
-// certainly not executed, so writes may be repeated too. proxy/redis/redirects.h lists the cases.
+// HeldRequests: requests that no server takes now, for example during a failover. A write is held
+// only if it was certainly not executed. proxy/redis/redirects.h lists the servers' refusals.
 //
 // A held request is retried until the pool's wait limit; then its client gets the server's last
 // reply. The session's later commands wait meanwhile, so commands on one key keep their order.

@@ -19,7 +19,7 @@ constexpr base::Duration kStallWhenNeeded = std::chrono::seconds(2);
 constexpr base::Duration kStallWhenNotNeeded = std::chrono::seconds(limits::kSlowReaderSeconds / 2);
 
 /// Returns true if `lent` carries a list of keys: memcached pools pin links for nothing else.
-/// Such a link is used only once; the key dump in proxy/memcached explains why.
+/// Such a link is used only once; proxy/memcached/key_dumps.h explains why.
 bool is_for_dump(const Link& lent) {
   return lent.kind() == link::LinkKind::kPinned && !lent.speaks_resp();
 }

@@ -15,7 +15,7 @@ enum class Use : uint8_t {
 
 enum class Pick : uint8_t {
   kLink,         ///< the link takes the request now
-  kUnavailable,  ///< the backend is down: refuse the command
+  kUnavailable,  ///< the backend is down, or no suitable link is left: refuse the command
   kWait,         ///< the command is dispatched again later
 };
 

@@ -2,8 +2,9 @@
 // command, the votes of replicas, and the messages of channels.
 //
 // A new user of backends is a new Receiver; the relay needs no change. The receiver sends with
-// Requests::send(), and each request ends once: in on_reply() with its last piece, or in
-// on_no_reply(). The other functions are events for receivers that keep state on a server.
+// Requests::send(). Unless it is discarded, each request ends once: in on_reply() with its last
+// piece, or in on_no_reply(). The relay retries or redirects only the requests of Joins. The other
+// functions are events for receivers that keep state on a server.
 #pragma once
 
 #include <cstdint>

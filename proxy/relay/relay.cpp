@@ -76,7 +76,8 @@ void Relay::adopt_pool(cluster::PoolId id) {
 }
 
 void Relay::renew_users(cluster::PoolId id) {
-  // The users of memcached pools are Redis ACL users too, so one dialect serves all pools.
+  // The Redis dialect serves memcached pools too. A memcached session does not record its user, so
+  // that session is checked as the user "default".
   Dialect& dialect = core_.dialects.of(link::Flavor::kResp2);
   std::vector<Session*> gone;
   core_.clients.for_each([&](Session& session) {

@@ -71,7 +71,7 @@ class Relay {
 
  private:
   void adopt_pool(cluster::PoolId id);
-  /// Applies a changed user list. As in Redis, the clients of a deleted user are closed.
+  /// Applies a changed user list, and closes the clients that Dialect::renew_user() rejects.
   void renew_users(cluster::PoolId id);
   /// Runs the links, sessions and receivers that the current event has scheduled.
   void run_ready_work();

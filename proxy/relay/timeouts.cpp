@@ -73,9 +73,9 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   if (!expired) return;
   backend.on_timeout();
   backends_.report(link.backend(), LinkEvent::Kind::kFailed, LinkLoss::kStuck);
-  // The link is closed if no request is left on it, or if a request that was reported as not
-  // executed could still be sent. Otherwise the link retires, so that later requests get their
-  // replies.
+  // The link is closed if it is lent, if all its requests have timed out, or if a request that was
+  // reported as not executed could still be sent. Otherwise the link retires, so that later
+  // requests get their replies.
   if (link.is_lent() || !live || !all_sent) return losses_.drop(link, LinkLoss::kStuck);
   if (link.takes_requests()) backend.retire(link);
 }

@@ -23,9 +23,9 @@ class Users {
 
   /// Gives a new session the default user, logged in if that user needs no password.
   void begin(Session& session);
-  /// Returns false if the session must be closed: its user was deleted, or lost a channel that the
-  /// session is subscribed to. Applies a changed user list. Changed rules abort an open
-  /// transaction.
+  /// Returns false if the session must be closed: its user was deleted or disabled, or lost a
+  /// channel that the session is subscribed to. Applies a changed user list. Changed rules abort an
+  /// open transaction.
   bool renew(Session& session);
   /// Returns the configured user of that name, or nullptr.
   std::shared_ptr<const wire::AclUser> find(const Session& session, std::string_view name) const;
