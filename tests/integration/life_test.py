@@ -183,6 +183,18 @@ class Limits(Life):
             for each in sockets:
                 each.close()
 
+    def test_large_replies_of_the_proxy_leave_no_buffers_behind(self):
+        if harness.SANITIZED:
+            self.skipTest("a sanitizer keeps freed memory")
+        proxy, _ = self.redis_pool(1, workers=1)
+        client = self.client(proxy.address())
+        large = b"x" * (34 << 20)  # malloc returns a block above 32 MiB to the system at once
+        client.ask("ECHO", large)
+        before = proxy.resident()
+        for command in ("PUBSUB", "NUMSUB"), ("QUORATE", "ROUTE"), ("HELLO", "2"):
+            client.ask(*command, large)
+        self.assertLess(proxy.resident() - before, 2 * len(large))
+
     def test_too_few_descriptors_are_told_at_start(self):
         server = self.redis()
         config = self.config({"p": {"backends": [server.address], "max_clients": 5000,

@@ -4,12 +4,14 @@
 
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "backends/wire/command_rules.h"
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/route_class.h"
+#include "consensus/base/release.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/relay/join.h"
 #include "proxy/relay/progress.h"
@@ -55,6 +57,13 @@ inline bool may_write(const wire::CommandSpec& spec) {
   if (spec.flags.has(wire::CommandFlag::kReadonly)) return false;
   if (spec.id == wire::RedisCommand::kUnknown) return !spec.name.ends_with("|help");
   return wire::rule_of(spec.id).effect == wire::CommandEffect::kMayWrite;
+}
+
+/// Frees a scratch buffer that a client's arguments have made large. Otherwise every family of
+/// every worker could keep max_split bytes.
+inline void trim_scratch(std::string& buffer) {
+  if (buffer.capacity() > limits::kMiB) [[unlikely]]
+    base::release(buffer);
 }
 
 /// Returns the kind of join that combines replies as `how` demands.

@@ -15,12 +15,19 @@ Progress OwnReplies::send(Session& session, std::string_view reply) {
   return kDone;
 }
 
+Progress OwnReplies::send_scratch(Session& session, std::string& reply) {
+  relay_.output.reply(session, reply);
+  trim_scratch(reply);
+  return kDone;
+}
+
 Progress OwnReplies::ok(Session& session) { return send(session, kOkReply); }
 
 void OwnReplies::send_error(Session& session, std::string_view error) {
   text_.clear();
   wire::append_error(text_, error);
   relay_.output.reply_own_error(session, text_);
+  trim_scratch(text_);
 }
 
 Progress OwnReplies::refuse(Session& session, std::string_view error) {

@@ -18,6 +18,8 @@ class OwnReplies {
 
   /// Sends `reply`, which is RESP.
   Progress send(Session& session, std::string_view reply);
+  /// Sends the reply in a scratch buffer, and then calls trim_scratch().
+  Progress send_scratch(Session& session, std::string& reply);
   Progress ok(Session& session);
 
   /// Sends an error. `error` has no leading "-" and no line end.

@@ -78,7 +78,7 @@ Progress ClientCommands::run(const Command& command) {
       if (is(1, "setinfo")) return client_setinfo(command);
       return replies_.refuse_subcommand(session, arguments);
   }
-  return replies_.send(session, text_);
+  return replies_.send_scratch(session, text_);
 }
 
 Progress ClientCommands::client_reply(const Command& command) {

@@ -59,7 +59,7 @@ Progress LocalCommands::run(const Command& command) {
                                           "' is not answered by this version of quorate"));
     }
   }
-  return replies_.send(session, text_);
+  return replies_.send_scratch(session, text_);
 }
 
 Progress LocalCommands::ping(const Command& command) {
@@ -80,7 +80,7 @@ Progress LocalCommands::ping(const Command& command) {
   } else {
     text_ = "+PONG\r\n";
   }
-  return replies_.send(session, text_);
+  return replies_.send_scratch(session, text_);
 }
 
 std::optional<Use> LocalCommands::use_for_ping(const Session& session) {

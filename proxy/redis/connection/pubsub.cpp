@@ -48,6 +48,7 @@ Progress PubSub::subscribe(const Command& command, TopicKind kind) {
   }
   session.restrict_commands();
   relay_.output.reply_always(session, text_);
+  trim_scratch(text_);
   subscriptions_.send_early_messages(session);
   return kDone;
 }
@@ -74,9 +75,11 @@ Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
   session.restrict_commands();
   if (session.subscriber == nullptr) {
     relay_.output.reply_always(session, text_);
+    trim_scratch(text_);
     return kDone;
   }
   session.subscriber->unsubscribe_reply = text_;
+  trim_scratch(text_);
   return finish_unsubscribe(session);
 }
 
@@ -129,7 +132,7 @@ Progress PubSub::describe(const Command& command) {
             text_, static_cast<int64_t>(counts.clients(session.pool, kind, arguments[i])));
       }
   }
-  return replies_.send(session, text_);
+  return replies_.send_scratch(session, text_);
 }
 
 Stop PubSub::check_subscriber_mode(const Command& command) {

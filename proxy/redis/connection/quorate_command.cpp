@@ -66,7 +66,7 @@ Progress QuorateCommand::run(Session& session, Arguments arguments) {
   } else {
     return replies_.refuse(session, "ERR try QUORATE STATUS or QUORATE ROUTE key");
   }
-  return replies_.send(session, text_);
+  return replies_.send_scratch(session, text_);
 }
 
 void QuorateCommand::append_status(const Session& session) {

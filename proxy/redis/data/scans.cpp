@@ -62,6 +62,7 @@ Progress Scans::send(const Command& command) {
   const wire::CommandForm form = command.form();
   const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
   relay_.requests.append(*link, text_);
+  trim_scratch(text_);
   relay_.joins.forward_fragment(session, *link, join, 0, false, form.wrong_types);
   return kDone;
 }
