@@ -155,6 +155,16 @@ TEST_CASE("a number that does not fit its field is refused, not truncated or ign
   }
 }
 
+TEST_CASE("a flag that is not a boolean is refused, so a dry run never becomes a change") {
+  for (const std::string flag : {"dry_run", "force", "spare"}) {
+    for (const char* value : {"1", "\"true\""}) {
+      const std::string json =
+          R"({"do":"backend add","pool":"p","address":"h:1",")" + flag + "\":" + value + "}";
+      CHECK(refusal(json) == flag + " must be true or false");
+    }
+  }
+}
+
 TEST_CASE("a member that is not in the group any more is only forgotten") {
   const auto command = parse_operator_command(R"({"do":"member remove","name":"m"})", two_pools());
   REQUIRE(command.ok());
