@@ -70,9 +70,7 @@ class Planner {
       : request_(request), map_(map), returned_(returned) {}
 
   OrMessage<OperatorCommand> plan() {
-    if (request_.invalid_number) {
-      return Failure{*request_.invalid_number + " is out of range or not a whole number"};
-    }
+    if (request_.error) return Failure{*request_.error};
     command_.dry_run = request_.dry_run;
     const std::string& what = request_.action;
     const size_t space = what.find(' ');

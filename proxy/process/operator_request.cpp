@@ -30,9 +30,14 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
   request.new_name = string_or_empty(body["new_name"]);
   request.zone = string_or_empty(body["zone"]);
   request.on_eject = string_or_empty(body["on_eject"]);
-  request.spare = body["spare"] == true;
-  request.force = body["force"] == true;
-  request.dry_run = body["dry_run"] == true;
+  const auto flag = [&](const std::string& key) {
+    if (!body[key].is_null() && !body[key].is_boolean())
+      request.error = key + " must be true or false";
+    return body[key] == true;
+  };
+  request.spare = flag("spare");
+  request.force = flag("force");
+  request.dry_run = flag("dry_run");
   if (body["without"].is_array()) {
     for (const auto& name : body["without"]) request.without.push_back(string_or_empty(name));
   }
@@ -40,7 +45,7 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
     if (value.is_number_unsigned() && value.get<uint64_t>() <= UINT32_MAX) {
       request.numbers[key] = value.get<uint32_t>();
     } else if (value.is_number()) {
-      request.invalid_number = key;
+      request.error = key + " is out of range or not a whole number";
     }
   }
   return request;

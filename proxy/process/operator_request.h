@@ -23,7 +23,7 @@ struct OperatorRequest {
   std::string on_eject;
   std::vector<std::string> without;         ///< backends that "pool recover" gives up
   std::map<std::string, uint32_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
-  std::optional<std::string> invalid_number;  ///< key of a number that does not fit uint32_t
+  std::optional<std::string> error;         ///< describes a field with an invalid value
   bool spare = false;
   bool force = false;
   bool dry_run = false;
