@@ -77,6 +77,7 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
       wire::append_error(text_, "ERR the backends' replies do not fit together");
   }
   out.append(relay_.chunks, text_);
+  trim_scratch(text_);
 }
 
 }  // namespace quorate::redis
