@@ -24,10 +24,15 @@ namespace quorate::wire {
   const char* p = begin + 1;
   if (*begin == '$') [[likely]] {
     constexpr ptrdiff_t kMostDigits = 7;
-    const char* stop = end - p < kMostDigits ? end : p + kMostDigits;
+    constexpr ptrdiff_t kShortestRest = 5;  // "0\r\n\r\n"; so many digits need no check of `end`
+    if (end - p < kShortestRest) return 0;
     ptrdiff_t length = 0;
     const char* digits = p;
-    for (unsigned digit; p < stop && (digit = static_cast<unsigned>(*p - '0')) <= 9; ++p) {
+#pragma GCC unroll 7
+    for (ptrdiff_t i = 0; i < kMostDigits; ++i, ++p) {
+      if (i >= kShortestRest && p == end) return 0;
+      const auto digit = static_cast<unsigned>(*p - '0');
+      if (digit > 9) break;
       length = length * 10 + digit;
     }
     if (p == digits || end - p < length + 4) return 0;
