@@ -223,6 +223,11 @@ void append_absent(const ReplicatedCommand& command, std::string& out) {
     case kZeroPerGet: return repeat((count - 2) / 3, ":0\r\n");
     case kNilOrEmpty: out.append(count > 2 ? "*0\r\n" : "_\r\n"); return;
     case kFirstBit: out.append(command.part(2) == "1" ? ":-1\r\n" : ":0\r\n"); return;
+    case kNoSuchKey: return wire::append_error(out, "ERR no such key");
+    case kNoGroup:
+      return wire::append_error(out, "NOGROUP No such key '" + std::string(command.part(1)) +
+                                         "' or consumer group '" + std::string(command.part(2)) +
+                                         "'");
     case kNoPosition: {
       bool counts = false;
       for (size_t i = 3; i < count; ++i) counts |= equal_ignoring_case(command.part(i), "COUNT");

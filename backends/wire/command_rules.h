@@ -107,6 +107,8 @@ enum class AbsentReply : uint8_t {
   kNoPosition,  ///< LPOS: nil, or an empty array with the option COUNT
   kFirstBit,    ///< BITPOS: -1 for the bit 1, else 0
   kZeroPerGet,  ///< BITFIELD_RO: an array with 0 for each GET
+  kNoSuchKey,   ///< XINFO: an error
+  kNoGroup,     ///< XPENDING: an error that names the key and the group
 };
 
 /// The calls of a command that are known to get exactly one reply.

@@ -158,10 +158,7 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
       (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead);
   const bool has_value =
       (agreeing & 1u << operation.round().value_place) != 0 && operation.round().has_value;
-  // Only a server knows the errors of a command, so its reply is awaited for an absent key too.
-  const bool runs_on_server =
-      operation.command.is_read() && operation.command.read_form() == acceptor::ReadForm::kCommand;
-  const bool lacks_value = wants_value && (is_present || runs_on_server) && !has_value;
+  const bool lacks_value = wants_value && is_present && !has_value;
   const auto ask_for_value = [&](uint8_t source) { ask(operation, source); };
   if (lacks_value && waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) {
     return;
@@ -188,7 +185,7 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
       return operations_.finish(operation);
     }
   }
-  if (lacks_value && is_present) return touch(operation, place);
+  if (lacks_value) return touch(operation, place);
   const std::string_view value = operation.read_reply;
   if (operation.command.is_read()) {
     return executor_.reply_to_read(operation, vote, has_value ? value : std::string_view());

@@ -433,7 +433,7 @@ class ExpiredKeys(QuorumTest):
         client = self.enterContext(Resp(member.proxy.address()))
         plain = self.enterContext(Resp(self.redis().address))
         forms = ["HSCAN {} 0", "SSCAN {} 0", "ZSCAN {} 0", "XPENDING {} g", "XINFO STREAM {}",
-                 "LRANGE {} x y"]
+                 "XINFO GROUPS {}", "XINFO CONSUMERS {} g"]
         reads = {f"k{i}": form.format(f"k{i}").split() for i, form in enumerate(forms * 20)}
         for key in [*reads, "last"]:
             self.assertEqual(client.ask("SET", key, "v", "PX", 30), b"OK")
