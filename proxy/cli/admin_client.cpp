@@ -5,9 +5,9 @@
 #include <ostream>
 
 #include "proxy/admin/token.h"
-#include "proxy/cli/blocking_socket.h"
 #include "proxy/config/address.h"
 #include "proxy/exit_code.h"
+#include "proxy/io/blocking_socket.h"
 
 namespace quorate::cli {
 
@@ -18,7 +18,7 @@ constexpr size_t kLongestLine = 8192;
 constexpr size_t kLongestBody = size_t{64} << 20;
 
 /// Returns an error message, or an empty string.
-std::string exchange(BlockingSocket& socket, const std::string& request, AdminAnswer& answer) {
+std::string exchange(io::BlockingSocket& socket, const std::string& request, AdminAnswer& answer) {
   std::string problem = socket.send(request);
   std::string line;
   if (problem.empty()) problem = socket.receive_line(kLongestLine, line);
@@ -59,10 +59,10 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
   }
   request +=
       "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
-  auto connected = BlockingSocket::connect(address.value(), kAnswerPatience);
+  auto connected = io::BlockingSocket::connect(address.value(), kAnswerPatience);
   std::string problem = connected.ok() ? "" : connected.error();
   if (connected.ok()) {
-    BlockingSocket socket = std::move(connected).value();
+    io::BlockingSocket socket = std::move(connected).value();
     // The token belongs to the proxy that has this port on this host.
     problem = with_token && !socket.ends_on_this_host()
                   ? "is on another host; run this command on that host"

@@ -1,7 +1,7 @@
 #include "backends/wire/memcached_binary.h"
-#include "proxy/cli/blocking_socket.h"
 #include "proxy/cli/inspect_backend.h"
-#include "proxy/cli/server_connection.h"
+#include "proxy/io/blocking_socket.h"
+#include "proxy/io/server_connection.h"
 
 namespace quorate::cli {
 namespace {
@@ -17,7 +17,8 @@ struct Answer {
   std::string value;
 };
 
-Answer ask(BlockingSocket& socket, Opcode opcode, std::string_view key, std::string_view value) {
+Answer ask(io::BlockingSocket& socket, Opcode opcode, std::string_view key,
+           std::string_view value) {
   std::string request(wire::kBinaryHeaderBytes, '\0');
   const size_t body = key.size() + value.size();
   request[0] = static_cast<char>(wire::kBinaryRequestMagic);
@@ -47,7 +48,7 @@ Answer ask(BlockingSocket& socket, Opcode opcode, std::string_view key, std::str
 }
 
 // SASL exists in the binary protocol only.
-Inspection inspect_binary(BlockingSocket& socket, const config::BackendSettings& backend) {
+Inspection inspect_binary(io::BlockingSocket& socket, const config::BackendSettings& backend) {
   Inspection inspection;
   const std::string nul(1, '\0');
   const Answer login =
@@ -69,7 +70,7 @@ Inspection inspect_binary(BlockingSocket& socket, const config::BackendSettings&
   return inspection;
 }
 
-Inspection inspect_text(BlockingSocket& socket) {
+Inspection inspect_text(io::BlockingSocket& socket) {
   constexpr std::string_view kAnswer = "VERSION ";
   Inspection inspection;
   std::string line;
@@ -88,20 +89,20 @@ Inspection inspect_text(BlockingSocket& socket) {
 /// Returns true for a memcached with an auth file (-Y): it has no SASL, and takes the login as
 /// text.
 bool wants_text_login(const config::Address& address, base::Duration timeout) {
-  return ServerConnection(address, config::Protocol::kMemcached, {}, timeout).problem() ==
+  return io::ServerConnection(address, config::Protocol::kMemcached, {}, timeout).problem() ==
          "CLIENT_ERROR unauthenticated";
 }
 
 Inspection inspect_with_text_login(const config::BackendSettings& backend, base::Duration timeout) {
-  const ServerConnection server(backend.address, config::Protocol::kMemcached,
-                                {.user = backend.user, .password = backend.password}, timeout);
+  const io::ServerConnection server(backend.address, config::Protocol::kMemcached,
+                                    {.user = backend.user, .password = backend.password}, timeout);
   return {.problem = server.problem(), .version = server.version()};
 }
 
 }  // namespace
 
 Inspection inspect_memcached(const config::BackendSettings& backend, base::Duration timeout) {
-  auto socket = BlockingSocket::connect(backend.address, timeout);
+  auto socket = io::BlockingSocket::connect(backend.address, timeout);
   if (!socket) {
     Inspection inspection;
     inspection.problem = "cannot connect: " + socket.error();
@@ -110,7 +111,7 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
   if (backend.user.empty()) return inspect_text(socket.value());
   Inspection inspection = inspect_binary(socket.value(), backend);
   // A server with an auth file is silent: it waits for the end of a line.
-  if (inspection.problem.ends_with(no_answer_within(timeout)) &&
+  if (inspection.problem.ends_with(io::no_answer_within(timeout)) &&
       wants_text_login(backend.address, timeout)) {
     return inspect_with_text_login(backend, timeout);
   }

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/blocking_socket.h"
 #include "proxy/cli/inspect_backend.h"
+#include "proxy/io/blocking_socket.h"
 
 namespace quorate::cli {
 namespace {
@@ -23,7 +23,7 @@ using Context = std::unique_ptr<redisContext, FreeContext>;
 using Reply = std::unique_ptr<redisReply, FreeReply>;
 
 Context connect(const config::Address& address, base::Duration timeout) {
-  const timeval limit = timeval_of(timeout);
+  const timeval limit = io::timeval_of(timeout);
   Context context(address.is_unix()
                       ? redisConnectUnixWithTimeout(address.path.c_str(), limit)
                       : redisConnectWithTimeout(address.host.c_str(), address.port, limit));
@@ -37,7 +37,7 @@ std::string error_of(const Context& context, base::Duration timeout) {
   // hiredis reports EAGAIN for a read timeout, and EINPROGRESS for a connect timeout.
   if (text == "Resource temporarily unavailable" || text == "Operation now in progress" ||
       text == "Connection timed out") {
-    return no_answer_within(timeout);
+    return io::no_answer_within(timeout);
   }
   return std::string(text);
 }

@@ -2,21 +2,21 @@
 #include <utility>
 
 #include "proxy/cli/inspect_backend.h"
-#include "proxy/cli/server_connection.h"
 #include "proxy/config/login.h"
 #include "proxy/control/discovery.h"
+#include "proxy/io/server_connection.h"
 
 namespace quorate::cli {
 namespace {
 
-control::DiscoveryAnswer ask_node(ServerConnection& node, const config::Address& address) {
+control::DiscoveryAnswer ask_node(io::ServerConnection& node, const config::Address& address) {
   const std::string info = node.ask({"CLUSTER", "INFO"});
   const std::string slots = node.ask({"CLUSTER", "SLOTS"});
   const std::string nodes = node.ask({"CLUSTER", "NODES"});
   return control::read_cluster({address.host, address.port}, info, slots, nodes);
 }
 
-control::DiscoveryAnswer ask_sentinel(ServerConnection& sentinel, const std::string& name) {
+control::DiscoveryAnswer ask_sentinel(io::ServerConnection& sentinel, const std::string& name) {
   const std::string where = sentinel.ask({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name});
   const std::string primary = sentinel.ask({"SENTINEL", "MASTER", name});
   const std::string replicas = sentinel.ask({"SENTINEL", "REPLICAS", name});
@@ -47,8 +47,9 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
       inspect_redis(seed, is_cluster ? RedisRole::kClusterNode : RedisRole::kSentinel,
                     pool.limits.connect_timeout);
   if (!inspection.ok()) return inspection;
-  ServerConnection server(address, pool.protocol, {.user = seed.user, .password = seed.password},
-                          pool.limits.connect_timeout);
+  io::ServerConnection server(address, pool.protocol,
+                              {.user = seed.user, .password = seed.password},
+                              pool.limits.connect_timeout);
   auto answer = is_cluster ? ask_node(server, address) : ask_sentinel(server, pool.sentinel_name);
   inspection.problem = server.ok() ? answer.problem : server.problem();
   if (inspection.ok() && !answer.certain) inspection.problem = "its cluster_state is not ok";

@@ -16,10 +16,10 @@
 #include <nlohmann/json.hpp>
 
 #include "backends/wire/resp_write.h"
-#include "proxy/cli/blocking_socket.h"
 #include "proxy/cli/child.h"
 #include "proxy/cli/ring_command.h"
 #include "proxy/exit_code.h"
+#include "proxy/io/blocking_socket.h"
 #include "proxy/process/ready_file.h"
 
 namespace quorate::cli {
@@ -189,17 +189,17 @@ class Playground {
   bool wait_for(uint16_t port) {
     const auto until = std::chrono::steady_clock::now() + kStartPatience;
     while (std::chrono::steady_clock::now() < until) {
-      if (BlockingSocket::connect(loopback(port), 1s).ok()) return true;
+      if (io::BlockingSocket::connect(loopback(port), 1s).ok()) return true;
       std::this_thread::sleep_for(10ms);
     }
     return false;
   }
 
   bool ask_ready() const {
-    auto socket = BlockingSocket::connect(loopback(admin_port_), 1s);
+    auto socket = io::BlockingSocket::connect(loopback(admin_port_), 1s);
     if (!socket.ok()) return false;
     std::string line;
-    BlockingSocket connection = std::move(socket).value();
+    io::BlockingSocket connection = std::move(socket).value();
     return connection.send("GET /readyz HTTP/1.0\r\n\r\n").empty() &&
            connection.receive_line(1024, line).empty() && line.find(" 200 ") != std::string::npos;
   }
@@ -243,9 +243,9 @@ class Playground {
 
 bool Playground::converse(uint16_t port, const std::string& shown, const std::string& bytes,
                           int lines) {
-  auto connected = BlockingSocket::connect(loopback(port), 2s);
+  auto connected = io::BlockingSocket::connect(loopback(port), 2s);
   if (!connected.ok()) return fail(connected.error());
-  BlockingSocket socket = std::move(connected).value();
+  io::BlockingSocket socket = std::move(connected).value();
   std::string problem = socket.send(bytes);
   out_ << "  > " << shown << "\n";
   for (int i = 0; i < lines && problem.empty(); ++i) {

@@ -13,13 +13,13 @@
 #include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/cli/server_connection.h"
+#include "proxy/io/server_connection.h"
 
 namespace quorate::process {
 
 namespace {
 
-using cli::ServerConnection;
+using io::ServerConnection;
 
 constexpr size_t kKeysAtOnce = 500;
 /// Limit of memcached keys that are buffered for deletion. More strays need another listing.

@@ -12,7 +12,7 @@
 #include "consensus/base/time.h"
 #include "proxy/config/settings.h"
 
-namespace quorate::cli {
+namespace quorate::io {
 
 timeval timeval_of(base::Duration duration);
 /// Returns a message such as "no answer within 500ms".
@@ -47,4 +47,4 @@ class BlockingSocket {
   base::Duration timeout_;
 };
 
-}  // namespace quorate::cli
+}  // namespace quorate::io

@@ -1,4 +1,4 @@
-#include "proxy/cli/server_connection.h"
+#include "proxy/io/server_connection.h"
 
 #include <utility>
 
@@ -8,7 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/io/clock.h"
 
-namespace quorate::cli {
+namespace quorate::io {
 
 ServerConnection::ServerConnection(const config::Address& address, config::Protocol protocol,
                                    const link::Credentials& credentials, base::Duration timeout)
@@ -39,7 +39,7 @@ void ServerConnection::send(std::string_view bytes) {
 
 std::string ServerConnection::receive() {
   constexpr size_t kLongestReply = 64 * limits::kMiB;
-  const base::Instant deadline = io::monotonic_now() + timeout_;
+  const base::Instant deadline = monotonic_now() + timeout_;
   wire::ReplyScanner scanner;
   size_t size = 0;
   while (socket_ && ok()) {
@@ -57,7 +57,7 @@ std::string ServerConnection::receive() {
     input_.erase(0, std::exchange(taken_, 0));
     if (progress.broken || size > kLongestReply) {
       problem_ = "the answer is malformed or too long";
-    } else if (io::monotonic_now() > deadline) {
+    } else if (monotonic_now() > deadline) {
       problem_ = no_answer_within(timeout_);
     } else {
       problem_ = socket_->receive_more(input_);
@@ -73,4 +73,4 @@ std::string ServerConnection::ask(std::initializer_list<std::string_view> comman
   return receive();
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::io

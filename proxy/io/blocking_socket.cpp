@@ -1,4 +1,4 @@
-#include "proxy/cli/blocking_socket.h"
+#include "proxy/io/blocking_socket.h"
 
 #include <netdb.h>
 #include <sys/socket.h>
@@ -14,7 +14,7 @@
 #include <system_error>
 #include <utility>
 
-namespace quorate::cli {
+namespace quorate::io {
 
 timeval timeval_of(base::Duration duration) {
   const auto microseconds = std::chrono::duration_cast<std::chrono::microseconds>(duration).count();
@@ -158,4 +158,4 @@ std::string BlockingSocket::receive_line(size_t most, std::string& line) {
   return {};
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::io

@@ -10,9 +10,9 @@
 #include <string_view>
 
 #include "backends/link/greeting.h"
-#include "proxy/cli/blocking_socket.h"
+#include "proxy/io/blocking_socket.h"
 
-namespace quorate::cli {
+namespace quorate::io {
 
 class ServerConnection {
  public:
@@ -42,4 +42,4 @@ class ServerConnection {
   size_t taken_ = 0;  // bytes of input_ that receive() has returned
 };
 
-}  // namespace quorate::cli
+}  // namespace quorate::io
