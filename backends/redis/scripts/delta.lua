@@ -17,7 +17,7 @@ local record
 if ARGV[8] == 'V' or ARGV[8] == 'F' then
   record = ':' .. reply
 elseif #ARGV == 8 then
-  redis.call('HDEL', KEYS[1], '-')  -- a dummy delete, so that OOM refuses no later write
+  redis.call('HDEL', KEYS[1], '-')  -- there is none; but it needs no memory, and so nor does the rest
   record = ':1'
 else
   record = recorded(reply)

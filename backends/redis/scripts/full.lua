@@ -1,7 +1,7 @@
 -- Writes a whole state. ARGV: …, T:S, C, form (D deleted, R dump), the part of the meta after the
 -- version (type, expiry and recorded reply), payload.
 if ARGV[5] == 'D' then
-  redis.call('UNLINK', KEYS[3])  -- delete first, so that OOM refuses no later write
+  redis.call('UNLINK', KEYS[3])  -- first: a delete needs no memory
 else
   local restored = redis.pcall('RESTORE', KEYS[3], '0', ARGV[7], 'REPLACE')
   if restored.err then return {'ERR', restored.err} end

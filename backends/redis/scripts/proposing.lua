@@ -16,10 +16,10 @@ local function recorded(reply)
   local is = type(reply)
   if reply == nil then return '_' end
   if is == 'number' and reply == math.floor(reply) and math.abs(reply) < 2 ^ 53 then
-    return ':' .. string.format('%.0f', reply + 0)  -- adding 0 turns -0 into 0
+    return ':' .. string.format('%.0f', reply + 0)  -- -0 is 0 then
   end
   if is == 'string' and #reply <= 128 then return '$' .. reply end
-  -- A script may return any table. The field `err` takes precedence over all other fields.
+  -- A script returns what it likes; a table may be anything, and an error comes before all else.
   if is ~= 'table' or type(rawget(reply, 'err')) == 'string' then return '' end
   local ok, double = rawget(reply, 'ok'), rawget(reply, 'double')
   if type(ok) == 'string' then

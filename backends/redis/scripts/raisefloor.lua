@@ -5,7 +5,7 @@ local t, s, c = numbers(forgotten)
 local next_floor = floor .. ':' .. ARGV[4]
 if below(t, s, c, next_floor) then
   local highest = tonumber(high) < tonumber(ARGV[4]) and ARGV[4] or high
-  redis.call('HDEL', KEYS[1], 'g' .. slot)  -- delete first, so that OOM refuses no later write
+  redis.call('HDEL', KEYS[1], 'g' .. slot)  -- first: it needs no memory
   redis.call('HSET', KEYS[1], 'g' .. slot, next_floor, slot, floor .. '|' .. highest)
 end
 return {'OK'}

@@ -7,11 +7,11 @@
 local key = KEYS[3]
 local native
 if ARGV[6] ~= '0' and kind ~= '-' then
-  -- Redis checks for OOM only at a script's first write. SET is checked; PEXPIREAT would pass.
+  -- The first write, so that it is refused if there is no memory: what follows would not be.
   redis.call('SET', KEYS[2], meta)
   local soonest = math.floor(server_us() / 1000) + 1
   native = math.max(moved(tonumber(ARGV[6]), ahead_ms), soonest)
-  native = math.min(native, 2 ^ 53 - 1)  -- end_expiry() compares this number, so it must be exact
+  native = math.min(native, 2 ^ 53 - 1)  -- exact, as it is compared
   redis.call('PEXPIREAT', key, string.format('%.0f', native))
 end
 local function is_nack(text)
@@ -100,9 +100,9 @@ end
 local function confined(call)
   return function(name, ...)
     local keys = {...}
-    -- tostring() is unsafe: a metatable could give one name here and another name to the server.
+    -- Not tostring(): by a metatable, a script could show one name here and another to the server.
     local command = ' ' .. (type(name) == 'string' and string.lower(name) or '?') .. ' '
-    -- With STORE these commands could write to any key. Their _RO variants refuse STORE.
+    -- With STORE they would write to a key of any name; the read-only ones refuse it.
     if string.find(' georadius georadiusbymember ', command, 1, true) then name = name .. '_RO' end
     local allowed = string.find(one_key, command, 1, true) and has_key and keys[1] == key
     if allowed and string.find(' del unlink exists touch ', command, 1, true) then
@@ -158,7 +158,7 @@ end
 local fine, reply = xpcall(run, function(why)
   if type(why) == 'table' and why.err then return {err = why.err} end
   return {err = 'ERR ' .. tostring(why)}
-end)  -- writes before an error remain, as on a single server
+end)  -- what it wrote before stays, as it would on a server alone
 real.setresp(2)
 if must_undo then
   real.call('UNLINK', key)

@@ -7,13 +7,13 @@ local begun = redis.call('HGET', KEYS[1], 'c' .. slot)
 if begun ~= copy then
   local t, s, c = numbers(copy)
   if begun and below(t, s, c, begun) then return {'OLD', begun} end
-  redis.call('UNLINK', KEYS[2])  -- delete first, so that OOM refuses no later write
+  redis.call('UNLINK', KEYS[2])  -- first: it needs no memory
   redis.call('HSET', KEYS[1], 'c' .. slot, copy)
 end
 local adds = {l = 'RPUSH', e = 'SADD', z = 'ZADD', h = 'HSET'}
 if ARGV[5] == 'l' and redis.call('LLEN', KEYS[2]) ~= tonumber(ARGV[6]) then return {'NEED', copy} end
 for i = 7, #ARGV, 2 do
-  -- ZSCAN returns the member first, but ZADD takes the score first.
+  -- A scan tells the member first, ZADD wants the score first.
   if ARGV[5] == 'z' then ARGV[i], ARGV[i + 1] = ARGV[i + 1], ARGV[i] end
 end
 for i = 7, #ARGV, 4000 do

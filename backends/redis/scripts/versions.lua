@@ -21,7 +21,7 @@ local function refusal(term, text, meta, high)
   local current = string.sub(meta, 2, string.find(meta, '|', 2, true) - 1)
   if current == term .. ':' .. text then return {'DUP', meta} end
   local is_older
-  if string.sub(current, 1, #term + 1) == term .. ':' then  -- the common case
+  if string.sub(current, 1, #term + 1) == term .. ':' then  -- as nearly always
     is_older = counter < tonumber(string.sub(current, #term + 2))
   else
     local t, s = numbers(term)
