@@ -67,7 +67,7 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
   if (agreed == nullptr) return ready;  // a pool with discovery
   const auto motion = all_motions.find(agreed->serial);
   if (motion == all_motions.end()) return ready;
-  for (const std::string& warning : from_.copy_watch.warnings(from_.topology.map(), *agreed)) {
+  for (const std::string& warning : from_.copy_alarms.warnings(from_.topology.map(), *agreed)) {
     lines.push_back("[!]" + warning);
   }
   lines.push_back(slots_line(pool.name, motion->second));
@@ -116,7 +116,7 @@ void AdminPages::status(std::function<void(std::string)> answer) {
                         .map = from_.topology.map(),
                         .standing = standing(),
                         .health = from_.health,
-                        .copies = from_.copy_watch,
+                        .copies = from_.copy_alarms,
                         .reports = reports,
                         .motions = motions(),
                         .objections = {},

@@ -28,7 +28,7 @@ class AdminPages final : public admin::Pages {
     const control::Health& health;
     const Discoverer& discoverer;
     const Admission& admission;
-    const CopyWatch& copy_watch;
+    const CopyAlarms& copy_alarms;
     const SlotAlarms& slot_alarms;
     const admin::Gate& gate;
   };

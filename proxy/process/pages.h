@@ -10,7 +10,7 @@
 #include "proxy/control/health.h"
 #include "proxy/control/report.h"
 #include "proxy/member/membership.h"
-#include "proxy/process/copy_watch.h"
+#include "proxy/process/copy_alarms.h"
 #include "proxy/process/operator_command.h"
 #include "proxy/relay/process_facts.h"
 #include "proxy/relay/serving_plan.h"
@@ -24,7 +24,7 @@ struct StatusPage {
   const cluster::ClusterMap& map;
   member::Standing standing;
   const control::Health& health;
-  const CopyWatch& copies;
+  const CopyAlarms& copies;
   const std::vector<control::WorkerReport>& reports;
   std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< replicated pools only
   std::map<cluster::BackendSerial, std::string> objections;    ///< reasons against admission

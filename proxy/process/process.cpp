@@ -120,7 +120,7 @@ Process::Process(RunOptions options)
       evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_),
       upkeep_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
       pages_({phase_, settings_, facts_, topology_, evidence_.health(), discoverer_,
-              upkeep_.admission(), upkeep_.copy_watch(), upkeep_.slot_alarms(), admin_gate_},
+              upkeep_.admission(), upkeep_.copy_alarms(), upkeep_.slot_alarms(), admin_gate_},
              queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
@@ -277,7 +277,7 @@ bool Process::start_membership() {
       .on_forward =
           [this](uint64_t way_back, std::string_view bytes, member::Pieces more) {
             const bool is_trusted = !membership_->is_restricted(way_back);
-            if (is_trusted && upkeep_.copy_watch().take_note(bytes, topology_.map())) return true;
+            if (is_trusted && upkeep_.copy_alarms().take_note(bytes, topology_.map())) return true;
             return forwarding_.on_request(way_back, bytes, std::move(more));
           },
       .on_forward_reply =

@@ -9,7 +9,7 @@ namespace quorate::process {
 
 namespace {
 
-void log_loss(const CopyWatch::Loss& loss) {
+void log_loss(const CopyAlarms::Loss& loss) {
   for (const std::string& key : loss.keys) {
     io::log_warn("key lost: no server has a whole copy of its newest value",
                  {{"pool", loss.pool}, {"key", key}});
@@ -59,17 +59,17 @@ void ReplicaUpkeep::admit_and_move(base::Instant now) {
 }
 
 void ReplicaUpkeep::watch_copies(base::Instant now) {
-  if (!topology_.has_replicas() || !copy_watch_.wants_reports(now)) return;
+  if (!topology_.has_replicas() || !copy_alarms_.wants_reports(now)) return;
   queries_.gather_reports([this](const std::vector<control::WorkerReport>& reports) {
     if (phase_ == Phase::kStopping) return;
     const auto news =
-        copy_watch_.on_reports(reports, topology_.plan(), topology_.map(), io::monotonic_now());
-    for (const CopyWatch::Loss& loss : news.losses) log_loss(loss);
+        copy_alarms_.on_reports(reports, topology_.plan(), topology_.map(), io::monotonic_now());
+    for (const CopyAlarms::Loss& loss : news.losses) log_loss(loss);
     for (const cluster::BackendSerial serial : news.failing) {
       const cluster::Backend& backend = topology_.map().backends.at(serial);
       io::log_warn("copies fail", {{"pool", topology_.map().pools.at(backend.pool).rules.name},
                                    {"backend", backend.rules.address},
-                                   {"why", copy_watch_.failure_at(serial)}});
+                                   {"why", copy_alarms_.failure_at(serial)}});
     }
     if (news.notes.empty()) return;
     for (const auto& [id, session] : topology_.map().sessions) {

@@ -3,7 +3,7 @@
 //   Wishes      proposes the changes that the coordinators need
 //   Admission   decides which servers may hold replicas
 //   Mover       moves slots to the backends where they belong
-//   CopyWatch   reports failed copies and lost keys
+//   CopyAlarms  reports failed copies and lost keys
 //   SlotAlarms  reports slots without an owner, and damaged data
 //
 // Runs on the control loop. Process calls on_tick() ten times a second.
@@ -13,7 +13,7 @@
 
 #include "proxy/control/health.h"
 #include "proxy/process/admission.h"
-#include "proxy/process/copy_watch.h"
+#include "proxy/process/copy_alarms.h"
 #include "proxy/process/mover.h"
 #include "proxy/process/phase.h"
 #include "proxy/process/slot_alarms.h"
@@ -37,7 +37,7 @@ class ReplicaUpkeep {
 
   Wishes& wishes() { return wishes_; }
   const Admission& admission() const { return admission_; }
-  CopyWatch& copy_watch() { return copy_watch_; }
+  CopyAlarms& copy_alarms() { return copy_alarms_; }
   const SlotAlarms& slot_alarms() const { return slot_alarms_; }
 
  private:
@@ -54,7 +54,7 @@ class ReplicaUpkeep {
   Admission admission_;
   Mover mover_;
   Wishes wishes_{topology_, mover_};
-  CopyWatch copy_watch_;
+  CopyAlarms copy_alarms_;
   SlotAlarms slot_alarms_;
 };
 

@@ -1,6 +1,6 @@
 // SlotAlarms: reports slots of replicated pools that have no owner, or damaged data on a server.
 // Logs each change and keeps the lines for /readyz, which cannot wait for the workers. The alarms
-// are local to this proxy; CopyWatch reports problems with the copies of single keys.
+// are local to this proxy; CopyAlarms reports problems with the copies of single keys.
 //
 // Runs on the control loop. ReplicaUpkeep passes in the workers' reports about once a second.
 #pragma once

@@ -1,4 +1,4 @@
-#include "proxy/process/copy_watch.h"
+#include "proxy/process/copy_alarms.h"
 
 #include <algorithm>
 #include <chrono>
@@ -29,15 +29,15 @@ std::string note_of(cluster::BackendSerial backend, const std::string& failure) 
 
 }  // namespace
 
-bool CopyWatch::wants_reports(base::Instant now) {
+bool CopyAlarms::wants_reports(base::Instant now) {
   if (now < next_reports_) return false;
   next_reports_ = base::kNever;
   return true;
 }
 
-CopyWatch::News CopyWatch::on_reports(const std::vector<control::WorkerReport>& reports,
-                                      const relay::ServingPlan& plan,
-                                      const cluster::ClusterMap& map, base::Instant now) {
+CopyAlarms::News CopyAlarms::on_reports(const std::vector<control::WorkerReport>& reports,
+                                        const relay::ServingPlan& plan,
+                                        const cluster::ClusterMap& map, base::Instant now) {
   next_reports_ = now + kReportPause;
   News news;
   std::map<cluster::BackendSerial, std::string> failures;
@@ -69,7 +69,8 @@ CopyWatch::News CopyWatch::on_reports(const std::vector<control::WorkerReport>& 
   return news;
 }
 
-void CopyWatch::read_versions(const control::WorkerReport& report, const relay::ServingPlan& plan) {
+void CopyAlarms::read_versions(const control::WorkerReport& report,
+                               const relay::ServingPlan& plan) {
   for (const control::WorkerReport::Backend& backend : report.backends) {
     // A worker without a connection may still have the version from before a restart.
     if (backend.counters.connected == 0 || backend.server_version.empty()) continue;
@@ -79,8 +80,8 @@ void CopyWatch::read_versions(const control::WorkerReport& report, const relay::
   }
 }
 
-void CopyWatch::read_losses(uint32_t worker, const control::WorkerReport::Pool& pool,
-                            const std::string& name, News& news) {
+void CopyAlarms::read_losses(uint32_t worker, const control::WorkerReport::Pool& pool,
+                             const std::string& name, News& news) {
   const uint64_t total = pool.replication.lost_keys;
   const uint64_t logged = std::exchange(logged_losses_[{worker, pool.id}], total);
   if (total <= logged) return;
@@ -91,7 +92,7 @@ void CopyWatch::read_losses(uint32_t worker, const control::WorkerReport::Pool& 
                          .unnamed = total - logged - named});
 }
 
-bool CopyWatch::take_note(std::string_view bytes, const cluster::ClusterMap& map) {
+bool CopyAlarms::take_note(std::string_view bytes, const cluster::ClusterMap& map) {
   if (bytes.size() < kNoteTextOffset) return false;
   if (bytes.find_first_not_of('\0') < relay::kForwardHeaderBytes) return false;
   const cluster::BackendSerial backend{base::load_u32(bytes.data() + relay::kForwardHeaderBytes)};
@@ -101,13 +102,13 @@ bool CopyWatch::take_note(std::string_view bytes, const cluster::ClusterMap& map
   return true;
 }
 
-std::string CopyWatch::failure_at(cluster::BackendSerial backend) const {
+std::string CopyAlarms::failure_at(cluster::BackendSerial backend) const {
   const auto found = servers_.find(backend);
   return found == servers_.end() ? std::string() : found->second.failure;
 }
 
-std::vector<std::string> CopyWatch::warnings(const cluster::ClusterMap& map,
-                                             const cluster::Pool& pool) const {
+std::vector<std::string> CopyAlarms::warnings(const cluster::ClusterMap& map,
+                                              const cluster::Pool& pool) const {
   const std::string prefix = "pool " + pool.rules.name + ": ";
   std::vector<std::string> lines;
   std::set<std::string_view> versions;

@@ -1,4 +1,4 @@
-// CopyWatch: reports problems with copying keys between replicas: failed copies, lost keys, and
+// CopyAlarms: reports problems with copying keys between replicas: failed copies, lost keys, and
 // servers of different versions. Reads the workers' reports once a second. SlotAlarms reports
 // problems of whole slots.
 //
@@ -23,7 +23,7 @@
 
 namespace quorate::process {
 
-class CopyWatch {
+class CopyAlarms {
  public:
   struct Loss {
     std::string pool;
