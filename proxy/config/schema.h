@@ -3,6 +3,7 @@
 // tables, so they cannot disagree.
 //
 // A key has the type and the default of the member that it fills. meaning.h has the cross-checks.
+// The members are in settings.h, and the limits of a pool in backends/link/pool_limits.h.
 #pragma once
 
 #include <cstdint>
