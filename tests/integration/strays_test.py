@@ -109,7 +109,8 @@ class Strays(cluster.ClusterTest):
         server, other = self.redis("--unixsocket", alias).address, self.redis().address
         proxy = self.quorate({"p": {"backends": [server], **PATIENT},
                               "q": {"backends": [other], "distribution": "random", **PATIENT}})
-        for address, why in [("unix:" + alias, "under another address"), (other, "pool q uses it")]:
+        for address, why in [("unix:" + alias, "under another address"),
+                             (other, "pool q uses this server")]:
             Redis.write(address, b"v")
             add = ("add", address, "--pool", "p")
             wait_until(lambda: why in self.backend(proxy, *add, "--dry-run"), why)
