@@ -116,14 +116,24 @@ def patient_connect(settings):
     return {"connect_timeout": "10s"} if settings["request_timeout"] in ("20s", "30s", "60s", "1h") else {}
 
 
-def newer_redis(release):
-    """Returns the path of the redis-server of `release`: "7.4" or "8.8". `make deps-test` installs
-    these servers if micromamba is available. A missing server skips the test, or fails it in CI."""
-    program = os.path.join(HERE, "..", "..", "build-servers", f"redis-{release}", "bin", "redis-server")
+def _newer_server(name, release):
+    """`make deps-test` installs these servers if micromamba is available. A missing server skips
+    the test, or fails it in CI."""
+    program = os.path.join(HERE, "..", "..", "build-servers", f"{name}-{release}", "bin", f"{name}-server")
     if os.path.exists(program):
         return os.path.realpath(program)
-    problem = f"Redis {release} is not installed: `make deps-test` needs micromamba for it"
+    problem = f"{name.title()} {release} is not installed: `make deps-test` needs micromamba for it"
     raise AssertionError(problem) if os.environ.get("CI") else unittest.SkipTest(problem)
+
+
+def newer_redis(release):
+    """Returns the path of the redis-server of `release`: "7.4" or "8.8"."""
+    return _newer_server("redis", release)
+
+
+def valkey():
+    """Returns the path of the server of Valkey 9.1."""
+    return _newer_server("valkey", "9.1")
 
 
 def die_with_parent():
