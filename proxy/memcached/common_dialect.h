@@ -10,11 +10,15 @@ class CommonDialect : public relay::Dialect {
  public:
   explicit CommonDialect(relay::Core& relay) : pools_(relay.pools) {}
 
-  void begin(Session& session) final {
+  void begin(Session& session) final { session.authenticated = admits_anonymous(session); }
+  bool renew_user(Session& session) final {
     const auto& users = pools_[session.pool].plan->users;
-    const wire::AclUser* anonymous = users != nullptr ? users->find("default") : nullptr;
-    session.authenticated = users == nullptr || (anonymous != nullptr && anonymous->enabled &&
-                                                 anonymous->needs_no_password);
+    // Without users, a client that has not logged in yet could never do so.
+    if (users == nullptr) return session.authenticated;
+    if (!session.authenticated) return true;
+    if (session.details == nullptr) return admits_anonymous(session);  // it has named no user
+    const wire::AclUser* user = users->find(session.details->user);
+    return user != nullptr && user->enabled;
   }
   link::Greeting greeting(const link::Link& link, const link::Credentials& credentials) final {
     return memcached::greeting(link.flavor(), credentials);
@@ -24,6 +28,13 @@ class CommonDialect : public relay::Dialect {
   }
 
  private:
+  bool admits_anonymous(const Session& session) const {
+    const auto& users = pools_[session.pool].plan->users;
+    if (users == nullptr) return true;
+    const wire::AclUser* anonymous = users->find("default");
+    return anonymous != nullptr && anonymous->enabled && anonymous->needs_no_password;
+  }
+
   const relay::Pools& pools_;
 };
 

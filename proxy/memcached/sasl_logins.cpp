@@ -46,6 +46,7 @@ Progress SaslLogins::log_in(Session& session, const wire::BinaryRequest& request
     relay_.logins.on_failure(session, name);
     return refuse(BinaryStatusCode::kAuthError);
   }
+  session.own_details().user = name;
   replies_.ok(session, request, "Authenticated");
   return kDone;
 }

@@ -42,7 +42,11 @@ relay::Consumed TextDialect::log_in(Session& session, const char* begin, const c
   const wire::AclUser* user = users != nullptr ? users->find(login.user) : nullptr;
   if (relay_.logins.must_wait(session, login.user)) return {session::Wait::kLogin, 0};
   session.authenticated = user != nullptr && user->accepts(login.password);
-  if (!session.authenticated) relay_.logins.on_failure(session, login.user);
+  if (session.authenticated) {
+    session.own_details().user = login.user;
+  } else {
+    relay_.logins.on_failure(session, login.user);
+  }
   replies_.send(session, session.authenticated ? "STORED" : "CLIENT_ERROR authentication failure");
   return login.size;
 }

@@ -39,7 +39,7 @@ class Dialect {
   virtual void begin(Session& session) = 0;
   /// Returns false if the session must be closed: its user was deleted or disabled, or lost a
   /// channel that the session is subscribed to. Applies a changed user list.
-  virtual bool renew_user(Session&) { return true; }
+  virtual bool renew_user(Session& session) = 0;
   /// Drops the dialect's state for a session that is being freed.
   virtual void forget(Session&) {}
 

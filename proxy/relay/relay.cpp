@@ -76,13 +76,10 @@ void Relay::adopt_pool(cluster::PoolId id) {
 }
 
 void Relay::renew_users(cluster::PoolId id) {
-  // The Redis dialect serves memcached pools too. A memcached session does not record its user, so
-  // that session is checked as the user "default".
-  Dialect& dialect = core_.dialects.of(link::Flavor::kResp2);
   std::vector<Session*> gone;
   core_.clients.for_each([&](Session& session) {
     if (session.pool != id || session.dead) return;
-    if (!dialect.renew_user(session)) gone.push_back(&session);
+    if (!core_.dialects.of(session).renew_user(session)) gone.push_back(&session);
   });
   for (Session* session : gone) core_.clients.kill(*session);
 }

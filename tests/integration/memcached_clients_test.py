@@ -2,6 +2,7 @@
 pylibmc (text and binary), pymemcache and libmemcached's tools."""
 
 import os
+import struct
 import threading
 
 import pylibmc
@@ -283,6 +284,47 @@ class Users(harness.Test):
         self.addCleanup(client.close)
         self.assertTrue(client.set("k", b"v", noreply=False))
         self.assertEqual(client.get("k"), b"v")
+
+    def test_a_reload_closes_exactly_the_clients_that_have_lost_their_user(self):
+        users = "user default on nopass\nuser kept on >pw\nuser deleted on >pw\nuser disabled on >pw"
+        proxy, _ = self.memcached_pool(1, users=users)
+
+        def reload(before, after):
+            with open(proxy.config) as file:
+                text = file.read()
+            with open(proxy.config, "w") as file:
+                file.write(text.replace(before, after))
+            self.assertEqual(proxy.reload().returncode, 0)
+
+        def connect(login, reply, request):
+            socket = harness.connect(proxy.address())
+            self.addCleanup(socket.close)
+            socket.sendall(login)
+            self.assertIn(reply, socket.recv(100))
+
+            def is_served():
+                try:
+                    socket.sendall(request)
+                    return socket.recv(100) != b""
+                except ConnectionError:
+                    return False
+            return is_served
+
+        def binary(opcode, key=b"", value=b""):
+            return struct.pack(">BBH4xI12x", 0x80, opcode, len(key), len(key + value)) + key + value
+
+        anonymous = connect(b"get k\r\n", b"END", b"get k\r\n")
+        reload("user default on nopass", "user default off")
+        harness.wait_until(lambda: not anonymous(), "the client without a user to be closed")
+        clients = {}
+        for user in b"kept", b"deleted", b"disabled":
+            clients[user] = [
+                connect(b"set auth 0 0 %d\r\n%s pw\r\n" % (len(user) + 3, user), b"STORED", b"get k\r\n"),
+                connect(binary(0x21, b"PLAIN", b"\0%s\0pw" % user), b"Authenticated", binary(0x0a))]
+        reload(r"user deleted on >pw\nuser disabled on", "user disabled off")
+        for is_served in clients[b"deleted"] + clients[b"disabled"]:
+            harness.wait_until(lambda: not is_served(), "the client to be closed")
+        self.assertEqual([is_served() for is_served in clients[b"kept"]], [True, True])
 
     def test_rules_that_would_not_be_kept_are_refused(self):
         config = self.config({"p": {"protocol": "memcached", "backends": ["127.0.0.1:1"],
