@@ -73,6 +73,13 @@ void Backend::on_failure(Link& link, base::Instant now, base::Random& random) {
   databases.clear();
 }
 
+void Backend::learn(const GreetingVerdict& verdict, base::Instant now) {
+  if (verdict.server_version.empty()) return;
+  server_version = verdict.server_version;
+  description = verdict.description;
+  described = now;
+}
+
 void Backend::on_ready() {
   set(kDown, false);
   last_refusal.clear();
@@ -80,7 +87,8 @@ void Backend::on_ready() {
   backoff_ = limits_.reconnect_backoff;
 }
 
-bool KnownDatabases::contains(uint16_t database) const {
+bool KnownDatabases::contains(Selection selection) const {
+  const uint16_t database = database_of(selection);
   return database == 0 || std::ranges::find(databases_, database) != databases_.end();
 }
 

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "backends/link/counters.h"
+#include "backends/link/greeting.h"
 #include "backends/link/link.h"
 #include "backends/link/pool_limits.h"
 #include "backends/link/renewal.h"
@@ -49,7 +50,7 @@ struct Waiters {
 /// The Redis databases that a server is known to have. Database 0 always exists.
 class KnownDatabases {
  public:
-  bool contains(uint16_t database) const;
+  bool contains(Selection selection) const;
   void add(uint16_t database);
   void clear() { databases_.clear(); }
 
@@ -147,6 +148,8 @@ class Backend {
     next_lateness_report_ = now + kLateReply;
     return true;
   }
+  /// Stores what the server says about itself, if the verdict has that.
+  void learn(const GreetingVerdict& verdict, base::Instant now);
   void on_ready();
   void on_answer() {
     if (counters.failures_in_a_row != 0) [[unlikely]]
@@ -175,8 +178,10 @@ class Backend {
   Renewal renewal;
   Waiters waiters;
   KnownDatabases databases;
-  std::string server_version;  ///< from a handshake; empty until known
-  std::string last_refusal;    ///< the error that ended the last handshake
+  std::string server_version;     ///< from a handshake; empty until known
+  ServerDescription description;  ///< redis: from a handshake
+  base::Instant described{};      ///< the last time at which the description was read or asked for
+  std::string last_refusal;       ///< the error that ended the last handshake
 
   bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately

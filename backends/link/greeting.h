@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "backends/link/server_description.h"
+
 namespace quorate::link {
 
 struct Credentials {
@@ -22,9 +24,10 @@ struct Greeting {
 
 /// The meaning of one reply in the handshake.
 struct GreetingVerdict {
-  std::string refusal;         ///< the reason why the connection is unusable, or empty
-  std::string server_version;  ///< empty unless this reply has the version
-  uint64_t client_id = 0;      ///< redis: the connection's id; 0 unless this reply has it
+  std::string refusal;            ///< the reason why the connection is unusable, or empty
+  std::string server_version;     ///< empty unless this reply has the version
+  uint64_t client_id = 0;         ///< redis: the connection's id; 0 unless this reply has it
+  ServerDescription description;  ///< redis: comes with the version
 };
 
 }  // namespace quorate::link

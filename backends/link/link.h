@@ -24,6 +24,7 @@
 #include "backends/link/pending.h"
 #include "backends/link/reply_framer.h"
 #include "backends/link/request_queue.h"
+#include "backends/link/selection.h"
 #include "consensus/base/ring_buffer.h"
 
 namespace quorate::link {
@@ -43,9 +44,9 @@ inline constexpr uint16_t kOpenDatabase = UINT16_MAX;
 /// The state of a connection to a Redis server.
 struct RedisLinkState {
   uint64_t client_id = 0;  ///< the server's CLIENT ID for the connection; 0 if unknown
-  /// The database of the last queued request, or kOpenDatabase until the server has confirmed that
-  /// the database exists.
-  uint16_t database = 0;
+  /// The database and modes of the last queued request. The database is kOpenDatabase until the
+  /// server has confirmed that it exists.
+  Selection database = 0;
   bool follows_redirects = false;  ///< errors may be redirections that the relay follows
 };
 

@@ -19,7 +19,7 @@ enum class PendingKind : uint8_t {
 struct Pending {
   base::SlabId owner{};
   uint32_t slot = 0;
-  /// Redis: the request's database. memcached binary: the client's opaque. memcached text: the
+  /// Redis: the request's Selection. memcached binary: the client's opaque. memcached text: the
   /// letter of a meta flag that quorate has added, or 0.
   uint32_t detail = 0;
   base::Instant arrival{};

@@ -1,5 +1,8 @@
 #include "backends/redis/handshake.h"
 
+#include <utility>
+
+#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
@@ -28,6 +31,61 @@ uint64_t client_id_in(std::string_view reply) {
   const size_t at = reply.find(kKey);
   if (at == std::string_view::npos) return 0;
   return base::parse_integer<uint64_t>(first_line(reply.substr(at + kKey.size()))).value_or(0);
+}
+
+/// Calls `visit` with the bytes of each element of an array. Of a map, these are the keys and the
+/// values in turn.
+template <class Visit>
+void for_each_element(std::string_view aggregate, Visit&& visit) {
+  wire::RespCursor cursor(aggregate);
+  wire::RespElement header;
+  if (!cursor.read(header) || (!header.is_array() && header.type != '%')) return;
+  for (auto element = cursor.skip(); !element.empty(); element = cursor.skip()) visit(element);
+}
+
+std::string_view text_in(std::string_view element) {
+  wire::RespElement read;
+  return wire::RespCursor(element).read(read) ? read.text : std::string_view();
+}
+
+/// Calls `visit` with each key of a map and the bytes of its value, in RESP2 or RESP3.
+template <class Visit>
+void for_each_field(std::string_view map, Visit&& visit) {
+  std::string_view key;
+  for_each_element(map, [&](std::string_view element) {
+    if (key.empty()) {
+      key = element;
+    } else {
+      visit(text_in(std::exchange(key, {})), element);
+    }
+  });
+}
+
+link::ServerModule module_in(std::string_view map) {
+  link::ServerModule module;
+  for_each_field(map, [&module](std::string_view key, std::string_view value) {
+    if (key == "name") module.name = text_in(value);
+    if (key == "ver") module.version = base::parse_integer<int64_t>(text_in(value)).value_or(0);
+    if (key == "path") module.path = text_in(value);
+    if (key != "args") return;
+    for_each_element(value,
+                     [&](auto argument) { module.arguments.emplace_back(text_in(argument)); });
+  });
+  return module;
+}
+
+link::ServerDescription description_in(std::string_view reply) {
+  constexpr size_t kMostModules = 64;
+  link::ServerDescription description;
+  for_each_field(reply, [&description](std::string_view key, std::string_view value) {
+    if (key == "server") description.name = text_in(value);
+    if (key == "availability_zone") description.zone = text_in(value);
+    if (key != "modules") return;
+    for_each_element(value, [&](std::string_view map) {
+      if (description.modules.size() < kMostModules) description.modules.push_back(module_in(map));
+    });
+  });
+  return description;
 }
 
 }  // namespace
@@ -65,6 +123,7 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
   if (!reply.starts_with('-')) {
     verdict.server_version = version_in(reply);
     verdict.client_id = client_id_in(reply);
+    verdict.description = description_in(reply);
     return verdict;
   }
   const std::string_view error = first_line(reply).substr(1);

@@ -1,6 +1,6 @@
 // The handshake with a Redis server: AUTH, SELECT and HELLO. No client command is sent before the
-// reply to HELLO arrives. That reply has the server's version. An old server replies with an error,
-// which also shows that it is alive.
+// reply to HELLO arrives. That reply has the server's name, version and modules. An old server
+// replies with an error, which also shows that it is alive.
 //
 // The code does no I/O: it builds the request and judges the replies.
 #pragma once

@@ -4,6 +4,7 @@
 
 #include "backends/redis/acceptor.h"
 #include "backends/redis/handshake.h"
+#include "backends/redis/server_release.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
@@ -33,14 +34,6 @@ uint64_t keys_in(std::string_view keyspace) {
   if (!keyspace.starts_with(kKeys)) return 0;
   keyspace.remove_prefix(kKeys.size());
   return number_in(keyspace.substr(0, keyspace.find(',')));
-}
-
-/// Returns 700 for "7.0.15".
-uint32_t release_in(std::string_view version) {
-  const size_t dot = std::min(version.find('.'), version.size());
-  const std::string_view minor = version.substr(std::min(dot + 1, version.size()));
-  return static_cast<uint32_t>(number_in(version.substr(0, dot)) * 100 +
-                               number_in(minor.substr(0, minor.find('.'))));
 }
 
 bool is_zeros(std::string_view id) {

@@ -37,11 +37,20 @@ class RuleReader {
   std::string read_commands(std::string_view rule);
   void set_all(bool allowed) {
     allowed ? user_.commands.set() : user_.commands.reset();
+    set_newer_client_commands(allowed);
     user_.other_commands = allowed;
     user_.category_rules.clear();
     user_.command_rules = allowed ? "+@all" : "-@all";
   }
+  void set_newer_client_commands(bool allowed) {
+    allowed ? user_.newer_client_commands.set() : user_.newer_client_commands.reset();
+  }
   void set(const CommandSpec& spec, bool allowed) {
+    if (const auto newer = as_newer_client_command(spec)) {
+      user_.newer_client_commands[static_cast<size_t>(*newer)] = allowed;
+      return;
+    }
+    if (spec.id == RedisCommand::kClient) set_newer_client_commands(allowed);
     user_.commands[static_cast<size_t>(spec.id)] = allowed;
     for (const CommandSpec& one : spec.subcommands()) {
       user_.commands[static_cast<size_t>(one.id)] = allowed;
@@ -150,6 +159,10 @@ std::string RuleReader::read_commands(std::string_view rule) {
     for (size_t i = 0; i < words.size(); ++i) {
       if (words[i] != std::string_view(what).substr(1)) continue;
       user_.category_rules.push_back({static_cast<AclCategory>(i), allowed});
+      for (size_t newer = 0; newer < kNewerClientCommandCount; ++newer) {
+        const CommandSpec& spec = spec_of(static_cast<NewerClientCommand>(newer));
+        if (spec.categories.has(static_cast<AclCategory>(i))) set(spec, allowed);
+      }
       for (const CommandSpec& spec : redis_command_table()) {
         if (spec.categories.has(static_cast<AclCategory>(i))) {
           user_.commands[static_cast<size_t>(spec.id)] = allowed;
@@ -160,7 +173,10 @@ std::string RuleReader::read_commands(std::string_view rule) {
     const size_t bar = what.find('|');
     const CommandSpec* spec = find_command(std::string_view(what).substr(0, bar));
     if (spec != nullptr && bar != std::string::npos) {
-      spec = find_subcommand(*spec, std::string_view(what).substr(bar + 1));
+      const std::string_view name = std::string_view(what).substr(bar + 1);
+      const auto newer =
+          spec->id == RedisCommand::kClient ? find_newer_client_command(name) : std::nullopt;
+      spec = newer ? &spec_of(*newer) : find_subcommand(*spec, name);
     }
     if (spec == nullptr) return "is not a command of Redis 7.0";
     set(*spec, allowed);
@@ -229,6 +245,10 @@ bool AclUser::accepts(std::string_view password) const {
 
 bool AclUser::allows(const CommandSpec& spec) const {
   if (spec.flags.has(CommandFlag::kNoAuth)) return true;
+  if (spec.id == RedisCommand::kClient) {
+    const auto newer = as_newer_client_command(spec);
+    if (newer) return newer_client_commands[static_cast<size_t>(*newer)];
+  }
   if (spec.id != RedisCommand::kUnknown) return commands[static_cast<size_t>(spec.id)];
   bool allowed = other_commands;
   for (const CategoryRule& rule : category_rules) {

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "backends/wire/glob.h"
+#include "backends/wire/newer_client_commands.h"
 #include "backends/wire/redis_commands.h"
 #include "consensus/base/result.h"
 
@@ -41,6 +42,7 @@ struct AclUser {
   bool needs_no_password = false;
   std::vector<std::string> passwords;  ///< the sha256_hex() of each password
   std::bitset<kRedisCommandCount> commands;
+  std::bitset<kNewerClientCommandCount> newer_client_commands;
   /// The default permission for learnt commands. `category_rules` override it, in order.
   bool other_commands = false;
   std::vector<CategoryRule> category_rules;

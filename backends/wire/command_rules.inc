@@ -335,9 +335,10 @@ RULE(kSunsubscribe,        kBound,     kMayWrite, kAnyType, kLocal,       kNoOpt
 RULE(kUnsubscribe,         kBound,     kMayWrite, kAnyType, kLocal,       kNoOptions, kWhileSubscribed)
 
 // The connection. CLIENT REPLY is refused inside MULTI, because it would tear the reply of EXEC.
+// The line of kClient applies to the subcommands of newer_client_commands.h.
 //   command              route     effect     reply     replicated    forms, traits
 RULE(kAuth,               kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions)
-RULE(kClient,             kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions)
+RULE(kClient,             kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 RULE(kClientCaching,      kBound,   kMayWrite, kAnyType, kUnsupported, kNoOptions)
 RULE(kClientGetname,      kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 RULE(kClientGetredir,     kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)

@@ -36,14 +36,14 @@ void WorkerQueries::ask_for_client(uint32_t asker, const relay::Gathering& gathe
   }
   auto answers = std::make_shared<std::vector<session::ClientAnswer>>();
   for (auto& worker : workers_) {
-    worker->answer(gathering.question,
-                   [this, asker, gathering, answers](session::ClientAnswer answer) {
-                     mailbox_.post([this, asker, gathering, answers, answer = std::move(answer)] {
-                       answers->push_back(answer);
-                       if (answers->size() < workers_.size()) return;
-                       workers_[asker]->gathered(gathering, std::move(*answers));
-                     });
-                   });
+    worker->answer(
+        gathering.question, [this, asker, gathering, answers](session::ClientAnswer answer) {
+          mailbox_.post([this, asker, gathering, answers, answer = std::move(answer)]() mutable {
+            answers->push_back(std::move(answer));
+            if (answers->size() < workers_.size()) return;
+            workers_[asker]->gathered(gathering, std::move(*answers));
+          });
+        });
   }
 }
 

@@ -30,8 +30,10 @@
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/pool_server.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/connection/client_commands.h"
+#include "proxy/redis/connection/client_modes.h"
 #include "proxy/redis/connection/client_questions.h"
 #include "proxy/redis/connection/cluster_emulation.h"
 #include "proxy/redis/connection/connection_commands.h"
@@ -148,6 +150,7 @@ class RedisDialect final : public relay::Dialect {
   ScriptGuards guards_;
   FailedQuestions failed_;
   OwnReplies replies_{relay_, failed_};
+  PoolServer server_{relay_, failed_};
   Databases databases_{relay_, invalidations_, failed_, replies_};
   Forwarder forwarder_{relay_, replies_, databases_};
   Users users_{relay_, subscriptions_, replies_};
@@ -165,7 +168,7 @@ class RedisDialect final : public relay::Dialect {
   Scans scans_{relay_, replies_, databases_, forwarder_};
 
   // Connections, blocking and transactions.
-  InfoCommand info_{relay_, replies_};
+  InfoCommand info_{relay_, replies_, server_};
   PubSub pubsub_{relay_, subscriptions_, replies_, databases_, forwarder_};
   TrackingCommands tracking_{relay_, invalidations_, monitors_, replies_};
   BlockingSteps steps_{relay_, rounds_, forwarder_};
@@ -173,9 +176,10 @@ class RedisDialect final : public relay::Dialect {
   Blocking blocking_{relay_,     invalidations_, rounds_, replies_,
                      databases_, forwarder_,     steps_,  unblocker_};
   ClientQuestions client_questions_{relay_, tracking_, unblocker_};
-  ClientCommands client_{relay_, replies_, users_, tracking_, client_questions_};
-  ConnectionCommands connection_{relay_,    subscriptions_, invalidations_,
-                                 monitors_, replies_,       users_};
+  ClientModes modes_{relay_, failed_, replies_, server_};
+  ClientCommands client_{relay_, replies_, server_, users_, modes_, tracking_, client_questions_};
+  ConnectionCommands connection_{relay_,   subscriptions_, invalidations_, monitors_,
+                                 replies_, server_,        users_};
   ClusterEmulation cluster_{relay_, replies_};
   QuorateCommand quorate_{relay_, replies_};
   LocalCommands local_{relay_, replication_, replies_, databases_,  forwarder_, users_,

@@ -29,16 +29,19 @@ Progress Dispatcher::dispatch(const Command& command) {
   return dispatch_permitted(command);
 }
 
-Progress Dispatcher::dispatch_unlisted(Session& session, const wire::CommandLookup& lookup,
+Progress Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,
                                        Arguments arguments, std::string_view raw) {
   if (session.authenticated && lookup.error == wire::CommandError::kUnknownCommand) {
     return dispatch_new_name(session, arguments, raw);
   }
-  transactions_.on_refused(session, lookup.spec);
-  if (session.authenticated && lookup.error == wire::CommandError::kUnknownSubcommand &&
+  if (lookup.error == wire::CommandError::kUnknownSubcommand &&
       lookup.spec->id == RedisCommand::kClient) {
-    return client_.run({session, *lookup.spec, arguments, raw});
+    if (const Stop stop = client_.look_up_newer(session, arguments, lookup)) return *stop;
+    if (lookup.error == wire::CommandError::kNone) {
+      return dispatch({session, *lookup.spec, arguments, raw});
+    }
   }
+  transactions_.on_refused(session, lookup.spec);
   text_.clear();
   wire::append_command_error(text_, lookup, arguments);
   relay_.output.reply_own_error(session, text_);

@@ -56,8 +56,8 @@ class Dispatcher {
   /// Dispatches a command that the built-in table has, with the right arity.
   Progress dispatch(const Command& command);
   /// Dispatches a command whose lookup in the built-in table has failed.
-  Progress dispatch_unlisted(Session& session, const wire::CommandLookup& lookup,
-                             Arguments arguments, std::string_view raw);
+  Progress dispatch_unlisted(Session& session, wire::CommandLookup lookup, Arguments arguments,
+                             std::string_view raw);
 
  private:
   Progress dispatch_new_name(Session& session, Arguments arguments, std::string_view raw);

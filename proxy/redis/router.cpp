@@ -37,10 +37,7 @@ Progress Router::route(const Command& command) {
       return forwarder_.send(command, any);
     }
     case RouteClass::kLocal:
-      // Only one list is built at a time, because max_client_output counts only a finished list.
-      if (spec.id == RedisCommand::kClientList && session.slots.in_flight() != 0) {
-        return Wait::kAnswered;
-      }
+      if (const Stop stop = local_.prepare(command)) return *stop;
       return local_.run(command);
     case RouteClass::kAllBackends:
       if (const Progress sent = broadcasts_.send(command, route.join); !sent.is_done()) return sent;

@@ -23,8 +23,9 @@ Clients::~Clients() {
 Session& Clients::open(cluster::PoolId pool_id, uint64_t client_id) {
   PoolRuntime& runtime = pools_[pool_id];
   const bool redis = runtime.plan->protocol == cluster::Protocol::kRedis;
-  Session& session = sessions_.emplace(
-      pool_id, redis ? link::Flavor::kResp2 : link::Flavor::kMemcachedText, client_id, turn_.now());
+  Session& session =
+      sessions_.emplace(pool_id, redis ? link::Flavor::kResp2 : link::Flavor::kMemcachedText,
+                        client_id, turn_.now(), runtime.counters);
   session.last_input = turn_.now();
   session.consistency = runtime.plan->consistency;
   session.pacing.limit_window(runtime.plan->limits.max_pipeline);

@@ -35,7 +35,7 @@ void Delivery::retry_postponed(Session& session) {
       continue;
     }
     if (link->speaks_resp()) {
-      requests_.select_database(*link, static_cast<uint16_t>(read.pending.detail));
+      requests_.select_database(*link, read.pending.detail);
     }
     read.pending.arrival = turn_.now();
     requests_.forward_again(*link, read.pending, read.request);

@@ -26,7 +26,7 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
     backend.last_refusal = verdict.refusal;
     return losses_.drop(link, LinkLoss::kGreeting);
   }
-  if (!verdict.server_version.empty()) backend.server_version = verdict.server_version;
+  backend.learn(verdict, turn_.now());
   if (verdict.client_id != 0) link.redis.client_id = verdict.client_id;
   link.greeting_answered();
   if (link.greeting_replies_left() == 0) on_ready(backend, link);

@@ -96,7 +96,7 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
     pending.arrival = turn_.now();
   }
   pending.is_retry = true;
-  requests_.select_database(*link, static_cast<uint16_t>(pending.detail));
+  requests_.select_database(*link, pending.detail);
   const Fenced fenced(fences_, *link, pending.needs_fences);
   if (asking) {
     requests_.append(*link, kAsking);

@@ -151,7 +151,7 @@ void Links::serve_side_waiters(Backend& backend) {
       }
       --session->deferred;
       if (side->speaks_resp()) {
-        requests_.select_database(*side, static_cast<uint16_t>(ask.pending.detail));
+        requests_.select_database(*side, ask.pending.detail);
       }
       if (ask.pending.needs_fences) side->fences.ran_unknown = true;
       side->requests().append(chunks_, ask.bytes);

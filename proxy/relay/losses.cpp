@@ -164,7 +164,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
 void Losses::requeue(Link& link, const std::vector<Pending>& again, base::ByteChain& bytes) {
   backends_.open(link);
   for (Pending pending : again) {
-    if (link.speaks_resp()) requests_.select_database(link, static_cast<uint16_t>(pending.detail));
+    if (link.speaks_resp()) requests_.select_database(link, pending.detail);
     const Fenced fenced(fences_, link, pending.needs_fences);
     base::ByteChain one;
     const size_t length = static_cast<size_t>(pending.end);

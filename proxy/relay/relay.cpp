@@ -102,7 +102,7 @@ void Relay::on_client_bytes(Session& session, const char* begin, const char* end
 
 void Relay::on_client_sent(Session& session, size_t count, base::Instant now) {
   core_.turn.set_now(now);
-  core_.pools[session.pool].counters.bytes_out += count;
+  session.traffic.on_sent(count);
   core_.output.on_sent(session, count);
   run_ready_work_if_any();
 }

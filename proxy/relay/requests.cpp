@@ -1,6 +1,9 @@
 #include "proxy/relay/requests.h"
 
+#include <utility>
+
 #include "backends/redis/handshake.h"
+#include "backends/wire/resp_write.h"
 
 namespace quorate::relay {
 
@@ -28,10 +31,10 @@ void Requests::forward_blocking(Session& session, std::string_view bytes, Reques
 }
 
 void Requests::forward_quietly(Session& session, Link& link, std::string_view bytes,
-                               uint16_t database) {
+                               link::Selection selection) {
   append(link, bytes);
   expect(link, {.owner = session.id,
-                .detail = database,
+                .detail = selection,
                 .arrival = turn_.now(),
                 .kind = PendingKind::kDiscard});
 }
@@ -43,19 +46,34 @@ void Requests::forward_again(Link& link, Pending pending, std::string_view bytes
   expect(link, pending);
 }
 
-void Requests::select_database(Link& link, uint16_t database) {
-  if (link.redis.database == database) [[likely]]
-    return;
-  std::string& text = scratch_;
-  text.clear();
-  const BackendPlan& server = backends_.plan_of(link.backend());
-  redis::append_select(text, database == 0 ? server.database : database);
-  append(link, text);
-  expect(link, {.detail = database,
-                .arrival = turn_.now(),
-                .kind = PendingKind::kDiscard,
-                .wrong_types = kWrongForSelect});
-  link.redis.database = database;
+void Requests::select_database(Link& link, link::Selection selection) {
+  if (link.redis.database != selection) [[unlikely]]
+    change_selection(link, selection);
+}
+
+void Requests::change_selection(Link& link, link::Selection selection) {
+  const link::Selection before = std::exchange(link.redis.database, selection);
+  const auto send_scratch = [&] {
+    append(link, scratch_);
+    expect(link, {.detail = selection,
+                  .arrival = turn_.now(),
+                  .kind = PendingKind::kDiscard,
+                  .wrong_types = kWrongForSelect});
+  };
+  if (const uint16_t database = link::database_of(selection);
+      database != link::database_of(before)) {
+    const BackendPlan& server = backends_.plan_of(link.backend());
+    scratch_.clear();
+    redis::append_select(scratch_, database == 0 ? server.database : database);
+    send_scratch();
+  }
+  for (const link::ConnectionMode& mode : link::kConnectionModes) {
+    if ((selection & mode.bit) == (before & mode.bit)) continue;
+    scratch_.clear();
+    wire::append_command(scratch_,
+                         {"CLIENT", mode.word, (selection & mode.bit) != 0 ? "ON" : "OFF"});
+    send_scratch();
+  }
 }
 
 void Requests::copy_front(Link& link, const Pending& pending, std::string& bytes) {

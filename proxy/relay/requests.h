@@ -50,16 +50,16 @@ class Requests {
                         base::Instant until);
   /// Sends a command of the proxy in the session's name. The reply is dropped.
   void forward_quietly(Session& session, link::Link& link, std::string_view bytes,
-                       uint16_t database);
+                       link::Selection selection);
   /// Sends a request a second time, behind all other requests of the link. Its slot is still open.
   void forward_again(link::Link& link, link::Pending pending, std::string_view bytes);
   /// Sends and counts a request whose reply goes to `receiver`.
   void send(link::Link& link, std::string_view bytes, const Receiver& receiver,
             const link::Pending& pending);
-  /// Redis: sends SELECT if the link has another database selected.
-  void select_database(link::Link& link, uint16_t database);
-  /// Returns true if `reply` is -BUSY for a SELECT of select_database(). The commands behind that
-  /// SELECT would run in the wrong database when the server's script has ended.
+  /// Redis: sends SELECT and the switches of modes, as far as the link has another selection.
+  void select_database(link::Link& link, link::Selection selection);
+  /// Returns true if `reply` is -BUSY for a request of select_database(). The commands behind that
+  /// request would run in the wrong database or mode when the server's script has ended.
   static bool is_refused_select(const link::Pending& pending, std::string_view reply);
   /// Copies the bytes of the link's oldest request. REQUIRES: the link still has these bytes.
   void copy_front(link::Link& link, const link::Pending& pending, std::string& bytes);
@@ -84,6 +84,7 @@ class Requests {
 
  private:
   void count_pending(link::Link& link, base::Instant arrival);
+  void change_selection(link::Link& link, link::Selection selection);
 
   base::ChunkPool& chunks_;
   Turn& turn_;

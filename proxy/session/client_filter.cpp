@@ -1,39 +1,26 @@
 #include "proxy/session/client_filter.h"
 
-#include "consensus/base/text.h"
+#include <arpa/inet.h>
+
+#include <string_view>
 
 namespace quorate::session {
 
-namespace {
-
-using base::append_number;
-
-}  // namespace
-
 std::string PeerAddress::text(const std::string& local) const {
-  std::string out;
   if (ip_bytes == 0) {
     // The configuration has "unix:/path"; redis-server prints "/path:0".
     constexpr std::string_view kUnix = "unix:";
-    out = local.starts_with(kUnix) ? local.substr(kUnix.size()) : local;
-    return out + ":0";
+    return (local.starts_with(kUnix) ? local.substr(kUnix.size()) : local) + ":0";
   }
-  if (ip_bytes == 4) {
-    for (size_t i = 0; i < 4; ++i) {
-      if (i > 0) out.push_back('.');
-      append_number(out, ip[i], 10);
-    }
-  } else {
-    out.push_back('[');
-    for (size_t i = 0; i < 16; i += 2) {
-      if (i > 0) out.push_back(':');
-      append_number(out, static_cast<unsigned>(ip[i] << 8 | ip[i + 1]), 16);
-    }
-    out.push_back(']');
-  }
-  out.push_back(':');
-  append_number(out, port, 10);
-  return out;
+  std::string out = ip_bytes == 4 ? "" : "[";
+  return out.append(ip_text()).append(ip_bytes == 4 ? ":" : "]:").append(std::to_string(port));
+}
+
+std::string PeerAddress::ip_text() const {
+  if (ip_bytes == 0) return {};
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  inet_ntop(ip_bytes == 4 ? AF_INET : AF_INET6, ip.data(), text.data(), text.size());
+  return text.data();
 }
 
 }  // namespace quorate::session

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "backends/redis/server_release.h"
 #include "consensus/base/slab.h"
 
 namespace quorate::session {
@@ -21,6 +22,8 @@ struct PeerAddress {
   /// Returns "127.0.0.1:40312" or "[::1]:40312". For a unix socket it returns "/path:0", as
   /// redis-server does.
   std::string text(const std::string& local) const;
+  /// Returns "127.0.0.1" or "::1", and "" for a unix socket.
+  std::string ip_text() const;
 };
 
 /// A client of any worker of this process.
@@ -31,15 +34,36 @@ struct ClientPlace {
   bool operator==(const ClientPlace&) const = default;
 };
 
+enum class ClientField : uint8_t {
+  kType,
+  kAddress,
+  kLocalAddress,
+  kUser,
+  kName,
+  kLibraryName,
+  kLibraryVersion,
+  kDatabase,
+  kIp,
+  kFlags,
+  kCapabilities,
+};
+
+/// A field must equal the value. kFlags and kCapabilities must have every letter of the value.
+struct ClientCondition {
+  ClientField field{};
+  bool is_negated = false;
+  std::string value;
+};
+
+/// A client matches if all parts hold.
 struct ClientFilter {
   uint32_t pool = 0;
-  std::vector<uint64_t> ids;  ///< ascending; empty matches every client
-  std::optional<std::string> address;
-  std::optional<std::string> local_address;
-  std::optional<std::string> user;
-  bool other_types_only = false;   ///< TYPE master or replica, which matches no client
-  std::optional<bool> subscribed;  ///< true for TYPE pubsub, false for TYPE normal
-  std::optional<uint64_t> skip;    ///< the id of the calling client
+  std::vector<uint64_t> ids;        ///< ascending; empty matches every client
+  std::vector<uint64_t> other_ids;  ///< ascending; these clients do not match
+  std::vector<ClientCondition> conditions;
+  int64_t least_age_s = 0;
+  int64_t least_idle_s = 0;
+  std::optional<uint64_t> skip;  ///< the id of the calling client
 };
 
 /// A request to one worker about its clients.
@@ -47,12 +71,15 @@ struct ClientQuestion {
   enum class Kind : uint8_t { kList, kKill, kPause, kUnpause, kUnblock, kLocate };
   Kind kind{};
   ClientFilter filter;
+  redis::ServerRelease release;  ///< kList: decides on the fields of a line
   int64_t pause_ms = 0;
   bool pause_writes_only = false;
   bool unblock_with_error = false;
-  bool is_silent = false;  ///< the calling client wants no reply
-  uint64_t asker = 0;      ///< the id of the calling client
-  size_t asker_bytes = 0;  ///< the size of the caller's command
+  bool is_old_kill = false;  ///< CLIENT KILL with only an address, which replies OK or an error
+  bool kills_asker = false;  ///< the calling client is closed after its reply
+  bool is_silent = false;    ///< the calling client wants no reply
+  uint64_t asker = 0;        ///< the id of the calling client
+  size_t asker_bytes = 0;    ///< the size of the caller's command
 };
 
 struct ClientAnswer {

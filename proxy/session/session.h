@@ -34,6 +34,7 @@
 #include "proxy/session/reply_slots.h"
 #include "proxy/session/subscriber.h"
 #include "proxy/session/tracking.h"
+#include "proxy/session/traffic.h"
 
 namespace quorate::session {
 
@@ -80,6 +81,7 @@ struct Transaction {
   size_t held_bytes = 0;            ///< size of `own` and `queued`
   uint32_t first_watch = 0;         ///< the slot of the first WATCH
   uint32_t watches = 0;             ///< WATCH commands that have not been refused so far
+  size_t watched_keys = 0;          ///< the keys that these commands have named
 };
 
 /// The values set by CLIENT SETNAME and similar commands.
@@ -88,6 +90,9 @@ struct ClientDetails {
   std::string library_name;
   std::string library_version;
   std::string user = "default";
+  link::Selection confirmed_modes = 0;  ///< the modes that a backend has accepted for this client
+  bool no_evict = false;                ///< CLIENT NO-EVICT, which only CLIENT LIST shows
+  bool follows_redirects = false;       ///< CLIENT CAPA redirect, which only CLIENT LIST shows
 };
 
 /// The remaining length of a refused or streaming memcached request.
@@ -142,8 +147,13 @@ static_assert(sizeof(Detours) == sizeof(uint64_t));
 
 struct Session : link::Channel, Detours {
   Session(base::SlabId session_id, uint32_t pool_id, link::Flavor first_flavor, uint64_t client,
-          base::Instant now)
-      : id(session_id), client_id(client), created(now), pool(pool_id), flavor(first_flavor) {}
+          base::Instant now, link::PoolCounters& counters)
+      : id(session_id),
+        client_id(client),
+        created(now),
+        pool(pool_id),
+        flavor(first_flavor),
+        traffic(counters) {}
 
   const base::SlabId id;
   const uint64_t client_id;  ///< unique in the process; the reply to CLIENT ID
@@ -163,12 +173,13 @@ struct Session : link::Channel, Detours {
   cluster::Consistency consistency{};  ///< the pool's mode
   bool reads_replicas = false;         ///< redis: the pool sends read-only commands to replicas
   bool dead = false;                   ///< about to be closed; receives no more output
-  uint16_t database = 0;               ///< redis: SELECTed
-  uint16_t last_command = UINT16_MAX;  ///< redis: index into the command table, for CLIENT LIST
+  uint16_t last_command = UINT16_MAX;  ///< redis: for CLIENT LIST; see redis::note_command()
+  link::Selection database = 0;        ///< redis: the SELECTed database, and the modes
 
   ReplySlots slots;
   base::ByteChain output;
   Pacing pacing;
+  Traffic traffic;
   base::Instant side_deadline = base::kNever;  ///< end of the last wait for a side connection
   size_t joined_bytes = 0;       ///< bytes held for incomplete replies to split commands
   uint32_t last_write_slot = 0;  ///< slot of the last command that may change data

@@ -452,7 +452,7 @@ class Test(unittest.TestCase):
 
 
 def sentence(test):
-    text = test.shortDescription() or test.id().rsplit(".", 1)[1].removeprefix("test_")
+    text = test.shortDescription() or test.id().split(".", 2)[-1].removeprefix("test_")
     return text.replace("_", " ")
 
 

@@ -108,12 +108,19 @@ class Hostile(harness.Test):
 
     def test_client_lists_are_made_one_at_a_time(self):
         proxy = self.before([self.redis()])
-        client = self.client(proxy)
-        name = b"n" * 500_000
-        client.ask("CLIENT", "SETNAME", name)
-        client.send_raw(encode("CLIENT", "LIST") * 200)  # the replies exceed max_client_output
-        for _ in range(200):
-            self.assertGreater(len(client.read()), len(name))
+        name = b"n" * 512
+        clients = [self.client(proxy) for _ in range(150)]
+        for client in clients:
+            for words in ("SETNAME",), ("SETINFO", "lib-name"), ("SETINFO", "lib-ver"):
+                self.assertEqual(client.ask("CLIENT", *words, name), b"OK")
+                self.assertIn(b"longer than 512 bytes", client.ask("CLIENT", *words, name + b"n"))
+        for client in clients:
+            client.send("CLIENT", "LIST")
+        for client in clients:
+            self.assertEqual(client.read().count(name), 3 * len(clients))
+        client.send_raw(encode("CLIENT", "LIST") * 300)  # the replies exceed max_client_output
+        for _ in range(300):
+            self.assertEqual(client.read().count(name), 3 * len(clients))
         queued = client.ask_all([["MULTI"]] + [["CLIENT", "LIST"]] * 17)
         self.assertEqual(queued[-2:], [b"QUEUED", b"ERR too many commands of this kind in a MULTI"])
 

@@ -6,13 +6,6 @@
 
 namespace quorate::redis {
 
-namespace {
-
-// The version that clients see until a backend has reported its own version.
-constexpr std::string_view kVersionUntilKnown = "7.0.15";
-
-}  // namespace
-
 link::Backend* backend_of_keys(Core& relay, const Command& command, bool& crosses) {
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay.pools[command.session.pool];
@@ -41,14 +34,6 @@ bool seems_busy(Core& relay, const Session& session, link::Backend& backend) {
   if (!backend.available()) return false;
   const auto& ahead = backend.main_link(session.flavor, session.id.place).pendings();
   return !ahead.empty() && ahead.front().arrival + kAtWork <= relay.turn.now();
-}
-
-std::string_view server_version(Core& relay, const Session& session) {
-  for (const cluster::BackendId member : relay.pools[session.pool].plan->members) {
-    const link::Backend* backend = relay.backends.find(member);
-    if (backend != nullptr && !backend->server_version.empty()) return backend->server_version;
-  }
-  return kVersionUntilKnown;
 }
 
 }  // namespace quorate::redis

@@ -1,8 +1,6 @@
 // Facts about the backends of a pool that several command families need.
 #pragma once
 
-#include <string_view>
-
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
 
@@ -17,8 +15,5 @@ link::Backend& first_backend(Core& relay, PoolRuntime& pool);
 
 /// Returns true if requests have waited for the backend for a while, perhaps behind a script.
 bool seems_busy(Core& relay, const Session& session, link::Backend& backend);
-
-/// Returns the Redis version that the proxy reports to the session's client.
-std::string_view server_version(Core& relay, const Session& session);
 
 }  // namespace quorate::redis

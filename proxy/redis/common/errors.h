@@ -13,8 +13,6 @@ namespace quorate::redis {
 
 inline constexpr std::string_view kOkReply = "+OK\r\n";
 
-inline constexpr std::string_view kBadName =
-    "ERR Client names cannot contain spaces, newlines or special characters.";
 inline constexpr std::string_view kCrossSlot =
     "CROSSSLOT Keys in request don't hash to the same backend";
 inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";

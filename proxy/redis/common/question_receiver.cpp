@@ -14,6 +14,11 @@ void QuestionReceiver::ask(const Session& session, link::Link& link, std::string
                          .opcode = opcode});
 }
 
+void QuestionReceiver::ask_for_nobody(link::Link& link, std::string_view bytes) {
+  core_.requests.append(link, bytes);
+  core_.requests.expect(link, *this, {.arrival = core_.turn.now()});
+}
+
 bool QuestionReceiver::ask_any_backend(const Session& session, std::string_view bytes) {
   link::Backend& backend = core_.backends.any(core_.pools[session.pool], session);
   link::Link* link = core_.links.for_question(backend);

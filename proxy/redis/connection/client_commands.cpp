@@ -1,37 +1,65 @@
 #include "proxy/redis/connection/client_commands.h"
 
-#include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/connection/client_filters.h"
 #include "proxy/redis/connection/client_info.h"
 
 namespace quorate::redis {
 
 using base::equal_ignoring_case;
-using session::ClientFilter;
 using session::ClientQuestion;
+using wire::NewerClientCommand;
 using wire::RedisCommand;
 
 namespace {
 
-/// Returns false if `type` is no client type. Otherwise adds the type to the filter.
-bool filter_by_type(std::string_view type, ClientFilter& filter) {
-  const bool normal = equal_ignoring_case(type, "normal");
-  if (normal || equal_ignoring_case(type, "pubsub")) {
-    filter.subscribed = !normal;
-    return true;
+bool server_has(ServerRelease release, NewerClientCommand command) {
+  switch (command) {
+    case NewerClientCommand::kSetinfo:
+    case NewerClientCommand::kNoTouch: return release.redis >= 702;
+    case NewerClientCommand::kCapa:
+    case NewerClientCommand::kImportSource: return release.is_valkey();
   }
-  for (const std::string_view other : {"master", "replica", "slave"}) {
-    if (equal_ignoring_case(type, other)) filter.other_types_only = true;
-  }
-  return filter.other_types_only;
+  return false;
 }
 
 }  // namespace
+
+Stop ClientCommands::look_up_newer(Session& session, Arguments arguments,
+                                   wire::CommandLookup& lookup) {
+  const auto newer = wire::find_newer_client_command(arguments[1]);
+  if (!newer) return std::nullopt;
+  // New client libraries always send SETINFO, so the proxy takes it in front of every server.
+  if (*newer != NewerClientCommand::kSetinfo || !session.authenticated) {
+    if (session.authenticated) {
+      if (const Stop stop = server_.await_connection(session)) return stop;
+    }
+    if (!server_has(server_.release(session), *newer)) return std::nullopt;
+  }
+  lookup.spec = &wire::spec_of(*newer);
+  lookup.error = lookup.spec->accepts_count(arguments.size()) ? wire::CommandError::kNone
+                                                              : wire::CommandError::kWrongArity;
+  return std::nullopt;
+}
+
+Stop ClientCommands::prepare(const Command& command) {
+  Session& session = command.session;
+  switch (command.spec.id) {
+    case RedisCommand::kClient: return modes_.confirm(command);
+    case RedisCommand::kClientList:
+    case RedisCommand::kClientKill:
+      // A client has one filter and one list at a time: max_client_output counts only the reply.
+      if (session.slots.in_flight() != 0) return Wait::kAnswered;
+      return server_.await_connection(session);
+    case RedisCommand::kClientInfo: return server_.await_connection(session);
+    default: return std::nullopt;
+  }
+}
 
 Progress ClientCommands::run(const Command& command) {
   Session& session = command.session;
@@ -45,19 +73,22 @@ Progress ClientCommands::run(const Command& command) {
       wire::append_integer(text_, static_cast<int64_t>(session.client_id));
       break;
     case RedisCommand::kClientGetname:
-      if (client_name_of(session).empty()) {
+      if (details_of(session).name.empty()) {
         wire::append_null(text_, is_resp3(session));
       } else {
-        wire::append_bulk(text_, client_name_of(session));
+        wire::append_bulk(text_, details_of(session).name);
       }
       break;
     case RedisCommand::kClientSetname:
-      if (!is_client_name(arguments[2])) return replies_.refuse(session, kBadName);
+      if (const auto error = name_error("Client names", arguments[2])) {
+        return replies_.refuse(session, *error);
+      }
       session.own_details().name = arguments[2];
       return replies_.ok(session);
     case RedisCommand::kClientInfo: {
       std::string line;
-      append_client_info(session, command.raw.size(), relay_.turn.now(), line);
+      append_client_info(session, server_.release(session), command.raw.size(), relay_.turn.now(),
+                         line);
       wire::append_verbatim(text_, line, is_resp3(session));
       break;
     }
@@ -65,6 +96,7 @@ Progress ClientCommands::run(const Command& command) {
     case RedisCommand::kClientTrackinginfo: return tracking_.client_trackinginfo(session);
     case RedisCommand::kClientNoEvict:
       if (!is(2, "on") && !is(2, "off")) return replies_.refuse(session, kSyntaxError);
+      session.own_details().no_evict = is(2, "on");
       return replies_.ok(session);
     case RedisCommand::kClientReply: return client_reply(command);
     case RedisCommand::kClientList: return client_list(command);
@@ -74,9 +106,7 @@ Progress ClientCommands::run(const Command& command) {
       return client_questions_.gather(
           session, {.kind = ClientQuestion::Kind::kUnpause, .filter = {.pool = session.pool}});
     case RedisCommand::kClientUnblock: return client_unblock(command);
-    default:
-      if (is(1, "setinfo")) return client_setinfo(command);
-      return replies_.refuse_subcommand(session, arguments);
+    default: return run_newer(command);
   }
   return replies_.send_scratch(session, text_);
 }
@@ -97,94 +127,72 @@ Progress ClientCommands::client_reply(const Command& command) {
   return kDone;
 }
 
+Progress ClientCommands::run_newer(const Command& command) {
+  const auto newer = wire::find_newer_client_command(command.arguments[1]);
+  if (!newer) return replies_.refuse_subcommand(command.session, command.arguments);
+  note_command(command.session, *newer);
+  switch (*newer) {
+    case NewerClientCommand::kSetinfo: return client_setinfo(command);
+    case NewerClientCommand::kNoTouch: return modes_.set(command, link::kNoTouch);
+    case NewerClientCommand::kCapa: return client_capa(command);
+    case NewerClientCommand::kImportSource: return modes_.set(command, link::kImportSource);
+  }
+  return kDone;
+}
+
 Progress ClientCommands::client_setinfo(const Command& command) {
   Session& session = command.session;
-  const Arguments arguments = command.arguments;
-  if (arguments.size() != 4) {
-    return replies_.refuse(session, "ERR wrong number of arguments for 'client|setinfo' command");
-  }
-  if (!is_client_name(arguments[3])) {
+  const std::string_view option = command.arguments[2];
+  const std::string_view value = command.arguments[3];
+  const bool is_name = equal_ignoring_case(option, "lib-name");
+  if (!is_name && !equal_ignoring_case(option, "lib-ver")) {
     return replies_.refuse(session,
-                           std::string("ERR ")
-                               .append(arguments[2])
-                               .append(" cannot contain spaces, newlines or special characters."));
+                           std::string("ERR Unrecognized option '").append(option).append("'"));
   }
-  if (equal_ignoring_case(arguments[2], "lib-name")) {
-    session.own_details().library_name = arguments[3];
-  } else if (equal_ignoring_case(arguments[2], "lib-ver")) {
-    session.own_details().library_version = arguments[3];
-  } else {
-    return replies_.refuse(
-        session, std::string("ERR Unrecognized option '").append(arguments[2]).append("'"));
-  }
+  if (const auto error = name_error(option, value)) return replies_.refuse(session, *error);
+  session::ClientDetails& details = session.own_details();
+  (is_name ? details.library_name : details.library_version) = value;
   return replies_.ok(session);
 }
 
-Progress ClientCommands::client_list(const Command& command) {
-  Session& session = command.session;
-  const Arguments arguments = command.arguments;
-  ClientQuestion question{.kind = ClientQuestion::Kind::kList,
-                          .filter = {.pool = session.pool},
-                          .asker_bytes = command.raw.size()};
-  if (arguments.size() == 4 && equal_ignoring_case(arguments[2], "type")) {
-    if (!filter_by_type(arguments[3], question.filter)) {
-      return replies_.refuse(
-          session, std::string("ERR Unknown client type '").append(arguments[3]).append("'"));
+Progress ClientCommands::client_capa(const Command& command) {
+  // The proxy is always a primary, so it never sends the redirections that the client accepts.
+  for (const std::string_view word : command.arguments.subspan(2)) {
+    if (equal_ignoring_case(word, "redirect")) {
+      command.session.own_details().follows_redirects = true;
     }
-  } else if (arguments.size() > 3 && equal_ignoring_case(arguments[2], "id")) {
-    for (size_t i = 3; i < arguments.size(); ++i) {
-      const auto id = base::parse_integer<uint64_t>(arguments[i]);
-      if (!id) return replies_.refuse(session, "ERR Invalid client ID");
-      question.filter.ids.push_back(*id);
-    }
-    std::ranges::sort(question.filter.ids);
-  } else if (arguments.size() != 2) {
-    return replies_.refuse(session, kSyntaxError);
   }
-  return client_questions_.gather(session, std::move(question));
+  return replies_.ok(command.session);
+}
+
+Progress ClientCommands::client_list(const Command& command) {
+  return gather_filtered(command, {.kind = ClientQuestion::Kind::kList,
+                                   .filter = {.pool = command.session.pool},
+                                   .asker_bytes = command.raw.size()});
 }
 
 Progress ClientCommands::client_kill(const Command& command) {
   Session& session = command.session;
-  const Arguments arguments = command.arguments;
-  ClientQuestion question{.kind = ClientQuestion::Kind::kKill, .filter = {.pool = session.pool}};
-  ClientFilter& filter = question.filter;
-  if (arguments.size() == 3) {  // CLIENT KILL address: the old form
-    filter.address = arguments[2];
+  ClientQuestion question{.kind = ClientQuestion::Kind::kKill,
+                          .filter = {.pool = session.pool},
+                          .is_old_kill = command.arguments.size() == 3};
+  if (question.is_old_kill) {
+    question.filter.conditions = {
+        client_condition(session::ClientField::kAddress, command.arguments[2])};
     return client_questions_.gather(session, std::move(question));
   }
-  filter.skip = session.client_id;
-  for (size_t i = 2; i < arguments.size(); i += 2) {
-    if (i + 1 == arguments.size()) return replies_.refuse(session, kSyntaxError);
-    const std::string_view value = arguments[i + 1];
-    if (equal_ignoring_case(arguments[i], "id")) {
-      const auto id = base::parse_integer<int64_t>(value);
-      if (!id || *id < 1) return replies_.refuse(session, "ERR client-id should be greater than 0");
-      filter.ids = {static_cast<uint64_t>(*id)};
-    } else if (equal_ignoring_case(arguments[i], "type")) {
-      if (!filter_by_type(value, filter)) {
-        return replies_.refuse(session,
-                               std::string("ERR Unknown client type '").append(value).append("'"));
-      }
-    } else if (equal_ignoring_case(arguments[i], "addr")) {
-      filter.address = value;
-    } else if (equal_ignoring_case(arguments[i], "laddr")) {
-      filter.local_address = value;
-    } else if (equal_ignoring_case(arguments[i], "user")) {
-      if (value != "default" && users_.find(session, value) == nullptr) {
-        return replies_.refuse(session,
-                               std::string("ERR No such user '").append(value).append("'"));
-      }
-      filter.user = value;
-    } else if (equal_ignoring_case(arguments[i], "skipme")) {
-      if (equal_ignoring_case(value, "no")) {
-        filter.skip.reset();
-      } else if (!equal_ignoring_case(value, "yes")) {
-        return replies_.refuse(session, kSyntaxError);
-      }
-    } else {
-      return replies_.refuse(session, kSyntaxError);
-    }
+  question.filter.skip = session.client_id;
+  return gather_filtered(command, std::move(question));
+}
+
+Progress ClientCommands::gather_filtered(const Command& command, ClientQuestion question) {
+  Session& session = command.session;
+  question.release = server_.release(session);
+  const auto is_user = [&](std::string_view name) {
+    return name == "default" || users_.find(session, name) != nullptr;
+  };
+  if (const auto error = read_client_filter(command, question.release, is_user, question.filter)) {
+    return replies_.refuse(session, *error);
   }
   return client_questions_.gather(session, std::move(question));
 }

@@ -4,9 +4,12 @@
 
 #include <string>
 
+#include "backends/wire/newer_client_commands.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/pool_server.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/connection/client_modes.h"
 #include "proxy/redis/connection/client_questions.h"
 #include "proxy/redis/connection/tracking_commands.h"
 #include "proxy/redis/connection/users.h"
@@ -15,32 +18,44 @@ namespace quorate::redis {
 
 class ClientCommands {
  public:
-  ClientCommands(Core& relay, OwnReplies& replies, Users& users, TrackingCommands& tracking,
-                 ClientQuestions& client_questions)
+  ClientCommands(Core& relay, OwnReplies& replies, PoolServer& server, Users& users,
+                 ClientModes& modes, TrackingCommands& tracking, ClientQuestions& client_questions)
       : relay_(relay),
         replies_(replies),
+        server_(server),
         users_(users),
+        modes_(modes),
         tracking_(tracking),
         client_questions_(client_questions) {}
 
-  /// Answers a subcommand. For a subcommand that the table lacks, `command.spec` is CLIENT itself.
+  /// Returns nothing if the call may be judged now. Sets `lookup` to the newer subcommand that the
+  /// call names, if the pool's server has it. REQUIRES: the built-in table lacks the subcommand.
+  Stop look_up_newer(Session& session, Arguments arguments, wire::CommandLookup& lookup);
+  /// Returns nothing if run() may follow, at once or after EXEC. Otherwise the command waits for a
+  /// backend or for the session's earlier commands, or is refused.
+  Stop prepare(const Command& command);
+  /// Answers a subcommand, and never waits.
   Progress run(const Command& command);
 
  private:
   static constexpr int64_t kLongestPauseMs = int64_t{24} * 3600 * 1000;
 
   Progress client_reply(const Command& command);
-  /// Answers CLIENT SETINFO of Redis 7.2. New client libraries always send it, and a 7.0 server
-  /// would refuse it.
+  Progress run_newer(const Command& command);
   Progress client_setinfo(const Command& command);
+  Progress client_capa(const Command& command);
   Progress client_list(const Command& command);
   Progress client_kill(const Command& command);
+  /// Adds the command's filters to the question, and asks all workers.
+  Progress gather_filtered(const Command& command, session::ClientQuestion question);
   Progress client_pause(const Command& command);
   Progress client_unblock(const Command& command);
 
   Core& relay_;
   OwnReplies& replies_;
+  PoolServer& server_;
   Users& users_;
+  ClientModes& modes_;
   TrackingCommands& tracking_;
   ClientQuestions& client_questions_;
   std::string text_;  // scratch buffer

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <concepts>
+#include <initializer_list>
 #include <utility>
 
 #include "proxy/redis/common/command.h"
@@ -9,6 +11,73 @@
 namespace quorate::redis {
 
 namespace {
+
+constexpr size_t kFirstNewerCommand = wire::kRedisCommandCount + 1;  // behind kUnknown
+
+std::string_view last_command_of(const Session& session) {
+  const size_t number = session.last_command;
+  if (number < wire::kRedisCommandCount) return wire::redis_command_table()[number].name;
+  const size_t newer = number - kFirstNewerCommand;
+  if (newer >= wire::kNewerClientCommandCount) return "NULL";
+  return wire::spec_of(static_cast<wire::NewerClientCommand>(newer)).name;
+}
+
+size_t watched_keys_of(const Session& session) {
+  const session::Transaction* transaction = session.transaction.get();
+  if (transaction == nullptr) return 0;
+  if (transaction->watched_key) return 1;
+  return transaction->watching ? transaction->watched_keys : 0;
+}
+
+/// Writes the fields of one line.
+class InfoLine {
+ public:
+  explicit InfoLine(std::string& out) : out_(out) {}
+
+  void add(std::string_view name, std::string_view value) {
+    if (!std::exchange(is_empty_, false)) out_.push_back(' ');
+    out_.append(name).append("=").append(value);
+  }
+  void add(std::string_view name, std::integral auto value) { add(name, std::to_string(value)); }
+  /// Adds fields about parts of a server that the proxy does not have.
+  void add_zeros(std::initializer_list<std::string_view> names) {
+    for (const std::string_view name : names) add(name, "0");
+  }
+
+ private:
+  std::string& out_;
+  bool is_empty_ = true;
+};
+
+void add_buffers(InfoLine& line, const Session& session, ServerRelease release, size_t running) {
+  const size_t unread = session.carry.size() + session.backlog_bytes() + running;
+  const size_t unsent = session.output.size() + session.slots.held_bytes();
+  line.add("qbuf", unread);
+  line.add_zeros({"qbuf-free", "argv-mem", "multi-mem", "rbs", "rbp", "obl", "oll"});
+  line.add("omem", unsent);
+  if (release.redis >= 808) line.add_zeros({"omem-shared", "omem-unshared"});
+  line.add("tot-mem", unread + unsent);
+}
+
+void add_newer_fields(InfoLine& line, const Session& session, ServerRelease release) {
+  const session::ClientDetails& details = details_of(session);
+  // The proxy takes CLIENT SETINFO in front of every server.
+  if (release.redis >= 702 || !details.library_name.empty() || !details.library_version.empty()) {
+    line.add("lib-name", details.library_name);
+    line.add("lib-ver", details.library_version);
+  }
+  if (release.redis >= 800) line.add_zeros({"io-thread"});
+  if (release.redis >= 802 || release.is_valkey()) {
+    line.add("tot-net-in", session.traffic.received());
+    line.add("tot-net-out", session.traffic.sent());
+    line.add("tot-cmds", session.slots.head());
+  }
+  if (release.redis >= 808) {
+    line.add_zeros({"read-events", "avg-pipeline-len-sum", "avg-pipeline-len-cnt"});
+  }
+}
+
+}  // namespace
 
 std::string client_flags_of(const Session& session) {
   std::string flags;
@@ -21,21 +90,38 @@ std::string client_flags_of(const Session& session) {
     if (session.tracking->lost_target) flags.push_back('R');
     if (session.tracking->options.broadcasts) flags.push_back('B');
   }
+  if (session.local_address().starts_with("unix:")) flags.push_back('U');
+  if (details_of(session).no_evict) flags.push_back('e');
+  if ((session.database & link::kNoTouch) != 0) flags.push_back('T');
+  if ((session.database & link::kImportSource) != 0) flags.push_back('I');
   return flags.empty() ? "N" : flags;
 }
 
-}  // namespace
-
-bool is_client_name(std::string_view name) {
-  return std::ranges::all_of(name, [](char c) { return c >= '!' && c <= '~'; });
+std::string_view capabilities_of(const Session& session) {
+  return details_of(session).follows_redirects ? "r" : "";
 }
 
-std::string_view client_name_of(const Session& session) {
-  return session.details != nullptr ? std::string_view(session.details->name) : std::string_view();
+std::optional<std::string> name_error(std::string_view subject, std::string_view name) {
+  std::string error = "ERR ";
+  if (!std::ranges::all_of(name, [](char c) { return c >= '!' && c <= '~'; })) {
+    return error.append(subject).append(" cannot contain spaces, newlines or special characters.");
+  }
+  if (name.size() <= limits::kClientNameBytes) return std::nullopt;
+  return error.append(subject).append(" cannot be longer than " +
+                                      std::to_string(limits::kClientNameBytes) + " bytes.");
 }
 
-std::string_view user_name_of(const Session& session) {
-  return session.details != nullptr ? std::string_view(session.details->user) : "default";
+const session::ClientDetails& details_of(const Session& session) {
+  static const session::ClientDetails defaults;
+  return session.details != nullptr ? *session.details : defaults;
+}
+
+int64_t whole_seconds(base::Duration duration) {
+  return std::chrono::duration_cast<std::chrono::seconds>(duration).count();
+}
+
+void note_command(Session& session, wire::NewerClientCommand command) {
+  session.last_command = static_cast<uint16_t>(kFirstNewerCommand + static_cast<size_t>(command));
 }
 
 int64_t redirect_of(const Session& session) {
@@ -43,57 +129,34 @@ int64_t redirect_of(const Session& session) {
   return static_cast<int64_t>(session.tracking->options.redirect);
 }
 
-void append_client_info(const Session& session, size_t running, base::Instant now,
-                        std::string& out) {
-  const auto seconds = [now](base::Instant since) {
-    return std::to_string(std::chrono::duration_cast<std::chrono::seconds>(now - since).count());
-  };
-  bool first = true;
-  const auto add = [&](std::string_view name, std::string_view value) {
-    if (!std::exchange(first, false)) out.push_back(' ');
-    out.append(name).append("=").append(value);
-  };
-  const auto number = [&](std::string_view name, uint64_t value) {
-    add(name, std::to_string(value));
-  };
-  const bool known = session.last_command < wire::kRedisCommandCount;
-  number("id", session.client_id);
-  add("addr", session.peer.text(session.local_address()));
-  add("laddr", session.local_address());
-  add("fd", "-1");
-  add("name", client_name_of(session));
-  add("age", seconds(session.created));
-  add("idle", seconds(session.last_input));
-  add("flags", client_flags_of(session));
-  number("db", session.database);
+void append_client_info(const Session& session, ServerRelease release, size_t running,
+                        base::Instant now, std::string& out) {
+  InfoLine line(out);
+  line.add("id", session.client_id);
+  line.add("addr", session.peer.text(session.local_address()));
+  line.add("laddr", session.local_address());
+  line.add("fd", -1);
+  line.add("name", details_of(session).name);
+  line.add("age", whole_seconds(now - session.created));
+  line.add("idle", whole_seconds(now - session.last_input));
+  line.add("flags", client_flags_of(session));
+  if (release.is_valkey()) line.add("capa", capabilities_of(session));
+  line.add("db", link::database_of(session.database));
   const session::Subscriber none;
   const session::Subscriber& subscriber =
       session.subscriber != nullptr ? *session.subscriber : none;
-  number("sub", subscriber.count(session::TopicKind::kChannel));
-  number("psub", subscriber.count(session::TopicKind::kPattern));
-  number("ssub", subscriber.count(session::TopicKind::kShard));
-  const bool queues = in_multi(session);
-  add("multi", queues ? std::to_string(session.transaction->queue_length) : "-1");
-  const size_t unsent = session.output.size() + session.slots.held_bytes();
-  number("qbuf", session.carry.size() + session.backlog_bytes() + running);
-  add("qbuf-free", "0");
-  add("argv-mem", "0");
-  add("multi-mem", "0");
-  add("rbs", "0");
-  add("rbp", "0");
-  add("obl", "0");
-  add("oll", "0");
-  number("omem", unsent);
-  number("tot-mem", session.carry.size() + session.backlog_bytes() + running + unsent);
-  add("events", "r");
-  add("cmd", known ? wire::redis_command_table()[session.last_command].name : "NULL");
-  add("user", user_name_of(session));
-  add("redir", std::to_string(redirect_of(session)));
-  add("resp", is_resp3(session) ? "3" : "2");
-  if (session.details != nullptr) {
-    add("lib-name", session.details->library_name);
-    add("lib-ver", session.details->library_version);
-  }
+  line.add("sub", subscriber.count(session::TopicKind::kChannel));
+  line.add("psub", subscriber.count(session::TopicKind::kPattern));
+  line.add("ssub", subscriber.count(session::TopicKind::kShard));
+  line.add("multi", in_multi(session) ? std::to_string(session.transaction->queue_length) : "-1");
+  if (release.redis >= 704 || release.is_valkey()) line.add("watch", watched_keys_of(session));
+  add_buffers(line, session, release, running);
+  line.add("events", "r");
+  line.add("cmd", last_command_of(session));
+  line.add("user", details_of(session).user);
+  line.add("redir", redirect_of(session));
+  line.add("resp", is_resp3(session) ? 3 : 2);
+  add_newer_fields(line, session, release);
   out.push_back('\n');
 }
 

@@ -1,69 +1,65 @@
 #include "proxy/redis/connection/client_questions.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/connection/client_filters.h"
 #include "proxy/redis/connection/client_info.h"
 
 namespace quorate::redis {
 
 using session::ClientAnswer;
-using session::ClientFilter;
 using session::ClientQuestion;
 using wire::RedisCommand;
 
-namespace {
-
-bool matches(const ClientFilter& filter, const Session& session) {
-  if (filter.other_types_only || session.pool != filter.pool || session.dead) return false;
-  if (session.io == nullptr) return false;
-  if (filter.skip == session.client_id) return false;
-  if (filter.subscribed && *filter.subscribed != session.is_subscribed()) return false;
-  if (!filter.ids.empty() && !std::ranges::binary_search(filter.ids, session.client_id)) {
-    return false;
-  }
-  if (filter.user && *filter.user != user_name_of(session)) return false;
-  if (filter.local_address && *filter.local_address != session.local_address()) return false;
-  return !filter.address || *filter.address == session.peer.text(session.local_address());
-}
-
-}  // namespace
-
 Progress ClientQuestions::gather(Session& session, ClientQuestion question) {
   question.asker = session.client_id;
-  if (kills_asker(session, question)) session.closing = true;  // its later commands are dropped
+  question.kills_asker = question.kind == ClientQuestion::Kind::kKill &&
+                         matches(question.filter, session, relay_.turn.now());
+  if (question.kills_asker) session.closing = true;  // its later commands are dropped
   const uint32_t slot = relay_.output.open_slot(session, question.is_silent);
-  relay_.turn.gatherings.push_back({session.id, slot, std::move(question)});
+  waiting_.push_back({session.id, slot, std::move(question)});
+  start_next();
   relay_.turn.attend(session);
   return kDone;
 }
 
+void ClientQuestions::start_next() {
+  for (; !is_gathering_ && !waiting_.empty(); waiting_.pop_front()) {
+    relay::Gathering& next = waiting_.front();
+    const bool is_list = next.question.kind == ClientQuestion::Kind::kList;
+    if (is_list && relay_.clients.find_live(next.session) == nullptr) continue;
+    is_gathering_ = true;
+    relay_.turn.gatherings.push_back(std::move(next));
+  }
+}
+
 ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
   ClientAnswer answer;
+  const auto is_chosen = [&](const Session& session) {
+    return matches(question.filter, session, relay_.turn.now());
+  };
   switch (question.kind) {
     case ClientQuestion::Kind::kList:
       relay_.clients.for_each([&](Session& session) {
-        if (!matches(question.filter, session)) return;
+        if (!is_chosen(session)) return;
         const bool asks = session.client_id == question.asker;
         // The asking client's line shows CLIENT LIST, even if that client has sent more commands.
         const auto last = std::exchange(
             session.last_command,
             asks ? static_cast<uint16_t>(RedisCommand::kClientList) : session.last_command);
-        append_client_info(session, asks ? question.asker_bytes : 0, relay_.turn.now(),
-                           answer.lines);
+        append_client_info(session, question.release, asks ? question.asker_bytes : 0,
+                           relay_.turn.now(), answer.lines);
         session.last_command = last;
       });
       break;
     case ClientQuestion::Kind::kKill: {
       std::vector<Session*> killed;
       relay_.clients.for_each([&](Session& session) {
-        if (matches(question.filter, session)) killed.push_back(&session);
+        if (session.client_id != question.asker && is_chosen(session)) killed.push_back(&session);
       });
-      for (Session* session : killed) {
-        if (!kills_asker(*session, question)) relay_.clients.kill(*session);
-      }
+      for (Session* session : killed) relay_.clients.kill(*session);
       answer.count = killed.size();
       break;
     }
@@ -74,14 +70,14 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
     case ClientQuestion::Kind::kUnpause: relay_.pauses.end(question.filter.pool); break;
     case ClientQuestion::Kind::kUnblock:
       relay_.clients.for_each([&](Session& session) {
-        if (!matches(question.filter, session) || session.wait != Wait::kBlocked) return;
+        if (!is_chosen(session) || session.wait != Wait::kBlocked) return;
         unblocker_.unblock(session, question.unblock_with_error);
         ++answer.count;
       });
       break;
     case ClientQuestion::Kind::kLocate:
       relay_.clients.for_each([&](Session& session) {
-        if (!matches(question.filter, session)) return;
+        if (!is_chosen(session)) return;
         session.own_subscriber().is_redirect_target = true;
         answer.place = {.worker = relay_.worker, .session = session.id};
       });
@@ -92,6 +88,11 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
 
 void ClientQuestions::on_gathered(const relay::Gathering& gathering,
                                   const std::vector<session::ClientAnswer>& answers) {
+  // TrackingCommands sends its searches itself.
+  if (gathering.question.kind != ClientQuestion::Kind::kLocate) {
+    is_gathering_ = false;
+    start_next();
+  }
   Session* session = relay_.clients.find_live(gathering.session);
   if (session == nullptr) return;
   if (gathering.question.kind == ClientQuestion::Kind::kLocate) {
@@ -101,15 +102,7 @@ void ClientQuestions::on_gathered(const relay::Gathering& gathering,
   std::string reply;
   if (!gathering.question.is_silent) append_gathered(reply, *session, gathering.question, answers);
   relay_.output.answer_slot(session->id, gathering.slot, reply);
-  if (kills_asker(*session, gathering.question)) {
-    session->closing = true;
-    relay_.turn.attend(*session);
-  }
-}
-
-bool ClientQuestions::kills_asker(const Session& session, const ClientQuestion& question) {
-  return question.kind == ClientQuestion::Kind::kKill && session.client_id == question.asker &&
-         matches(question.filter, session);
+  if (gathering.question.kills_asker) relay_.turn.attend(*session);
 }
 
 void ClientQuestions::append_gathered(std::string& out, const Session& session,
@@ -125,9 +118,8 @@ void ClientQuestions::append_gathered(std::string& out, const Session& session,
       wire::append_verbatim(out, sum.lines, is_resp3(session));
       return;
     case ClientQuestion::Kind::kKill: {
-      const bool old_form = question.filter.address && !question.filter.skip &&
-                            question.filter.ids.empty() && !question.filter.user;
-      if (!old_form) return wire::append_integer(out, static_cast<int64_t>(sum.count));
+      if (question.kills_asker) ++sum.count;
+      if (!question.is_old_kill) return wire::append_integer(out, static_cast<int64_t>(sum.count));
       if (sum.count == 0) return wire::append_error(out, "ERR No such client");
       out.append("+OK\r\n");
       return;

@@ -2,8 +2,12 @@
 // and PAUSE.
 //
 //   gather() --> Turn::gatherings --> answer() in every worker --> on_gathered() --> reply
+//
+// A worker has one question under way at a time, and the others wait in order. So the lists that
+// are being built do not grow with the number of clients that ask.
 #pragma once
 
+#include <deque>
 #include <string>
 #include <vector>
 
@@ -28,9 +32,8 @@ class ClientQuestions {
                    const std::vector<session::ClientAnswer>& answers);
 
  private:
-  /// Returns true if the session's own CLIENT KILL matches it. The session gets its reply before it
-  /// is closed.
-  static bool kills_asker(const Session& session, const session::ClientQuestion& question);
+  /// Passes the first waiting question to the workers, unless a question is under way.
+  void start_next();
   static void append_gathered(std::string& out, const Session& session,
                               const session::ClientQuestion& question,
                               const std::vector<session::ClientAnswer>& answers);
@@ -38,6 +41,8 @@ class ClientQuestions {
   Core& relay_;
   TrackingCommands& tracking_;
   Unblocker& unblocker_;
+  std::deque<relay::Gathering> waiting_;
+  bool is_gathering_ = false;
 };
 
 }  // namespace quorate::redis

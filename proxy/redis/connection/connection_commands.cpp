@@ -6,8 +6,6 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/common/backend_queries.h"
-#include "proxy/redis/common/errors.h"
 #include "proxy/redis/connection/client_info.h"
 
 namespace quorate::redis {
@@ -18,6 +16,19 @@ namespace {
 
 constexpr std::string_view kWrongPassword =
     "WRONGPASS invalid username-password pair or user is disabled.";
+
+void append_module(std::string& out, const link::ServerModule& module, bool resp3) {
+  wire::append_map(out, 4, resp3);
+  wire::append_bulk(out, "name");
+  wire::append_bulk(out, module.name);
+  wire::append_bulk(out, "ver");
+  wire::append_integer(out, module.version);
+  wire::append_bulk(out, "path");
+  wire::append_bulk(out, module.path);
+  wire::append_bulk(out, "args");
+  wire::append_array(out, module.arguments.size());
+  for (const std::string& argument : module.arguments) wire::append_bulk(out, argument);
+}
 
 }  // namespace
 
@@ -69,7 +80,9 @@ Progress ConnectionCommands::hello(const Command& command) {
       authenticated = true;
       i += 2;
     } else if (equal_ignoring_case(arguments[i], "SETNAME") && left >= 1) {
-      if (!is_client_name(arguments[i + 1])) return replies_.refuse(session, kBadName);
+      if (const auto error = name_error("Client names", arguments[i + 1])) {
+        return replies_.refuse(session, *error);
+      }
       session.own_details().name = arguments[i + 1];
       i += 1;
     } else {
@@ -85,10 +98,11 @@ Progress ConnectionCommands::hello(const Command& command) {
         "HELLO AUTH <user> <pass> option can be used to authenticate the client "
         "and select the RESP protocol version at the same time");
   }
+  if (const Stop stop = server_.await_connection(session)) return *stop;
   if (!switch_flavor(session, flavor)) return Wait::kAnswered;
   if (credentials) users_.authenticate(session, credentials->first, credentials->second);
   session.restrict_commands();  // RESP2 restricts the commands of a subscriber
-
+  server_.refresh(session);
   return send_hello_reply(session);
 }
 
@@ -102,7 +116,11 @@ Progress ConnectionCommands::reset(Session& session) {
   session.end_transaction();
   session.database = 0;
   session.replies_off = false;
-  session.details.reset();
+  if (session.details != nullptr) {  // the client's library stays the same
+    *session.details = {.library_name = session.details->library_name,
+                        .library_version = session.details->library_version,
+                        .follows_redirects = session.details->follows_redirects};
+  }
   invalidations_.turn_off(session);
   monitors_.end(session);
   subscriptions_.forget(session);
@@ -121,11 +139,12 @@ bool ConnectionCommands::switch_flavor(Session& session, link::Flavor flavor) {
 
 Progress ConnectionCommands::send_hello_reply(Session& session) {
   text_.clear();
-  wire::append_map(text_, 7, is_resp3(session));
+  const link::ServerDescription server = server_.description(session);
+  wire::append_map(text_, server.zone.empty() ? 7 : 8, is_resp3(session));
   wire::append_bulk(text_, "server");
-  wire::append_bulk(text_, "redis");
+  wire::append_bulk(text_, server.name);
   wire::append_bulk(text_, "version");
-  wire::append_bulk(text_, server_version(relay_, session));
+  wire::append_bulk(text_, server_.version(session));
   wire::append_bulk(text_, "proto");
   wire::append_integer(text_, is_resp3(session) ? 3 : 2);
   wire::append_bulk(text_, "id");
@@ -136,7 +155,14 @@ Progress ConnectionCommands::send_hello_reply(Session& session) {
   wire::append_bulk(text_, "role");
   wire::append_bulk(text_, "master");
   wire::append_bulk(text_, "modules");
-  wire::append_array(text_, 0);
+  wire::append_array(text_, server.modules.size());
+  for (const link::ServerModule& module : server.modules) {
+    append_module(text_, module, is_resp3(session));
+  }
+  if (!server.zone.empty()) {
+    wire::append_bulk(text_, "availability_zone");
+    wire::append_bulk(text_, server.zone);
+  }
   return replies_.send(session, text_);
 }
 

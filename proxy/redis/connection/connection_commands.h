@@ -5,6 +5,7 @@
 
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/pool_server.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/connection/users.h"
 #include "proxy/redis/pushes/invalidations.h"
@@ -16,12 +17,13 @@ namespace quorate::redis {
 class ConnectionCommands {
  public:
   ConnectionCommands(Core& relay, Subscriptions& subscriptions, Invalidations& invalidations,
-                     Monitors& monitors, OwnReplies& replies, Users& users)
+                     Monitors& monitors, OwnReplies& replies, PoolServer& server, Users& users)
       : relay_(relay),
         subscriptions_(subscriptions),
         invalidations_(invalidations),
         monitors_(monitors),
         replies_(replies),
+        server_(server),
         users_(users) {}
 
   Progress auth(const Command& command);
@@ -39,6 +41,7 @@ class ConnectionCommands {
   Invalidations& invalidations_;
   Monitors& monitors_;
   OwnReplies& replies_;
+  PoolServer& server_;
   Users& users_;
   std::string text_;  // scratch buffer
 };

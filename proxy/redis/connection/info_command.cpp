@@ -7,7 +7,6 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/connection/info_text.h"
 
 namespace quorate::redis {
@@ -104,7 +103,8 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
           .count();
   const auto seconds = static_cast<uint64_t>(std::max<int64_t>(uptime, 0));
   if (texts.empty()) {
-    info.set("redis_version", server_version(relay_, session));
+    const bool is_valkey = server_.release(session).is_valkey();
+    info.set("redis_version", is_valkey ? kRedisVersionOfValkey : server_.version(session));
     const uint64_t bytes = facts.resident_bytes.load(std::memory_order_relaxed);
     number("used_memory", bytes);
     number("used_memory_rss", bytes);
@@ -117,7 +117,9 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
     }
   }
   info.put("Server", "quorate_version", facts.version);
-  info.set("redis_mode", plan.emulates_cluster ? "cluster" : "standalone");
+  for (const std::string_view name : {"redis_mode", "server_mode"}) {  // Valkey has the second name
+    info.set(name, plan.emulates_cluster ? "cluster" : "standalone");
+  }
   info.set("os", facts.os);
   number("process_id", static_cast<uint64_t>(facts.process_id));
   info.set("run_id", facts.run_id);

@@ -11,13 +11,15 @@
 
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/pool_server.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
 
 class InfoCommand {
  public:
-  InfoCommand(Core& relay, OwnReplies& replies) : relay_(relay), replies_(replies) {}
+  InfoCommand(Core& relay, OwnReplies& replies, PoolServer& server)
+      : relay_(relay), replies_(replies), server_(server) {}
 
   Progress send(const Command& command);
   void render(const Session& session, const Join& join, std::string& out);
@@ -28,6 +30,7 @@ class InfoCommand {
 
   Core& relay_;
   OwnReplies& replies_;
+  PoolServer& server_;
   std::vector<link::Link*> links_;
   std::string text_;  // scratch buffer
 };

@@ -38,6 +38,9 @@ class LocalCommands {
         connection_(connection),
         cluster_(cluster) {}
 
+  /// Returns nothing if the command may run, or be queued for EXEC. Otherwise the command waits, or
+  /// is refused.
+  Stop prepare(const Command& command) { return client_.prepare(command); }
   Progress run(const Command& command);
 
  private:

@@ -83,7 +83,10 @@ Progress Transactions::enqueue(const Command& command) {
   Session& session = command.session;
   Transaction& transaction = *session.transaction;
   if (const auto error = queueing_error(command)) return replies_.refuse_and_abort(session, *error);
-  if (ExecReplies::is_own(command)) return hold(command);
+  if (ExecReplies::is_own(command)) {
+    if (const Stop stop = local_.prepare(command)) return *stop;
+    return hold(command);
+  }
   const std::vector<cluster::BackendId>& members = relay_.pools[session.pool].plan->members;
   const bool one_backend = members.size() == 1;
   transaction.writes = transaction.writes || paused_writes_.may_replicate(command);
@@ -152,6 +155,7 @@ Progress Transactions::watch(const Command& command) {
                           {.opcode = kWatching, .detail = session.database});
   Transaction& transaction = session.begin_transaction();
   transaction.watching = true;
+  transaction.watched_keys += command.arguments.size() - 1;
   if (transaction.watches++ == 0) {
     transaction.first_watch = session.pin->pendings().back().slot;
   }

@@ -42,7 +42,7 @@ Progress Databases::select(const Command& command) {
       return progress;
     }
   }
-  session.database = database;
+  session.database = link::with_database(session.database, database);
   return replies_.ok(session);
 }
 
@@ -70,7 +70,7 @@ Stop Databases::pick(Session& session, link::Backend& backend, Use use, link::Li
   if (session.database != link->redis.database) [[unlikely]] {
     if (!backend.databases.contains(session.database)) {
       if (failed_.has(session)) return replies_.refuse_unavailable(session, backend);
-      return try_select(session, *link, session.database);
+      return try_select(session, *link, link::database_of(session.database));
     }
     relay_.requests.select_database(*link, session.database);
   }
@@ -81,7 +81,7 @@ Stop Databases::pick(Session& session, link::Backend& backend, Use use, link::Li
 
 Stop Databases::require(Session& session, link::Backend& backend) {
   if (backend.databases.contains(session.database)) return std::nullopt;
-  return verify(session, backend, session.database);
+  return verify(session, backend, link::database_of(session.database));
 }
 
 Progress Databases::verify(Session& session, link::Backend& backend, uint16_t database) {
@@ -93,7 +93,7 @@ Progress Databases::verify(Session& session, link::Backend& backend, uint16_t da
 Progress Databases::try_select(Session& session, link::Link& link, uint16_t database) {
   std::string command;
   append_select(command, database);
-  link.redis.database = link::kOpenDatabase;
+  link.redis.database = link::with_database(link.redis.database, link::kOpenDatabase);
   ask(session, link, command, database);
   return Wait::kQuestion;
 }
@@ -102,7 +102,9 @@ void Databases::on_answer(Session* session, link::Link& link, const link::Pendin
                           std::string_view answer) {
   if (answer.starts_with('+')) {
     const auto database = static_cast<uint16_t>(question.detail);
-    if (link.redis.database == link::kOpenDatabase) link.redis.database = database;
+    if (link::database_of(link.redis.database) == link::kOpenDatabase) {
+      link.redis.database = link::with_database(link.redis.database, database);
+    }
     relay_.backends.of(link).databases.add(database);
   } else if (session != nullptr) {
     failed_.on_error(*session, answer);

@@ -31,7 +31,7 @@ class Databases final : public QuestionReceiver {
   Stop check_target(const Command& command);
 
   /// Returns nothing if `link` takes the session's request now and has the session's database
-  /// selected. Otherwise the command waits, or is refused.
+  /// and modes. Otherwise the command waits, or is refused.
   Stop pick(Session& session, link::Backend& backend, Use use, link::Link*& link);
   /// Returns nothing if `backend` is known to have the session's database. Otherwise the command
   /// waits, or is refused.

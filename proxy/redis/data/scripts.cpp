@@ -97,9 +97,8 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
   }
   std::string load;
   wire::append_command(load, {"SCRIPT", "LOAD", *body});
-  const auto database = static_cast<uint16_t>(pending.detail);
   relay_.requests.forward_quietly(session, link, load, link.redis.database);
-  relay_.requests.select_database(link, database);
+  relay_.requests.select_database(link, pending.detail);
   relay_.requests.forward_again(link, pending, bytes);
   note_of(relay_.backends[link.backend()], name) = loaded_note(relay_.backends[link.backend()]);
   return true;

@@ -14,9 +14,15 @@ using session::Monitor;
 namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
-/// command lookups, health checks (kProbe) and fences (link::Fence).
+/// the switches of modes, command lookups, health checks (kProbe) and fences (link::Fence).
 constexpr std::string_view kOwnWords[] = {
-    "\"HELLO\"",           "\"AUTH\"", "\"SELECT\"", "\"COMMAND\" \"INFO\"", "\"Ping\"",
+    "\"HELLO\"",
+    "\"AUTH\"",
+    "\"SELECT\"",
+    "\"CLIENT\" \"NO-TOUCH\"",
+    "\"CLIENT\" \"IMPORT-SOURCE\"",
+    "\"COMMAND\" \"INFO\"",
+    "\"Ping\"",
     "\"ECHO\" \"QUORATE-",
 };
 

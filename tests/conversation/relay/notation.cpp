@@ -347,18 +347,17 @@ std::string encode_message(std::string_view text) {
   return out;
 }
 
-std::string greeting_replies(Flavor flavor, uint32_t count, uint64_t client_id) {
+std::string greeting_replies(Flavor flavor, uint32_t count, uint64_t client_id,
+                             std::string_view redis_version) {
+  const std::string version = "$7\r\nversion\r\n$" + std::to_string(redis_version.size()) + "\r\n" +
+                              std::string(redis_version) + "\r\n";
   const std::string id = "$2\r\nid\r\n:" + std::to_string(client_id) + "\r\n";
   std::string out;
   for (uint32_t i = 0; i < count; ++i) {
     const bool last = i + 1 == count;
     switch (flavor) {
-      case Flavor::kResp2:
-        out.append(last ? "*4\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n" + id : "+OK\r\n");
-        break;
-      case Flavor::kResp3:
-        out.append(i == 0 ? "%2\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n" + id : "+OK\r\n");
-        break;
+      case Flavor::kResp2: out.append(last ? ("*4\r\n" + version).append(id) : "+OK\r\n"); break;
+      case Flavor::kResp3: out.append(i == 0 ? ("%2\r\n" + version).append(id) : "+OK\r\n"); break;
       case Flavor::kMemcachedText: out.append(last ? "VERSION 1.6.18\r\n" : "STORED\r\n"); break;
       case Flavor::kMemcachedBinary:
         out.append(encode_binary(last ? "version reply value=1.6.18"

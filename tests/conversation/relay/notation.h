@@ -26,7 +26,8 @@ std::vector<std::string> show_replies(link::Flavor flavor, std::string_view byte
 
 /// Returns a backend's `count` replies to the handshake. The last reply has the server's version.
 /// `client_id` is the server's id of the connection.
-std::string greeting_replies(link::Flavor flavor, uint32_t count, uint64_t client_id);
+std::string greeting_replies(link::Flavor flavor, uint32_t count, uint64_t client_id,
+                             std::string_view redis_version);
 /// Encodes a feed message, such as "message x hello" or "subscribe x 1", as a RESP2 array.
 std::string encode_message(std::string_view text);
 

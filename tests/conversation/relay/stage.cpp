@@ -145,6 +145,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.users = wire::parse_acl_users("user app on >" + std::string(value)).value();
   else if (name == "operators" && value == "yes")
     settings_.users = wire::parse_acl_users("user default on nopass ~* &* +@all").value();
+  else if (name == "version")
+    redis_version_ = value;
   else if (name == "backend_user")
     backend_user_ = value;
   else if (name == "backend_password")
@@ -413,7 +415,7 @@ void Stage::answer_greetings() {
     if (silent || socket.link->state() != link::LinkState::kHandshake) return;
     socket.from_relay.clear();
     socket.to_relay += greeting_replies(socket.link->flavor(), socket.link->greeting_replies_left(),
-                                        100 + socket.number);
+                                        100 + socket.number, redis_version_);
   });
 }
 

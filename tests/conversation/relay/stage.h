@@ -72,6 +72,7 @@ class Stage {
   std::string name_for(const simulation::Socket& socket) const;
 
   relay::PoolPlan settings_;
+  std::string redis_version_ = "7.0.15";  // what the backends say in a handshake
   std::string backend_user_;
   std::string backend_password_;
   uint16_t backend_database_ = 0;

@@ -1,0 +1,27 @@
+#include "backends/redis/server_release.h"
+
+#include <algorithm>
+
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+
+uint32_t release_in(std::string_view version) {
+  const auto first_number = [](std::string_view text) -> uint32_t {
+    return base::parse_integer<uint16_t>(text.substr(0, text.find('.'))).value_or(0);
+  };
+  const size_t dot = std::min(version.find('.'), version.size());
+  return first_number(version) * 100 +
+         first_number(version.substr(std::min(dot + 1, version.size())));
+}
+
+ServerRelease ServerRelease::of(std::string_view name, std::string_view version) {
+  constexpr uint32_t kFirstWithOwnName = 800;
+  const uint32_t ancestor = release_in(kRedisVersionOfValkey);
+  if (name == "valkey") return {ancestor, std::max(release_in(version), kFirstWithOwnName)};
+  // A Valkey with extended-redis-compatibility reports this version. Its clients keep its options.
+  if (version == kRedisVersionOfValkey) return {ancestor, kFirstWithOwnName};
+  return {.redis = release_in(version)};
+}
+
+}  // namespace quorate::redis
