@@ -27,8 +27,11 @@ std::string lua_string(std::string_view bytes) {
   return text + "'";
 }
 
+/// Returns true if any server lets a script call the command. Since Redis 7.2, scripts may call the
+/// blocking commands and WAIT, which then do not block.
 bool is_for_scripts(const wire::CommandSpec& spec) {
-  return !spec.flags.has(wire::CommandFlag::kNoscript);
+  return !spec.flags.has(wire::CommandFlag::kNoscript) ||
+         spec.flags.has(wire::CommandFlag::kBlocking) || spec.id == wire::RedisCommand::kWait;
 }
 
 bool may_call_everything(const wire::AclUser& user) {
@@ -64,9 +67,11 @@ std::string command_rules(const wire::AclUser& user) {
     text.append("',");
   }
   text += "others=" + lua_boolean(user.other_commands) + ",categories={";
-  for (const auto& rule : user.category_rules) {
+  for (const auto& rule : user.group_rules) {
+    const auto* category = std::get_if<wire::AclCategory>(&rule.group);
+    if (category == nullptr) continue;
     text.append("{'@")
-        .append(wire::FlagWords<wire::AclCategory>::words[static_cast<size_t>(rule.category)])
+        .append(wire::FlagWords<wire::AclCategory>::words[static_cast<size_t>(*category)])
         .append("'," + lua_boolean(rule.allowed) + "},");
   }
   return text + "},";

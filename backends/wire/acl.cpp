@@ -39,7 +39,7 @@ class RuleReader {
     allowed ? user_.commands.set() : user_.commands.reset();
     set_newer_client_commands(allowed);
     user_.other_commands = allowed;
-    user_.category_rules.clear();
+    user_.group_rules.clear();
     user_.command_rules = allowed ? "+@all" : "-@all";
   }
   void set_newer_client_commands(bool allowed) {
@@ -52,6 +52,7 @@ class RuleReader {
     }
     if (spec.id == RedisCommand::kClient) set_newer_client_commands(allowed);
     user_.commands[static_cast<size_t>(spec.id)] = allowed;
+    if (spec.subcommand_count != 0) user_.group_rules.push_back({spec.id, allowed});
     for (const CommandSpec& one : spec.subcommands()) {
       user_.commands[static_cast<size_t>(one.id)] = allowed;
     }
@@ -158,7 +159,7 @@ std::string RuleReader::read_commands(std::string_view rule) {
     const auto& words = FlagWords<AclCategory>::words;
     for (size_t i = 0; i < words.size(); ++i) {
       if (words[i] != std::string_view(what).substr(1)) continue;
-      user_.category_rules.push_back({static_cast<AclCategory>(i), allowed});
+      user_.group_rules.push_back({static_cast<AclCategory>(i), allowed});
       for (size_t newer = 0; newer < kNewerClientCommandCount; ++newer) {
         const CommandSpec& spec = spec_of(static_cast<NewerClientCommand>(newer));
         if (spec.categories.has(static_cast<AclCategory>(i))) set(spec, allowed);
@@ -251,8 +252,11 @@ bool AclUser::allows(const CommandSpec& spec) const {
   }
   if (spec.id != RedisCommand::kUnknown) return commands[static_cast<size_t>(spec.id)];
   bool allowed = other_commands;
-  for (const CategoryRule& rule : category_rules) {
-    if (spec.categories.has(rule.category)) allowed = rule.allowed;
+  for (const GroupRule& rule : group_rules) {
+    const auto* category = std::get_if<AclCategory>(&rule.group);
+    const bool applies = category != nullptr ? spec.categories.has(*category)
+                                             : spec.container == std::get<RedisCommand>(rule.group);
+    if (applies) allowed = rule.allowed;
   }
   return allowed;
 }

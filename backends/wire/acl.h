@@ -14,6 +14,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "backends/wire/glob.h"
@@ -32,8 +33,9 @@ struct AclUser {
     bool read = false;
     bool write = false;
   };
-  struct CategoryRule {
-    AclCategory category;
+  /// A rule that also covers learnt commands: "+@read", or "-script" for a new subcommand.
+  struct GroupRule {
+    std::variant<AclCategory, RedisCommand> group;  ///< a category or a container
     bool allowed;
   };
 
@@ -43,9 +45,9 @@ struct AclUser {
   std::vector<std::string> passwords;  ///< the sha256_hex() of each password
   std::bitset<kRedisCommandCount> commands;
   std::bitset<kNewerClientCommandCount> newer_client_commands;
-  /// The default permission for learnt commands. `category_rules` override it, in order.
+  /// The default permission for learnt commands. `group_rules` override it, in order.
   bool other_commands = false;
-  std::vector<CategoryRule> category_rules;
+  std::vector<GroupRule> group_rules;
   std::vector<KeyPattern> keys;
   std::vector<std::string> channels;
   std::string command_rules;  ///< as ACL LIST shows them

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "backends/wire/command_rules.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/text.h"
@@ -21,6 +22,7 @@ enum Element : size_t {
   kLastKey = 4,
   kStep = 5,
   kCategories = 6,
+  kTips = 7,
   kKeySpecsElement = 8,
   kSubcommands = 9,
 };
@@ -62,6 +64,21 @@ FlagSet<Flag> flags_of(const RespTree& words) {
     }
   }
   return flags;
+}
+
+/// Returns the join that the tips describe, or kNone unless they send the command to all servers.
+ReplyJoin join_of(const RespTree& tips) {
+  const auto has = [&tips](std::string_view tip) {
+    return std::ranges::find(tips.elements, tip, &RespTree::text) != tips.elements.end();
+  };
+  if (!has("request_policy:all_shards") && !has("request_policy:all_nodes"))
+    return ReplyJoin::kNone;
+  if (has("response_policy:agg_sum")) return ReplyJoin::kSum;
+  if (has("response_policy:agg_min")) return ReplyJoin::kMinimum;
+  if (has("response_policy:one_succeeded")) return ReplyJoin::kFirstSuccess;
+  const bool has_policy = std::ranges::any_of(
+      tips.elements, [](const RespTree& tip) { return tip.text.starts_with("response_policy:"); });
+  return has_policy ? ReplyJoin::kAllOk : ReplyJoin::kConcatenate;
 }
 
 // An unrecognized specification stays kUnknown, so the proxy asks the server for the keys.
@@ -195,6 +212,8 @@ bool DynamicCommandSpec::Builder::read_command(const RespTree& answer, CommandSp
   spec.flags = flags_of<CommandFlag>(*flags);
   const RespTree* categories = element(answer, kCategories, RespTree::Kind::kArray);
   if (categories != nullptr) spec.categories = flags_of<AclCategory>(*categories);
+  const RespTree* tips = element(answer, kTips, RespTree::Kind::kArray);
+  if (tips != nullptr) spec.join = join_of(*tips);
   read_key_specs(answer, spec);
   return true;
 }

@@ -3,7 +3,7 @@
 //
 // The parser reads RESP2 replies of Redis 7 and later (key specifications, subcommands) and of
 // Redis 2.8 to 6 (first key, last key, step). If the reply does not describe the keys reliably,
-// CommandSpec::asks_server is set. The parser runs once for each unknown name, not for each call.
+// CommandSpec::asks_server is set.
 //
 // The reply is not trusted: its depth, size and numbers are bounded.
 #pragma once

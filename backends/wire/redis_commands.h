@@ -3,7 +3,8 @@
 //
 // The table holds only the server's facts. The proxy's policy is in command_rules.inc, which also
 // explains how to add a command. The commands of modules and of newer servers are learnt from
-// COMMAND INFO (command_reply.h), and also become a CommandSpec.
+// COMMAND INFO (command_reply.h), and also become a CommandSpec. Such a description can also accept
+// a call that this table refuses (learnt_call.h).
 //
 // Invariants: RedisCommand is a dense index into this table and every other table of commands. The
 // subcommands of a container are adjacent.
@@ -109,6 +110,8 @@ struct FlagWords<AclCategory> {
        "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"});
 };
 
+enum class ReplyJoin : uint8_t;  // command_rules.h
+
 /// One command or subcommand. Its pointers refer to static data, or into its DynamicCommandSpec.
 struct CommandSpec {
   std::string_view name;  ///< lower case if built in: "get", "config|get"
@@ -118,11 +121,12 @@ struct CommandSpec {
   FlagSet<AclCategory> categories;
   int32_t arity = 0;  ///< the argument count, name included; -N means at least N
   RedisCommand id = RedisCommand::kUnknown;
-  RedisCommand container = RedisCommand::kUnknown;  ///< the parent of a built-in subcommand
+  RedisCommand container = RedisCommand::kUnknown;  ///< the built-in parent of a subcommand
   uint16_t key_spec_count = 0;
   uint16_t subcommand_count = 0;
   uint16_t single_key = 0;   ///< position of the only key, if it is always there; else 0
   bool asks_server = false;  ///< only the server can find the keys: COMMAND GETKEYS
+  ReplyJoin join{};          ///< learnt commands: kNone, unless the server's tips name all servers
 
   constexpr std::span<const KeySpec> key_specs() const { return {first_key_spec, key_spec_count}; }
   constexpr std::span<const CommandSpec> subcommands() const {

@@ -10,12 +10,24 @@ namespace quorate::wire {
 namespace {
 
 Route route_of_learnt(const CommandSpec& spec) {
-  if (spec.flags.has(CommandFlag::kAdmin)) return {RouteClass::kAdminDenied, ReplyJoin::kNone};
-  if (spec.flags.has(CommandFlag::kBlocking) || spec.flags.has(CommandFlag::kPubsub)) {
+  using enum RedisCommand;
+  if (spec.flags.has(CommandFlag::kAdmin) || spec.categories.has(AclCategory::kAdmin) ||
+      spec.container == kAcl) {
+    return {RouteClass::kAdminDenied, spec.join};
+  }
+  // A backend would describe itself, and not the proxy.
+  if (spec.container == kCluster || spec.container == kPubsub) {
+    return {RouteClass::kLocal, ReplyJoin::kNone};
+  }
+  if (spec.flags.has(CommandFlag::kBlocking) || spec.flags.has(CommandFlag::kPubsub) ||
+      spec.categories.has(AclCategory::kConnection)) {
     return {RouteClass::kConnectionBound, ReplyJoin::kNone};
   }
-  const bool has_keys = spec.key_spec_count != 0 || spec.asks_server;
-  return {has_keys ? RouteClass::kByKey : RouteClass::kAnyBackend, ReplyJoin::kNone};
+  if (spec.key_spec_count != 0 || spec.asks_server) return {RouteClass::kByKey, ReplyJoin::kNone};
+  if (spec.join != ReplyJoin::kNone) return {RouteClass::kAllBackends, spec.join};
+  // SCRIPT SHOW: only the backend that has run an EVAL has its script.
+  if (spec.container == kScript) return {RouteClass::kAllBackends, ReplyJoin::kFirstSuccess};
+  return {RouteClass::kAnyBackend, ReplyJoin::kNone};
 }
 
 /// XREAD and XREADGROUP block only if the option BLOCK precedes STREAMS.
@@ -24,9 +36,9 @@ Route route_of_stream_read(RedisCommand command, std::span<const std::string_vie
   return {RouteClass::kConnectionBound, ReplyJoin::kNone};
 }
 
-const std::array<uint8_t, kRedisCommandCount> kLoneKeys = [] {
-  std::array<uint8_t, kRedisCommandCount> keys{};
-  for (size_t i = 0; i < keys.size(); ++i) {
+const std::array<uint8_t, kRedisCommandCount + 1> kLoneKeys = [] {
+  std::array<uint8_t, kRedisCommandCount + 1> keys{};
+  for (size_t i = 0; i < kRedisCommandCount; ++i) {
     const CommandRule& rule = kCommandRules[i];
     if (rule.route.to != RouteClass::kByKey) continue;
     if (rule.traits.has(CommandTrait::kNamesDatabase)) continue;  // the number must be checked
@@ -44,12 +56,20 @@ Route route_of(RedisCommand command) {
   return rule_of(command).route;
 }
 
+Route route_of(const CommandSpec& spec) {
+  return spec.id == RedisCommand::kUnknown ? route_of_learnt(spec) : rule_of(spec.id).route;
+}
+
+bool is_denied_to_all(const CommandSpec& spec) {
+  if (spec.id != RedisCommand::kUnknown) return has_trait(spec.id, CommandTrait::kDeniedToAll);
+  return spec.container == RedisCommand::kAcl || spec.container == RedisCommand::kCluster;
+}
+
 Route route_of(const CommandSpec& spec, std::span<const std::string_view> args) {
   switch (spec.id) {
-    case RedisCommand::kUnknown: return route_of_learnt(spec);
     case RedisCommand::kXread:
     case RedisCommand::kXreadgroup: return route_of_stream_read(spec.id, args);
-    default: return rule_of(spec.id).route;
+    default: return route_of(spec);
   }
 }
 

@@ -151,8 +151,11 @@ std::optional<std::string> RedisDialect::first_key_of(std::string_view request) 
   wire::Request framed;
   if (!frame_again(request, framed)) return std::nullopt;
   const auto lookup = wire::look_up_command(framed.arguments);
-  if (lookup.error != wire::CommandError::kNone) return std::nullopt;
-  const wire::KeyWalk keys(*lookup.spec, framed.arguments);
+  const auto spec = lookup.error == wire::CommandError::kNone
+                        ? *lookup.spec
+                        : learned_.recall(lookup, framed.arguments);
+  if (!spec) return std::nullopt;
+  const wire::KeyWalk keys(*spec, framed.arguments);
   if (keys.empty()) return std::nullopt;
   return std::string(framed.arguments[keys.front()]);
 }

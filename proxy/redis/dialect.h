@@ -159,7 +159,7 @@ class RedisDialect final : public relay::Dialect {
   Scripts scripts_{relay_, guards_, failed_, replies_, forwarder_};
   GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
   PausedWrites paused_writes_{relay_, failed_};
-  LearnedCommands learned_{relay_, failed_, replies_};
+  LearnedCommands learned_{relay_, replies_};
   KeyedCommands keyed_{relay_, failed_, replies_, forwarder_, scripts_};
   ReplicaReads replica_reads_{relay_, replies_, forwarder_};
   SplitCommands split_{relay_, databases_, forwarder_};

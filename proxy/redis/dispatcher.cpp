@@ -1,6 +1,8 @@
 #include "proxy/redis/dispatcher.h"
 
+#include "backends/redis/replicated_command.h"
 #include "backends/wire/command_error.h"
+#include "backends/wire/learnt_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
@@ -31,11 +33,12 @@ Progress Dispatcher::dispatch(const Command& command) {
 
 Progress Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,
                                        Arguments arguments, std::string_view raw) {
-  if (session.authenticated && lookup.error == wire::CommandError::kUnknownCommand) {
-    return dispatch_new_name(session, arguments, raw);
+  const bool is_client = lookup.error == wire::CommandError::kUnknownSubcommand &&
+                         lookup.spec->id == RedisCommand::kClient;
+  if (session.authenticated && !is_client && wire::server_may_accept(lookup, arguments.size())) {
+    return dispatch_learned(session, lookup, arguments, raw);
   }
-  if (lookup.error == wire::CommandError::kUnknownSubcommand &&
-      lookup.spec->id == RedisCommand::kClient) {
+  if (is_client) {
     if (const Stop stop = client_.look_up_newer(session, arguments, lookup)) return *stop;
     if (lookup.error == wire::CommandError::kNone) {
       return dispatch({session, *lookup.spec, arguments, raw});
@@ -48,10 +51,11 @@ Progress Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup loo
   return kDone;
 }
 
-Progress Dispatcher::dispatch_new_name(Session& session, Arguments arguments,
-                                       std::string_view raw) {
+Stop Dispatcher::dispatch_own_name(Session& session, Arguments arguments, std::string_view raw) {
   if (base::equal_ignoring_case(arguments.front(), "QUORATE")) {
-    return quorate_.run(session, arguments);
+    if (!session.in_subscriber_mode()) return quorate_.run(session, arguments);
+    static constexpr CommandSpec kQuorate{.name = "quorate"};
+    return pubsub_.check_subscriber_mode({session, kQuorate, arguments, raw});
   }
   // These words start lines of an HTTP request, which an attacker can make a browser send. Like a
   // server, the proxy closes the connection without a reply.
@@ -60,12 +64,28 @@ Progress Dispatcher::dispatch_new_name(Session& session, Arguments arguments,
     session.closing = true;
     return kDone;
   }
-  const CommandSpec* spec = nullptr;
-  if (const Stop stop = learned_.resolve(session, arguments, spec)) return *stop;
-  const Command command{session, *spec, arguments, raw};
-  if (const Stop stop = check_user(command)) return *stop;
-  if (guarded_scripts_.applies(command)) return dispatch_with_guard(command);
-  return in_multi(session) ? transactions_.enqueue(command) : router_.route(command);
+  return std::nullopt;
+}
+
+Progress Dispatcher::dispatch_learned(Session& session, const wire::CommandLookup& lookup,
+                                      Arguments arguments, std::string_view raw) {
+  if (const Stop stop = dispatch_own_name(session, arguments, raw)) return *stop;
+  const std::string_view pool = relay_.pools[session.pool].plan->name;
+  if (session.versioned()) {
+    if (const auto refusal = refusal_of_newer(arguments.front(), pool)) {
+      return replies_.refuse_and_abort(session, *refusal);
+    }
+  }
+  CommandSpec spec;
+  if (const Stop stop = learned_.resolve(session, lookup, arguments, spec)) return *stop;
+  // Replicas may have different versions, and other proxies accept only the table's forms.
+  if (session.versioned() && class_of(spec) != ReplicationClass::kLocal) {
+    const std::string_view why =
+        spec.id != RedisCommand::kUnknown ? ": this form is newer than Redis 7.0" : "";
+    return replies_.refuse_and_abort(
+        session, refusal_text(spec, ReplicationClass::kUnsupported, pool).append(why));
+  }
+  return dispatch({session, spec, arguments, raw});
 }
 
 Stop Dispatcher::check_user(const Command& command) {
@@ -96,7 +116,7 @@ Progress Dispatcher::dispatch_permitted(const Command& command) {
   if (in_multi(session)) [[unlikely]]
     return transactions_.run(command);
   const uint8_t key = wire::lone_key_of(command.spec.id);
-  if (key == 0) return router_.route(command);
+  if (key == 0 || key != command.spec.single_key) return router_.route(command);
   link::Backend& backend =
       relay_.backends.for_key(relay_.pools[session.pool], command.arguments[key]);
   return forwarder_.send(command, backend);

@@ -4,8 +4,8 @@
 //   name and arity --> login --> subscriber mode --> ACL --> script guard --> CLIENT PAUSE
 //     --> versioned pool, replica read or open transaction --> Router
 //
-// QUORATE and the commands of LearnedCommands skip subscriber mode, CLIENT PAUSE WRITE and replica
-// reads.
+// If the built-in table refuses the name or the arity, LearnedCommands asks the backends. A command
+// that they accept passes the same checks.
 #pragma once
 
 #include <string>
@@ -53,14 +53,17 @@ class Dispatcher {
         router_(router),
         versioned_router_(versioned_router) {}
 
-  /// Dispatches a command that the built-in table has, with the right arity.
+  /// Dispatches a known command with the right arity.
   Progress dispatch(const Command& command);
   /// Dispatches a command whose lookup in the built-in table has failed.
   Progress dispatch_unlisted(Session& session, wire::CommandLookup lookup, Arguments arguments,
                              std::string_view raw);
 
  private:
-  Progress dispatch_new_name(Session& session, Arguments arguments, std::string_view raw);
+  /// Returns nothing unless the proxy itself handles this name, which no server has.
+  Stop dispatch_own_name(Session& session, Arguments arguments, std::string_view raw);
+  Progress dispatch_learned(Session& session, const wire::CommandLookup& lookup,
+                            Arguments arguments, std::string_view raw);
   /// Returns nothing if the rules of the session's user allow the command. Otherwise refuses the
   /// command.
   Stop check_user(const Command& command);

@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "backends/wire/learnt_call.h"
 #include "backends/wire/route_class.h"
 
 namespace quorate::redis {
@@ -15,7 +16,10 @@ Progress LargeCommands::begin(Session& session, const wire::Request& start, std:
   if (spec == nullptr) return collect(session, start, raw);
   const Command command{session, *spec, start.arguments, raw};
   if (must_collect(command)) return collect(session, start, raw);
-  if (!spec->accepts_count(static_cast<size_t>(start.declared_count))) {
+  if (const auto count = static_cast<size_t>(start.declared_count); !spec->accepts_count(count)) {
+    if (wire::server_may_accept({spec, wire::CommandError::kWrongArity}, count)) {
+      return collect(session, start, raw);
+    }
     const Progress refused = replies_.refuse_arity(session, *spec);
     read_rest(session, start, Sink::kNowhere);
     return refused;

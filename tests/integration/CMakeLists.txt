@@ -27,6 +27,12 @@ set_target_properties(wrong_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BI
   COMPILE_OPTIONS "" LINK_OPTIONS "")
 add_dependencies(quorate wrong_clock)
 
+# newer_servers_test.py finds this module beside quorate and loads it into servers.
+add_library(probe_module MODULE probe_module.cpp)
+set_target_properties(probe_module PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
+  COMPILE_OPTIONS "" LINK_OPTIONS "")
+add_dependencies(quorate probe_module)
+
 # These tests check single parts of the program. Each test starts its own real servers.
 add_compile_options(${COMPILE_QUICKLY})
 add_subdirectory(redis_commands)

@@ -26,9 +26,8 @@ constexpr std::string_view kTooLarge = "ERR transaction is larger than max_split
 /// Returns true if the command changes the connection's state. On a lent link, that change would
 /// outlast the transaction. A server allows some of these commands inside MULTI.
 bool changes_connection(const CommandSpec& spec) {
-  if (spec.id == RedisCommand::kUnknown) return false;  // learned from a backend
   if (has_trait(spec.id, wire::CommandTrait::kBackendInMulti)) return false;
-  const auto to = wire::route_of(spec.id).to;
+  const auto to = wire::route_of(spec).to;
   return to == RouteClass::kLocal || to == RouteClass::kAdminDenied ||
          (to == RouteClass::kConnectionBound && !spec.flags.has(wire::CommandFlag::kBlocking));
 }
@@ -36,8 +35,8 @@ bool changes_connection(const CommandSpec& spec) {
 /// Returns true if a configured user sends an admin command that a server can queue, such as CONFIG
 /// SET.
 bool operates_server(const Session& session, const CommandSpec& spec) {
-  return session.user != nullptr && wire::route_of(spec.id).to == RouteClass::kAdminDenied &&
-         !has_trait(spec.id, wire::CommandTrait::kDeniedToAll);
+  return session.user != nullptr && wire::route_of(spec).to == RouteClass::kAdminDenied &&
+         !wire::is_denied_to_all(spec);
 }
 
 /// Returns true if the command reads or changes all backends. SCRIPT LOAD is an exception, because

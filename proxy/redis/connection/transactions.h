@@ -48,8 +48,6 @@ class Transactions {
 
   /// Runs one of the five commands, or any command inside MULTI.
   Progress run(const Command& command);
-  /// Queues a command. REQUIRES: in_multi(command.session).
-  Progress enqueue(const Command& command);
   /// Aborts the transaction after a refused command, or discards the transaction after a refused
   /// EXEC. `spec` is nullptr for an unknown command.
   void on_refused(Session& session, const wire::CommandSpec* spec);
@@ -72,6 +70,8 @@ class Transactions {
   /// MONITOR shows the transaction as a server would.
   void show_as_empty(Session& session, std::string_view exec);
 
+  /// Queues a command. REQUIRES: in_multi(command.session).
+  Progress enqueue(const Command& command);
   /// Returns the error if the command cannot be part of a transaction.
   std::optional<std::string> queueing_error(const Command& command);
   /// Answers QUEUED, and holds the command until EXEC or until a key chooses the backend. A

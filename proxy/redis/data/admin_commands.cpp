@@ -37,7 +37,7 @@ Progress AdminCommands::send(const Command& command) {
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
   if (session.user == nullptr) return replies_.refuse(session, no_permission(spec));
-  if (has_trait(spec.id, wire::CommandTrait::kDeniedToAll)) {
+  if (wire::is_denied_to_all(spec)) {
     return replies_.refuse(session,
                            "ERR '" + std::string(spec.name) + "' is not possible through quorate");
   }
@@ -51,7 +51,14 @@ Progress AdminCommands::send(const Command& command) {
   size_t key = keys.empty() ? 0 : keys.front();
   if (spec.id == RedisCommand::kDebug) key = key_of_debug(arguments);
   if (key != 0) return forwarder_.send(command, relay_.backends.for_key(pool, arguments[key]));
-  return broadcasts_.send(command, wire::ReplyJoin::kAllOk);
+  const Progress progress = broadcasts_.send(
+      command, spec.join != wire::ReplyJoin::kNone ? spec.join : wire::ReplyJoin::kAllOk);
+  // The question about a module's command uses another link, and must not overtake MODULE LOAD.
+  if (progress.is_done() && spec.container == RedisCommand::kModule &&
+      session.slots.in_flight() != 0) {
+    session.hold_later_commands(Wait::kAnswered);
+  }
+  return progress;
 }
 
 }  // namespace quorate::redis

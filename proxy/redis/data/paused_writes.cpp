@@ -33,6 +33,10 @@ bool PausedWrites::may_replicate(const Command& command) const {
       const auto body = relay_.facts.scripts.find(command.session.pool, name);
       return body == nullptr || writes(*body);
     }
+    case RedisCommand::kUnknown:  // COMMAND does not show whether a module's command may replicate
+      return command.spec.flags.has(CommandFlag::kWrite) ||
+             (command.spec.flags.has(CommandFlag::kModule) &&
+              !command.spec.flags.has(CommandFlag::kReadonly));
     default:
       return has_trait(command.spec.id, wire::CommandTrait::kPausedAsWrite) ||
              command.spec.flags.has(CommandFlag::kWrite);

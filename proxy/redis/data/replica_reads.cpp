@@ -48,7 +48,7 @@ bool ReplicaReads::reads_only(const Command& command) const {
     return false;
   }
   if (spec.categories.has(wire::AclCategory::kScripting)) return false;
-  switch (wire::route_of(spec.id).to) {
+  switch (wire::route_of(spec).to) {
     case RouteClass::kByKey: return true;
     case RouteClass::kSplitGet:
     case RouteClass::kSplitCount: {
