@@ -201,42 +201,6 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
   return std::nullopt;
 }
 
-/// Appends the reply of a read whose key does not exist.
-void append_absent(const ReplicatedCommand& command, std::string& out) {
-  using enum wire::AbsentReply;
-  const auto repeat = [&](size_t times, std::string_view element) {
-    wire::append_array(out, times);
-    for (; times > 0; --times) out.append(element);
-  };
-  const size_t count = command.argument_count();
-  switch (wire::rule_of(command.id()).absent) {
-    case kNotNeeded:
-    case kNil: out.append("_\r\n"); return;
-    case kZero: out.append(":0\r\n"); return;
-    case kEmptyString: out.append("$0\r\n\r\n"); return;
-    case kEmptyArray: out.append("*0\r\n"); return;
-    case kEmptyMap: out.append("%0\r\n"); return;
-    case kEmptySet: out.append("~0\r\n"); return;
-    case kEmptyScan: out.append("*2\r\n$1\r\n0\r\n*0\r\n"); return;
-    case kNilEach: return repeat(count - 2, "_\r\n");
-    case kZeroEach: return repeat(count - 2, ":0\r\n");
-    case kZeroPerGet: return repeat((count - 2) / 3, ":0\r\n");
-    case kNilOrEmpty: out.append(count > 2 ? "*0\r\n" : "_\r\n"); return;
-    case kFirstBit: out.append(command.part(2) == "1" ? ":-1\r\n" : ":0\r\n"); return;
-    case kNoSuchKey: return wire::append_error(out, "ERR no such key");
-    case kNoGroup:
-      return wire::append_error(out, "NOGROUP No such key '" + std::string(command.part(1)) +
-                                         "' or consumer group '" + std::string(command.part(2)) +
-                                         "'");
-    case kNoPosition: {
-      bool counts = false;
-      for (size_t i = 3; i < count; ++i) counts |= equal_ignoring_case(command.part(i), "COUNT");
-      out.append(counts ? "*0\r\n" : "_\r\n");
-      return;
-    }
-  }
-}
-
 }  // namespace
 
 acceptor::ReplyFrom reply_from(RedisCommand id) {
@@ -481,9 +445,8 @@ void ReplicatedCommand::finish_read(const acceptor::Meta& meta, std::string_view
     case RedisCommand::kPexpiretime: return time(expires);
     default: break;
   }
-  const bool is_told = read_form() == acceptor::ReadForm::kCommand && !reply.empty();
-  if (!meta.present() && !is_told) return append_absent(*this, out);
   if (id_ == RedisCommand::kGet && meta.type != acceptor::Type::kString) {
+    if (!meta.present()) return wire::append_null(out, true);
     out.append("-WRONGTYPE Operation against a key holding the wrong kind of value\r\n");
     return;
   }

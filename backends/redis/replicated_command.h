@@ -160,8 +160,8 @@ class ReplicatedCommand {
 
   acceptor::ReadForm read_form() const;
   /// Appends the client's reply, in RESP3. `meta` belongs to the version that a majority agrees on;
-  /// its type is kNone if the key is absent. `reply` is the read's Answer::reply, and is empty if
-  /// the key is absent and no replica ran the command.
+  /// its type is kNone if the key is absent. `reply` is the read's Answer::reply. With
+  /// ReadForm::kCommand it is needed for an absent key too.
   void finish_read(const acceptor::Meta& meta, std::string_view reply, int64_t now_ms,
                    std::string& out) const;
 

@@ -7,7 +7,6 @@ namespace sheet {
 
 // ---- The words of the sheet.
 
-using enum AbsentReply;
 using enum CommandEffect;
 using enum CommandTrait;
 using enum ReplicationClass;
@@ -35,12 +34,6 @@ constexpr ReplyRule kNumber{kIntegerReply | kStringReply};
 constexpr ReplyRule kText{kStatusReply | kStringReply};
 constexpr ReplyRule kOneOrMany{kStringReply, kStringReply | kAggregateReply};
 constexpr ReplyRule kOkOrOld{kStatusReply, kStatusReply | kStringReply};
-
-struct Replicated {
-  ReplicationClass as;
-  AbsentReply absent = kNotNeeded;
-};
-constexpr Replicated read_or(AbsentReply absent) { return {kRead, absent}; }
 
 constexpr FormRule kNeverKnown{FormRule::Kind::kNeverKnown};
 constexpr FormRule kNoOptions{FormRule::Kind::kNoOptions};
@@ -122,8 +115,6 @@ constexpr void check_replication(RedisCommand id, const CommandRule& rule, const
   if (facts.is_write && (as == kRead || as == kLocal || as == kKeyspace) && !runs_as_ro)
     wrong_line("a write must be replicated or refused");
   if (as <= kState && !facts.has_keys) wrong_line("only a command with a key can be replicated");
-  if (as == kRead && (rule.absent == kNotNeeded) != rule.traits.has(kMetaOnly))
-    wrong_line("a read needs either read_or(reply for a missing key) or kMetaOnly");
   if (as == kSplit && rule.route != split(rule.route.join))
     wrong_line("kSplit needs the route split()");
   if (rule.route == kToProxy && as != kLocal) wrong_line("kToProxy needs kLocal");
@@ -161,9 +152,9 @@ constexpr void check_traits(const CommandRule& rule) {
 }
 
 constexpr CommandRule checked_rule(RedisCommand id, Route route, CommandEffect effect,
-                                   ReplyRule reply, Replicated replicated, FormRule forms,
+                                   ReplyRule reply, ReplicationClass replicated, FormRule forms,
                                    FlagSet<CommandTrait> traits) {
-  const CommandRule rule{route, effect, reply, replicated.as, replicated.absent, traits, forms};
+  const CommandRule rule{route, effect, reply, replicated, traits, forms};
   const Facts& facts = kFacts[static_cast<size_t>(id)];
   check_route(rule, facts);
   check_effect(rule, facts);
@@ -187,7 +178,7 @@ constexpr CommandRule kLineOf = missing_line<Command>();
 #define RULE(id, route, effect, reply, replicated, forms, ...) \
   template <>                                                  \
   constexpr CommandRule kLineOf<RedisCommand::id> =            \
-      checked_rule(RedisCommand::id, route, effect, reply, {replicated}, forms, {__VA_ARGS__});
+      checked_rule(RedisCommand::id, route, effect, reply, replicated, forms, {__VA_ARGS__});
 #include "backends/wire/command_rules.inc"
 #undef RULE
 

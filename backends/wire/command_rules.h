@@ -91,26 +91,6 @@ enum class ReplicationClass : uint8_t {
   kLocal,        ///< concerns the connection, the proxy or a channel, and is not replicated
 };
 
-/// The reply that a replicated pool makes for a read of a missing key, if no replica ran the read.
-enum class AbsentReply : uint8_t {
-  kNotNeeded,  ///< the command reads no value
-  kNil,
-  kZero,
-  kEmptyString,
-  kEmptyArray,
-  kEmptyMap,
-  kEmptySet,
-  kEmptyScan,   ///< the cursor 0 and no elements
-  kNilEach,     ///< an array with nil for each argument after the key
-  kZeroEach,    ///< an array with 0 for each argument after the key
-  kNilOrEmpty,  ///< nil, or an empty array if a count follows the key
-  kNoPosition,  ///< LPOS: nil, or an empty array with the option COUNT
-  kFirstBit,    ///< BITPOS: -1 for the bit 1, else 0
-  kZeroPerGet,  ///< BITFIELD_RO: an array with 0 for each GET
-  kNoSuchKey,   ///< XINFO: an error
-  kNoGroup,     ///< XPENDING: an error that names the key and the group
-};
-
 /// The calls of a command that are known to get exactly one reply.
 struct FormRule {
   enum class Kind : uint8_t { kNeverKnown, kNoOptions, kOnlyData, kOptions, kKeysThenOptions };
@@ -164,7 +144,6 @@ struct CommandRule {
   CommandEffect effect = CommandEffect::kMayWrite;
   ReplyRule reply;
   ReplicationClass replication = ReplicationClass::kUnsupported;
-  AbsentReply absent = AbsentReply::kNotNeeded;
   FlagSet<CommandTrait> traits;
   FormRule forms;
 };

@@ -18,8 +18,9 @@ bool server_may_accept(const CommandLookup& listed, size_t count) {
 CommandLookup judge_call(const CommandSpec& described, const CommandLookup& listed,
                          std::span<const std::string_view> args) {
   const CommandSpec* spec = &described;
-  const bool is_container = listed.spec != nullptr && (listed.spec->subcommand_count != 0 ||
-                                                       listed.spec->container != RedisCommand::kUnknown);
+  const bool is_container =
+      listed.spec != nullptr &&
+      (listed.spec->subcommand_count != 0 || listed.spec->container != RedisCommand::kUnknown);
   if (described.subcommand_count != 0 && args.size() > 1) {
     spec = find_subcommand(described, args[1]);
     if (spec == nullptr) return {&described, CommandError::kUnknownSubcommand};

@@ -158,7 +158,10 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
       (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead);
   const bool has_value =
       (agreeing & 1u << operation.round().value_place) != 0 && operation.round().has_value;
-  const bool lacks_value = wants_value && is_present && !has_value;
+  // Only a server knows the errors of a command, so its reply is needed for an absent key too.
+  const bool runs_on_server =
+      operation.command.is_read() && operation.command.read_form() == acceptor::ReadForm::kCommand;
+  const bool lacks_value = wants_value && (is_present || runs_on_server) && !has_value;
   const auto ask_for_value = [&](uint8_t source) { ask(operation, source); };
   if (lacks_value && waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) {
     return;

@@ -433,13 +433,28 @@ class ExpiredKeys(QuorumTest):
         client = self.enterContext(Resp(member.proxy.address()))
         plain = self.enterContext(Resp(self.redis().address))
         forms = ["HSCAN {} 0", "SSCAN {} 0", "ZSCAN {} 0", "XPENDING {} g", "XINFO STREAM {}",
-                 "XINFO GROUPS {}", "XINFO CONSUMERS {} g"]
+                 "XINFO GROUPS {}", "XINFO CONSUMERS {} g", "LRANGE {} x y", "ZCOUNT {} x y",
+                 "GETBIT {} x", "XRANGE {} x y", "ZRANGE {} 0 1 OTHER", "HGETALL {}", "GET {}"]
         reads = {f"k{i}": form.format(f"k{i}").split() for i, form in enumerate(forms * 20)}
         for key in [*reads, "last"]:
             self.assertEqual(client.ask("SET", key, "v", "PX", 30), b"OK")
         harness.wait_until(lambda: client.ask("EXISTS", "last") == 0, "the keys to expire")
         for words in reads.values():
             self.assertEqual(client.ask(*words), plain.ask(*words), words)
+
+
+class SilentClients(QuorumTest):
+    def test_a_listing_obeys_client_reply_while_the_pool_has_no_slots(self):
+        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
+                "replicas": 3}
+        member = self.member("a", pool, join=[f"{harness.HOST}:{harness.free_port()}"])
+        member.start()
+        client = self.enterContext(Resp(member.proxy.address()))
+        for call in (["KEYS", "*"], ["SCAN", 0], ["DBSIZE"], ["RANDOMKEY"], ["GET", "k"]):
+            self.assertRegex(client.ask(*call), b"^CLUSTERDOWN")
+            for words in (["CLIENT", "REPLY", "SKIP"], call, ["CLIENT", "REPLY", "OFF"], call):
+                client.send(*words)
+            self.assertEqual(client.ask("CLIENT", "REPLY", "ON"), b"OK", call)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ Progress KeyListings::begin(Session& session, replicate::Listing::Wanted wanted)
   bool is_silent = false;
   const uint32_t slot = relay_.output.open_slot(session, is_silent);
   if (pools_.find(session.pool) == nullptr) {
-    relay_.output.answer_slot(session.id, slot, kUnknownPoolError);
+    relay_.output.answer_slot(session.id, slot, is_silent ? "" : kUnknownPoolError);
     return kDone;
   }
   ReplicatedPool& pool = pools_[session.pool];

@@ -35,6 +35,16 @@ TEST_CASE("replicate: the value that is told is of the version that a majority h
   }
 }
 
+TEST_CASE("replicate: the owner waits for a server's reply to a read of an expired key") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v", "px", "10"}) == "ok +OK");
+  scene.pass(20ms);
+  scene.slow_values(20ms);
+  const uint64_t read = scene.submit(0, {"llen", "{k}"});
+  scene.pass(500ms);
+  CHECK(scene.end_of(read) == "ok :0");
+}
+
 TEST_CASE("replicate: a value is not waited for where nobody answers") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
