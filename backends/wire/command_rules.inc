@@ -76,7 +76,7 @@ RULE(kSetrange,    kToKey,             kMayWrite, kInteger, kDelta,       kNoOpt
 RULE(kStrlen,      kToKey,             kNoWrite,  kInteger, kRead,        kNoOptions)
 RULE(kSubstr,      kToKey,             kNoWrite,  kString,  kRead,        kNoOptions)
 
-// Keys of any type. The BY and GET patterns of SORT reach only keys of the same backend.
+// Keys of any type. With several backends, the patterns of SORT need the key's hash tag.
 // MIGRATE is denied, because it takes a key away from the backend that the ring names.
 //   command          route        effect     reply     replicated    forms, traits
 RULE(kCopy,           kToKey,      kMayWrite, kInteger, kTransaction, options(3, "DB:1 REPLACE"))

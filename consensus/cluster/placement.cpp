@@ -187,6 +187,12 @@ inline std::string_view Placement::part_to_hash(std::string_view key) const {
   return hash_of(rules_.hash, part_to_hash(key));
 }
 
+bool Placement::keeps_with(std::string_view prefix, std::string_view key) const {
+  const std::string_view tag = part_to_hash(prefix);
+  return rules_.distribution != Distribution::kRandom && tag.size() < prefix.size() &&
+         tag == part_to_hash(key);
+}
+
 uint64_t Placement::position(std::string_view key) const {
   return key_hash(key) << position_shift_;
 }

@@ -102,6 +102,10 @@ class Placement {
 
   Explanation explain(std::string_view key) const;
 
+  /// Returns true if `prefix` holds a whole hash tag that places every key with this prefix where
+  /// `key` is, whatever the members are.
+  bool keeps_with(std::string_view prefix, std::string_view key) const;
+
   /// Returns the key's position on the ring, for preference_list().
   uint64_t position(std::string_view key) const;
 

@@ -45,6 +45,21 @@ std::string verdict(const config::Settings& settings) {
   return "valid, " + counted(settings.pools.size(), "pool") + ", " + counted(backends, "backend");
 }
 
+/// Writes a note for each pool whose servers cannot notice that a script uses another server's key.
+void note_scripts(const config::Settings& settings, const CheckOptions& options, std::ostream& to) {
+  for (const config::PoolSettings& pool : settings.pools) {
+    const auto sharing = std::ranges::count(pool.backends, false, &config::BackendSettings::spare);
+    if (pool.protocol != config::Protocol::kRedis || pool.discovery != config::Discovery::kNone ||
+        keeps_copies(pool.consistency) || sharing < 2) {
+      continue;
+    }
+    to << options.file << ": note: [pool." << pool.name
+       << "] has several backends: a script or function must name its keys in KEYS, or give them "
+          "the same hash tag. An undeclared key is read and written on the wrong backend, without "
+          "an error. See the metric quorate_scripts_with_undeclared_keys_total.\n";
+  }
+}
+
 // ---- --online
 
 struct Visit {
@@ -175,6 +190,8 @@ int run_check(const CheckOptions& options, std::ostream& out, std::ostream& err)
   report(loaded.value().warnings, options, err);
   const config::Settings& settings = loaded.value().settings;
   if (options.print) out << config::to_toml(settings);
+  // Programs read the output of --print and --online.
+  if (!options.print) note_scripts(settings, options, options.online ? err : out);
   if (options.online) return check_online(settings, options, out);
   if (!options.print) out << options.file << ": " << verdict(settings) << "\n";
   return kExitOk;

@@ -39,6 +39,13 @@ constexpr Figure<PoolCounters> kPoolFigures[] = {
      &PoolCounters::own_errors},
     {"quorate_auth_failures_total", "counter", "Logins with a wrong user or password.",
      &PoolCounters::auth_failures},
+    {"quorate_scripts_without_keys_total", "counter",
+     "Calls of scripts and functions that named no key, in a pool of several backends.",
+     &PoolCounters::scripts_without_keys},
+    {"quorate_scripts_with_undeclared_keys_total", "counter",
+     "Calls of scripts whose text shows a key that is neither in KEYS nor has their hash tag, in a "
+     "pool of several backends.",
+     &PoolCounters::scripts_with_undeclared_keys},
     {"quorate_client_received_bytes_total", "counter", "Bytes from clients.",
      &PoolCounters::bytes_in},
     {"quorate_client_sent_bytes_total", "counter", "Bytes to clients.", &PoolCounters::bytes_out},

@@ -74,6 +74,9 @@ struct PoolPlan {
   std::vector<std::vector<cluster::BackendId>> replicas;
 
   bool versioned() const { return cluster::versioned(consistency); }
+  /// Returns true if a server cannot notice that a command uses a key of another backend. The nodes
+  /// of a Redis Cluster notice that.
+  bool hides_sharding() const { return members.size() > 1 && !by_slot && !versioned(); }
   /// Returns the key's slot or backend. One command may name only keys of the same group.
   uint32_t group_of(std::string_view key, cluster::BackendId backend) const {
     return by_slot ? cluster::redis_cluster_slot(key) : backend;

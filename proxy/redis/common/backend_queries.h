@@ -1,6 +1,9 @@
 // Facts about the backends of a pool that several command families need.
 #pragma once
 
+#include <optional>
+#include <string>
+
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
 
@@ -9,6 +12,9 @@ namespace quorate::redis {
 /// Returns the backend of the command's first key, or nullptr if the command has no key. Sets
 /// `crosses` if the keys belong to several backends, or to several slots of a Redis Cluster.
 link::Backend* backend_of_keys(Core& relay, const Command& command, bool& crosses);
+
+/// Returns the error for a SORT whose BY or GET pattern may form keys of another backend.
+std::optional<std::string> sort_pattern_error(const PoolPlan& pool, const Command& command);
 
 /// Returns the pool's first available backend, or its first backend if none is available.
 link::Backend& first_backend(Core& relay, PoolRuntime& pool);

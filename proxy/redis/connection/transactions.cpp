@@ -263,7 +263,7 @@ std::optional<std::string> Transactions::queueing_error(const Command& command) 
         "' is about all backends, and a transaction is on "
         "one of them");
   }
-  return std::nullopt;
+  return sort_pattern_error(*relay_.pools[session.pool].plan, command);
 }
 
 Progress Transactions::hold(const Command& command) {
@@ -284,6 +284,7 @@ Progress Transactions::hold(const Command& command) {
     scripts_.update_shelf(command);
     const bool by_name = is_evalsha(command.spec.id);
     if (by_name) transaction.scripts.insert(base::lower(command.arguments[1]));
+    scripts_.count_queued(command);
   }
   ++transaction.queue_length;
   return replies_.send(session, "+QUEUED\r\n");
@@ -306,6 +307,7 @@ Stop Transactions::queue_on(const Command& command, link::Backend& backend) {
                             {.detail = session.database});
   }
   if (!command.form().is_known) session.pin->fences.ran_unknown = true;
+  scripts_.count_queued(command);
   ++transaction.queue_length;
   return std::nullopt;
 }

@@ -50,6 +50,9 @@ Progress KeyedCommands::send(const Command& command) {
       }
     }
   }
+  if (const auto error = sort_pattern_error(*pool.plan, command)) {
+    return replies_.refuse(session, *error);
+  }
   return is_script ? scripts_.run(command, backend) : forwarder_.send(command, backend);
 }
 

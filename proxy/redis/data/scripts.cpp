@@ -33,7 +33,9 @@ Progress Scripts::run(const Command& command, link::Backend& backend) {
   if (relay_.pools[command.session.pool].plan->members.size() == 1) {
     relay_.links.keep_side_ready(command.session, backend);
   }
-  return forwarder_.send(command, backend);
+  const Progress progress = forwarder_.send(command, backend);
+  if (progress.is_done()) undeclared_keys_.count(command);
+  return progress;
 }
 
 Stop Scripts::prepare(const Command& command, link::Backend& backend) {

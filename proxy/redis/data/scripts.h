@@ -21,6 +21,7 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/forwarder.h"
 #include "proxy/redis/data/script_guards.h"
+#include "proxy/redis/data/undeclared_keys.h"
 
 namespace quorate::redis {
 
@@ -47,6 +48,8 @@ class Scripts final : public QuestionReceiver {
   bool retry(Session& session, link::Link& link, const link::Pending& pending,
              std::string_view reply);
 
+  /// Counts a script that was queued in a transaction, as run() counts the others.
+  void count_queued(const Command& command) { undeclared_keys_.count(command); }
   /// Shelves the script of EVAL or SCRIPT LOAD, and empties the shelf for SCRIPT FLUSH.
   void update_shelf(const Command& command);
   void shelve(const Session& session, std::string_view body);
@@ -73,6 +76,7 @@ class Scripts final : public QuestionReceiver {
   FailedQuestions& failed_;
   OwnReplies& replies_;
   Forwarder& forwarder_;
+  UndeclaredKeys undeclared_keys_{relay_};
   std::unordered_set<uint64_t> seen_scripts_;  // hashes of the scripts that are on the shelf
   /// The state of each script on each backend, by script name and backend number.
   std::unordered_map<std::string, std::vector<uint64_t>> loaded_scripts_;

@@ -53,10 +53,20 @@ bool says(const std::string& out, const std::string& pool, const std::string& st
 
 TEST_CASE("a valid file is said to be valid, and nothing else") {
   const TemporaryFolder folder;
+  folder.write("q.toml", pool("a", "redis", at("/run/a.server")));
+  const Outcome outcome = check({.file = folder.path("q.toml")});
+  CHECK(outcome.exit_code == kExitOk);
+  CHECK(outcome.out == folder.path("q.toml") + ": valid, 1 pool, 1 backend\n");
+  CHECK(outcome.err.empty());
+}
+
+TEST_CASE("a Redis pool of several backends gets a note about the keys of scripts") {
+  const TemporaryFolder folder;
   folder.write("q.toml", std::string(kGood));
   const Outcome outcome = check({.file = folder.path("q.toml")});
   CHECK(outcome.exit_code == kExitOk);
-  CHECK(outcome.out == folder.path("q.toml") + ": valid, 1 pool, 2 backends\n");
+  CHECK(outcome.out.find(": note: [pool.a] has several backends: a script") != std::string::npos);
+  CHECK(outcome.out.ends_with(": valid, 1 pool, 2 backends\n"));
   CHECK(outcome.err.empty());
 }
 

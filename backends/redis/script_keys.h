@@ -1,0 +1,40 @@
+// Finds the keys that the text of a Lua script shows, for the metric of undeclared keys.
+//
+// The search is no parser. It sees the first key of each redis.call() and redis.pcall() whose
+// command is a literal, as far as the key consists of literals, KEYS[n] and ARGV[n], joined by "..".
+// It does not follow variables, and it also sees calls that never run.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace quorate::redis {
+
+struct ScriptKey {
+  struct Term {
+    enum class Kind : uint8_t { kLiteral, kKeys, kArgv };
+    Kind kind = Kind::kLiteral;
+    size_t index = 0;  ///< counts from 1, as in Lua
+    std::string literal;
+
+    bool operator==(const Term&) const = default;
+  };
+
+  std::vector<Term> terms;  ///< never empty
+  bool is_whole = false;    ///< false if an unknown rest follows the terms
+
+  /// Returns false if the call lacks a term, or if the key is too long to be examined. Otherwise
+  /// stores the joined terms in `out`.
+  bool spell(std::span<const std::string_view> keys, std::span<const std::string_view> argv,
+             std::string& out) const;
+  bool operator==(const ScriptKey&) const = default;
+};
+
+/// Returns up to eight different keys of `script`. A plain KEYS[n] is left out.
+std::vector<ScriptKey> keys_in_script(std::string_view script);
+
+}  // namespace quorate::redis

@@ -1,0 +1,64 @@
+#include "proxy/redis/data/undeclared_keys.h"
+
+#include <algorithm>
+
+#include "consensus/base/text.h"
+#include "consensus/cluster/hash.h"
+
+namespace quorate::redis {
+
+namespace {
+
+constexpr size_t kMostExamined = 512;
+
+}  // namespace
+
+void UndeclaredKeys::count(const Command& command) {
+  const wire::RedisCommand id = command.spec.id;
+  const bool has_text = has_trait(id, wire::CommandTrait::kRunsScript);
+  if (!has_text && id != wire::RedisCommand::kFcall && id != wire::RedisCommand::kFcallRo) return;
+  PoolRuntime& pool = relay_.pools[command.session.pool];
+  const Arguments words = command.arguments.subspan(3);
+  const auto key_count = base::parse_integer<size_t>(command.arguments[2]);
+  if (!pool.plan->hides_sharding() || !key_count || *key_count > words.size()) return;
+  const Arguments declared = words.first(*key_count);
+  if (declared.empty()) ++pool.counters.scripts_without_keys;
+  const auto is_undeclared = [&](const ScriptKey& key) {
+    if (!key.spell(declared, words.subspan(*key_count), key_)) return false;
+    if (declared.empty()) return true;
+    const cluster::Placement& placement = pool.plan->placement;
+    if (placement.keeps_with(key_, declared.front())) return false;
+    if (key.is_whole) return std::ranges::find(declared, key_) == declared.end();
+    // The unknown rest of the key may hold the hash tag, if the declared key has one.
+    return !placement.keeps_with(declared.front(), declared.front());
+  };
+  if (has_text && std::ranges::any_of(keys_of(command), is_undeclared)) {
+    ++pool.counters.scripts_with_undeclared_keys;
+  }
+}
+
+const std::vector<ScriptKey>& UndeclaredKeys::keys_of(const Command& command) {
+  const std::string_view word = command.arguments[1];
+  const bool by_name = is_evalsha(command.spec.id);
+  const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, word) +
+                        2 * uint64_t{command.session.pool} + (by_name ? 1 : 0);
+  const uint64_t puts = relay_.facts.scripts.puts();
+  const auto known = scripts_.find(hash);
+  if (known != scripts_.end() && known->second.missed_at.value_or(puts) == puts) {
+    return known->second.keys;
+  }
+  if (scripts_.size() >= kMostExamined) scripts_.clear();
+  Script& script = scripts_[hash];
+  script = {};
+  if (!by_name) {
+    script.keys = keys_in_script(word);
+  } else if (const auto text = relay_.facts.scripts.find(
+                 command.session.pool, base::lower(word.substr(0, relay::kScriptNameSize)))) {
+    script.keys = keys_in_script(*text);
+  } else {
+    script.missed_at = puts;
+  }
+  return script.keys;
+}
+
+}  // namespace quorate::redis
