@@ -66,6 +66,8 @@ inline constexpr size_t kLearnedCommands = 1024;
 inline constexpr size_t kLearnedNameBytes = 128;
 /// A client's name, and the name and the version of its library. CLIENT LIST shows all three.
 inline constexpr size_t kClientNameBytes = 512;
+/// The ids in one CLIENT LIST or CLIENT KILL. Every worker gets a copy of them.
+inline constexpr size_t kClientIds = 65536;
 /// Commands in one MULTI that the proxy answers itself, all at once at EXEC.
 inline constexpr size_t kOwnInTransaction = 1024;
 /// A subscriber is closed if its unsent messages exceed the hard limit, or exceed the soft limit

@@ -1,8 +1,11 @@
 """HELLO and CLIENT in front of Redis 7.0, 7.4 and 8.8, and of Valkey 9.1. The proxy answers these
 commands itself, so the tests send them to the server too, and compare."""
 
+import os
+
 import harness
 from harness import wait_until
+from quorum_test import QuorumTest
 from resp import Error, Resp
 
 USERS = """
@@ -71,6 +74,14 @@ class Hello(Case):
             for proxy in eager, lazy:
                 wait_until(lambda: all(self.hello(proxy) == self.hello(server.address)
                                        for _ in range(8)), "every worker to tell the new server")
+
+    def test_hello_tells_a_module_with_its_arguments(self):
+        module = os.path.join(os.path.dirname(harness.QUORATE), "libprobe_module.so")
+        server = self.redis("--loadmodule", module, "one", "version")
+        proxy = self.before(server)
+        self.assertEqual(self.hello(proxy)["modules"][0][b"args"], [b"one", b"version"])
+        for protocol in 3, 2:
+            self.assertEqual(self.hello(proxy, protocol), self.hello(server.address, protocol))
 
     def test_a_mixed_pool_tells_what_holds_for_every_key(self):
         redis = self.redis(program=harness.newer_redis("8.8"))
@@ -290,6 +301,20 @@ class Clients(Case):
         self.before(server, listen=f"unix:{path}")
         line = fields(self.client(f"unix:{path}").ask("CLIENT", "LIST", "FLAGS", "U"))
         self.assertEqual((line["addr"], line["flags"]), (f"{path}:0", "U"))
+
+
+class Quorum(QuorumTest):
+    def test_a_quorum_pool_tells_its_servers_and_takes_the_newer_subcommands(self):
+        servers = [self.redis(program=harness.valkey()) for _ in range(3)]
+        member, = self.found("a", {"backends": [one.address for one in servers],
+                                   "consistency": "quorum", "replicas": 3})
+        wait_until(lambda: self.serves(member), "the pool to serve", 30)
+        with Resp(member.proxy.address()) as client:
+            self.assertEqual(client.ask("HELLO", 3)[b"server"], b"valkey")
+            self.assertEqual(client.ask_all([("CLIENT", "SETINFO", "lib-name", "py"), ("CLIENT", "NO-TOUCH", "on"),
+                                             ("SET", "k", "v"), ("WATCH", "k"), ("GET", "k")]), [b"OK"] * 4 + [b"v"])
+            line = fields(client.ask("CLIENT", "LIST", "LIB-NAME", "py")[len("txt:"):])
+            self.assertEqual((line["flags"], line["watch"]), ("T", "1"))
 
 
 if __name__ == "__main__":

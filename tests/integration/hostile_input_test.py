@@ -121,6 +121,8 @@ class Hostile(harness.Test):
         client.send_raw(encode("CLIENT", "LIST") * 300)  # the replies exceed max_client_output
         for _ in range(300):
             self.assertEqual(client.read().count(name), 3 * len(clients))
+        self.assertEqual(client.ask("CLIENT", "LIST", "ID", *range(1, 65_537)).count(b"\n"), len(clients))
+        self.assertIn(b"too many client ids", client.ask("CLIENT", "LIST", "ID", *range(1, 65_538)))
         queued = client.ask_all([["MULTI"]] + [["CLIENT", "LIST"]] * 17)
         self.assertEqual(queued[-2:], [b"QUEUED", b"ERR too many commands of this kind in a MULTI"])
 

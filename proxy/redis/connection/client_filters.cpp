@@ -226,6 +226,8 @@ std::optional<std::string> read_client_filter(const Command& command, ServerRele
                                               ClientFilter& filter) {
   if (command.arguments.size() == 2) return std::nullopt;
   if (command.arguments.size() == 3) return std::string(kSyntaxError);
+  if (command.arguments.size() - 3 > limits::kClientIds)
+    return "ERR too many client ids or filters";
   FilterReader reader(command, release, is_user, filter);
   const bool is_list = command.spec.id == wire::RedisCommand::kClientList;
   FilterError error =
