@@ -116,24 +116,29 @@ def patient_connect(settings):
     return {"connect_timeout": "10s"} if settings["request_timeout"] in ("20s", "30s", "60s", "1h") else {}
 
 
-def _newer_server(name, release):
-    """`make deps-test` installs these servers if micromamba is available. A missing server skips
-    the test, or fails it in CI."""
-    program = os.path.join(HERE, "..", "..", "build-servers", f"{name}-{release}", "bin", f"{name}-server")
-    if os.path.exists(program):
-        return os.path.realpath(program)
-    problem = f"{name.title()} {release} is not installed: `make deps-test` needs micromamba for it"
+def _from_conda_forge(folder, *file):
+    """Returns a path below build-servers, which `make deps-test` fills if micromamba is available.
+    A missing program skips the test, or fails it in CI."""
+    path = os.path.join(HERE, "..", "..", "build-servers", folder, *file)
+    if os.path.exists(path):
+        return os.path.realpath(path)
+    problem = f"{folder} is not installed: `make deps-test` needs micromamba for it"
     raise AssertionError(problem) if os.environ.get("CI") else unittest.SkipTest(problem)
 
 
 def newer_redis(release):
     """Returns the path of the redis-server of `release`: "7.4" or "8.8"."""
-    return _newer_server("redis", release)
+    return _from_conda_forge(f"redis-{release}", "bin", "redis-server")
 
 
 def valkey():
     """Returns the path of the server of Valkey 9.1."""
-    return _newer_server("valkey", "9.1")
+    return _from_conda_forge("valkey-9.1", "bin", "valkey-server")
+
+
+def newest_redis_py():
+    """Returns the folder with the package `redis` of redis-py 7.4, for PYTHONPATH."""
+    return _from_conda_forge("redis-py-7.4")
 
 
 def die_with_parent():
