@@ -224,11 +224,6 @@ const char* to_string(RefusalKind kind);
 struct Refusal {
   RefusalKind kind{};
   std::string text;  ///< a sentence for the operator
-  /// The wording in the leader's reply, if it differs from `text`. Replies are part of the group
-  /// simulation's trace, so a new wording there changes the trace hash of a seed.
-  std::optional<std::string> wire_text{};
-
-  const std::string& reply_text() const { return wire_text ? *wire_text : text; }
 };
 
 struct Applied {

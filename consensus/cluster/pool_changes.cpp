@@ -121,12 +121,9 @@ Verdict check_floor(const ClusterMap& map, const Backend& backend, BackendState 
   if (after >= rules.min_up || mutated(Mutation::kForgetFloor)) return std::nullopt;
   const std::string left =
       after == 0 ? "no backend" : "only " + std::to_string(after) + " of the backends";
-  const std::string min_up = std::to_string(rules.min_up);
-  return Refusal{.kind = RefusalKind::kFloor,
-                 .text = left + " of " + rules.name + " would be left without " +
-                         backend.rules.name + " (min_up = " + min_up + ")",
-                 .wire_text = "without " + name_of(map, backend) + " only " +
-                              std::to_string(after) + " would be up, and min_up is " + min_up};
+  return refuse(RefusalKind::kFloor, left + " of " + rules.name + " would be left without " +
+                                         backend.rules.name +
+                                         " (min_up = " + std::to_string(rules.min_up) + ")");
 }
 
 /// Refuses if the pool would have fewer backends than replicas without `backend`.

@@ -68,7 +68,7 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
   if (!result) {
     note(EventKind::kRejected, text + ": " + result.error().text);
     if (pending != nullptr) {
-      pending->applied = Refused{Refused::Reason::kRejected, result.error().reply_text()};
+      pending->applied = Refused{Refused::Reason::kRejected, result.error().text};
     }
     return;
   }

@@ -79,7 +79,7 @@ void Group::State::carry_out(uint64_t id, Pending& pending) {
 
 void Group::State::carry_out(uint64_t id, Pending& pending, const cluster::Change& change) {
   if (const auto refusal = cluster::objection_to(map_, change)) {
-    return finish(id, Refused{Reason::kInvalid, refusal->reply_text()});
+    return finish(id, Refused{Reason::kInvalid, refusal->text});
   }
   const auto index = raft_.propose(raft::ProposalId{id}, cluster::encode(change), now_);
   if (!index) return refuse(id, pending, index.error());
