@@ -45,7 +45,7 @@ void Feed::append(raft::EntryRef entry) {
 void Feed::on_connected(ConnectionId connection, Instant now) {
   Observer& observer = observers_[connection];
   observer = Observer{};
-  observer.heard = observer.last_sent = now;
+  observer.heard = observer.last_beat = now;
   observer.interval = options_.follow_interval;
   next_beat_ = std::min(next_beat_, now + observer.interval * kObserverPatience);
   if (observers_.size() > options_.max_observers) close(connection, Goodbye::Reason::kTooMany);
@@ -88,7 +88,7 @@ bool Feed::subscribe(ConnectionId connection, const Subscribe& message,
   observer.name = message.name;
   observer.interval = std::clamp(message.interval, kLeastInterval, kMostInterval);
   observer.heard = now;
-  observer.last_sent = now - observer.interval;  // the first Beat is due
+  observer.last_beat = now - observer.interval;  // the first Beat is due
   // An index is valid only within its generation. An observer that is ahead waits for this voter.
   const bool known = message.index > 0 && message.generation == map.generation &&
                      message.cluster == map.cluster && message.index >= base_;
@@ -123,11 +123,11 @@ void Feed::send(ConnectionId connection, const VoterMessage& message) {
 
 void Feed::pump(const cluster::ClusterMap& map, const Leadership& leadership, Instant now) {
   if (std::exchange(all_ready_, false)) {
-    for (auto& [id, observer] : observers_) pump_one(id, observer, map, now);
+    for (auto& [id, observer] : observers_) pump_one(id, observer, map);
   } else {
     for (const ConnectionId id : ready_) {
       const auto found = observers_.find(id);
-      if (found != observers_.end()) pump_one(id, found->second, map, now);
+      if (found != observers_.end()) pump_one(id, found->second, map);
     }
   }
   ready_.clear();
@@ -135,8 +135,7 @@ void Feed::pump(const cluster::ClusterMap& map, const Leadership& leadership, In
   told_ = leadership;
 }
 
-void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterMap& map,
-                    Instant now) {
+void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterMap& map) {
   if (!observer.subscribed) return;
   while (observer.sent - observer.confirmed < options_.feed_in_flight) {
     // An observer needs a snapshot if its next entry is no longer kept.
@@ -159,7 +158,6 @@ void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterM
       return;
     }
     ++observer.sent;
-    observer.last_sent = now;
   }
 }
 
@@ -204,11 +202,11 @@ void Feed::beat(const Leadership& leadership, Instant now) {
     if (now > patience) silent.push_back(id);
     next_beat_ = std::min(next_beat_, patience + Duration(1));
     if (!observer.subscribed) continue;
-    if (now >= observer.last_sent + observer.interval || leadership != told_) {
+    if (now >= observer.last_beat + observer.interval || leadership != told_) {
       sent_.push_back({id, bytes});
-      observer.last_sent = now;
+      observer.last_beat = now;
     }
-    next_beat_ = std::min(next_beat_, observer.last_sent + observer.interval);
+    next_beat_ = std::min(next_beat_, observer.last_beat + observer.interval);
   }
   // Batch the beats, so that not every observer's deadline causes a pass over all observers.
   next_beat_ = std::max(next_beat_, now + kLeastInterval);

@@ -1,8 +1,8 @@
 // Feed: sends a voter's map to its observers. An observer first gets a snapshot, unless its map is
 // recent enough, and then every change.
 //
-//   subscribed ──► Pieces of one snapshot ──► Changes ──► Changes …     and Beats when there is
-//        └── has the map of an index that is still kept ──▲             nothing to send
+//   subscribed ──► Pieces of one snapshot ──► Changes ──► Changes …     and a Beat per interval:
+//        └── has the map of an index that is still kept ──▲             only Beats name the leader
 //
 // Sending pauses while an observer has too many unconfirmed messages. If the entries that it lacks
 // are dropped meanwhile, the observer gets a new snapshot. So a slow observer costs a bounded queue
@@ -81,7 +81,7 @@ class Feed {
     uint64_t confirmed = 0;  ///< the number of those messages that the observer has confirmed
     Index confirmed_index = 0;
     Instant heard{};
-    Instant last_sent{};
+    Instant last_beat{};
   };
   struct Message {
     Index last = 0;
@@ -90,7 +90,7 @@ class Feed {
 
   void close(ConnectionId connection, Goodbye::Reason reason);
   void begin_snapshot(Observer& observer, const cluster::ClusterMap& map);
-  void pump_one(ConnectionId id, Observer& observer, const cluster::ClusterMap& map, Instant now);
+  void pump_one(ConnectionId id, Observer& observer, const cluster::ClusterMap& map);
   void beat(const Leadership& leadership, Instant now);
   const Message& changes_from(Index first);
   Index last() const { return base_ + log_.size(); }

@@ -358,6 +358,17 @@ TEST_CASE("an observer is sent a snapshot, then each change, and has a session")
   CHECK(pair.follower.status(pair.voter.now).behind_since == base::kNever);
 }
 
+TEST_CASE("an observer knows the leader and is current, however fast the changes come") {
+  Pair pair;
+  for (uint64_t turn = 1; turn <= 60; ++turn) {
+    pair.voter.ask(cluster::TakeLease{.nonce = {5, turn}, .ttl_ms = 60'000});
+    pair.pass(50ms);
+    const FollowerStatus status = pair.follower.status(pair.voter.now);
+    REQUIRE(status.leader == kSelf);
+    REQUIRE(status.behind_since == base::kNever);
+  }
+}
+
 TEST_CASE("a snapshot in many pieces arrives whole") {
   Options options;
   options.feed_message_bytes = 64;
