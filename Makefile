@@ -1,6 +1,6 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build test check soak format sim group-sim replicate-sim mutations suites \
-  bench bench-cluster bench-quorum deps deps-test clean
+  record-release bench bench-cluster bench-quorum deps deps-test clean
 
 define HELP
 make run            build quickly (unoptimized), start real servers behind a proxy, show it working
@@ -12,6 +12,7 @@ make format         format the sources
 make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, replicate-sim (MIX=name)
 make mutations      plant bugs in Raft, storage and replication, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py through quorate (40 min)
+make record-release keep the files and frames of this version in tests/releases/, for a release
 make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 min;
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
@@ -50,6 +51,8 @@ suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; exit $$failed
+record-release: deps-test build
+	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py
 bench: deps-test
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
 bench-cluster bench-quorum: bench-%: deps-test

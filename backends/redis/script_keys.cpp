@@ -105,7 +105,8 @@ bool ScriptKey::spell(std::span<const std::string_view> keys,
   for (const Term& term : terms) {
     const auto words = term.kind == Term::Kind::kKeys ? keys : argv;
     if (term.index > words.size()) return false;
-    const std::string_view text = term.index == 0 ? std::string_view(term.literal) : words[term.index - 1];
+    const std::string_view text =
+        term.index == 0 ? std::string_view(term.literal) : words[term.index - 1];
     if (out.size() + text.size() > kLongestSpelledKey) return false;
     out.append(text);
   }
@@ -115,7 +116,8 @@ bool ScriptKey::spell(std::span<const std::string_view> keys,
 std::vector<ScriptKey> keys_in_script(std::string_view script) {
   constexpr std::string_view kCall = "call";
   std::vector<ScriptKey> keys;
-  for (size_t at = script.find(kCall); at != std::string_view::npos && keys.size() < kMostScriptKeys;
+  for (size_t at = script.find(kCall);
+       at != std::string_view::npos && keys.size() < kMostScriptKeys;
        at = script.find(kCall, at + kCall.size())) {
     const std::string_view before = script.substr(0, at);
     if (!before.ends_with('.') && !before.ends_with(".p")) continue;

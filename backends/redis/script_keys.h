@@ -1,8 +1,8 @@
 // Finds the keys that the text of a Lua script shows, for the metric of undeclared keys.
 //
 // The search is no parser. It sees the first key of each redis.call() and redis.pcall() whose
-// command is a literal, as far as the key consists of literals, KEYS[n] and ARGV[n], joined by "..".
-// It does not follow variables, and it also sees calls that never run.
+// command is a literal, as far as the key consists of literals, KEYS[n] and ARGV[n], joined by
+// "..". It does not follow variables, and it also sees calls that never run.
 #pragma once
 
 #include <cstddef>

@@ -15,6 +15,9 @@
 //   string, vector   the size (u32), then the elements
 //   variant          the position of the alternative (u8, from 1), then its fields. The order of
 //                    the alternatives is part of the format: add new alternatives at the end.
+//
+// A format with versions passes the version to the reader and the writer. A newer field then stands
+// behind `if (io.version() >= 2)`.
 #pragma once
 
 #include <optional>
@@ -45,7 +48,10 @@ concept Describes = requires(Io& io, Value& value) {
 template <class Format>
 class FieldReader {
  public:
-  explicit FieldReader(std::string_view bytes) : in_(bytes) {}
+  explicit FieldReader(std::string_view bytes, uint16_t version = 0)
+      : in_(bytes), version_(version) {}
+
+  uint16_t version() const { return version_; }
 
   void operator()(auto&... values) { (field(values), ...); }
 
@@ -155,6 +161,7 @@ class FieldReader {
   }
 
   ByteReader in_;
+  uint16_t version_;
   std::optional<DecodeError> error_;
 };
 
@@ -162,7 +169,9 @@ class FieldReader {
 template <class Format>
 class FieldWriter {
  public:
-  explicit FieldWriter(std::string& out) : out_(out) {}
+  explicit FieldWriter(std::string& out, uint16_t version = 0) : out_(out), version_(version) {}
+
+  uint16_t version() const { return version_; }
 
   void operator()(const auto&... values) { (field(values), ...); }
   void unbounded(auto... values) { (put(out_, values), ...); }
@@ -206,6 +215,7 @@ class FieldWriter {
   }
 
   std::string& out_;
+  uint16_t version_;
 };
 
 /// Returns the encodings of `values`, one after the other.
@@ -218,8 +228,8 @@ std::string encode_fields(const auto&... values) {
 
 /// Returns the value that `bytes` encode. Bytes left over are an error.
 template <class Format, class Value>
-Result<Value, DecodeError> decode_fields(std::string_view bytes) {
-  FieldReader<Format> reader(bytes);
+Result<Value, DecodeError> decode_fields(std::string_view bytes, uint16_t version = 0) {
+  FieldReader<Format> reader(bytes, version);
   Value value;
   reader(value);
   if (const auto error = reader.error()) return Failure{*error};

@@ -44,6 +44,8 @@ Verdict check(const ClusterMap& map, const Recover& change);
 Verdict check(const ClusterMap& map, const BeginMove& change);
 Verdict check(const ClusterMap& map, const EndMove& change);
 Verdict check(const ClusterMap& map, const ThawSlots& change);
+Verdict check(const ClusterMap& map, const RaiseRules& change);
+Verdict check(const ClusterMap& map, const NoteRelease& change);
 
 /// Returns an objection to an allowed change, or nullopt. Called only before proposing the change.
 Verdict advise(const ClusterMap& map, const DefinePool& change);
@@ -75,6 +77,8 @@ Applied carry_out(ClusterMap& map, const Recover& change);
 Applied carry_out(ClusterMap& map, const BeginMove& change);
 Applied carry_out(ClusterMap& map, const EndMove& change);
 Applied carry_out(ClusterMap& map, const ThawSlots& change);
+Applied carry_out(ClusterMap& map, const RaiseRules& change);
+Applied carry_out(ClusterMap& map, const NoteRelease& change);
 
 // ---- Slots (slot_changes.cpp).
 

@@ -86,6 +86,12 @@ class Describer {
   std::string operator()(const ThawSlots& c) const {
     return "recover the frozen slots of " + name_of(c.pool) + " from the copies that are left";
   }
+  std::string operator()(const RaiseRules& c) const {
+    return "raise the rules from version " + plain(map_.rules) + " to " + plain(c.rules);
+  }
+  std::string operator()(const NoteRelease& c) const {
+    return "member " + plain(number(c.member)) + " runs release " + c.release;
+  }
 
  private:
   std::string name_of(PoolSerial serial) const {

@@ -16,11 +16,19 @@ const char* to_string(RefusalKind kind) {
     case RefusalKind::kFloor: return "floor";
     case RefusalKind::kZone: return "zone";
     case RefusalKind::kLimit: return "limit";
+    case RefusalKind::kRules: return "rules";
   }
   return "?";
 }
 
 std::optional<Refusal> validate(const ClusterMap& map, const Change& change) {
+  const RulesVersion needed = rules_of_change(change);
+  if (needed > map.rules && !mutated(Mutation::kForgetRules)) {
+    return Refusal{RefusalKind::kRules, "the change needs rules " + std::to_string(needed) +
+                                            ", and the cluster uses rules " +
+                                            std::to_string(map.rules) +
+                                            ": `quorate member list` shows what must be upgraded"};
+  }
   return std::visit([&](const auto& one) { return steps::check(map, one); }, change);
 }
 

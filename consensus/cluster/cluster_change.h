@@ -7,9 +7,8 @@
 // The functions are pure: the effect of a change depends only on the map and the change. Random and
 // observed values (nonces, the witnesses of a failure) are part of the change.
 //
-// An encoded change begins with its format version and its kind. A change that cannot be decoded is
-// never skipped, because skipping would give a different map at the same index. Instead, a voter
-// stops and an observer keeps its current map.
+// Each change needs a rules version, and a map with older rules refuses it. rules.h explains how to
+// add a change.
 #pragma once
 
 #include <string>
@@ -203,12 +202,27 @@ struct Recover {
   uint32_t raise_configurations_by = 0;
 };
 
+// ---- Releases.
+
+/// Makes the cluster use newer rules. A program that does not know them stops applying changes.
+struct RaiseRules {
+  RulesVersion rules = 0;
+};
+struct NoteRelease {  ///< sets Member::release
+  MemberId member{};
+  std::string release;
+};
+
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
-using Change = std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession,
-                            EndSession, DefinePool, RemovePool, AddBackend, EjectBackend,
-                            ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity, AdmitBackend,
-                            SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease,
-                            Recover, BeginMove, EndMove, DismissBackend, ThawSlots>;
+using Change =
+    std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
+                 DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
+                 RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
+                 TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
+                 ThawSlots, RaiseRules, NoteRelease>;
+
+/// Returns the oldest rules under which a cluster may make the change.
+RulesVersion rules_of_change(const Change& change);
 
 enum class RefusalKind : uint8_t {
   kNotFound,  ///< the change names something that does not exist
@@ -217,6 +231,7 @@ enum class RefusalKind : uint8_t {
   kFloor,     ///< too few backends would remain up
   kZone,      ///< the last backend of a zone would be ejected automatically
   kLimit,     ///< a size limit of the map is reached
+  kRules,     ///< the change needs newer rules than the cluster uses
 };
 const char* to_string(RefusalKind kind);
 

@@ -30,7 +30,10 @@ struct Format {
   // ---- The map.
 
   static void fields(auto& io, Is<Nonce> auto& m) { io.unbounded(m.high, m.low); }
-  static void fields(auto& io, Is<Member> auto& m) { io(m.id, m.name, m.address, m.role); }
+  static void fields(auto& io, Is<Member> auto& m) {
+    io(m.id, m.name, m.address, m.role);
+    if (io.version() >= 2) io(m.release);
+  }
   static void fields(auto& io, Is<Session> auto& m) {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
   }
@@ -69,6 +72,7 @@ struct Format {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
   }
   static void fields(auto& io, Is<ClusterMap> auto& m) {
+    io.assign(m.rules, io.version());
     io(m.cluster, m.generation, m.index, m.epoch);
     io.table(m.members, &Member::id);
     io.table(m.sessions, &Session::id);
@@ -126,34 +130,76 @@ struct Format {
   static void fields(auto& io, Is<EndMove> auto& m) { io(m.pool, m.slots, m.back); }
   static void fields(auto& io, Is<ThawSlots::Returned> auto& m) { io(m.backend, m.run_id); }
   static void fields(auto& io, Is<ThawSlots> auto& m) { io(m.pool, m.returned); }
+  static void fields(auto& io, Is<RaiseRules> auto& m) { io(m.rules); }
+  static void fields(auto& io, Is<NoteRelease> auto& m) { io(m.member, m.release); }
 };
 
+/// A map begins with its rules version plus this number, because release 0.1.0 wrote a 3.
+constexpr uint16_t kMapHeadOffset = 2;
+
+/// Returns the rules version at the beginning of `bytes`, or 0 if there is none.
+RulesVersion rules_in_head(std::string_view bytes, uint16_t offset) {
+  const auto head = base::ByteReader(bytes).get<uint16_t>();
+  return head > offset ? static_cast<RulesVersion>(head - offset) : RulesVersion{0};
+}
+
+std::string encode_versioned(const auto& value, RulesVersion rules, uint16_t offset) {
+  std::string out;
+  base::FieldWriter<Format>{out, rules}(static_cast<uint16_t>(rules + offset), value);
+  return out;
+}
+
 template <class Value>
-Result<Value, DecodeError> decode_versioned(std::string_view bytes, uint16_t version) {
-  if (bytes.size() < sizeof version) return Failure{DecodeError::kTruncated};
-  if (base::ByteReader(bytes).get<uint16_t>() != version) {
-    return Failure{DecodeError::kUnknownVersion};
-  }
-  return base::decode_fields<Format, Value>(bytes.substr(sizeof version));
+Result<Value, DecodeError> decode_versioned(std::string_view bytes, uint16_t offset) {
+  if (bytes.size() <= sizeof(uint16_t)) return Failure{DecodeError::kTruncated};
+  const RulesVersion rules = rules_in_head(bytes, offset);
+  if (rules < kFirstRules || rules > kNewestRules) return Failure{DecodeError::kUnknownVersion};
+  return base::decode_fields<Format, Value>(bytes.substr(sizeof(uint16_t)), rules);
 }
 
 }  // namespace
 
 std::string encode(const Change& change) {
-  return base::encode_fields<Format>(kChangeVersion, change);
+  return encode_versioned(change, rules_of_change(change), 0);
 }
 
 Result<Change, DecodeError> decode_change(std::string_view bytes) {
-  if (bytes.size() <= sizeof kChangeVersion) return Failure{DecodeError::kTruncated};  // no kind
-  return decode_versioned<Change>(bytes, kChangeVersion);
+  auto change = decode_versioned<Change>(bytes, 0);
+  if (change && rules_of_change(change.value()) != rules_in_head(bytes, 0)) {
+    return Failure{DecodeError::kMalformed};
+  }
+  return change;
 }
 
-std::string encode(const ClusterMap& map) { return base::encode_fields<Format>(kMapVersion, map); }
+std::string encode(const ClusterMap& map) {
+  return encode_versioned(map, map.rules, kMapHeadOffset);
+}
 
 Result<ClusterMap, DecodeError> decode_map(std::string_view bytes) {
-  auto map = decode_versioned<ClusterMap>(bytes, kMapVersion);
+  auto map = decode_versioned<ClusterMap>(bytes, kMapHeadOffset);
   if (map && problem_with(map.value())) return Failure{DecodeError::kMalformed};
   return map;
+}
+
+std::optional<std::string> too_old_for_map(std::string_view bytes, const Program& reader) {
+  const RulesVersion used = rules_in_head(bytes, kMapHeadOffset);
+  if (used <= reader.rules) return std::nullopt;
+  return too_old(reader, used);
+}
+
+Result<std::optional<Change>, std::string> read_committed(const ClusterMap& map,
+                                                          std::string_view bytes,
+                                                          const Program& reader) {
+  if (rules_in_head(bytes, 0) > map.rules) return std::optional<Change>();
+  auto change = decode_change(bytes);
+  if (!change) {
+    return Failure{"release " + reader.release + " cannot read a change of the cluster (" +
+                   to_string(change.error()) + "): upgrade quorate"};
+  }
+  const auto* raise = std::get_if<RaiseRules>(&change.value());
+  if (raise != nullptr && raise->rules > reader.rules)
+    return Failure{too_old(reader, raise->rules)};
+  return std::optional(std::move(change).value());
 }
 
 }  // namespace quorate::cluster

@@ -20,6 +20,7 @@ class Inspection {
     require(map_.index <= kMost && map_.epoch <= kMost && map_.next_member <= kMost &&
                 map_.next_lease <= kMost,
             "numbers that cannot have been given");
+    require(map_.rules >= kFirstRules && map_.rules <= kNewestRules, "rules that are not known");
     inspect_members();
     inspect_sessions();
     inspect_pools();
@@ -41,6 +42,7 @@ class Inspection {
       require(id == member.id && number(id) != 0, "a member under another number");
       require(number(id) < map_.next_member, "a member with a number not given yet");
       require(member.name.empty() || names.insert(member.name).second, "two members of one name");
+      require(member.release.size() <= kMaxReleaseBytes, "a release with too long a name");
     }
   }
 

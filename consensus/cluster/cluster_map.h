@@ -20,6 +20,7 @@
 
 #include "consensus/base/result.h"
 #include "consensus/cluster/consistency.h"
+#include "consensus/cluster/rules.h"
 #include "consensus/cluster/topology.h"
 #include "consensus/raft/ids.h"
 
@@ -58,6 +59,7 @@ struct Member {
   std::string name;                         ///< may be empty, otherwise unique
   std::string address;                      ///< the member's peer address
   MemberRole role = MemberRole::kObserver;  ///< from the last committed configuration
+  std::string release{};  ///< the release that the member ran last; empty before rules 2
 
   bool operator==(const Member&) const = default;
 };
@@ -215,8 +217,9 @@ struct ClusterMap {
   /// Starts at 1 and grows with each forced recovery. An index identifies a map only within one
   /// generation.
   uint32_t generation = 1;
-  Index index = 0;     ///< the last applied entry
-  uint64_t epoch = 0;  ///< the last epoch assigned to a pool
+  Index index = 0;                   ///< the last applied entry
+  uint64_t epoch = 0;                ///< the last epoch assigned to a pool
+  RulesVersion rules = kFirstRules;  ///< only rises; see rules.h
 
   std::map<MemberId, Member> members;
   std::map<SessionId, Session> sessions;

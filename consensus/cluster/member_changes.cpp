@@ -85,6 +85,21 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
   return {change.generation, map.epoch};
 }
 
+Verdict check(const ClusterMap& map, const RaiseRules& change) {
+  if (change.rules <= map.rules) {
+    return refuse(RefusalKind::kConflict,
+                  "the cluster uses rules " + std::to_string(map.rules) + " already");
+  }
+  // Only a proposer gets this refusal: read_committed() stops at a raise to unknown rules.
+  if (change.rules > kNewestRules) return no_such("version of the rules");
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const RaiseRules& change) {
+  map.rules = change.rules;
+  return {};
+}
+
 // ---- Members.
 
 Verdict check(const ClusterMap& map, const AddMember& change) {
@@ -124,6 +139,19 @@ Applied carry_out(ClusterMap& map, const DescribeMember& change) {
   Member& member = map.members.at(change.member);
   member.name = change.name;
   member.address = change.address;
+  return {number(change.member), 0};
+}
+
+Verdict check(const ClusterMap& map, const NoteRelease& change) {
+  if (!map.members.contains(change.member)) return no_such("member");
+  if (change.release.size() > kMaxReleaseBytes) {
+    return refuse(RefusalKind::kInvalid, "the name of the release is too long");
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const NoteRelease& change) {
+  map.members.at(change.member).release = change.release;
   return {number(change.member), 0};
 }
 

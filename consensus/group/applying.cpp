@@ -1,8 +1,7 @@
 // Applies committed entries: changes the map, feeds the observers, and ends requests.
 //
-// A committed change that this program cannot decode stops the member, with an error that asks for
-// an upgrade. Skipping the change would give a map that differs from the other members' maps at the
-// same index.
+// At an entry or a snapshot that this program is too old for, the member stops applying
+// (upgrading.cpp).
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/mutation.h"
@@ -14,12 +13,15 @@ void Group::State::take_committed(raft::Output& output) {
   if (output.restore != nullptr) restore(*output.restore);
   for (const raft::EntryRef& entry : output.apply) {
     if (fatal_) return;
-    apply(entry);
+    if (!outdated_) apply(entry);
   }
-  if (map_changed_) watch_map();
+  if (map_changed_ || (outdated_ && !output.apply.empty())) watch_map();
 }
 
 void Group::State::restore(const raft::Snapshot& snapshot) {
+  if (auto why = cluster::too_old_for_map(snapshot.state, process_.program)) {
+    return become_outdated(std::move(*why));
+  }
   auto map = cluster::decode_map(snapshot.state);
   if (!map || map.value().index != snapshot.head.index) {
     fatal_ = std::string("the snapshot at index ") + std::to_string(snapshot.head.index) +
@@ -27,6 +29,7 @@ void Group::State::restore(const raft::Snapshot& snapshot) {
     return;
   }
   map_ = std::move(map).value();
+  outdated_.reset();
   map_changed_ = true;
   snapshot_index_ = map_.index;
   feed_.restart(map_.index);
@@ -36,7 +39,7 @@ void Group::State::apply(const raft::EntryRef& entry) {
   ASSERT(entry->index == map_.index + 1);
   if (const auto* command = std::get_if<raft::Command>(&entry->data)) {
     apply_command(*entry, command->bytes);
-    if (fatal_) return;
+    if (outdated_) return;
   } else if (const auto* members = std::get_if<raft::Configuration>(&entry->data)) {
     cluster::apply(map_, entry->index, *members);
     map_changed_ = true;
@@ -53,13 +56,15 @@ void Group::State::apply(const raft::EntryRef& entry) {
 }
 
 void Group::State::apply_command(const raft::Entry& entry, const std::string& bytes) {
-  const auto change = cluster::decode_change(bytes);
-  if (!change) {
-    if (mutated(Mutation::kSkipUnknownChange)) return;
-    fatal_ = "entry " + std::to_string(entry.index) +
-             " is committed and cannot be applied by this program (" + to_string(change.error()) +
-             "): upgrade quorate";
+  const auto read = cluster::read_committed(map_, bytes, process_.program);
+  if (!read) {
+    if (!mutated(Mutation::kSkipUnknownChange)) become_outdated(read.error());
     return;
+  }
+  const std::optional<cluster::Change>& change = read.value();
+  if (!change) {
+    return note(EventKind::kRejected, "entry " + std::to_string(entry.index) +
+                                          " needs newer rules than the cluster uses");
   }
   const std::string text = cluster::describe(map_, change.value());
   const auto result = cluster::apply(map_, entry.index, change.value());
@@ -73,6 +78,9 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
     return;
   }
   map_changed_ = true;
+  if (leads_ && entry.term == term_ && std::holds_alternative<cluster::FoundCluster>(*change)) {
+    census_.on_founded();
+  }
   if (const auto* end = std::get_if<cluster::EndSession>(&change.value())) {
     // A process that has left must not open a new session, which would get slots again.
     const bool is_own = session_ != SessionId{} && end->session == session_;
@@ -92,7 +100,7 @@ void Group::State::watch_map() {
   if (is_voter()) detector_.follow(map_, now_);
   if (leads_) jury_.follow(map_, now_);
   deliberate_wanted_ = true;
-  const cluster::Session* own = map_.find_session(process_.nonce);
+  const cluster::Session* own = outdated_ ? nullptr : map_.find_session(process_.nonce);
   if (own != nullptr && own->member != self_) own = nullptr;  // an observer has copied the nonce
   const SessionId before = std::exchange(session_, own == nullptr ? SessionId{} : own->id);
   if (session_ != before) {
@@ -110,7 +118,7 @@ void Group::State::watch_map() {
 }
 
 void Group::State::maybe_take_snapshot() {
-  if (map_.index < snapshot_index_ + options_.snapshot_every) return;
+  if (outdated_ || map_.index < snapshot_index_ + options_.snapshot_every) return;
   raft_.on_snapshot_taken(map_.index, cluster::encode(map_));
 }
 

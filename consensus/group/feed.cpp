@@ -42,9 +42,10 @@ void Feed::append(raft::EntryRef entry) {
   all_ready_ = true;
 }
 
-void Feed::on_connected(ConnectionId connection, Instant now) {
+void Feed::on_connected(ConnectionId connection, const cluster::Program& program, Instant now) {
   Observer& observer = observers_[connection];
   observer = Observer{};
+  observer.program = program;
   observer.heard = observer.last_beat = now;
   observer.interval = options_.follow_interval;
   next_beat_ = std::min(next_beat_, now + observer.interval * kObserverPatience);
@@ -52,6 +53,9 @@ void Feed::on_connected(ConnectionId connection, Instant now) {
 }
 
 void Feed::close(ConnectionId connection, Goodbye::Reason reason) {
+  if (reason == Goodbye::Reason::kOutdated && observers_.at(connection).program.is_first()) {
+    reason = Goodbye::Reason::kProtocol;
+  }
   sent_.push_back({connection, shared(Goodbye{reason})});
   closed_.push_back(connection);
   observers_.erase(connection);
@@ -223,6 +227,25 @@ std::vector<Heard> Feed::sessions(Instant now) const {
     sessions.push_back({observer.session, now - observer.heard, observer.confirmed_index});
   }
   return sessions;
+}
+
+std::vector<Cohort> Feed::cohorts() const {
+  std::map<std::pair<cluster::RulesVersion, std::string_view>, Cohort> by_program;
+  for (const auto& [id, observer] : observers_) {
+    if (!observer.subscribed) continue;
+    Cohort& cohort = by_program[{observer.program.rules, observer.program.release}];
+    if (cohort.count++ == 0) {
+      cohort.program = observer.program;
+      // The name goes to an operator's terminal.
+      for (const char c : observer.name) cohort.name += c > ' ' && c <= '~' ? c : '?';
+    }
+    if (observer.session != SessionId{}) cohort.sessions.push_back(observer.session);
+  }
+  std::vector<Cohort> oldest;
+  for (auto& [program, cohort] : by_program) {
+    if (oldest.size() < kMaxCohorts) oldest.push_back(std::move(cohort));
+  }
+  return oldest;
 }
 
 std::vector<ObserverStatus> Feed::status() const {

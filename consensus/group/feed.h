@@ -30,7 +30,7 @@ class Feed {
   /// Adds the next applied entry.
   void append(raft::EntryRef entry);
 
-  void on_connected(ConnectionId connection, Instant now);
+  void on_connected(ConnectionId connection, const cluster::Program& program, Instant now);
   void on_lost(ConnectionId connection) { observers_.erase(connection); }
   /// Both return false on a protocol violation: an observer must subscribe first, and only once.
   bool subscribe(ConnectionId connection, const Subscribe& message, const cluster::ClusterMap& map,
@@ -62,6 +62,7 @@ class Feed {
   bool take_news() { return std::exchange(news_, false); }
 
   std::vector<Heard> sessions(Instant now) const;
+  std::vector<Cohort> cohorts() const;
   std::vector<ObserverStatus> status() const;
 
  private:
@@ -72,6 +73,7 @@ class Feed {
   struct Observer {
     bool subscribed = false;
     std::string name;
+    cluster::Program program;
     SessionId session{};
     Duration interval{};
     Index next = 0;                            ///< the next index to send

@@ -82,10 +82,16 @@ void Follower::State::start(std::optional<RequestId> id, Request what) {
 
 void Follower::State::send_waiting() {
   if (link_ != Link::kOpen) return;
+  std::map<uint64_t, Refused> unreadable;
   for (auto& [number, pending] : pending_) {
     if (std::exchange(pending.sent, true)) continue;
-    send(Propose{number, pending.what});
+    if (auto refused = refusal_to_send(pending.what, voters_program_)) {
+      unreadable.emplace(number, *std::move(refused));
+    } else {
+      send(Propose{number, pending.what});
+    }
   }
+  for (auto& [number, refused] : unreadable) finish(number, std::move(refused));
 }
 
 void Follower::State::handle(const ProposeEnd& message) {
@@ -128,7 +134,7 @@ void Follower::State::expire_requests() {
 
 void Follower::State::want_session() {
   const bool missing = process_.wants_session && process_.nonce && session_ == SessionId{};
-  if (!missing || session_asked_ || link_ != Link::kOpen || !has_map_) return;
+  if (!missing || !outdated_.empty() || session_asked_ || link_ != Link::kOpen || !has_map_) return;
   if (map_.index < session_index_ || now_ < next_session_try_) return;
   session_asked_ = true;
   start(std::nullopt, cluster::OpenSession{.nonce = process_.nonce,
@@ -160,7 +166,7 @@ FollowerStatus Follower::State::status(Instant now) const {
   const bool silent = now > heard_ + interval() * options_.follow_patience;
   if (silent && behind_since_ == base::kNever) status.behind_since = heard_;
   status.session = session_;
-  status.upgrade_needed = upgrade_needed_;
+  status.outdated = outdated_;
   return status;
 }
 
@@ -171,7 +177,9 @@ Follower::Follower(Self process, const Options& options, std::vector<std::string
     : state_(std::make_unique<State>(std::move(process), options, std::move(voters), seed, now)) {}
 Follower::~Follower() = default;
 
-void Follower::on_connected(Instant now) { state_->on_connected(now); }
+void Follower::on_connected(const cluster::Program& program, Instant now) {
+  state_->on_connected(program, now);
+}
 void Follower::on_lost(Instant now) { state_->on_lost(now); }
 bool Follower::on_message(std::string_view bytes, Instant now) {
   return state_->on_message(bytes, now);

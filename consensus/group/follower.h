@@ -28,8 +28,8 @@ struct FollowerStatus {
   /// The time since which the map may be stale, or kNever. The proxy keeps serving a stale map.
   Instant behind_since = base::kNever;
   SessionId session{};
-  /// True if the observer has stopped at a change that this program cannot decode.
-  bool upgrade_needed = false;
+  /// The reason why this program is too old to follow the map any further, or empty.
+  std::string outdated;
 
   Index behind_by() const { return voters_index > index ? voters_index - index : 0; }
 };
@@ -44,7 +44,8 @@ class Follower {
   // ---- Events. `now` never goes back. on_message() returns false if the message is invalid; the
   // caller must then close the connection.
 
-  void on_connected(Instant now);
+  /// `program` is the voter's, from the handshake.
+  void on_connected(const cluster::Program& program, Instant now);
   /// Reports that the connection has closed, or that connecting has failed.
   void on_lost(Instant now);
   [[nodiscard]] bool on_message(std::string_view bytes, Instant now);

@@ -15,7 +15,7 @@ class Follower::State {
   State(Self process, const Options& options, std::vector<std::string> voters, uint64_t seed,
         Instant now);
 
-  void on_connected(Instant now);
+  void on_connected(const cluster::Program& program, Instant now);
   void on_lost(Instant now);
   bool on_message(std::string_view bytes, Instant now);
   void on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now);
@@ -50,6 +50,7 @@ class Follower::State {
   void handle(const Goodbye& message);
   void take_map(const std::string& bytes);
   bool apply(const FeedEntry& entry);
+  void become_outdated(const std::string& why);
   void watch_map();
   void confirm();
   void check_whether_behind();
@@ -72,6 +73,7 @@ class Follower::State {
   // The connection.
   std::vector<std::string> voters_;  ///< the initial addresses
   std::string voter_;
+  cluster::Program voters_program_;
   Link link_ = Link::kNone;
   bool heard_anything_ = false;  ///< on this connection
   size_t tries_ = 0;             ///< attempts since a voter last replied
@@ -91,7 +93,7 @@ class Follower::State {
   std::string snapshot_;  ///< the pieces received so far
   Index voters_index_ = 0;
   Instant behind_since_;
-  bool upgrade_needed_ = false;
+  std::string outdated_;  ///< FollowerStatus::outdated
   SessionId session_{};
 
   // Requests.

@@ -85,10 +85,11 @@ void Follower::State::leave(const std::string& why) {
   output_.disconnect = true;
 }
 
-void Follower::State::on_connected(Instant now) {
+void Follower::State::on_connected(const cluster::Program& program, Instant now) {
   now_ = now;
   if (link_ != Link::kConnecting) return;
   link_ = Link::kOpen;
+  voters_program_ = program;
   heard_anything_ = false;
   heard_ = led_ = now;
   next_confirm_ = now + interval();
@@ -142,14 +143,10 @@ void Follower::State::handle(Piece message) {
 }
 
 void Follower::State::take_map(const std::string& bytes) {
+  if (const auto why = cluster::too_old_for_map(bytes, process_.program))
+    return become_outdated(*why);
   auto decoded = cluster::decode_map(bytes);
-  if (!decoded) {
-    if (decoded.error() == cluster::DecodeError::kUnknownVersion) upgrade_needed_ = true;
-    if (upgrade_needed_) {
-      note(EventKind::kUpgradeNeeded, "the map of " + voter_ + " needs a newer quorate");
-    }
-    return leave("the voter's map cannot be read");
-  }
+  if (!decoded) return leave("the voter's map cannot be read");
   cluster::ClusterMap& map = decoded.value();
   const bool other = has_map_ && map_.cluster && map.cluster != map_.cluster;
   // Never go back to an older map. The new voter may lag behind the previous voter.
@@ -160,6 +157,8 @@ void Follower::State::take_map(const std::string& bytes) {
   if (map.index > map_.index + raft::kMaxCatchUp) {
     return leave("the voter's log index is implausibly high");
   }
+  // A recovery may return to older rules.
+  if (map.generation > map_.generation) outdated_.clear();
   map_ = std::move(map);
   has_map_ = true;
   watch_map();
@@ -186,22 +185,26 @@ bool Follower::State::apply(const FeedEntry& entry) {
     cluster::apply(map_, entry.index, *configuration);
     return true;
   }
-  const auto change = cluster::decode_change(std::get<std::string>(entry.data));
-  if (change) {
-    const std::string text = cluster::describe(map_, change.value());
-    if (cluster::apply(map_, entry.index, change.value()) &&
-        !std::holds_alternative<cluster::RenewLease>(change.value())) {
-      note(EventKind::kApplied, text);
-    }
-    return true;
+  const auto read =
+      cluster::read_committed(map_, std::get<std::string>(entry.data), process_.program);
+  if (!read) {
+    watch_map();
+    become_outdated(read.error());
+    return false;
   }
-  watch_map();
-  upgrade_needed_ = true;
-  note(EventKind::kUpgradeNeeded, "change " + std::to_string(entry.index) +
-                                      " is unknown to this version (" + to_string(change.error()) +
-                                      "): this proxy keeps serving with the previous map");
+  const std::optional<cluster::Change>& change = read.value();
+  if (!change) return true;
+  const std::string text = cluster::describe(map_, *change);
+  if (cluster::apply(map_, entry.index, *change) &&
+      !std::holds_alternative<cluster::RenewLease>(*change)) {
+    note(EventKind::kApplied, text);
+  }
+  return true;
+}
+
+void Follower::State::become_outdated(const std::string& why) {
+  if (std::exchange(outdated_, why) != why) note(EventKind::kUpgradeNeeded, why);
   leave("this proxy must be upgraded");
-  return false;
 }
 
 void Follower::State::watch_map() {
@@ -233,7 +236,7 @@ void Follower::State::confirm() {
 void Follower::State::check_whether_behind() {
   const bool hears = link_ == Link::kOpen && heard_anything_ &&
                      now_ <= led_ + interval() * options_.follow_patience;
-  if (hears && has_map_ && !upgrade_needed_ && map_.index >= voters_index_) {
+  if (hears && has_map_ && outdated_.empty() && map_.index >= voters_index_) {
     tries_ = 0;
     behind_since_ = base::kNever;
   } else if (behind_since_ == base::kNever) {

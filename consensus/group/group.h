@@ -61,10 +61,16 @@ struct GroupStatus {
   bool removed = false;  ///< this member is not in the group any more
 };
 
+/// The programs in a group, as its leader knows them.
+struct Programs {
+  std::map<MemberId, cluster::Program> members;  ///< the members that the leader has heard from
+  std::map<SessionId, cluster::Program> observers;
+};
+
 class Group {
  public:
   /// `durable` comes from Storage or from raft::founding(). `seed` must differ at each start. Call
-  /// problem_with() first: a snapshot from a newer program may not decode.
+  /// problem_with() first: the snapshot may be damaged.
   Group(MemberId self, Self process, const Options& options, const raft::Durable& durable,
         uint64_t seed, Instant now);
   ~Group();
@@ -72,12 +78,13 @@ class Group {
   static std::optional<std::string> problem_with(const raft::Durable& durable);
 
   // ---- Events. `now` never goes back. The message handlers return false if the message is
-  // invalid; the caller must then close the connection.
+  // invalid; the caller must then close the connection. `program` comes from the handshake.
 
-  [[nodiscard]] bool on_message(MemberId from, std::string_view bytes, Instant now);
+  [[nodiscard]] bool on_message(MemberId from, const cluster::Program& program,
+                                std::string_view bytes, Instant now);
   /// Messages to `member` were lost, or cannot be delivered.
   void on_connection_lost(MemberId member, Instant now);
-  void on_observer_connected(ConnectionId connection, Instant now);
+  void on_observer_connected(ConnectionId connection, const cluster::Program& program, Instant now);
   /// Marks an observer that has only observer_secret (observer_rights.h), before its first message.
   void restrict_observer(ConnectionId connection);
   [[nodiscard]] bool on_observer_message(ConnectionId connection, std::string_view bytes,
@@ -111,6 +118,17 @@ class Group {
   const raft::Configuration& configuration() const;
   GroupStatus status() const;
   void check_invariants() const;
+
+  // ---- Releases (upgrading.cpp).
+
+  /// Returns the reason for refusing a peer that is too old. `member` is 0 for other peers. The
+  /// caller asks at each handshake, and for all connections when the map's rules have risen.
+  std::optional<std::string> objection_to(MemberId member, const cluster::Program& program) const;
+  /// Returns the reason why this member votes but applies no changes, or nullopt.
+  const std::optional<std::string>& outdated() const;
+  /// Returns a text for each proxy that keeps the rules from rising; none unless this member leads.
+  std::vector<std::string> rules_wait_for() const;
+  Programs programs() const;
 
  private:
   class State;

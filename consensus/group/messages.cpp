@@ -2,6 +2,7 @@
 
 #include "consensus/base/fields.h"
 #include "consensus/cluster/cluster_codec.h"
+#include "consensus/group/mutation.h"
 #include "consensus/raft/codec.h"
 
 namespace quorate::group {
@@ -80,6 +81,17 @@ struct Format {
     io.unbounded(m.life);
     io(m.request, m.outcome);
   }
+  static void fields(auto& io, Is<Cohort> auto& m) {
+    io(m.program.rules, m.program.release, m.count, m.name, m.sessions);
+    io.require(m.program.release.size() <= cluster::kMaxReleaseBytes &&
+               m.name.size() <= cluster::kMaxNameBytes);
+  }
+  static void fields(auto& io, Is<Roster> auto& m) {
+    io(m.term);
+    io.unbounded(m.stamp);
+    io(m.outdated, m.observers);
+    io.require(m.observers.size() <= kMaxCohorts);
+  }
 
   // ---- From an observer to its voter.
 
@@ -115,7 +127,7 @@ struct Format {
   }
   static void fields(auto& io, Is<ProposeEnd> auto& m) { io(m.request, m.outcome); }
   static void fields(auto& io, Is<Goodbye> auto& m) {
-    io.choice(m.reason, Goodbye::Reason::kProtocol);
+    io.choice(m.reason, Goodbye::Reason::kOutdated);
   }
 };
 
@@ -135,6 +147,7 @@ const char* to_string(Goodbye::Reason reason) {
     case Goodbye::Reason::kRemoved: return "the voter was removed from the group";
     case Goodbye::Reason::kProtocol:
       return "this observer timed out at the voter, or their protocol versions differ";
+    case Goodbye::Reason::kOutdated: return "the voter must be upgraded";
   }
   return "?";
 }
@@ -147,6 +160,17 @@ const char* to_string(Refused::Reason reason) {
     case Refused::Reason::kRejected: return "rejected";
   }
   return "?";
+}
+
+std::optional<Refused> refusal_to_send(const Request& request, const cluster::Program& receiver) {
+  const auto* change = std::get_if<cluster::Change>(&request);
+  if (change == nullptr || mutated(Mutation::kSendUnreadableRequest)) return std::nullopt;
+  const auto* raise = std::get_if<cluster::RaiseRules>(change);
+  const auto needed = raise != nullptr ? raise->rules : cluster::rules_of_change(*change);
+  if (needed <= receiver.rules) return std::nullopt;
+  return Refused{Refused::Reason::kInvalid, "every member must know rules " +
+                                                std::to_string(needed) + " first: a voter runs " +
+                                                to_string(receiver)};
 }
 
 std::string encode(const MemberMessage& message) { return base::encode_fields<Format>(message); }

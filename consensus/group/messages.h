@@ -1,6 +1,6 @@
 // The messages of this layer: between members, and between a voter and its observers. Each message
 // is a small struct. The order of the alternatives in every variant is part of the encoding: add
-// new alternatives at the end.
+// new alternatives at the end, and send them only to a program that knows them (cluster/rules.h).
 //
 // Clocks are never compared across machines, so an observation is sent with its age. A message may
 // be delayed, so a Report also echoes the leader's last timestamp and the time since it arrived.
@@ -66,7 +66,25 @@ struct ForwardEnd {
   Outcome outcome;
 };
 
-using MemberMessage = std::variant<raft::Message, Pulse, Report, Forward, ForwardEnd>;
+/// The observers of one voter that run the same program.
+struct Cohort {
+  cluster::Program program;
+  uint32_t count = 0;
+  std::string name;                 ///< the name of one of these observers
+  std::vector<SessionId> sessions;  ///< the sessions of those that have one
+};
+/// A Roster has the cohorts with the oldest rules, and at most this many.
+inline constexpr size_t kMaxCohorts = 16;
+
+/// A member's second answer to a Pulse, for the Census. Release 0.1.0 does not know this message.
+struct Roster {
+  raft::Term term = 0;
+  int64_t stamp = 0;      ///< copied from the Pulse
+  bool outdated = false;  ///< the member has stopped applying changes
+  std::vector<Cohort> observers;
+};
+
+using MemberMessage = std::variant<raft::Message, Pulse, Report, Forward, ForwardEnd, Roster>;
 
 // ---- From an observer to its voter.
 
@@ -142,12 +160,16 @@ struct Goodbye {
     kTooMany,   ///< the voter has too many observers
     kRemoved,   ///< the voter has been removed from the group
     kProtocol,  ///< a protocol violation, a timeout, or a different protocol version
+    kOutdated,  ///< the voter is too old for the cluster; release 0.1.0 does not know this reason
   };
   Reason reason{};
 };
 const char* to_string(Goodbye::Reason reason);
 
 using VoterMessage = std::variant<Piece, Changes, Beat, ProposeEnd, Goodbye>;
+
+/// Returns a refusal if `receiver` could not decode the request, which must then not be sent.
+std::optional<Refused> refusal_to_send(const Request& request, const cluster::Program& receiver);
 
 // ---- Encoding. The decoders check the form of a message; the receiver checks its contents.
 

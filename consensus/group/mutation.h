@@ -20,7 +20,17 @@ enum class Mutation : uint8_t {
   // Requests.
   kUnknownMeansRefused,
   kForwardTwice,
+  // Releases.
   kSkipUnknownChange,
+  kRaiseWithoutLearners,
+  kRaiseWithoutObservers,
+  kRaiseOnRequest,
+  kTrustSilentMembers,
+  kMissDowngrade,
+  kAdmitTooOld,
+  kLeadThoughOutdated,
+  kRosterToFirstRelease,
+  kSendUnreadableRequest,
   kEnd,
 };
 

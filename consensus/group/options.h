@@ -33,6 +33,9 @@ struct Options {
   base::Duration reconnect_backoff_max = std::chrono::seconds(1);
   /// An observer switches to another voter if its voter has known no leader for this long.
   base::Duration leaderless_timeout = std::chrono::seconds(2);
+  /// The leader raises the rules when all proxies have known newer rules for this long. The value
+  /// exceeds the time that an observer needs to find another voter.
+  base::Duration rules_delay = std::chrono::seconds(10);
 
   raft::Index snapshot_every = 4096;     ///< entries
   size_t feed_entries = 4096;            ///< entries kept for lagging observers
@@ -51,6 +54,7 @@ struct Self {
   bool wants_session = true;  ///< open a session, and reopen it whenever it ends
   bool coordinator = false;
   uint32_t session_ttl_ms = 0;  ///< see cluster::Session::ttl_ms
+  cluster::Program program{};
 };
 
 }  // namespace quorate::group

@@ -100,7 +100,8 @@ enum class EventKind : uint8_t {
   kFollowing,      ///< this observer has connected to a voter, or lost it
   kMembership,     ///< the Raft group's members changed
   kProtocol,       ///< a peer sent an invalid message
-  kUpgradeNeeded,  ///< a committed change that this program does not know
+  kUpgradeNeeded,  ///< this program is too old for the cluster
+  kRulesHeld,      ///< some proxies keep the leader from raising the rules
 };
 
 /// The condition of the backend that a kOpinion or kHeld event is about.
@@ -139,7 +140,7 @@ struct Output {
   std::vector<raft::ReadEnd> reads;
   std::vector<ProbeOrder> probes;
   std::vector<Event> events;
-  /// Set if a committed entry cannot be applied. The member must stop and ignore the other fields.
+  /// Set if a snapshot is damaged. The member must stop and ignore the other fields.
   std::optional<std::string> fatal;
   bool more = false;  ///< take the next output soon
 };

@@ -4,6 +4,7 @@
 //   voter, when a result changes or a session is new: Report at once, with the last stamp
 #include <algorithm>
 
+#include "consensus/group/mutation.h"
 #include "consensus/group/state.h"
 
 namespace quorate::group {
@@ -17,6 +18,8 @@ void Group::State::begin_to_lead() {
   began_to_lead_ = now_;
   next_pulse_ = now_;
   jury_.begin(map_, now_);
+  census_.begin();
+  next_rules_note_ = now_ + options_.rules_delay;
 }
 
 void Group::State::pulse() {
@@ -24,6 +27,8 @@ void Group::State::pulse() {
   for (const MemberId id : raft_.configuration().members()) {
     if (id != self_) send(id, Pulse{term_, stamp_of(now_)});
   }
+  handle(self_, make_roster(stamp_of(now_)));
+  if (outdated_) hand_over();
   report_wanted_ = true;
 }
 
@@ -36,6 +41,9 @@ void Group::State::handle(MemberId from, const Pulse& message) {
                     now_ - last_pulse_->arrived < options_.report_interval;
   if (late) return;
   last_pulse_ = {from, message.term, message.stamp, now_};
+  if (!census_.program_of(from)->is_first() || mutated(Mutation::kRosterToFirstRelease)) {
+    send(from, make_roster(message.stamp));
+  }
   report_wanted_ = true;
 }
 
@@ -49,6 +57,7 @@ Report Group::State::make_report() const {
 }
 
 void Group::State::report() {
+  if (outdated_) return;  // the backends in an old map may have other addresses by now
   if (leads_) {
     jury_.on_report(self_, make_report(), now_, now_);
     deliberate_wanted_ = true;
@@ -62,11 +71,13 @@ void Group::State::report() {
   send(last_pulse_->from, std::move(report));
 }
 
+/// Returns true for a stamp from this leader's current term.
+bool Group::State::answers_own_pulse(raft::Term term, int64_t stamp) const {
+  return leads_ && term == term_ && stamp <= stamp_of(now_) && stamp >= stamp_of(began_to_lead_);
+}
+
 void Group::State::handle(MemberId from, const Report& message) {
-  // Accept only stamps from this leader's current term.
-  const bool ours = leads_ && message.term == term_ && message.stamp <= stamp_of(now_) &&
-                    message.stamp >= stamp_of(began_to_lead_);
-  if (!ours) return;
+  if (!answers_own_pulse(message.term, message.stamp)) return;
   jury_.on_report(from, message, Instant(Duration(message.stamp)), now_);
   deliberate_wanted_ = true;
 }

@@ -53,19 +53,31 @@ void Group::State::start(Origin origin, Request what) {
   route(id);
 }
 
+/// Returns true if the request neither waits nor is forwarded. A request is forwarded at most once.
+/// The evidence of the Jury and of the Census ages, and they decide again.
+bool Group::State::is_for_this_leader(const Origin& origin) {
+  const auto* own = std::get_if<Own>(&origin);
+  return std::holds_alternative<OfMember>(origin) ||
+         std::holds_alternative<Jury::Subject>(origin) || (own != nullptr && *own == Own::kRules);
+}
+
 void Group::State::route(uint64_t id) {
   Pending& pending = pending_.at(id);
+  const bool stays = is_for_this_leader(pending.origin);
+  if (outdated_)
+    return finish(id, Refused{stays ? Reason::kNoLeader : Reason::kInvalid, *outdated_});
   if (leads_) return carry_out(id, pending);
-  // A request is forwarded at most once, and the Jury's proposals are never forwarded.
-  const bool stays = std::holds_alternative<OfMember>(pending.origin) ||
-                     std::holds_alternative<Jury::Subject>(pending.origin);
   if (stays) return finish(id, Refused{Reason::kNoLeader, "this member does not lead"});
-  // The request waits until this leader is reachable again, or a new leader is elected.
-  if (!leader_ || unreachable_.contains(*leader_)) {
+  // The request waits until this leader is reachable again, or a new leader is elected. An outdated
+  // leader is about to hand over.
+  const cluster::Program* program = leader_ ? census_.program_of(*leader_) : nullptr;
+  if (program == nullptr || program->rules < map_.rules || unreachable_.contains(*leader_)) {
     pending.stage = Stage::kWaiting;
     next_retry_ = std::min(next_retry_, now_ + kRetryInterval);
     return;
   }
+  if (auto refused = refusal_to_send(pending.what, *program))
+    return finish(id, *std::move(refused));
   pending.stage = Stage::kForwarded;
   pending.target = *leader_;
   send(*leader_, Forward{term_, life_, id, pending.what});
@@ -80,6 +92,9 @@ void Group::State::carry_out(uint64_t id, Pending& pending) {
 void Group::State::carry_out(uint64_t id, Pending& pending, const cluster::Change& change) {
   if (const auto refusal = cluster::objection_to(map_, change)) {
     return finish(id, Refused{Reason::kInvalid, refusal->text});
+  }
+  if (const auto* raise = std::get_if<cluster::RaiseRules>(&change)) {
+    if (auto refused = refusal_of(*raise)) return finish(id, *std::move(refused));
   }
   const auto index = raft_.propose(raft::ProposalId{id}, cluster::encode(change), now_);
   if (!index) return refuse(id, pending, index.error());
@@ -122,9 +137,7 @@ void Group::State::refuse(uint64_t id, Pending& pending, const raft::Refusal& re
     case raft::RefusalReason::kNotLeader:
     case raft::RefusalReason::kTransferring:
     case raft::RefusalReason::kNotReady:
-      // The Jury's proposals are not retried: their evidence ages, and the Jury decides again.
-      if (std::holds_alternative<OfMember>(pending.origin) ||
-          std::holds_alternative<Jury::Subject>(pending.origin)) {
+      if (is_for_this_leader(pending.origin)) {
         return finish(id, Refused{Reason::kNoLeader, "the leader is changing"});
       }
       pending.stage = Stage::kWaiting;
@@ -281,9 +294,14 @@ void Group::State::end_transfers() {
 
 // ---- This process's own requests.
 
-/// Requests the cluster's id, this member's name and this process's session, if they are missing.
+bool Group::State::may_start_own() const {
+  return map_.index >= std::max<Index>(own_index_, 1) && now_ >= next_own_ && !removed_;
+}
+
+/// Requests the cluster's id, this member's name and release, and this process's session, if the
+/// map lacks them.
 void Group::State::start_own_requests() {
-  if (map_.index < std::max<Index>(own_index_, 1) || now_ < next_own_ || removed_) return;
+  if (!may_start_own()) return;
   const auto want = [&](Own own, cluster::Change change) {
     if (own_.insert(own).second) start(own, std::move(change));
   };
@@ -302,6 +320,10 @@ void Group::State::start_own_requests() {
                                              .address = process_.address,
                                              .coordinator = process_.coordinator,
                                              .ttl_ms = process_.session_ttl_ms});
+  }
+  if (member->second.release != process_.program.release) {
+    const cluster::Change release = cluster::NoteRelease{self_, process_.program.release};
+    if (!cluster::validate(map_, release)) want(Own::kRelease, release);
   }
 }
 

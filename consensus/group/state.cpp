@@ -37,8 +37,10 @@ Group::State::State(MemberId self, Self process, const Options& options,
       feed_(options),
       detector_(random_.next()),
       jury_(options),
+      census_(options),
       life_(random_.next()),
       last_life_term_(raft_.status().term) {
+  census_.on_message(self_, process_.program);
   finish_event();
 }
 
@@ -55,7 +57,8 @@ void Group::State::advance(Instant now) {
 
 // ---- Events.
 
-bool Group::State::on_message(MemberId from, std::string_view bytes, Instant now) {
+bool Group::State::on_message(MemberId from, const cluster::Program& program,
+                              std::string_view bytes, Instant now) {
   advance(now);
   const auto message = decode_member_message(bytes);
   if (!message) {
@@ -70,6 +73,7 @@ bool Group::State::on_message(MemberId from, std::string_view bytes, Instant now
                                    std::to_string(raft::term_of(*of_raft)));
     return false;
   }
+  census_.on_message(from, program);
   // A lost leader counts as reachable only after a leader's message: it may have restarted.
   const bool is_back = leader_ != from || is_of_leader(*message);
   if (is_back && unreachable_.erase(from) > 0 && leader_ == from) next_retry_ = now_;
@@ -79,6 +83,7 @@ bool Group::State::on_message(MemberId from, std::string_view bytes, Instant now
 }
 
 void Group::State::handle(MemberId from, const raft::Message& message) {
+  if (std::holds_alternative<raft::AppendEntries>(message) && !has_room_for_entries()) return;
   raft_.on_message(from, message, now_);
 }
 
@@ -90,9 +95,10 @@ void Group::State::on_connection_lost(MemberId member, Instant now) {
   finish_event();
 }
 
-void Group::State::on_observer_connected(ConnectionId connection, Instant now) {
+void Group::State::on_observer_connected(ConnectionId connection, const cluster::Program& program,
+                                         Instant now) {
   advance(now);
-  feed_.on_connected(connection, now);
+  feed_.on_connected(connection, program, now);
   finish_event();
 }
 
@@ -182,7 +188,9 @@ void Group::State::finish_event() {
   if (feed_.take_news()) report_wanted_ = true;
   if (leads_ && now_ >= next_pulse_) pulse();
   if (std::exchange(report_wanted_, false)) report();
+  if (outdated_) return feed_.part(Goodbye::Reason::kOutdated);
   if (leads_ && (deliberate_wanted_ || now_ >= jury_.next_deadline())) deliberate();
+  if (leads_) watch_rules();
   start_own_requests();
   feed_.pump(map_, {term_, leader_}, now_);
 }
@@ -222,6 +230,7 @@ void Group::State::watch_configuration() {
   seen_configuration_ = configuration;
   peers_changed_ = true;
   std::erase_if(unreachable_, [&](MemberId id) { return !configuration.contains(id); });
+  census_.keep_only(configuration, self_);
   // Only voters run health checks.
   is_voter() ? detector_.follow(map_, now_) : detector_.rest();
 }
@@ -247,6 +256,9 @@ Output Group::State::take_output() {
   for (const raft::ProposalEnd& end : from_raft.ended) take_ended(end);
   output.persist = std::move(from_raft.persist);
   output.reads = std::move(from_raft.reads);
+  for (raft::ReadEnd& end : output.reads) {
+    if (outdated_) end.index.reset();
+  }
   for (raft::Envelope& envelope : from_raft.send) send(envelope.to, std::move(envelope.message));
   // The applied entries may cause new proposals, which go into the next output.
   const Index proposed_before = raft_.log().last_index();
@@ -279,8 +291,10 @@ Output Group::State::take_output() {
 
 Instant Group::State::next_deadline() const {
   Instant next = std::min(raft_.next_deadline(), detector_.next_deadline());
-  next = std::min({next, feed_.next_deadline(), next_retry_, next_expiry_});
-  if (leads_) next = std::min({next, next_pulse_, jury_.next_deadline()});
+  next = std::min({next, next_retry_, next_expiry_});
+  if (leads_) next = std::min(next, next_pulse_);
+  if (!outdated_) next = std::min(next, feed_.next_deadline());
+  if (leads_ && !outdated_) next = std::min(next, jury_.next_deadline());
   for (const auto& [id, left] : leaving_) next = std::min(next, left.second);
   if (next_own_ > now_) next = std::min(next, next_own_);
   return next;
@@ -296,10 +310,16 @@ GroupStatus Group::State::status() const {
           .removed = removed_};
 }
 
+std::vector<std::string> Group::State::rules_wait_for() const {
+  if (!leads_ || outdated_) return {};
+  return census_.waits_for(map_, raft_.configuration(), now_);
+}
+
 void Group::State::check_invariants() const {
   raft_.check_invariants();
   cluster::check_invariants(map_);
-  ASSERT(map_.index == raft_.status().applied);
+  ASSERT(outdated_ || map_.index == raft_.status().applied);
+  ASSERT(map_.rules <= process_.program.rules);
   for (const auto& [index, id] : proposed_) ASSERT(pending_.contains(id));
 }
 
@@ -312,19 +332,23 @@ Group::~Group() = default;
 
 std::optional<std::string> Group::problem_with(const raft::Durable& durable) {
   if (durable.snapshot == nullptr) return std::nullopt;
+  // A member that is too old for its snapshot starts as outdated.
+  if (cluster::too_old_for_map(durable.snapshot->state, {})) return std::nullopt;
   const auto map = cluster::decode_map(durable.snapshot->state);
   if (map) return std::nullopt;
   return std::string("the snapshot cannot be read: ") + to_string(map.error());
 }
 
-bool Group::on_message(MemberId from, std::string_view bytes, Instant now) {
-  return state_->on_message(from, bytes, now);
+bool Group::on_message(MemberId from, const cluster::Program& program, std::string_view bytes,
+                       Instant now) {
+  return state_->on_message(from, program, bytes, now);
 }
 void Group::on_connection_lost(MemberId member, Instant now) {
   state_->on_connection_lost(member, now);
 }
-void Group::on_observer_connected(ConnectionId connection, Instant now) {
-  state_->on_observer_connected(connection, now);
+void Group::on_observer_connected(ConnectionId connection, const cluster::Program& program,
+                                  Instant now) {
+  state_->on_observer_connected(connection, program, now);
 }
 void Group::restrict_observer(ConnectionId connection) { state_->restrict_observer(connection); }
 bool Group::on_observer_message(ConnectionId connection, std::string_view bytes, Instant now) {
@@ -352,5 +376,12 @@ SessionId Group::session() const { return state_->session(); }
 const raft::Configuration& Group::configuration() const { return state_->configuration(); }
 GroupStatus Group::status() const { return state_->status(); }
 void Group::check_invariants() const { state_->check_invariants(); }
+std::optional<std::string> Group::objection_to(MemberId member,
+                                               const cluster::Program& program) const {
+  return state_->objection_to(member, program);
+}
+const std::optional<std::string>& Group::outdated() const { return state_->outdated(); }
+std::vector<std::string> Group::rules_wait_for() const { return state_->rules_wait_for(); }
+Programs Group::programs() const { return state_->programs(); }
 
 }  // namespace quorate::group

@@ -1,12 +1,13 @@
 // Group::State: the implementation of Group (group.h).
 //
 // The methods are in state.cpp (events and output), applying.cpp (committed entries), requests.cpp
-// (requests to the leader) and reporting.cpp (health reports).
+// (requests to the leader), reporting.cpp (health reports) and upgrading.cpp (releases).
 #pragma once
 
 #include <set>
 
 #include "consensus/base/random.h"
+#include "consensus/group/census.h"
 #include "consensus/group/detector.h"
 #include "consensus/group/feed.h"
 #include "consensus/group/group.h"
@@ -21,9 +22,10 @@ class Group::State {
         uint64_t seed, Instant now);
 
   // state.cpp
-  bool on_message(MemberId from, std::string_view bytes, Instant now);
+  bool on_message(MemberId from, const cluster::Program& program, std::string_view bytes,
+                  Instant now);
   void on_connection_lost(MemberId member, Instant now);
-  void on_observer_connected(ConnectionId connection, Instant now);
+  void on_observer_connected(ConnectionId connection, const cluster::Program& program, Instant now);
   void restrict_observer(ConnectionId connection) { rights_.restrict(connection); }
   bool on_observer_message(ConnectionId connection, std::string_view bytes, Instant now);
   void on_observer_lost(ConnectionId connection, Instant now);
@@ -36,13 +38,19 @@ class Group::State {
   Output take_output();
   Instant next_deadline() const;
   GroupStatus status() const;
+  std::vector<std::string> rules_wait_for() const;
   void check_invariants() const;
+
+  // upgrading.cpp
+  std::optional<std::string> objection_to(MemberId member, const cluster::Program& program) const;
 
   const cluster::ClusterMap& map() const { return map_; }
   std::shared_ptr<const cluster::ClusterMap> published() const { return published_; }
   std::optional<MemberId> leader() const { return leader_; }
   SessionId session() const { return session_; }
   const raft::Configuration& configuration() const { return raft_.configuration(); }
+  const std::optional<std::string>& outdated() const { return outdated_; }
+  Programs programs() const { return {census_.members(), census_.observers(now_)}; }
 
  private:
   // The origins of a request.
@@ -58,7 +66,8 @@ class Group::State {
     uint64_t life = 0;
     uint64_t request = 0;
   };
-  enum class Own : uint8_t { kFound, kDescribe, kSession };  ///< this process's own requests
+  /// This process's own requests.
+  enum class Own : uint8_t { kFound, kDescribe, kSession, kRelease, kRules };
   using Origin = std::variant<Local, OfObserver, OfMember, Own, Jury::Subject>;
 
   enum class Stage : uint8_t {
@@ -108,6 +117,7 @@ class Group::State {
 
   // requests.cpp
   void start(Origin origin, Request what);
+  static bool is_for_this_leader(const Origin& origin);
   void route(uint64_t id);
   void carry_out(uint64_t id, Pending& pending);
   void carry_out(uint64_t id, Pending& pending, const cluster::Change& change);
@@ -125,6 +135,7 @@ class Group::State {
   void expire_requests();
   void end_transfers();
   void give_up_forwarded(MemberId target);
+  bool may_start_own() const;
   void start_own_requests();
 
   // reporting.cpp
@@ -135,7 +146,17 @@ class Group::State {
   void pulse();
   void report();
   Report make_report() const;
+  bool answers_own_pulse(raft::Term term, int64_t stamp) const;
   void deliberate();
+
+  // upgrading.cpp
+  Roster make_roster(int64_t stamp) const;
+  void handle(MemberId from, const Roster& message);
+  void watch_rules();
+  std::optional<Refused> refusal_of(const cluster::RaiseRules& raise) const;
+  void become_outdated(std::string why);
+  void hand_over();
+  bool has_room_for_entries() const;
 
   MemberId self_;
   Self process_;
@@ -149,13 +170,15 @@ class Group::State {
   std::shared_ptr<const cluster::ClusterMap> published_;
   bool map_changed_ = false;
   Index snapshot_index_ = 0;
-  SessionId session_{};  ///< this process's session in map_
+  SessionId session_{};                  ///< this process's session in map_
+  std::optional<std::string> outdated_;  ///< why map_ has stopped following the log
   std::optional<std::string> fatal_;
 
   Feed feed_;
   ObserverRights rights_;
   Detector detector_;
   Jury jury_;
+  Census census_;
 
   // Leadership.
   std::optional<MemberId> leader_;
@@ -166,6 +189,8 @@ class Group::State {
   std::optional<LastPulse> last_pulse_;
   bool report_wanted_ = false;
   bool deliberate_wanted_ = false;
+  Instant next_rules_note_{};
+  std::string noted_waits_;  ///< the proxies that the last kRulesHeld event named
 
   // Membership.
   raft::Configuration seen_configuration_;

@@ -78,6 +78,14 @@ void write_replica_warnings(const Json& status, std::ostream& err) {
   }
 }
 
+/// Names the proxies that keep the rules from rising. Only the leader knows them.
+void write_rules_note(const Json& from_leader, std::ostream& err) {
+  for (const Json& proxy : from_leader.value("rules_wait_for", Json::array())) {
+    err << "note: the cluster stays at rules " << at(from_leader, "rules") << " because of "
+        << shown(proxy) << "\n";
+  }
+}
+
 /// Prints the slot counts of the replicated pools, if there are any.
 void write_replication(const Json& status, OutputForm form, std::ostream& out) {
   Table table({"POOL", "REPLICAS", "IN-PLACE", "MOVING", "WAITING", "HELD", "FROZEN", "UNSERVED",
@@ -102,6 +110,10 @@ void write_replication(const Json& status, OutputForm form, std::ostream& out) {
 int quorum_of(const Json& status, std::ostream& err) {
   const Json& cluster = status.at("cluster");
   if (at(cluster, "role") == "alone" || cluster.value("in_touch", false)) return kExitOk;
+  if (cluster.contains("outdated")) {
+    err << "quorate: " << at(cluster, "outdated") << "; showing the last known state\n";
+    return kExitNoQuorum;
+  }
   err << (at(cluster, "role") == "removed" ? "quorate: this member was removed from its group and "
                                              "gets no more updates; stop this proxy\n"
                                            : "quorate: no leader answers (quorum lost, or this "
@@ -192,11 +204,12 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
     out << status.dump(2) << "\n";
     return quorum_of(status, err);
   }
-  Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "LAG", "EPOCH"});
+  Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "LAG", "EPOCH", "RELEASE",
+               "RULES"});
   table.add({at(cluster, "name"), at(cluster, "member"), at(cluster, "role"),
              cluster.value("leads", false) ? "this one" : at(cluster, "leader"),
              at(cluster, "term"), at(cluster, "applied"), at(cluster, "behind"),
-             at(cluster, "epoch")});
+             at(cluster, "epoch"), at(status, "version"), at(cluster, "rules")});
   table.write(options.form, out);
   Table backends = backend_table();
   for (const Json& pool : status.at("pools")) add_backends(backends, pool);
@@ -204,6 +217,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   backends.write(options.form, out);
   write_replication(status, options.form, out);
   write_replica_warnings(status, err);
+  write_rules_note(cluster, err);
   if (cluster.contains("differences")) {
     for (const Json& line : cluster.at("differences")) err << "warning: " << shown(line) << "\n";
   }
@@ -274,14 +288,17 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
     err << "quorate: no leader answers\n";
     return kExitNoQuorum;
   }
-  Table table({"NAME", "ID", "ADDR", "STATE", "TERM", "APPLIED", "LAG", "LAST-CONTACT"});
+  Table table({"NAME", "ID", "ADDR", "STATE", "TERM", "APPLIED", "LAG", "LAST-CONTACT", "RELEASE",
+               "KNOWS-RULES"});
   for (const Json& row : rows) {
     const Json& contact = row.at("last_contact");
     table.add({at(row, "name"), at(row, "id"), at(row, "address"), at(row, "state"),
                at(answer.body, "term"), at(row, "applied"), at(row, "behind"),
-               contact.is_number() ? fmt::format("{:.3f}s", contact.get<double>()) : "-"});
+               contact.is_number() ? fmt::format("{:.3f}s", contact.get<double>()) : "-",
+               at(row, "release"), at(row, "known_rules")});
   }
   write(table, rows, options.form, out);
+  write_rules_note(answer.body, err);
   return kExitOk;
 }
 

@@ -221,6 +221,8 @@ void add_member_commands(CLI::App& member, ChangeOptions& change, int& result) {
   named("promote", "turn a learner that has caught up into a voter", false);
   named("remove", "remove a member permanently, even if it is down", true);
   named("transfer-leader", "make another voter the leader", false);
+  add_change(member, "raise-rules", "finish an upgrade without waiting for the observers", true,
+             change, result);
 }
 
 void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions& change,

@@ -114,7 +114,7 @@ std::string public_key(std::string_view text) {
 }
 
 using C = ClusterSettings;
-constexpr std::array<Key<C>, 19> kClusterKeys{{
+constexpr std::array<Key<C>, 20> kClusterKeys{{
     {"name", &C::name, {.reload = Reload::kRestart, .rule = cluster_name}},
     {"member", &C::member, {.reload = Reload::kRestart, .rule = member_name}},
     {"listen", &C::listen, restarted()},
@@ -136,6 +136,7 @@ constexpr std::array<Key<C>, 19> kClusterKeys{{
     {"probe_timeout", &C::probe_timeout, restarted(between(1ms, 1h))},
     {"probe_failures", &C::probe_failures, restarted({0, 100})},
     {"moving_slots", &C::moving_slots, live({1, 4096})},
+    {"max_rules", &C::max_rules, restarted({0, 65535})},
 }};
 
 using P = PoolSettings;

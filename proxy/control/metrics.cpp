@@ -202,6 +202,13 @@ void render_group(Page& page, const GroupReport& group) {
   gauge("quorate_group_behind_entries", "Committed log entries that are not applied yet.",
         group.behind);
   gauge("quorate_group_epoch", "Latest epoch of any pool.", group.epoch);
+  gauge("quorate_group_rules_version", "Rules version in this proxy's map.", group.rules);
+  gauge("quorate_member_known_rules_version", "Newest rules version that this proxy knows.",
+        group.known_rules);
+  gauge("quorate_group_rules_held", "1 on the leader while a proxy keeps the rules from rising.",
+        group.rules_held ? 1 : 0);
+  gauge("quorate_member_outdated", "1 if this proxy is too old for the rules of its cluster.",
+        group.outdated ? 1 : 0);
 }
 
 using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;

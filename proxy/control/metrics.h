@@ -31,6 +31,10 @@ struct GroupReport {
   uint64_t applied = 0;
   uint64_t behind = 0;
   uint64_t epoch = 0;  ///< the latest epoch of any pool
+  uint64_t rules = 0;
+  uint64_t known_rules = 0;
+  bool rules_held = false;
+  bool outdated = false;
 };
 
 /// A counter of the coordinator, with its name in /metrics and on the status page.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "proxy/version.h"
+
 namespace quorate::member {
 
 namespace {
@@ -16,6 +18,7 @@ bool same(const cluster::DefinePool& a, const cluster::DefinePool& b) {
 Alone::Alone(cluster::Nonce cluster, Upcalls upcalls)
     : upcalls_(std::move(upcalls)), published_(std::make_shared<const cluster::ClusterMap>()) {
   decide(cluster::FoundCluster{cluster});
+  decide(cluster::RaiseRules{cluster::kNewestRules});
   publish();
 }
 
@@ -62,7 +65,9 @@ void Alone::request(group::Request request, Answer answer) {
 }
 
 void Alone::list_members(std::function<void(MemberTable)> answer) {
-  answer({.term = 0, .rows = {{"-", 0, "-", "alone", map_.index, uint64_t{0}, 0.0}}});
+  answer({.term = 0,
+          .rows = {{"-", 0, "-", "alone", map_.index, uint64_t{0}, 0.0, kVersion, map_.rules}},
+          .rules = map_.rules});
 }
 
 Standing Alone::standing() const {

@@ -30,7 +30,7 @@ base::Result<Value, std::string> decode(const std::string& text, Read read) {
 
 template <class Value>
 std::optional<Value> optional_at(const Json& json, const char* key) {
-  if (json.at(key).is_null()) return std::nullopt;
+  if (!json.contains(key) || json.at(key).is_null()) return std::nullopt;
   return json.at(key).get<Value>();
 }
 
@@ -91,9 +91,14 @@ std::string encode_table(const MemberTable& table) {
                     {"state", row.state},
                     {"applied", json_of(row.applied)},
                     {"behind", json_of(row.behind)},
-                    {"last_contact", json_of(row.last_contact_seconds)}});
+                    {"last_contact", json_of(row.last_contact_seconds)},
+                    {"release", json_of(row.release)},
+                    {"known_rules", json_of(row.known_rules)}});
   }
-  return text_of({{"term", table.term}, {"members", rows}});
+  return text_of({{"term", table.term},
+                  {"rules", table.rules},
+                  {"rules_wait_for", table.rules_wait_for},
+                  {"members", rows}});
 }
 
 base::Result<Identity, std::string> decode_registered(const std::string& text) {
@@ -116,11 +121,15 @@ base::Result<MemberTable, std::string> decode_table(const std::string& text) {
   return decode<MemberTable>(text, [](const Json& json) -> base::Result<MemberTable, std::string> {
     MemberTable table;
     table.term = json.at("term");
+    // A leader of release 0.1.0 says nothing about rules and releases.
+    table.rules = json.value("rules", cluster::kFirstRules);
+    table.rules_wait_for = json.value("rules_wait_for", std::vector<std::string>());
     for (const Json& row : json.at("members")) {
-      table.rows.push_back({row.at("name"), row.at("id"), row.at("address"), row.at("state"),
-                            optional_at<uint64_t>(row, "applied"),
-                            optional_at<uint64_t>(row, "behind"),
-                            optional_at<double>(row, "last_contact")});
+      table.rows.push_back(
+          {row.at("name"), row.at("id"), row.at("address"), row.at("state"),
+           optional_at<uint64_t>(row, "applied"), optional_at<uint64_t>(row, "behind"),
+           optional_at<double>(row, "last_contact"), optional_at<std::string>(row, "release"),
+           optional_at<cluster::RulesVersion>(row, "known_rules")});
     }
     return table;
   });

@@ -3,7 +3,7 @@
 //
 //   {"op":"register","name":"d","address":"10.0.0.4:7400"}   -> {"id":4,"cluster":"…"}
 //   {"op":"admit","id":4,"address":…,"joining":true}         -> {"ok":true}
-//   {"op":"members"}                                         -> {"term":3,"members":[…]}
+//   {"op":"members"}                                         -> {"term":3,"rules":2,"members":[…]}
 //   any request that fails                                   -> {"error":"a message"}
 //
 // A new member gets a number, stores the number, starts, and only then requests admission. So a

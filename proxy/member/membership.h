@@ -58,6 +58,10 @@ struct Standing {
   std::string voter;      ///< address of the voter that an observer follows or dials
   std::string problem;    ///< "address: reason" of the last failure to follow, or empty
   std::string stopped;    ///< why the member has stopped, or empty
+  cluster::RulesVersion known_rules = cluster::kNewestRules;
+  std::string outdated;  ///< why this proxy is too old to follow its cluster, or empty
+  /// The proxies that keep the rules from rising. Only the leader knows them.
+  std::vector<std::string> rules_wait_for;
 };
 
 /// A line of `quorate member list`.
@@ -69,11 +73,15 @@ struct MemberRow {
   std::optional<uint64_t> applied;
   std::optional<uint64_t> behind;
   std::optional<double> last_contact_seconds;
+  std::optional<std::string> release{};
+  std::optional<cluster::RulesVersion> known_rules{};
 };
 
 struct MemberTable {
   uint64_t term = 0;
   std::vector<MemberRow> rows;
+  cluster::RulesVersion rules = cluster::kFirstRules;
+  std::vector<std::string> rules_wait_for{};
 };
 
 /// The result of sending a forward.

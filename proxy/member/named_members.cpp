@@ -16,7 +16,7 @@ std::map<raft::MemberId, std::string> named_in(const raft::Durable& durable) {
   for (const raft::EntryRef& entry : durable.entries) {
     const auto* command = std::get_if<raft::Command>(&entry->data);
     if (command == nullptr) continue;
-    // An unknown change is skipped here. The member stops only if that change is committed.
+    // An unknown change is skipped here. It matters only if it is committed.
     const auto change = cluster::decode_change(command->bytes);
     if (!change) continue;
     const auto* told = std::get_if<cluster::DescribeMember>(&change.value());

@@ -6,6 +6,7 @@
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/joining.h"
+#include "proxy/member/own_program.h"
 #include "proxy/member/random.h"
 
 namespace quorate::member {
@@ -33,19 +34,21 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   peer::Local local;
   local.hello.cluster = settings.name;
   local.hello.name = settings.member;
+  local.hello.program = own_program(settings);
   local.secret = settings.secret;
   local.observer_secret = settings.observer_secret;
   local.voter_key = settings.voter_key;
   PeerPort::Upcalls port;
-  port.on_voter_connected = [this] {
+  port.on_voter_connected = [this](const cluster::Program& program) {
     problem_.clear();
-    follower_->on_connected(monotonic_now());
+    follower_->on_connected(program, monotonic_now());
   };
   port.on_voter_message = [this](std::string_view bytes) {
     return follower_->on_message(bytes, monotonic_now());
   };
   port.on_voter_lost = [this](const std::string& why) {
     problem_ = why;
+    if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
     follower_->on_lost(monotonic_now());
     again_ = true;
   };
@@ -70,7 +73,8 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
                          .wants_session = settings.session,
                          .coordinator = false,
                          .session_ttl_ms = static_cast<uint32_t>(settings.session_expiry /
-                                                                 std::chrono::milliseconds(1))};
+                                                                 std::chrono::milliseconds(1)),
+                         .program = own_program(settings)};
   group::Options options;
   options.raft.heartbeat_interval = settings.heartbeat_interval;
   options.raft.election_timeout = settings.election_timeout;
@@ -104,6 +108,7 @@ void Observer::pump() {
     log_events(output.events);
     if (output.map != nullptr) {
       map_ = output.map;
+      refused_.clear();
       // The handshake refuses peers of another cluster from now on.
       port_->local().hello.cluster_id = wire(map_->cluster);
       connect_to_owners();
@@ -176,7 +181,8 @@ Standing Observer::standing() const {
   if (status.leader) standing.leader = name_of(*map_, *status.leader);
   standing.voter = status.voter;
   standing.problem = problem_;
-  if (status.upgrade_needed) standing.stopped = "a change was made that this version does not know";
+  standing.known_rules = own_program(settings_).rules;
+  if (!standing.in_touch) standing.outdated = status.outdated.empty() ? refused_ : status.outdated;
   return standing;
 }
 

@@ -50,6 +50,7 @@ class Observer final : public Membership {
   std::shared_ptr<const cluster::ClusterMap> map_;
   std::map<group::RequestId, Answer> requests_;
   std::string problem_;  ///< Standing::problem
+  std::string refused_;  ///< why a voter has refused this proxy as too old, or empty
   uint64_t last_request_ = 0;
   bool pumping_ = false;
   bool again_ = false;

@@ -49,6 +49,14 @@ std::vector<uint64_t> PeerLinks::failed() const {
   return ids;
 }
 
+std::vector<uint64_t> PeerLinks::established() const {
+  std::vector<uint64_t> ids;
+  for (const auto& [id, link] : links_) {
+    if (link->was_established()) ids.push_back(id);
+  }
+  return ids;
+}
+
 void PeerLinks::write_all() {
   for (auto& [id, link] : links_) link->write();
 }

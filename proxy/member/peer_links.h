@@ -31,6 +31,8 @@ class PeerLinks {
   PeerLink* incoming_from(raft::MemberId member) const;
   /// Returns the ids of the links whose connection has failed.
   std::vector<uint64_t> failed() const;
+  /// Returns the ids of the links whose handshake is complete.
+  std::vector<uint64_t> established() const;
 
   void write_all();
   /// Runs the timers of all links.

@@ -218,7 +218,7 @@ void PeerPort::on_established(PeerLink& link) {
     }
     case Purpose::kVoter:
       voter_problems_.erase(link.address());
-      if (upcalls_.on_voter_connected) upcalls_.on_voter_connected();
+      if (upcalls_.on_voter_connected) upcalls_.on_voter_connected(remote.program);
       return;
     case Purpose::kQuestion: link.send_question(); return;
     case Purpose::kIncoming: return;
@@ -229,8 +229,8 @@ bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
   const uint64_t id = link.id();
   switch (frame.kind) {
     case peer::FrameKind::kMember: {
-      const raft::MemberId from = link.connection()->remote().member;
-      if (raft::number(from) == 0) return false;
+      const peer::Hello& from = link.connection()->remote();
+      if (raft::number(from.member) == 0) return false;
       return !upcalls_.on_member_message || upcalls_.on_member_message(from, frame.payload);
     }
     case peer::FrameKind::kFollow:
@@ -240,7 +240,8 @@ bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
       if (link.purpose() != Purpose::kIncoming || !upcalls_.on_observer_connected) return false;
       if (!link.is_observer()) {
         link.set_observer(true);
-        upcalls_.on_observer_connected(group::ConnectionId{id});
+        upcalls_.on_observer_connected(group::ConnectionId{id},
+                                       link.connection()->remote().program);
       }
       return upcalls_.on_observer_message(group::ConnectionId{id}, frame.payload);
     case peer::FrameKind::kForward:
@@ -291,6 +292,15 @@ void PeerPort::close_observer(group::ConnectionId connection) {
   if (link == nullptr) return;
   link->set_observer(false);  // the caller needs no on_observer_lost
   lose(*link, "closed by this voter");
+}
+
+void PeerPort::review_peers() {
+  for (const uint64_t id : links_.established()) {
+    PeerLink* link = links_.find(id);
+    if (link == nullptr) continue;
+    const std::string why = local_.objection(link->connection()->remote());
+    if (!why.empty()) expel(*link, "handshake", why);
+  }
 }
 
 void PeerPort::disconnect_from_voter() {

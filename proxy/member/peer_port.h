@@ -37,11 +37,11 @@ class PeerPort final : private io::Stream::Listener {
   /// Events on the connections. A callback returns false for an invalid message; the port then
   /// closes the connection.
   struct Upcalls {
-    std::function<bool(raft::MemberId from, std::string_view bytes)> on_member_message;
+    std::function<bool(const peer::Hello& from, std::string_view bytes)> on_member_message;
     std::function<void(raft::MemberId member)> on_member_lost;
     /// Called when a dialed connection ends before its handshake is complete.
     std::function<void(raft::MemberId member, const std::string& why)> on_member_failed;
-    std::function<void(group::ConnectionId)> on_observer_connected;
+    std::function<void(group::ConnectionId, const cluster::Program&)> on_observer_connected;
     std::function<bool(group::ConnectionId, std::string_view bytes)> on_observer_message;
     std::function<void(group::ConnectionId)> on_observer_lost;
     std::function<void(uint64_t link, const std::string& question,
@@ -51,7 +51,7 @@ class PeerPort final : private io::Stream::Listener {
     std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
     std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
     // Events on the connection that connect_to_voter() opened.
-    std::function<void()> on_voter_connected;
+    std::function<void(const cluster::Program&)> on_voter_connected;
     std::function<bool(std::string_view bytes)> on_voter_message;
     std::function<void(const std::string& why)> on_voter_lost;  ///< "address: why"
     /// Called once after all forwards and forward replies of one read.
@@ -85,6 +85,8 @@ class PeerPort final : private io::Stream::Listener {
   /// Returns true if a connection attempt to every member has succeeded or failed.
   bool has_tried_all() const { return members_.has_tried_all(); }
   void close_observer(group::ConnectionId connection);
+  /// Closes the connections whose handshake Local::objection would refuse now.
+  void review_peers();
 
   void connect_to_voter(const std::string& address);
   void disconnect_from_voter();

@@ -7,6 +7,7 @@
 #include "consensus/raft/jumps.h"
 #include "consensus/storage/storage.h"
 #include "proxy/member/identity_file.h"
+#include "proxy/version.h"
 
 namespace quorate::member {
 
@@ -36,8 +37,10 @@ struct Since2026 {
 };
 
 base::Result<cluster::ClusterMap, std::string> map_of(const raft::Durable& durable) {
+  const cluster::Program program{cluster::kNewestRules, kVersion};
   cluster::ClusterMap map;
   if (durable.snapshot != nullptr) {
+    if (auto why = cluster::too_old_for_map(durable.snapshot->state, program)) return Failure{*why};
     auto decoded = cluster::decode_map(durable.snapshot->state);
     if (!decoded) {
       return Failure{std::string("the snapshot cannot be read: ") + to_string(decoded.error())};
@@ -49,13 +52,10 @@ base::Result<cluster::ClusterMap, std::string> map_of(const raft::Durable& durab
     if (const auto* configuration = std::get_if<raft::Configuration>(&entry->data)) {
       cluster::apply(map, entry->index, *configuration);
     } else if (const auto* command = std::get_if<raft::Command>(&entry->data)) {
-      const auto change = cluster::decode_change(command->bytes);
-      if (!change) {
-        return Failure{"entry " + std::to_string(entry->index) +
-                       " cannot be read: " + to_string(change.error())};
-      }
+      const auto change = cluster::read_committed(map, command->bytes, program);
+      if (!change) return Failure{"entry " + std::to_string(entry->index) + ": " + change.error()};
       // A refused change has no effect, here as on every member.
-      (void)cluster::apply(map, entry->index, change.value());
+      if (change.value()) (void)cluster::apply(map, entry->index, *change.value());
     }
   }
   return map;

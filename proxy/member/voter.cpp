@@ -10,6 +10,7 @@
 #include "proxy/io/log.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/named_members.h"
+#include "proxy/member/own_program.h"
 #include "proxy/member/random.h"
 
 namespace quorate::member {
@@ -82,6 +83,7 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
   local.hello.cluster = settings.name;
   local.hello.name = settings.member;
   local.hello.address = own_address_;
+  local.hello.program = own_program(settings);
   local.secret = settings.secret;
   local.observer_secret = settings.observer_secret;
   if (!local.observer_secret.empty()) local.private_key = peer::voters_private_key(local.secret);
@@ -202,7 +204,8 @@ void Voter::start_group(const raft::Durable& durable) {
                          .address = own_address_,
                          .nonce = random_nonce(),
                          .wants_session = true,
-                         .coordinator = settings_.role == config::MemberRole::kVoter};
+                         .coordinator = settings_.role == config::MemberRole::kVoter,
+                         .program = own_program(settings_)};
   group_.emplace(identity_.id, self, options_of(settings_), durable, random_number(),
                  io::monotonic_now());
   io::log_info("member started", {{"member", settings_.member},
@@ -215,8 +218,8 @@ void Voter::start_group(const raft::Durable& durable) {
 PeerPort::Upcalls Voter::port_upcalls() {
   using io::monotonic_now;
   PeerPort::Upcalls upcalls;
-  upcalls.on_member_message = [this](raft::MemberId from, std::string_view bytes) {
-    return !group_ || group_->on_message(from, bytes, monotonic_now());
+  upcalls.on_member_message = [this](const peer::Hello& from, std::string_view bytes) {
+    return !group_ || group_->on_message(from.member, from.program, bytes, monotonic_now());
   };
   upcalls.on_member_lost = [this](raft::MemberId member) {
     if (group_) group_->on_connection_lost(member, monotonic_now());
@@ -235,9 +238,10 @@ PeerPort::Upcalls Voter::port_upcalls() {
   upcalls.after_forwards = [this] {
     if (upcalls_.after_forwards) upcalls_.after_forwards();
   };
-  upcalls.on_observer_connected = [this](group::ConnectionId connection) {
+  upcalls.on_observer_connected = [this](group::ConnectionId connection,
+                                         const cluster::Program& program) {
     if (!group_) return;
-    group_->on_observer_connected(connection, monotonic_now());
+    group_->on_observer_connected(connection, program, monotonic_now());
     if (port_->is_restricted(group::number(connection))) group_->restrict_observer(connection);
   };
   upcalls.on_observer_message = [this](group::ConnectionId connection, std::string_view bytes) {
@@ -287,7 +291,7 @@ cluster::SessionId Voter::session() const {
 }
 
 Delivery Voter::forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) {
-  if (!stopped_.empty()) return Delivery::kNobody;
+  if (!stopped_.empty() || (group_ && group_->outdated())) return Delivery::kNobody;
   return port_->outbox().forward_to_member(to, bytes, std::move(more));
 }
 
@@ -327,6 +331,8 @@ bool Voter::carry_out(group::Output& output) {
     return false;
   }
   if (output.persist) disk_->write(std::move(*output.persist));
+  // A peer that is too old must be gone before the messages with the raise are sent.
+  if (output.map != nullptr && output.map->rules > map_->rules) port_->review_peers();
   if (output.peers) port_->set_members(*output.peers);
   for (const group::MemberEnvelope& one : output.to_members) {
     port_->outbox().send_to_member(one.to, *one.bytes);
@@ -341,6 +347,7 @@ bool Voter::carry_out(group::Output& output) {
   log_events(output.events);
   if (output.map != nullptr) {
     map_ = output.map;
+    refused_.clear();
     if (!adopt_cluster()) return false;
     if (upcalls_.on_map) upcalls_.on_map(map_);
   }
@@ -421,7 +428,7 @@ bool Voter::adopt_cluster() {
 }
 
 void Voter::propose_setup() {
-  if (!group_->leader()) return;
+  if (!group_->leader() || group_->outdated()) return;
   const bool leads = group_->leader() == identity_.id;
   if (!map_->cluster) {
     // The leader first tries all founders, because a founder may know an existing cluster.
@@ -483,6 +490,7 @@ void Voter::ask_next(const Question& question, std::function<void(std::string, s
       address, encode(question),
       [this, address, done = std::move(done)](const std::string& text, const std::string& problem) {
         asking_ = false;
+        if (std::string refusal = refused_as_too_old(problem); !refusal.empty()) refused_ = refusal;
         done(text, problem.empty() ? problem : address + ": " + problem);
       });
 }
@@ -490,6 +498,10 @@ void Voter::ask_next(const Question& question, std::function<void(std::string, s
 // ---- Requests from peers.
 
 std::string Voter::objection_to(const peer::Hello& remote) const {
+  if (const auto why =
+          group_ ? group_->objection_to(remote.member, remote.program) : std::nullopt) {
+    return remote.name + ": " + *why;
+  }
   if (raft::number(remote.member) == 0 || remote.cluster_id != peer::ClusterId{}) return {};
   std::string name;
   if (const auto now = map_->members.find(remote.member); now != map_->members.end()) {
@@ -503,8 +515,10 @@ std::string Voter::objection_to(const peer::Hello& remote) const {
          "remove it from the cluster (quorate member remove), then let it join";
 }
 
-/// Stops a founder that has lost its disk, so that it cannot found a second cluster.
+/// Notes why a member has refused this proxy. Stops a founder that has lost its disk, so that it
+/// cannot found a second cluster.
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
+  if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
   if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
   stop_member("member " + std::to_string(raft::number(by)) + ": " + why +
               ". This proxy will not create a new cluster: empty data_dir, and put `join` in place "
@@ -577,6 +591,8 @@ Standing Voter::standing() const {
   standing.id = raft::number(identity_.id);
   standing.stopped = stopped_;
   standing.applied = map_->index;
+  standing.known_rules = own_program(settings_).rules;
+  standing.outdated = refused_;
   if (!group_) {
     standing.role = "joining";
     return standing;
@@ -587,10 +603,12 @@ Standing Voter::standing() const {
     standing.role = learner ? "learner" : (status.removed ? "removed" : "joining");
   }
   standing.term = status.raft.term;
-  standing.applied = status.raft.applied;
-  standing.behind = status.raft.commit - std::min(status.raft.commit, status.raft.applied);
+  standing.applied = group_->map().index;
+  standing.behind = status.raft.commit - std::min(status.raft.commit, standing.applied);
   standing.leads = status.leads;
-  standing.in_touch = stopped_.empty() && status.raft.leader.has_value();
+  standing.in_touch = stopped_.empty() && status.raft.leader && !group_->outdated();
+  standing.outdated = standing.in_touch ? "" : group_->outdated().value_or(refused_);
+  standing.rules_wait_for = group_->rules_wait_for();
   if (status.raft.leader) standing.leader = name_of(*map_, *status.raft.leader);
   return standing;
 }
@@ -601,11 +619,22 @@ MemberTable Voter::table() const {
   const auto seconds = [&](base::Instant then) {
     return std::chrono::duration<double>(now - then).count();
   };
+  const group::Programs programs = group_->programs();
+  const auto add_program = [](MemberRow& row, const auto& known, auto id) {
+    const auto found = known.find(id);
+    if (found == known.end()) return;
+    row.release = found->second.release;
+    row.known_rules = found->second.rules;
+  };
   MemberTable table;
   table.term = status.raft.term;
+  table.rules = map_->rules;
+  table.rules_wait_for = group_->rules_wait_for();
   for (const auto& [id, member] : map_->members) {
     MemberRow row{member.name, raft::number(id), member.address, to_string(member.role), {}, {},
                   {}};
+    if (!member.release.empty()) row.release = member.release;
+    add_program(row, programs.members, id);
     const auto peer = std::ranges::find(status.raft.peers, id, &raft::PeerStatus::id);
     if (id == identity_.id) {
       row.state = "leader";
@@ -619,11 +648,13 @@ MemberTable Voter::table() const {
         row.last_contact_seconds = seconds(peer->last_contact);
       if (peer->installing) row.state += " (snapshot)";
     }
+    if (row.known_rules && *row.known_rules < map_->rules) row.state += " (outdated)";
     table.rows.push_back(std::move(row));
   }
   for (const auto& [id, session] : map_->sessions) {
     if (raft::number(session.member) != 0) continue;
     MemberRow row{session.name, 0, session.address, "observer", {}, {}, {}};
+    add_program(row, programs.observers, id);
     const auto seen = std::ranges::find(status.observers, id, &group::ObserverStatus::session);
     const auto told = std::ranges::find(status.sessions, id, &group::SessionStatus::session);
     if (seen != status.observers.end()) {

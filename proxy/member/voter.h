@@ -6,8 +6,8 @@
 // A timer does the setup. The leader of a new group founds the cluster. Every member announces its
 // name and address, and proposes its pools that the map lacks. A newcomer joins (joining.h).
 //
-// The member stops if the disk fails, or if a committed change is unknown to this version. A
-// stopped member closes its connections, acknowledges nothing more, and notifies the process.
+// The member stops if the disk fails. A stopped member closes its connections, acknowledges nothing
+// more, and notifies the process.
 #pragma once
 
 #include <uv.h>
@@ -120,6 +120,7 @@ class Voter final : public Membership {
   bool asking_ = false;
   size_t next_joined_ = 0;  ///< index of the next address in settings_.join
   std::string last_warning_;
+  std::string refused_;  ///< why a member has refused this proxy as too old, or empty
   std::string stopped_;
   bool pumping_ = false;
   bool again_ = false;

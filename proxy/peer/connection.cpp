@@ -57,7 +57,9 @@ void Connection::on_bytes(std::string_view bytes, base::Instant now) {
   while (state_ == State::kHello || state_ == State::kProof) {
     const auto frame = decoder_.next();
     if (!frame) break;
-    if (frame->kind == FrameKind::kRefusal) return end("refused: " + printable(frame->payload));
+    if (frame->kind == FrameKind::kRefusal) {
+      return end(std::string(kRefusedByPeer) + printable(frame->payload));
+    }
     if (state_ == State::kHello && frame->kind == FrameKind::kHello) {
       on_hello(frame->payload, now);
     } else if (state_ == State::kProof && frame->kind == FrameKind::kProof) {

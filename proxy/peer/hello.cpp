@@ -28,6 +28,8 @@ std::string encode(const Hello& hello) {
   base::put_bytes(bytes, hello.cluster);
   base::put_bytes(bytes, hello.name);
   base::put_bytes(bytes, hello.address);
+  base::put(bytes, hello.program.rules);
+  base::put_bytes(bytes, hello.program.release);
   return bytes;
 }
 
@@ -52,9 +54,16 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
   hello.cluster = reader.get_bytes();
   hello.name = reader.get_bytes();
   hello.address = reader.get_bytes();
+  hello.program = cluster::Program::first();
+  if (reader.left() > 0) {
+    hello.program.rules = reader.get<cluster::RulesVersion>();
+    hello.program.release = reader.get_bytes();
+  }
   // Names must be safe for logs. Extra bytes are allowed, because a later version may add fields.
   if (reader.failed() || !is_plain(hello.cluster, kMaxNameBytes) ||
-      !is_plain(hello.name, kMaxNameBytes) || !is_plain(hello.address, kMaxAddressBytes)) {
+      !is_plain(hello.name, kMaxNameBytes) || !is_plain(hello.address, kMaxAddressBytes) ||
+      !is_plain(hello.program.release, cluster::kMaxReleaseBytes) ||
+      hello.program.rules < cluster::kFirstRules) {
     return base::Failure{std::string("sent an invalid hello")};
   }
   return hello;

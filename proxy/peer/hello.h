@@ -1,7 +1,10 @@
 // Hello: each side's first frame, with its identity, cluster, protocol versions and a nonce.
 //
 //   hello := "QUORATE\n" least_version:2 version:2 flags:4 cluster_id:16 member:8 nonce:32
-//            cluster name address (each length:4 bytes)
+//            cluster name address (each length:4 bytes) rules:2 release (length:4 bytes)
+//
+// The hello of release 0.1.0 ends after the address. Every release ignores bytes that follow the
+// fields it knows.
 //
 // `flags` lets later versions announce features that start after the handshake, such as TLS.
 // Unknown bits are ignored. Both sides use the highest version that they have in common.
@@ -13,6 +16,7 @@
 #include <string_view>
 
 #include "consensus/base/result.h"
+#include "consensus/cluster/rules.h"
 #include "consensus/raft/ids.h"
 
 namespace quorate::peer {
@@ -38,6 +42,7 @@ struct Hello {
   std::string cluster;      ///< the cluster's name
   std::string name;         ///< the sender's name
   std::string address;      ///< the sender's peer address; may be empty
+  cluster::Program program{};
   bool operator==(const Hello&) const = default;
 };
 

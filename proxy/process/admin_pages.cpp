@@ -100,7 +100,11 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
                                          .term = now.term,
                                          .applied = now.applied,
                                          .behind = now.behind.value_or(0),
-                                         .epoch = from_.topology.map().epoch};
+                                         .epoch = from_.topology.map().epoch,
+                                         .rules = from_.topology.map().rules,
+                                         .known_rules = now.known_rules,
+                                         .rules_held = !now.rules_wait_for.empty(),
+                                         .outdated = !now.outdated.empty()};
         answer(control::render_metrics(from_.topology.plan(), reports, group, motions(), usage,
                                        kVersion) +
                control::render_refusals(from_.gate.refusals().counts(), membership_->refusals()));

@@ -348,6 +348,7 @@ class Planner {
   }
 
   std::string plan_member(const std::string& verb, const std::string& unknown) {
+    if (verb == "raise-rules") return raise_rules();
     if (verb == "add") {
       const auto address = config::parse_address(request_.address);
       if (!address.ok()) return address.error();
@@ -374,6 +375,18 @@ class Planner {
       return {};
     }
     return unknown;
+  }
+
+  std::string raise_rules() {
+    if (map_.rules == cluster::kNewestRules) {
+      command_.text = fmt::format("the cluster already uses rules {}", map_.rules);
+      return {};
+    }
+    command_.consequences.emplace_back("no proxy can return to a release with older rules");
+    command_.consequences.emplace_back(
+        "observers with older rules are cut off until they are upgraded: they keep their last map, "
+        "and cannot write to replicated pools");
+    return add_step(cluster::RaiseRules{cluster::kNewestRules});
   }
 
   void remove_member(const cluster::Member& member, const std::string& who) {

@@ -35,6 +35,7 @@ Json group_json(const StatusPage& page) {
     if (!standing.problem.empty()) group["problem"] = standing.problem;
     group["in_touch"] = standing.in_touch;
     if (!standing.stopped.empty()) group["stopped"] = standing.stopped;
+    if (!standing.outdated.empty()) group["outdated"] = standing.outdated;
   }
   group["leads"] = standing.leads;
   group["term"] = standing.term != 0 ? Json(standing.term) : Json();
@@ -42,6 +43,10 @@ Json group_json(const StatusPage& page) {
   group["applied"] = standing.applied;
   group["behind"] = standing.behind ? Json(*standing.behind) : Json();
   group["epoch"] = page.map.epoch;
+  // A proxy without a map, or with an old map, does not know the cluster's rules.
+  group["rules"] = page.map.cluster && standing.outdated.empty() ? Json(page.map.rules) : Json();
+  group["known_rules"] = standing.known_rules;
+  if (!standing.rules_wait_for.empty()) group["rules_wait_for"] = standing.rules_wait_for;
   if (!page.differences.empty()) group["differences"] = page.differences;
   return group;
 }
@@ -325,6 +330,10 @@ std::string cluster_line(const member::Standing& standing, bool known) {
   const std::string problem = standing.problem.empty() ? "" : " (" + standing.problem + ")";
   if (!known && !standing.stopped.empty()) {
     return "[-]" + who + "this member has stopped (" + standing.stopped + "); no pool is served";
+  }
+  if (!standing.outdated.empty()) {
+    return known ? "[!]" + who + standing.outdated + "; serving with the last agreed map, " + at
+                 : "[-]" + who + standing.outdated + "; no pool is served";
   }
   if (!known) return "[-]" + who + "no cluster map yet, no pool is served" + problem;
   if (!standing.stopped.empty()) {

@@ -427,7 +427,11 @@ void Process::on_agreed(std::shared_ptr<const cluster::ClusterMap> map) {
 }
 
 void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
-  if (topology_.set_map(std::move(map)) && phase_ != Phase::kStopping) publish_plan();
+  const bool differs = topology_.set_map(std::move(map));
+  // A member that has become outdated gives up its session, though its old map still has it.
+  const bool gave_up = membership_ != nullptr && membership_->session() == cluster::SessionId{} &&
+                       topology_.map().sessions.contains(topology_.plan().session);
+  if ((differs || gave_up) && phase_ != Phase::kStopping) publish_plan();
 }
 
 void Process::on_found(const std::string& name) {
@@ -509,6 +513,9 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
         outcome_json(
             {}, "invalid",
             "this proxy is in no cluster: edit its configuration file and run quorate reload"));
+  }
+  if (const std::string why = membership_->standing().outdated; !why.empty()) {
+    return answer(409, outcome_json({}, "invalid", why));
   }
   auto parsed =
       parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));

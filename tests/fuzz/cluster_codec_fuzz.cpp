@@ -21,6 +21,7 @@ const ClusterMap& one_of_everything() {
       ASSERT(apply(made, made.index + 1, change).ok());
     };
     must(FoundCluster{{1, 1}});
+    must(RaiseRules{kNewestRules});
     must(AddMember{"m", "m:1"});
     must(OpenSession{.nonce = {2, 2}, .member = MemberId{1}, .name = "m", .coordinator = true});
     must(DefinePool{.rules = {.name = "cache", .on_eject = OnEject::kSpare},

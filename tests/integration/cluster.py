@@ -24,6 +24,7 @@ class Member:
         self.cluster = cluster
         self.pools = {pool: {"protocol": "redis", "listen": f"{HOST}:{free_port()}", **settings}
                       for pool, settings in pools.items()}
+        self.program = test.program
         self.proxy = None
         self.config = test.path(f"{name}.toml")
         self.write_config()
@@ -41,7 +42,7 @@ class Member:
     def start(self):
         number = len(self.test.proxies)
         self.proxy = Quorate(self.config, self.test.path(f"ready-{number}"),
-                             self.test.path(f"{self.name}-{number}.log"), self.test.env)
+                             self.test.path(f"{self.name}-{number}.log"), self.test.env, self.program)
         self.test.proxies.append(self.proxy)
         self.proxy.wait_for_start()
         return self
@@ -112,6 +113,7 @@ class ClusterTest(Test):
              "probe_timeout": f"{int(250 * PATIENCE)}ms"}
     other_pools = {}  # pools that every member has besides "p"
     workers = 1       # workers per member
+    program = QUORATE  # the program that a new member runs
 
     def member(self, member_name, pool=None, **cluster):
         """Returns a member that is not started yet. `pool` has the settings of the pool "p"."""

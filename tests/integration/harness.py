@@ -229,8 +229,8 @@ class Server:
 class Quorate(Child):
     """The program under test, running; see Test.quorate()."""
 
-    def __init__(self, config, ready_file, log, env):
-        super().__init__([QUORATE, "run", "--config", config, "--ready-file", ready_file], log, env)
+    def __init__(self, config, ready_file, log, env, program=QUORATE):
+        super().__init__([program, "run", "--config", config, "--ready-file", ready_file], log, env)
         self.config = config
         self.ready_file = ready_file
         self.env = env

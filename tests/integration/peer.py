@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from harness import connect
 
 HELLO, PROOF, REFUSAL, PING, RECORD = range(1, 6)
-MEMBER, FOLLOW, REQUEST, RESPONSE, FORWARD, FORWARD_REPLY, PIECE = range(16, 23)
+MEMBER, FOLLOW, REQUEST, RESPONSE, FORWARD, FORWARD_REPLY, PIECE, ASK_TIME, TIME = range(16, 25)
 RECORD_BYTES = 16 << 10
 
 
@@ -24,9 +24,10 @@ def frame(kind, payload):
 
 class Peer:
     """A connection to a peer port. Raises PermissionError if the handshake is refused. With
-    `restricted`, `secret` is the observer_secret."""
+    `restricted`, `secret` is the observer_secret. `program` is (rules, release), or None for the
+    hello of release 0.1.0."""
 
-    def __init__(self, address, secret, member=0, restricted=False):
+    def __init__(self, address, secret, member=0, restricted=False, program=(0xFFFF, b"hostile")):
         self.socket = connect(address)
         self.file = self.socket.makefile("rb")
         self.sent = 0
@@ -35,6 +36,8 @@ class Peer:
         hello = (b"QUORATE\n" + struct.pack("<HHI16xQ", 1, 3, restricted, member) +
                  own.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw) +
                  counted(b"quorate") + counted(b"hostile") + counted(b""))
+        if program:
+            hello += struct.pack("<H", program[0]) + counted(program[1])
         self.socket.sendall(frame(HELLO, hello))
         hellos = counted(hello) + counted(self._read())
         secret = secret.encode()

@@ -22,40 +22,12 @@ SECONDS = float(os.environ.get("QUORATE_SECONDS", "600"))
 CLIENTS = 8
 
 
-class Soak(MovesTest):
-    def test_everything_at_once(self):
-        self.links = Links()
-        self.addCleanup(self.links.close)
-        self.draw = random.Random(int(os.environ.get("SEED", "1")))
-        self.servers = [self.redis() for _ in range(5)]
-        self.all = self.found("abc", {"backends": [one.address for one in self.servers],
-                                      "consistency": "quorum", "replicas": 3}, self.links)
-        wait_until(lambda: all(self.serves(one) for one in self.all), "the pool to serve", 30)
-        self.load = self.record(self.all, clients=CLIENTS)
-        faults = [self.server_dies, self.server_freezes, self.proxy_dies, self.proxy_freezes,
-                  self.proxy_is_cut_off, self.backend_is_replaced]
-        counts = {fault.__name__: 0 for fault in faults}
-        windows = []
-        end = time.monotonic() + SECONDS
-        while time.monotonic() < end and not self.load.failures:
-            fault = self.draw.choice(faults)
-            counts[fault.__name__] += 1
-            began = time.monotonic()
-            fault()
-            self.wait_until_settled(self.all, 120)
-            windows.append((began, time.monotonic()))
-            self.go_on(self.load, 1)
-        print("      " + ", ".join(f"{count} times {name.replace('_', ' ')}"
-                                   for name, count in counts.items()))
-        self.judge(self.load, self.all, 0.9)
-        outside = [how for call, finish, how in self.load.times
-                   if not any(began <= finish and call <= over for began, over in windows)]
-        calm = outside.count("acknowledged") / max(1, len(outside))
-        print(f"      outside of faults {calm:.2%} of {len(outside)} acknowledged, "
-              f"{self.load.count('unknown')} unknown in {len(windows)} faults")
-        self.assertGreaterEqual(calm, 0.99)
-        self.assertLessEqual(self.load.count("unknown"), CLIENTS * 2 * len(windows))
-        self.wait_until_the_same(self.servers, seconds=120)
+class Faults(MovesTest):
+    """A subclass sets `links`, `draw`, `servers`, `all` (the voters) and `load`."""
+
+    def faults(self):
+        return [self.server_dies, self.server_freezes, self.proxy_dies, self.proxy_freezes,
+                self.proxy_is_cut_off, self.backend_is_replaced]
 
     def server_dies(self):
         server = self.draw.choice(self.servers)
@@ -98,6 +70,41 @@ class Soak(MovesTest):
                                                new.address, "--yes"))
         self.servers[number].kill()
         self.servers[number] = new
+
+
+class Soak(Faults):
+    def test_everything_at_once(self):
+        self.links = Links()
+        self.addCleanup(self.links.close)
+        self.draw = random.Random(int(os.environ.get("SEED", "1")))
+        self.servers = [self.redis() for _ in range(5)]
+        self.all = self.found("abc", {"backends": [one.address for one in self.servers],
+                                      "consistency": "quorum", "replicas": 3}, self.links)
+        wait_until(lambda: all(self.serves(one) for one in self.all), "the pool to serve", 30)
+        self.load = self.record(self.all, clients=CLIENTS)
+        faults = self.faults()
+        counts = {fault.__name__: 0 for fault in faults}
+        windows = []
+        end = time.monotonic() + SECONDS
+        while time.monotonic() < end and not self.load.failures:
+            fault = self.draw.choice(faults)
+            counts[fault.__name__] += 1
+            began = time.monotonic()
+            fault()
+            self.wait_until_settled(self.all, 120)
+            windows.append((began, time.monotonic()))
+            self.go_on(self.load, 1)
+        print("      " + ", ".join(f"{count} times {name.replace('_', ' ')}"
+                                   for name, count in counts.items()))
+        self.judge(self.load, self.all, 0.9)
+        outside = [how for call, finish, how in self.load.times
+                   if not any(began <= finish and call <= over for began, over in windows)]
+        calm = outside.count("acknowledged") / max(1, len(outside))
+        print(f"      outside of faults {calm:.2%} of {len(outside)} acknowledged, "
+              f"{self.load.count('unknown')} unknown in {len(windows)} faults")
+        self.assertGreaterEqual(calm, 0.99)
+        self.assertLessEqual(self.load.count("unknown"), CLIENTS * 2 * len(windows))
+        self.wait_until_the_same(self.servers, seconds=120)
 
 
 if __name__ == "__main__":

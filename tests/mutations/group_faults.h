@@ -37,6 +37,8 @@ inline constexpr std::array kGroupFaults = {
           "a stand-in stays though the backend is back"),
     fault(cluster::Mutation::kForgetOwners, "forget_owners",
           "slots stay with a session that has ended"),
+    fault(cluster::Mutation::kForgetRules, "forget_rules",
+          "allows a change of newer rules than the cluster uses"),
     // Evidence.
     fault(group::Mutation::kEjectByOneWitness, "eject_by_one_witness",
           "ejects without a majority of voters"),
@@ -60,8 +62,26 @@ inline constexpr std::array kGroupFaults = {
           "says that a request was refused when nobody knows"),
     fault(group::Mutation::kForwardTwice, "forward_twice",
           "carries out a forwarded request as often as it arrives"),
+    // Releases.
     fault(group::Mutation::kSkipUnknownChange, "skip_unknown_change",
           "goes on after a committed change that it does not know"),
+    fault(group::Mutation::kRaiseWithoutLearners, "raise_without_learners",
+          "raises the rules above a learner or a leaving voter"),
+    fault(group::Mutation::kRaiseWithoutObservers, "raise_without_observers",
+          "raises the rules above a connected observer"),
+    fault(group::Mutation::kRaiseOnRequest, "raise_on_request",
+          "an operator can raise the rules above a member"),
+    fault(group::Mutation::kTrustSilentMembers, "trust_silent_members",
+          "a member that is down counts with its last release"),
+    fault(group::Mutation::kMissDowngrade, "miss_downgrade",
+          "a member that was downgraded counts with its former release"),
+    fault(group::Mutation::kAdmitTooOld, "admit_too_old", "a proxy that is too old may connect"),
+    fault(group::Mutation::kLeadThoughOutdated, "lead_though_outdated",
+          "a leader that applies no changes keeps leading"),
+    fault(group::Mutation::kRosterToFirstRelease, "roster_to_first_release",
+          "release 0.1.0 is sent a message that it does not know"),
+    fault(group::Mutation::kSendUnreadableRequest, "send_unreadable_request",
+          "a voter is sent a request that it cannot decode"),
 };
 
 static_assert(kGroupFaults.size() == static_cast<size_t>(group::Mutation::kEnd) -

@@ -17,6 +17,8 @@ void Town::nemesis_turn() {
   add(setting_.backend_cuts && founded_, &Town::cut_backend);
   add(setting_.line_cuts, &Town::cut_line);
   add(setting_.membership && founded_, &Town::change_members);
+  add(setting_.releases, &Town::change_release);
+  add(setting_.releases, &Town::change_release);
   if (setting_.pauses && below(4) == 0) {
     world_.counted.add(Count::kPauses);
     const Duration pause = world_.between(ms(50), ms(1500));

@@ -22,7 +22,8 @@ void Observer::start() {
                    .nonce = nonce_,
                    .wants_session = ttl_ms_.has_value(),
                    .coordinator = ttl_ms_ == 0,
-                   .session_ttl_ms = ttl_ms_.value_or(0)};
+                   .session_ttl_ms = ttl_ms_.value_or(0),
+                   .program = program()};
   line_.reset();
   shown_ = nullptr;
   followed_.clear();
@@ -82,6 +83,8 @@ void Observer::carry_out(group::FollowerOutput& output) {
   for (const group::RequestEnd& end : output.ended) outside_.ended(name_, end);
   for (const group::Event& event : output.events) {
     if (event.kind == group::EventKind::kProtocol) throw Violation{name_ + ": " + event.text};
+    if (event.kind == group::EventKind::kUpgradeNeeded)
+      world_.counted.add(Count::kObserversOutdated);
     world_.trace(9, digest(name_), static_cast<uint64_t>(event.kind),
                  [&] { return name_ + ": " + event.text; });
   }
@@ -92,10 +95,10 @@ void Observer::connect(const std::string& voter) {
   followed_ = voter;
   LineEnd end;
   const auto mine = [this](ConnectionId line) { return line_ == line; };
-  end.opened = [this, mine](ConnectionId line) {
-    when_awake([this, mine, line] {
+  end.opened = [this, mine, dialed = outside_.program_of(voter)](ConnectionId line) {
+    when_awake([this, mine, dialed, line] {
       if (!mine(line)) return;
-      follower_->on_connected(local_now());
+      follower_->on_connected(dialed, local_now());
       pump();
     });
   };

@@ -166,6 +166,9 @@ void Oracle::check_readmission(const cluster::Backend& backend) const {
 
 void Oracle::saw_proposed(MemberId, const raft::Configuration& configuration,
                           const cluster::Change& change, const ClusterMap& map) {
+  if (cluster::rules_of_change(change) > map.rules) {
+    throw Violation{"a change is proposed before the cluster uses its rules"};
+  }
   if (const auto* eject = std::get_if<cluster::EjectBackend>(&change)) {
     if (eject->cause != cluster::Cause::kEvidence) return;
     const cluster::Backend& backend = map.backends.at(eject->backend);
@@ -257,6 +260,8 @@ void Oracle::count(const cluster::Change& change, const ClusterMap& before,
     if (rules.on_eject == cluster::OnEject::kKeep) counts.add(Count::kKept);
   } else if (const auto* ready = std::get_if<cluster::ReadyBackend>(&change)) {
     if (ready->cause == cluster::Cause::kEvidence) counts.add(Count::kReadmitted);
+  } else if (std::holds_alternative<cluster::RaiseRules>(change)) {
+    counts.add(Count::kRulesRaised);
   } else if (std::holds_alternative<cluster::NoteIdentity>(change)) {
     counts.add(Count::kIdentities);
   } else if (const auto* end = std::get_if<cluster::EndSession>(&change)) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
+#include <map>
 #include <utility>
 
 #include "tests/simulation/group/setting.h"
@@ -28,6 +29,16 @@ class Process {
   void wake() {
     paused_until_ = world_.now();
     catch_up_later();
+  }
+
+  const cluster::Program& program() const { return program_; }
+  /// REQUIRES: the process does not run.
+  void install(const cluster::Program& program) { program_ = program; }
+  /// Returns true if a program that knows `rules` has run at any time since `since`.
+  bool has_known(cluster::RulesVersion rules, Instant since) const {
+    return (running_ && program_.rules >= rules) ||
+           std::any_of(ended_.lower_bound(rules), ended_.end(),
+                       [since](const auto& one) { return one.second >= since; });
   }
 
   Instant local(Instant global) const {
@@ -59,6 +70,7 @@ class Process {
   void end_life() {
     ++life_;
     running_ = false;
+    ended_[program_.rules] = world_.now();
     missed_.clear();
   }
 
@@ -94,6 +106,8 @@ class Process {
 
   Instant clock_began_;
   int64_t clock_ppm_;
+  cluster::Program program_;
+  std::map<cluster::RulesVersion, Instant> ended_;  ///< when a program of these rules ran last
   uint64_t life_ = 0;
   bool running_ = false;
   Instant paused_until_{};

@@ -25,6 +25,8 @@ void draw_faults(Setting& s, base::Random& random) {
   s.observer_kills = percent(random, 60);
   s.membership = percent(random, 40);
   s.transfers = percent(random, 30);
+  s.releases = percent(random, 35);
+  s.forces_rules = s.releases && percent(random, 50);
   s.fault_interval = percent(random, 50) ? ms(120) : ms(350);
   s.disk_latency = percent(random, 60) ? us(200) : ms(6);
   s.clock_ppm = static_cast<uint32_t>(random.below(20'000));
@@ -44,6 +46,18 @@ void draw_pool(Setting& s, base::Random& random) {
 
 }  // namespace
 
+const std::vector<cluster::Program>& programs() {
+  static const std::vector<cluster::Program> all = [] {
+    std::vector<cluster::Program> list{cluster::Program::first()};
+    for (auto rules = cluster::kFirstRules; rules <= cluster::kNewestRules; ++rules) {
+      list.push_back({rules, "release-" + std::to_string(rules)});
+    }
+    list.push_back({cluster::kNewestRules, "newest"});
+    return list;
+  }();
+  return all;
+}
+
 Setting draw_setting(base::Random& random) {
   Setting s;
   constexpr uint32_t kVoters[] = {1, 3, 3, 3, 3, 5, 5, 3};
@@ -57,6 +71,7 @@ Setting draw_setting(base::Random& random) {
   s.options.feed_in_flight = percent(random, 50) ? 2 : 16;
   s.options.raft.proposal_timeout = ms(2000);
   s.options.request_timeout = ms(2500);
+  s.options.rules_delay = percent(random, 50) ? ms(100) : ms(700);
   s.calm = percent(random, 12);
   if (s.calm) {
     s.zones = 0;
@@ -98,6 +113,8 @@ std::string describe(const Setting& s) {
   flag(s.observer_kills, "observer-kills");
   flag(s.membership, "membership");
   flag(s.transfers, "transfers");
+  flag(s.releases, "releases");
+  flag(s.forces_rules, "forces-rules");
   return text;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "consensus/group/options.h"
 #include "tests/simulation/group/counts.h"
@@ -39,6 +40,8 @@ struct Setting {
   bool observer_kills = false;
   bool membership = false;
   bool transfers = false;
+  bool releases = false;      ///< proxies of several releases, which are upgraded and downgraded
+  bool forces_rules = false;  ///< an operator asks for the newest rules
   Duration fault_interval = ms(150);
   Duration request_interval = ms(40);
   Duration fault_time = ms(6000);
@@ -52,6 +55,11 @@ struct Setting {
   uint32_t spares = 0;
   group::Options options;
 };
+
+/// Returns the programs that a proxy may run: the first release, one later release for each rules
+/// version, and the newest release.
+const std::vector<cluster::Program>& programs();
+inline const cluster::Program& newest_program() { return programs().back(); }
 
 Setting draw_setting(base::Random& random);
 Setting crowd_setting(uint32_t observers);

@@ -15,8 +15,7 @@ Town::Town(World& world, const Setting& setting)
       oracle_(world, backends_, setting),
       network_(world, setting.network,
                [this](MemberId from, MemberId to, const std::string& bytes) {
-                 const auto voter = voters_.find(to);
-                 if (voter != voters_.end()) voter->second->receive(from, bytes);
+                 deliver(from, to, bytes);
                }),
       lines_(world) {
   lines_.set_delay(setting.network.min_delay, setting.network.max_delay);
@@ -37,7 +36,10 @@ Town::Town(World& world, const Setting& setting)
 void Town::add_voter(MemberId id, std::optional<raft::Configuration> founds) {
   Voter::Outside outside;
   outside.send = [this](MemberId from, MemberId to, const std::string& bytes) {
-    network_.send(from, to, bytes);
+    send(from, to, bytes);
+  };
+  outside.raises = [this](const Voter& leads, cluster::RulesVersion rules) {
+    saw_raise(leads, rules);
   };
   outside.ended = [this](MemberId, const group::RequestEnd& end) {
     asked_at_.erase(number(end.id));
@@ -56,6 +58,24 @@ void Town::add_voter(MemberId id, std::optional<raft::Configuration> founds) {
   highest_voter_ = std::max(highest_voter_, raft::number(id));
   voters_[id] = std::make_unique<Voter>(world_, setting_, oracle_, backends_, lines_,
                                         std::move(outside), id, std::move(founds));
+  voters_[id]->install(draw_program());
+}
+
+/// A packet begins with the programs at both ends, which stand for the handshake of a connection.
+void Town::send(MemberId from, MemberId to, const std::string& bytes) {
+  const Voter& sender = *voters_.at(from);
+  const cluster::Program& receiver = voters_.at(to)->program();
+  if (!sender.accepts(to, receiver)) return;
+  const auto number_of = [](const cluster::Program& program) {
+    return static_cast<char>(std::ranges::find(programs(), program) - programs().begin());
+  };
+  network_.send(from, to, std::string{number_of(sender.program()), number_of(receiver)} + bytes);
+}
+
+void Town::deliver(MemberId from, MemberId to, const std::string& packet) {
+  const auto program_at = [&](size_t at) { return programs()[static_cast<uint8_t>(packet[at])]; };
+  Voter& receiver = *voters_.at(to);
+  if (receiver.program() == program_at(1)) receiver.receive(from, program_at(0), packet.substr(2));
 }
 
 void Town::add_observer(const std::string& name, std::optional<uint32_t> ttl_ms) {
@@ -63,7 +83,8 @@ void Town::add_observer(const std::string& name, std::optional<uint32_t> ttl_ms)
   outside.connect = [this](const std::string& from, const std::string& address, LineEnd end) {
     for (const auto& [id, voter] : voters_) {
       if (voter->address() != address) continue;
-      return lines_.open(from, address, std::move(end), voter->line_end(), voter->running());
+      return lines_.open(from, address, std::move(end),
+                         voter->line_end(observers_.at(from)->program()), voter->running());
     }
     return lines_.open(from, address, std::move(end), {}, false);
   };
@@ -84,10 +105,17 @@ void Town::add_observer(const std::string& name, std::optional<uint32_t> ttl_ms)
   outside.published = [this](const std::string& who, const ClusterMap& map) {
     published(who, map);
   };
+  outside.program_of = [this](const std::string& address) {
+    for (const auto& [id, voter] : voters_) {
+      if (voter->address() == address) return voter->program();
+    }
+    return cluster::Program{};
+  };
   std::vector<std::string> seeds;
   for (const auto& [id, voter] : voters_) seeds.push_back(voter->address());
   observers_[name] = std::make_unique<Observer>(world_, setting_, oracle_, lines_,
                                                 std::move(outside), name, seeds, ttl_ms);
+  observers_[name]->install(draw_program());
 }
 
 Voter* Town::leader() {
@@ -135,8 +163,15 @@ void Town::run() {
   }
   world_.run_until(Instant(setting_.fault_time));
   heal();
+  if (setting_.releases) {
+    await_able_leader();
+    if (below(2) == 0) upgrade_below(cluster::kNewestRules);
+  }
   Instant end = world_.now() + kTimeToSettle;
-  while (world_.now() < end && !settled()) world_.run_until(world_.now() + kLookInterval);
+  while (world_.now() < end && !settled()) {
+    upgrade_below(raised_to_);
+    world_.run_until(world_.now() + kLookInterval);
+  }
   const std::string why = unsettled_because();
   if (!why.empty()) throw Violation{"not settled: " + why};
   oracle_.check_answers();
@@ -253,6 +288,7 @@ std::string Town::unsettled_because() {
     if (observer->follower().map() != map) return name + " has another map";
     if (status.behind_since != base::kNever) return name + " does not know that it is current";
   }
+  if (std::string why = rules_unsettled(map); !why.empty()) return why;
   const std::string why = sessions_unsettled(map);
   return why.empty() ? backends_unsettled(map) : why;
 }

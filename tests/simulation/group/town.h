@@ -32,6 +32,8 @@ class Town {
   // town.cpp
   void add_voter(MemberId id, std::optional<raft::Configuration> founds);
   void add_observer(const std::string& name, std::optional<uint32_t> ttl_ms);
+  void send(MemberId from, MemberId to, const std::string& bytes);
+  void deliver(MemberId from, MemberId to, const std::string& packet);
   void found();
   void heal();
   bool settled() { return unsettled_because().empty(); }
@@ -63,6 +65,16 @@ class Town {
   void change_members();
   std::string any_address();
 
+  // releases.cpp
+  cluster::Program draw_program();
+  /// Stops a Voter or an Observer, which then restarts as `program`.
+  void install(auto& process, const cluster::Program& program);
+  void change_release();
+  void saw_raise(const Voter& leader, cluster::RulesVersion rules);
+  void await_able_leader();
+  void upgrade_below(cluster::RulesVersion rules);
+  std::string rules_unsettled(const ClusterMap& map);
+
   // calm.cpp
   void calm_turn();
   void calm_backend_dies();
@@ -81,6 +93,7 @@ class Town {
   uint64_t highest_voter_ = 0;
   bool healed_ = false;
   bool founded_ = false;
+  cluster::RulesVersion raised_to_ = cluster::kFirstRules;  ///< by any proposal, committed or not
 
   uint64_t last_request_ = 0;
   std::map<uint64_t, std::string> asked_at_;

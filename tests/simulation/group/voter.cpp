@@ -1,8 +1,28 @@
 #include "tests/simulation/group/voter.h"
 
 #include "consensus/cluster/cluster_codec.h"
+#include "consensus/group/messages.h"
 
 namespace quorate::group_simulation {
+namespace {
+
+void check_first_release_reads(const group::Request& request) {
+  const auto* change = std::get_if<cluster::Change>(&request);
+  if (change != nullptr && change->index() > cluster::Change(cluster::ThawSlots{}).index()) {
+    throw Violation{"release 0.1.0 is sent a request that it cannot read"};
+  }
+}
+
+void check_first_release_reads(const group::MemberMessage& message) {
+  if (const auto* forward = std::get_if<group::Forward>(&message)) {
+    check_first_release_reads(forward->what);
+  }
+  if (std::holds_alternative<group::Roster>(message)) {
+    throw Violation{"release 0.1.0 is sent a message that it cannot read"};
+  }
+}
+
+}  // namespace
 
 Voter::Voter(World& world, const Setting& setting, Oracle& oracle, Backends& backends, Lines& lines,
              Outside outside, MemberId id, std::optional<raft::Configuration> founds)
@@ -27,7 +47,8 @@ void Voter::start() {
   group::Self self{.name = "proxy-" + std::to_string(raft::number(id_)),
                    .address = address(),
                    .nonce = {world_.random.next(), world_.random.next() | 1},
-                   .coordinator = true};
+                   .coordinator = true,
+                   .program = program()};
   if (const auto problem = group::Group::problem_with(durable_)) throw Violation{*problem};
   group_ = std::make_unique<group::Group>(id_, self, setting_.options, durable_,
                                           world_.random.next(), local_now());
@@ -65,13 +86,34 @@ void Voter::stop(bool silently) {
 
 // ---- Events.
 
-void Voter::receive(MemberId from, const std::string& bytes) {
-  when_awake([this, from, bytes] {
+bool Voter::accepts(MemberId peer, const cluster::Program& its_program) const {
+  if (has_stopped()) return false;
+  const bool refused = group_->objection_to(peer, its_program).has_value();
+  if (refused) world_.counted.add(Count::kRefusedAsTooOld);
+  return !refused;
+}
+
+bool Voter::feeds_older_than(cluster::RulesVersion rules, Instant since) const {
+  return std::ranges::any_of(observers_, [&](const auto& one) {
+    return one.second.rules < rules && one.second.subscribed <= since;
+  });
+}
+
+void Voter::receive(MemberId from, const cluster::Program& sender, const std::string& bytes) {
+  when_awake([this, from, sender, bytes] {
+    if (!accepts(from, sender)) return;
+    if (sender.is_first() || program().is_first()) {
+      const group::MemberMessage message = group::decode_member_message(bytes).value();
+      // The real release 0.1.0 sends no Roster.
+      if (sender.is_first() && std::holds_alternative<group::Roster>(message)) return;
+      if (program().is_first()) check_first_release_reads(message);
+    }
     world_.trace(3, raft::number(id_), digest(bytes), [&] {
       return std::to_string(raft::number(from)) + " -> " + address() + ": " +
              std::to_string(bytes.size()) + " bytes";
     });
-    if (!group_->on_message(from, bytes, local_now())) throw Violation{"a message is refused"};
+    if (!group_->on_message(from, sender, bytes, local_now()))
+      throw Violation{"a message is refused"};
     pump();
   });
 }
@@ -96,18 +138,28 @@ void Voter::traffic(BackendSerial backend) {
   });
 }
 
-LineEnd Voter::line_end() {
+LineEnd Voter::line_end(const cluster::Program& observer) {
   LineEnd end;
-  end.opened = [this](ConnectionId line) {
-    when_awake([this, line] {
-      observers_.insert(line);
-      group_->on_observer_connected(line, local_now());
+  end.opened = [this, observer, dialed = program()](ConnectionId line) {
+    when_awake([this, observer, dialed, line] {
+      if (program() != dialed || !accepts(MemberId{}, observer))
+        return lines_.close(line, true, false);
+      observers_[line] = {.rules = observer.rules};
+      group_->on_observer_connected(line, observer, local_now());
       pump();
     });
   };
   end.arrived = [this](ConnectionId line, const std::string& bytes) {
     when_awake([this, line, bytes] {
-      if (!observers_.contains(line)) return;
+      const auto fed = observers_.find(line);
+      if (fed == observers_.end()) return;
+      fed->second.subscribed = std::min(fed->second.subscribed, world_.now());
+      if (program().is_first()) {
+        const group::ObserverMessage message = group::decode_observer_message(bytes).value();
+        if (const auto* propose = std::get_if<group::Propose>(&message)) {
+          check_first_release_reads(propose->what);
+        }
+      }
       if (!group_->on_observer_message(line, bytes, local_now())) {
         throw Violation{"an observer's message is refused"};
       }
@@ -174,6 +226,8 @@ void Voter::carry_out(group::Output& output) {
   for (const group::ProbeOrder& order : output.probes) order_probe(order);
   for (const group::Event& event : output.events) {
     if (event.kind == group::EventKind::kHeld) world_.counted.add(Count::kHeld);
+    if (event.kind == group::EventKind::kRulesHeld) world_.counted.add(Count::kRulesHeld);
+    if (event.kind == group::EventKind::kUpgradeNeeded) world_.counted.add(Count::kVotersOutdated);
     if (event.kind == group::EventKind::kProtocol) throw Violation{event.text};
     world_.trace(5, raft::number(id_), static_cast<uint64_t>(event.kind),
                  [&] { return address() + ": " + event.text; });
@@ -196,11 +250,15 @@ void Voter::watch_proposals(const raft::Persist& order) {
     const bool own = status.leads && entry->term == status.raft.term;
     if (std::holds_alternative<raft::Noop>(entry->data) && own) {
       world_.counted.add(Count::kLeaders);
+      if (group_->outdated()) world_.counted.add(Count::kLeadersOutdated);
     }
     if (command == nullptr || !own || entry->index <= proposed_) continue;
     proposed_ = entry->index;
     const auto change = cluster::decode_change(command->bytes);
     oracle_.saw_proposed(id_, group_->configuration(), change.value(), group_->map());
+    if (const auto* raise = std::get_if<cluster::RaiseRules>(&change.value())) {
+      outside_.raises(*this, raise->rules);
+    }
   }
 }
 

@@ -3,8 +3,8 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <memory>
-#include <set>
 
 #include "consensus/group/group.h"
 #include "tests/simulation/group/backends.h"
@@ -21,6 +21,7 @@ class Voter : public Process {
     std::function<void(MemberId at, const group::RequestEnd& end)> ended;
     std::function<void(MemberId at)> died;
     std::function<void(const std::string& who, const ClusterMap& map)> published;
+    std::function<void(const Voter& leader, cluster::RulesVersion rules)> raises;
   };
 
   Voter(World& world, const Setting& setting, Oracle& oracle, Backends& backends, Lines& lines,
@@ -30,17 +31,23 @@ class Voter : public Process {
   std::string address() const { return "member-" + std::to_string(raft::number(id_)); }
   const group::Group& group() const { return *group_; }
   bool leads() const { return running() && group_->status().leads; }
+  /// Returns true where release 0.1.0 would have stopped.
+  bool has_stopped() const { return program().is_first() && group_->outdated(); }
+  /// Returns false if the handshake with that peer would fail.
+  bool accepts(MemberId peer, const cluster::Program& its_program) const;
+  /// Returns true if an observer without `rules` has been subscribed here since `since`.
+  bool feeds_older_than(cluster::RulesVersion rules, Instant since) const;
 
   void start();
   /// Ends the process; unsynced orders may be lost. With `silently` the machine dies too, so the
   /// peers are not notified.
   void stop(bool silently);
-  void receive(MemberId from, const std::string& bytes);
+  void receive(MemberId from, const cluster::Program& sender, const std::string& bytes);
   void connection_lost(MemberId peer);
   void request(group::RequestId id, group::Request what);
   void traffic(BackendSerial backend);
 
-  LineEnd line_end();
+  LineEnd line_end(const cluster::Program& observer);
 
  private:
   void pump();
@@ -74,7 +81,11 @@ class Voter : public Process {
   std::map<Index, raft::EntryRef> log_;  ///< the entries of all write orders
   Index proposed_ = 0;
   Index checked_ = 0;
-  std::set<ConnectionId> observers_;
+  struct Fed {
+    cluster::RulesVersion rules = 0;
+    Instant subscribed = base::kNever;
+  };
+  std::map<ConnectionId, Fed> observers_;
 };
 
 }  // namespace quorate::group_simulation

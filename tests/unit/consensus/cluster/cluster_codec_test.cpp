@@ -2,6 +2,7 @@
 #include "consensus/cluster/cluster_codec.h"
 
 #include "consensus/base/random.h"
+#include "consensus/raft/crc32c.h"
 #include "tests/unit/consensus/cluster/maps.h"
 
 namespace quorate::cluster {
@@ -20,11 +21,22 @@ ClusterMap full_map() {
   return map;
 }
 
-TEST_CASE("a map survives its bytes") {
-  const ClusterMap map = full_map();
-  const auto decoded = decode_map(encode(map));
-  REQUIRE(decoded.ok());
-  CHECK(decoded.value() == map);
+TEST_CASE("a map survives its bytes, under all rules") {
+  ClusterMap map = full_map();
+  CHECK(decode_map(encode(map)).value() == map);
+  done(map, RaiseRules{2});
+  done(map, NoteRelease{MemberId{1}, "0.2.0"});
+  CHECK(decode_map(encode(map)).value() == map);
+}
+
+TEST_CASE("a change is refused until the cluster uses its rules, and the rules only rise") {
+  ClusterMap map = full_map();
+  const Change note = NoteRelease{MemberId{1}, "0.2.0"};
+  CHECK(validate(map, note).value().kind == RefusalKind::kRules);
+  CHECK(validate(map, RaiseRules{kNewestRules + 1}));
+  done(map, RaiseRules{2});
+  CHECK_FALSE(validate(map, note));
+  CHECK(validate(map, RaiseRules{1}).value().kind == RefusalKind::kConflict);
 }
 
 TEST_CASE("every kind of change survives its bytes, and every cut of them is refused") {
@@ -54,8 +66,18 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       BeginMove{PoolSerial{1}, {{2, 3, {BackendSerial{4}, BackendSerial{5}}}}},
       EndMove{PoolSerial{1}, {{2, 3}, {4, 5}}, true},
       DismissBackend{BackendSerial{1}, {1, 2}},
-      ThawSlots{PoolSerial{1}, {{BackendSerial{2}, "x"}, {BackendSerial{3}, "y"}}}};
+      ThawSlots{PoolSerial{1}, {{BackendSerial{2}, "x"}, {BackendSerial{3}, "y"}}},
+      RaiseRules{2},
+      NoteRelease{MemberId{1}, "r"}};
   CHECK(changes.size() == std::variant_size_v<Change>);
+  // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
+  const auto sum_of_first = [&](size_t kinds) {
+    std::string all;
+    for (size_t kind = 0; kind < kinds; ++kind) all += encode(changes[kind]);
+    return raft::crc32c(all);
+  };
+  CHECK(sum_of_first(25) == 460735117);   // release 0.1.0
+  CHECK(sum_of_first(27) == 3793423814);  // release 0.2.0
   for (const Change& change : changes) {
     const std::string bytes = encode(change);
     const auto decoded = decode_change(bytes);
@@ -71,8 +93,10 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
 
 TEST_CASE("another version and another kind are named as such, not guessed") {
   std::string bytes = encode(Change{RemovePool{PoolSerial{1}}});
-  bytes[0] = 2;
+  bytes[0] = kNewestRules + 1;
   CHECK(decode_change(bytes).error() == DecodeError::kUnknownVersion);
+  bytes[0] = 2;
+  CHECK(decode_change(bytes).error() == DecodeError::kMalformed);
   bytes[0] = 1;
   bytes[2] = 99;
   CHECK(decode_change(bytes).error() == DecodeError::kUnknownKind);

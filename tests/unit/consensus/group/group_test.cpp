@@ -192,23 +192,67 @@ TEST_CASE("a lease ends when its time is over, unless it is renewed") {
   CHECK_FALSE(alone.group.map().leases.contains(id));
 }
 
-TEST_CASE("a committed change that this program does not know ends the member") {
-  raft::Durable durable = founded();
-  std::string newer = cluster::encode(cluster::Change{cluster::RemovePool{}});
-  newer[0] = 2;
-  durable.entries.push_back(
-      std::make_shared<const raft::Entry>(raft::Entry{1, 2, raft::Command{newer}}));
-  Alone alone(durable);
-  REQUIRE(alone.fatal.has_value());
-  CHECK(alone.fatal->find("upgrade quorate") != std::string::npos);
-  CHECK(alone.group.take_output().fatal.has_value());
+/// Returns a change of a kind that no release has, with the rules version `rules`.
+std::string unknown_change(cluster::RulesVersion rules) {
+  return {static_cast<char>(rules), '\0', '\xff'};
 }
 
-TEST_CASE("a snapshot of another version is a reason not to start") {
+raft::Durable with_entry(const std::string& change) {
+  raft::Durable durable = founded();
+  durable.entries.push_back(
+      std::make_shared<const raft::Entry>(raft::Entry{1, 2, raft::Command{change}}));
+  return durable;
+}
+
+TEST_CASE("a committed change of newer rules than the cluster uses is refused, known or not") {
+  for (const std::string& change : {unknown_change(cluster::kNewestRules + 1),
+                                    cluster::encode(cluster::NoteRelease{kSelf, "early"})}) {
+    Alone alone(with_entry(change));
+    CHECK_FALSE(alone.group.outdated());
+    CHECK(std::ranges::count(alone.events, EventKind::kRejected, &Event::kind) == 1);
+    alone.define_pool();
+  }
+}
+
+TEST_CASE("a member goes on without applying after a committed change that it does not know") {
+  for (const std::string& change :
+       {unknown_change(cluster::kFirstRules),
+        cluster::encode(cluster::RaiseRules{cluster::kNewestRules + 1})}) {
+    Alone alone(with_entry(change));
+    alone.pass(1s);
+    CHECK_FALSE(alone.fatal);
+    REQUIRE(alone.group.outdated());
+    CHECK(alone.group.outdated()->find("upgrade quorate") != std::string::npos);
+    CHECK(alone.group.map().index == 1);
+    CHECK(std::ranges::count(alone.events, EventKind::kUpgradeNeeded, &Event::kind) == 1);
+    CHECK(std::get<Refused>(alone.ask(cluster::AddMember{"x", "x:1"})).text ==
+          *alone.group.outdated());
+    alone.group.read(raft::ReadId{1}, alone.now);
+    CHECK_FALSE(alone.group.take_output().reads.at(0).index);
+  }
+}
+
+TEST_CASE("an outdated voter sends its observers away, with a reason that they can read") {
+  Alone alone(with_entry(unknown_change(cluster::kFirstRules)));
+  alone.group.on_observer_connected(ConnectionId{1}, {}, alone.now);
+  alone.group.on_observer_connected(ConnectionId{2}, cluster::Program::first(), alone.now);
+  alone.settle();
+  CHECK(alone.to_observer ==
+        std::vector{encode(VoterMessage(Goodbye{Goodbye::Reason::kOutdated})),
+                    encode(VoterMessage(Goodbye{Goodbye::Reason::kProtocol}))});
+}
+
+TEST_CASE("a damaged snapshot is a reason not to start; a snapshot of newer rules is not") {
   raft::Durable durable = founded();
   CHECK_FALSE(Group::problem_with(durable).has_value());
-  durable.snapshot = raft::make_snapshot(1, 1, {}, "\x09\x09");
+  const auto members = std::get<raft::Configuration>(durable.entries.at(0)->data);
+  durable.entries.clear();
+  durable.snapshot =
+      raft::make_snapshot(1, 1, members, cluster::encode(cluster::ClusterMap{}) + "x");
   CHECK(Group::problem_with(durable).has_value());
+  durable.snapshot = raft::make_snapshot(1, 1, members, "\x09\x09");
+  REQUIRE_FALSE(Group::problem_with(durable).has_value());
+  CHECK(Alone(durable).group.outdated());
 }
 
 TEST_CASE("a restarted member has the same map, and a new session") {
@@ -234,16 +278,16 @@ TEST_CASE("snapshots are taken as the log grows, and a member starts from one") 
 
 TEST_CASE("bytes that cannot be are refused, of members and of observers") {
   Alone alone;
-  alone.group.on_observer_connected(kLine, alone.now);
-  CHECK_FALSE(alone.group.on_message(MemberId{2}, "", alone.now));
-  CHECK_FALSE(alone.group.on_message(MemberId{2}, "\xff garbage", alone.now));
+  alone.group.on_observer_connected(kLine, {}, alone.now);
+  CHECK_FALSE(alone.group.on_message(MemberId{2}, {}, "", alone.now));
+  CHECK_FALSE(alone.group.on_message(MemberId{2}, {}, "\xff garbage", alone.now));
   CHECK_FALSE(alone.group.on_observer_message(kLine, "\x07", alone.now));
 }
 
 TEST_CASE("a restricted observer cannot report that a member's session is alive") {
   Alone alone;
   REQUIRE(alone.group.session() != SessionId{});
-  alone.group.on_observer_connected(kLine, alone.now);
+  alone.group.on_observer_connected(kLine, {}, alone.now);
   alone.group.restrict_observer(kLine);
   for (const ObserverMessage& message :
        {ObserverMessage(Subscribe{}), ObserverMessage(Confirm{0, 0, alone.group.session()})}) {
@@ -311,8 +355,8 @@ class Pair {
       if (output.connect && reachable) {
         line = ConnectionId{++lines};
         linked = true;
-        voter.group.on_observer_connected(line, voter.now);
-        follower.on_connected(voter.now);
+        voter.group.on_observer_connected(line, {}, voter.now);
+        follower.on_connected({}, voter.now);
         more = true;
       } else if (output.connect) {
         follower.on_lost(voter.now);
@@ -442,7 +486,7 @@ TEST_CASE("an observer of another cluster is turned away") {
   one.pass(50ms);
   Options options;
   Alone other(founded(), options);
-  other.group.on_observer_connected(kLine, other.now);
+  other.group.on_observer_connected(kLine, {}, other.now);
   const Subscribe foreign{.cluster = {123, 456}, .generation = 1, .index = 3};
   CHECK(other.group.on_observer_message(kLine, encode(ObserverMessage(foreign)), other.now));
   const Output output = other.group.take_output();
@@ -451,7 +495,7 @@ TEST_CASE("an observer of another cluster is turned away") {
 
 TEST_CASE("what an observer asks is no offence if it crosses the goodbye") {
   Alone alone;
-  alone.group.on_observer_connected(kLine, alone.now);
+  alone.group.on_observer_connected(kLine, {}, alone.now);
   const Propose question{.request = 1, .what = cluster::AddMember{"x", "x:1"}};
   CHECK_FALSE(alone.group.on_observer_message(kLine, encode(ObserverMessage(question)), alone.now));
   const Subscribe foreign{.cluster = {123, 456}, .generation = 1, .index = 3};
@@ -466,7 +510,7 @@ TEST_CASE("an observer whose map is not known here is sent one that is not older
   Alone alone;
   const auto map_sent_to = [&](ConnectionId line, Index index) {
     alone.to_observer.clear();
-    alone.group.on_observer_connected(line, alone.now);
+    alone.group.on_observer_connected(line, {}, alone.now);
     const Subscribe unnamed{.generation = 1, .index = index};  // its map named no cluster yet
     REQUIRE(alone.group.on_observer_message(line, encode(ObserverMessage(unnamed)), alone.now));
     alone.settle();
@@ -484,16 +528,22 @@ TEST_CASE("an observer whose map is not known here is sent one that is not older
   CHECK(map_sent_to(ConnectionId{9}, now) == now);
 }
 
-TEST_CASE("an observer that is sent a change it does not know stays at the map before it") {
+TEST_CASE("an observer that is sent a change or a map it does not know keeps its map") {
   Pair pair;
   pair.pass(50ms);
   const cluster::ClusterMap before = pair.follower.map();
-  std::string newer = cluster::encode(cluster::Change{cluster::RemovePool{}});
-  newer[0] = 2;
-  const Changes changes{before.index, before.index + 1, {{before.index + 1, newer}}};
-  CHECK(pair.follower.on_message(encode(VoterMessage(changes)), pair.voter.now));
+  const auto changes = [&](const std::string& change) {
+    return Changes{before.index, before.index + 1, {{before.index + 1, change}}};
+  };
+  VoterMessage message;
+  SUBCASE("a kind") { message = changes(unknown_change(cluster::kNewestRules)); }
+  SUBCASE("a raise") {
+    message = changes(cluster::encode(cluster::RaiseRules{cluster::kNewestRules + 1}));
+  }
+  SUBCASE("a map") { message = Piece{0, 2, "\x09\x09"}; }
+  CHECK(pair.follower.on_message(encode(message), pair.voter.now));
   CHECK(pair.follower.map() == before);
-  CHECK(pair.follower.status(pair.voter.now).upgrade_needed);
+  CHECK(pair.follower.status(pair.voter.now).outdated.find("upgrade quorate") != std::string::npos);
 }
 
 }  // namespace

@@ -70,7 +70,7 @@ class Three {
     }
     for (const MemberEnvelope& envelope : output.to_members) {
       if (envelope.to == deaf || id == deaf) continue;
-      REQUIRE(groups_.at(envelope.to)->on_message(id, *envelope.bytes, now_));
+      REQUIRE(groups_.at(envelope.to)->on_message(id, {}, *envelope.bytes, now_));
       more = true;
     }
     if (group.status().leads) leader_ = id;

@@ -29,18 +29,18 @@ class Voter {
   Voter() : group_(kMe, Self{.name = "one", .address = "one:1"}, {}, founded_by_three(), 1, now_) {}
 
   void hear(MemberId from, raft::Term term) {
-    REQUIRE(
-        group_.on_message(from, encode(MemberMessage(raft::Message(raft::Heartbeat{term}))), now_));
+    REQUIRE(group_.on_message(from, {}, encode(MemberMessage(raft::Message(raft::Heartbeat{term}))),
+                              now_));
     settle();
   }
   void hear_vote(MemberId from, raft::Term term) {
     const raft::Message question = raft::PreVote{.term = term, .next_term = term + 1};
-    REQUIRE(group_.on_message(from, encode(MemberMessage(question)), now_));
+    REQUIRE(group_.on_message(from, {}, encode(MemberMessage(question)), now_));
     settle();
   }
   void hear_forward(MemberId from, raft::Term term, uint64_t request) {
     const Forward forward{term, 77, request, cluster::AddMember{"four", "four:1"}};
-    REQUIRE(group_.on_message(from, encode(MemberMessage(forward)), now_));
+    REQUIRE(group_.on_message(from, {}, encode(MemberMessage(forward)), now_));
     settle();
   }
   void lose(MemberId member) {

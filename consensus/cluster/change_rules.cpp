@@ -1,0 +1,102 @@
+// The rules version that each change needs (rules.h). A new kind of change does not compile until
+// it has a function here, and neither does a new value in a pool's settings. Something new needs
+// the rules of the first release that has it.
+#include <algorithm>
+
+#include "consensus/cluster/cluster_change.h"
+
+namespace quorate::cluster {
+namespace {
+
+template <class Kind, class... Kinds>
+concept OneOf = (std::is_same_v<Kind, Kinds> || ...);
+
+/// The kinds of release 0.1.0, except DefinePool. This list never grows.
+template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
+                RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend,
+                NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease,
+                RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend, ThawSlots>
+              Kind>
+RulesVersion rules_needed(const Kind&) {
+  return kFirstRules;
+}
+
+RulesVersion rules_needed(Protocol protocol) {
+  switch (protocol) {
+    case Protocol::kRedis:
+    case Protocol::kMemcached: return kFirstRules;
+  }
+  return kNewestRules;
+}
+
+RulesVersion rules_needed(OnEject on_eject) {
+  switch (on_eject) {
+    case OnEject::kKeep:
+    case OnEject::kRehash:
+    case OnEject::kSpare: return kFirstRules;
+  }
+  return kNewestRules;
+}
+
+RulesVersion rules_needed(HashKind hash) {
+  switch (hash) {
+    case HashKind::kXxh3:
+    case HashKind::kOneAtATime:
+    case HashKind::kMd5:
+    case HashKind::kCrc16:
+    case HashKind::kCrc32:
+    case HashKind::kCrc32a:
+    case HashKind::kFnv1_64:
+    case HashKind::kFnv1a_64:
+    case HashKind::kFnv1_32:
+    case HashKind::kFnv1a_32:
+    case HashKind::kHsieh:
+    case HashKind::kMurmur:
+    case HashKind::kJenkins: return kFirstRules;
+  }
+  return kNewestRules;
+}
+
+RulesVersion rules_needed(Distribution distribution) {
+  switch (distribution) {
+    case Distribution::kRing:
+    case Distribution::kKetama:
+    case Distribution::kModula:
+    case Distribution::kRandom:
+    case Distribution::kLibmemcachedKetama: return kFirstRules;
+  }
+  return kNewestRules;
+}
+
+/// Release 0.1.0 decodes all these modes, but serves only kNone and kQuorum. A release that serves
+/// another mode must give that mode its own rules.
+RulesVersion rules_needed(Consistency consistency) {
+  switch (consistency) {
+    case Consistency::kNone:
+    case Consistency::kAsync:
+    case Consistency::kAll:
+    case Consistency::kQuorum:
+    case Consistency::kByzantine: return kFirstRules;
+  }
+  return kNewestRules;
+}
+
+RulesVersion rules_needed(const DefinePool& change) {
+  const PoolRules& pool = change.rules;
+  return std::max({rules_needed(pool.protocol), rules_needed(pool.consistency),
+                   rules_needed(pool.on_eject), rules_needed(pool.placement.hash),
+                   rules_needed(pool.placement.distribution)});
+}
+
+/// A raise must be possible under all rules. The leader waits for the members (group/census.h).
+RulesVersion rules_needed(const RaiseRules&) { return kFirstRules; }
+
+RulesVersion rules_needed(const NoteRelease&) { return 2; }
+
+}  // namespace
+
+RulesVersion rules_of_change(const Change& change) {
+  return std::visit([](const auto& one) { return rules_needed(one); }, change);
+}
+
+}  // namespace quorate::cluster

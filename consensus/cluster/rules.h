@@ -1,0 +1,51 @@
+// The rules version: which changes a cluster may make, and what each change does. Proxies of two
+// releases work together, because both follow the rules that the map names (ClusterMap::rules).
+// The version only rises, by RaiseRules, and only when every member knows the new version.
+//
+//   rules   release   what is new
+//   1       0.1.0
+//   2       0.2.0     NoteRelease and Member::release
+//
+// The rules of a release never change afterwards. To add something in the next release:
+//  - Raise kNewestRules, once per release, and add a line to the table.
+//  - A new kind of change, or a new value in an old kind: name its version in change_rules.cpp.
+//  - A new field: write `if (io.version() >= N) io(m.field)` in cluster_codec.cpp. A change that
+//    sets the field needs version N, too.
+//  - Another effect of an old change, a new message between proxies, or a new format on the
+//    servers: use it only if `map.rules >= N`. A proxy that is cut off still has an older map.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace quorate::cluster {
+
+using RulesVersion = uint16_t;
+
+inline constexpr RulesVersion kFirstRules = 1;
+inline constexpr RulesVersion kNewestRules = 2;
+
+inline constexpr size_t kMaxReleaseBytes = 32;
+
+/// The program that a proxy runs, as the proxy describes it to its peers.
+struct Program {
+  RulesVersion rules = kNewestRules;  ///< the proxy knows all versions up to this one
+  std::string release;                ///< such as "0.2.0"
+
+  /// Returns release 0.1.0, which does not describe itself. It stops at a change that it does not
+  /// know, and closes the connection at a message that it does not know.
+  static Program first() { return {kFirstRules, "0.1.0"}; }
+  bool is_first() const { return *this == first(); }
+  bool operator==(const Program&) const = default;
+};
+
+/// Returns "release 0.2.0 with rules 2".
+std::string to_string(const Program& program);
+
+/// Part of the peer protocol: a refusal with these words means that the refused proxy is too old.
+inline constexpr std::string_view kTooOld = " is too old for this cluster";
+/// Returns the message for a program that does not know the rules that its cluster uses.
+std::string too_old(const Program& program, RulesVersion used);
+
+}  // namespace quorate::cluster

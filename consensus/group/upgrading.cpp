@@ -1,0 +1,90 @@
+// A group of several releases (cluster/rules.h): the leader raises the rules, and a member that is
+// too old for the rules becomes *outdated*.
+//
+//   leader: Pulse ──► member: Roster ──► Census ──► RaiseRules
+//
+// The leader never raises the rules above a member. But a member can be downgraded after its last
+// Roster. Such a member cannot skip the changes that it does not know, because its map would then
+// differ from the other maps at the same index. So its map stays as it is, and it gives up its
+// session, its observers and the leadership. It still votes and stores the log, so that the group
+// keeps its quorum. After an upgrade, the member applies the rest of its log.
+#include "consensus/group/mutation.h"
+#include "consensus/group/state.h"
+
+namespace quorate::group {
+namespace {
+
+/// An outdated member stores as many entries as lie between this many snapshots.
+constexpr Index kSnapshotsMissed = 8;
+
+std::string listed(const std::vector<std::string>& texts) {
+  std::string list;
+  for (const std::string& text : texts) list += (list.empty() ? "" : ", ") + text;
+  return list;
+}
+
+}  // namespace
+
+// ---- Raising the rules.
+
+Roster Group::State::make_roster(int64_t stamp) const {
+  return {term_, stamp, outdated_.has_value(), feed_.cohorts()};
+}
+
+void Group::State::handle(MemberId from, const Roster& message) {
+  if (!answers_own_pulse(message.term, message.stamp)) return;
+  census_.on_roster(from, message, Instant(Duration(message.stamp)));
+}
+
+void Group::State::watch_rules() {
+  if (!map_.cluster || map_.rules >= process_.program.rules) return;
+  const auto due = census_.due(map_.rules, raft_.configuration(), now_);
+  if (due && may_start_own() && own_.insert(Own::kRules).second) {
+    start(Own::kRules, cluster::RaiseRules{*due});
+  }
+  if (now_ < next_rules_note_) return;
+  next_rules_note_ = now_ + options_.rules_delay;
+  const std::string waits = listed(census_.waits_for(map_, raft_.configuration(), now_));
+  if (std::exchange(noted_waits_, waits) == waits || waits.empty()) return;
+  note(EventKind::kRulesHeld, "rules " + std::to_string(map_.rules) + " stay because of " + waits);
+}
+
+std::optional<Refused> Group::State::refusal_of(const cluster::RaiseRules& raise) const {
+  const auto without = census_.members_without(raise.rules, map_, raft_.configuration(), now_);
+  if (without.empty() || mutated(Mutation::kRaiseOnRequest)) return std::nullopt;
+  return Refused{
+      Refused::Reason::kInvalid,
+      "every member must know rules " + std::to_string(raise.rules) + " first: " + listed(without)};
+}
+
+// ---- Proxies that are too old.
+
+std::optional<std::string> Group::State::objection_to(MemberId member,
+                                                      const cluster::Program& program) const {
+  if (program.rules >= map_.rules || mutated(Mutation::kAdmitTooOld)) return std::nullopt;
+  // An outdated voter still counts for the quorum. The first release would stop instead.
+  if (raft_.configuration().is_voter(member) && !program.is_first()) return std::nullopt;
+  return cluster::too_old(program, map_.rules);
+}
+
+void Group::State::become_outdated(std::string why) {
+  if (!outdated_) note(EventKind::kUpgradeNeeded, why);
+  outdated_ = std::move(why);
+  map_changed_ = true;  // the caller must learn that the session is gone
+}
+
+void Group::State::hand_over() {
+  const auto successor = census_.successor(raft_.configuration(), now_);
+  if (!successor || mutated(Mutation::kLeadThoughOutdated)) return;
+  // A refusal means that a transfer is under way. The next Pulse tries again.
+  static_cast<void>(raft_.transfer_leadership(*successor, now_));
+}
+
+/// An outdated member cannot take a snapshot, so only the leader's snapshot can shorten its log.
+/// The leader sends one when it has dropped the entries that this member lacks.
+bool Group::State::has_room_for_entries() const {
+  const Index most = snapshot_index_ + kSnapshotsMissed * options_.snapshot_every;
+  return !outdated_ || raft_.log().last_index() < most;
+}
+
+}  // namespace quorate::group

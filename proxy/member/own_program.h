@@ -1,0 +1,19 @@
+// The program of this process, as its peers and its operator see it (consensus/cluster/rules.h).
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "consensus/cluster/rules.h"
+#include "proxy/config/settings.h"
+
+namespace quorate::member {
+
+/// Returns this release, with its rules limited by max_rules.
+cluster::Program own_program(const config::ClusterSettings& settings);
+
+/// Returns the reason if `problem`, the end of a connection, is a peer's refusal of this proxy as
+/// too old. Otherwise returns an empty string.
+std::string refused_as_too_old(std::string_view problem);
+
+}  // namespace quorate::member

@@ -1,0 +1,107 @@
+"""Soak test (`make soak ONLY=releases`) of two releases in one cluster. QUORATE_BEFORE names the
+program of the last release. QUORATE_SECONDS (600) is the duration of the mixed phase.
+
+A cluster of the last release serves a quorum pool under load. Its proxies are then upgraded and
+downgraded at random, between the faults of quorum_soak.py. At last all proxies are upgraded, the
+rules rise, and a proxy that is too old for them is refused. Every history must be linearizable, all
+replicas must end up equal, and no proxy may stop or get a message that it cannot read."""
+
+import os
+import random
+import re
+import time
+
+import harness
+from harness import QUORATE, run, wait_until
+from links import Links
+from quorum_soak import CLIENTS, SECONDS, Faults
+
+BEFORE = os.path.abspath(os.environ["QUORATE_BEFORE"])
+MISUNDERSTANDINGS = re.compile(r".*(member stopped|invalid message|upgrade needed|cannot read).*")
+
+
+class Soak(Faults):
+    program = BEFORE
+
+    def install(self, member, program, max_rules=None):
+        if self.draw.random() < 0.3:
+            member.kill()
+        member.end()
+        member.program = program
+        member.cluster["max_rules"] = max_rules
+        member.write_config()
+        member.start()
+
+    def change_release(self, member, program, max_rules=None):
+        self.install(member, program, max_rules)
+        wait_until(lambda: self.serves(member), f"{member.name} to serve again", 30)
+
+    def proxy_changes_release(self):
+        member = self.draw.choice([*self.all, self.observer])
+        if member.program == BEFORE:
+            self.change_release(member, QUORATE, self.old_rules)
+        else:
+            self.change_release(member, BEFORE)
+
+    def leader_changes(self):
+        self.draw.choice(self.all).cli("member", "transfer-leader", self.draw.choice("abc"))
+
+    def test_two_releases_serve_together_and_the_cluster_is_upgraded(self):
+        self.links = Links()
+        self.addCleanup(self.links.close)
+        self.draw = random.Random(int(os.environ.get("SEED", "1")))
+        self.servers = [self.redis() for _ in range(5)]
+        pool = {"backends": [one.address for one in self.servers], "consistency": "quorum",
+                "replicas": 3}
+        self.all = self.found("abc", pool, self.links)
+        self.observer = self.join("o", self.all, pool, role="observer")
+        everybody = [*self.all, self.observer]
+        wait_until(lambda: all(self.serves(one) for one in everybody), "the pool to serve", 30)
+        self.old_rules = self.all[0].standing().get("known_rules", 1)
+        self.load = self.record(everybody, clients=CLIENTS)
+
+        # max_rules keeps the way back open, even when all proxies happen to be new.
+        self.change_release(self.all[0], QUORATE, self.old_rules)
+        faults = [*self.faults(), self.leader_changes]
+        self.draw.shuffle(faults)
+        turns = 0
+        end = time.monotonic() + SECONDS
+        while time.monotonic() < end and not self.load.failures:
+            for step in (faults[turns % len(faults)], self.proxy_changes_release):
+                step()
+                self.wait_until_settled(self.all, 120)
+                self.go_on(self.load, 1)
+            turns += 1
+        print(f"      {turns} faults and {turns} changes of a release")
+
+        if self.observer.program != BEFORE:
+            self.change_release(self.observer, BEFORE)
+        for member in self.all:
+            self.change_release(member, QUORATE)
+        new_rules = self.all[0].standing()["known_rules"]
+        if new_rules > self.old_rules:
+            self.go_on(self.load, 15)
+            self.assertIn("because of observer o", self.all[0].cli("member", "list").stderr)
+        self.change_release(self.observer, QUORATE)
+        wait_until(lambda: all(one.standing()["rules"] == new_rules for one in everybody),
+                   "the rules to rise", 60)
+        release = run(QUORATE, "--version").stdout.split()[1]
+        self.assertEqual({row["release"] for row in self.all[0].members().values()}, {release})
+        for proxy in self.proxies:
+            self.assertIsNone(MISUNDERSTANDINGS.search(proxy.log()), proxy.log_path)
+
+        if new_rules > self.old_rules:
+            for member in (self.observer, self.all[2]):
+                self.install(member, BEFORE)
+                wait_until(lambda member=member: "is too old for this cluster" in member.proxy.log(),
+                           f"{member.name} to be refused")
+                self.go_on(self.load, 2)
+                self.assertNotIn("stopped", member.standing())
+                self.change_release(member, QUORATE)
+        self.go_on(self.load, 2)
+        self.judge(self.load, self.all, 0.8)
+        self.wait_until_the_same(self.servers, seconds=120)
+
+
+if __name__ == "__main__":
+    harness.main()

@@ -1,0 +1,178 @@
+"""Tests upgrades: this program starts from the files of recorded releases (record_release.py), and
+a cluster raises its rules when all its proxies know them. Here max_rules stands for an older
+release; releases_soak.py runs the older program itself."""
+
+import json
+import os
+import shutil
+import socket
+import time
+
+import harness
+from cluster import SECRET
+from harness import HERE, QUORATE, run, wait_until
+from peer import Peer
+from quorum_test import QuorumTest
+from resp import Error, Resp
+
+RELEASES = os.path.join(HERE, "..", "releases")
+READS = [("GET", "string"), ("GET", "number"), ("GET", "deleted"), ("PEXPIRETIME", "expiring"),
+         ("HGETALL", "hash"), ("LRANGE", "list", "0", "-1"), ("SMEMBERS", "set"),
+         ("ZRANGE", "sorted", "0", "-1", "WITHSCORES"), ("XRANGE", "stream", "-", "+"),
+         ("GET", "scripted"), ("GET", "queued")]
+TOO_OLD = "with rules 1 is too old for this cluster, which uses rules "
+
+
+def read_values(client, reads=READS):
+    return [repr(client.ask(*words)) for words in reads]
+
+
+def placement(member):
+    """Returns the parts of the pool "cache" that do not depend on the health of its servers."""
+    pool, = [one for one in json.loads(member.get("/api/v1/ring")[1])["pools"]
+             if one["name"] == "cache"]
+    return {"hash": pool["hash"], "distribution": pool["distribution"], "points": pool["points"],
+            "backends": {one["name"]: [one["address"], one["weight"]] for one in pool["members"]}}
+
+
+class Recorded(QuorumTest):
+    def reserve(self, name):
+        """Keeps other runs of this test away from the recorded addresses."""
+        lock = socket.socket(socket.AF_UNIX)
+        self.addCleanup(lock.close)
+        self.addCleanup(self._end_children)
+
+        def is_locked():
+            try:
+                lock.bind("\0quorate-test-" + name)
+                return True
+            except OSError:
+                time.sleep(0.1)
+                return False
+        wait_until(is_locked, "another run of this test to end", 120)
+
+    def start_from(self, release):
+        shutil.copytree(os.path.join(RELEASES, release), self.folder, dirs_exist_ok=True)
+        with open(self.path("cluster.json")) as file:
+            facts = json.load(file)
+        self.reserve(facts["members"]["a"])
+        self.other_pools = {"cache": facts["pools"]["cache"]}
+        a, b = [self.member(name, facts["pools"]["p"], listen=facts["members"][name],
+                            data_dir=self.path(name), join=[facts["members"]["c"]]) for name in "ab"]
+        a.start()
+        self.assertEqual(placement(a), facts["cache"], "from the last map, without a quorum")
+        for number, address in enumerate(facts["pools"]["p"]["backends"]):
+            self.redis("--bind", address.split(":")[0], "--dbfilename", f"{number}.rdb",
+                       address=address)
+        b.start()
+        self.wait_for_voters([a, b], "abc")
+        self.assertEqual(a.standing()["rules"], facts["rules"])
+
+        # The servers have restarted, so their data counts only when an operator says so.
+        wait_until(lambda: "4096 of 4096 slots have a majority again" in
+                   a.cli("pool", "recover", "-p", "p", "--dry-run").stdout, "the plan", 30)
+        self.ok(a.cli("pool", "recover", "-p", "p", "--yes", "--no-wait"))
+        self.ok(a.cli("member", "remove", "c", "--yes"))
+        self.wait_for_voters([a, b], "ab")
+        self.ok(a.cli("member", "raise-rules", "--yes"))
+        for member in (a, b):
+            wait_until(lambda member=member: self.serves(member), "the pool to serve", 30)
+            self.assertEqual(placement(member), facts["cache"])
+            with Resp(member.proxy.address()) as client:
+                self.assertEqual(read_values(client, [one.split() for one in facts["values"]]),
+                                 list(facts["values"].values()))
+
+
+for one in sorted(os.listdir(RELEASES)):
+    setattr(Recorded, f"test_a_cluster_goes_on_from_the_files_of_release_{one}",
+            lambda self, release=one: self.start_from(release))
+
+
+class Rules(QuorumTest):
+    def restart(self, member, max_rules):
+        member.end()
+        member.cluster["max_rules"] = max_rules
+        member.write_config()
+        return member.start()
+
+    def wait_for_note(self, member, text):
+        wait_until(lambda: text in member.cli("member", "list").stderr, text)
+
+    def wait_until_too_old(self, member):
+        wait_until(lambda: TOO_OLD in member.standing().get("outdated", ""), "the refusal")
+        self.assertIn(TOO_OLD, member.get("/readyz?verbose")[1])
+        self.assertIn(TOO_OLD, member.cli("status").stderr)
+        wait_until(lambda: TOO_OLD in member.proxy.log(), "the line in the log")
+        self.assertEqual(member.proxy.metric("quorate_member_outdated"), 1)
+
+    def test_the_rules_wait_for_members_and_observers_and_then_refuse_who_is_too_old(self):
+        pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
+                "replicas": 3}
+        members = a, b, c = self.found("abc", pool, max_rules=1)
+        observer = self.join("o", members, pool, role="observer", max_rules=1)
+        release = run(QUORATE, "--version").stdout.split()[1]
+        self.restart(a, None)
+        newest = self.restart(b, None).standing()["known_rules"]
+        self.wait_for_note(a, f"stays at rules 1 because of member c (release {release} with rules 1)")
+        refused = observer.cli("member", "raise-rules", "--yes")
+        self.assertIn(f"every member must know rules {newest} first", refused.stderr)
+        self.assertEqual(refused.returncode, 1)
+
+        self.restart(c, None)
+        wait_until(lambda: self.leader(members).standing().get("rules_wait_for") ==
+                   [f"observer o (release {release} with rules 1)"], "only the observer to be old")
+        self.assertEqual(self.leader(members).proxy.metric("quorate_group_rules_held"), 1)
+        wait_until(lambda: {name: (row["release"], row["known_rules"])
+                            for name, row in b.members().items()} ==
+                   {**dict.fromkeys("abc", (release, newest)), "o": (release, 1)}, "the releases")
+        self.assertRegex(self.ok(a.cli("member", "list")), rf"(?m)^o\s.*\s{release}\s+1$")
+        self.assertRegex(self.ok(a.cli("status")), rf"\Aquorate\ta\t.*\t{release}\t1\n")
+        wait_until(lambda: self.serves(observer), "the old observer to serve", 30)
+
+        self.ok(a.cli("member", "raise-rules", "--yes"))
+        for member in members:
+            wait_until(lambda member=member: member.proxy.metric("quorate_group_rules_version") ==
+                       newest, "the newest rules")
+        self.wait_until_too_old(observer)
+        with Resp(observer.proxy.address()) as client:
+            self.assertIsInstance(client.ask("SET", "k", "v"), Error)
+        self.wait_until_too_old(self.join("d", members, pool, max_rules=1))
+        self.assertNotIn("d", a.members())
+        with self.assertRaisesRegex(PermissionError, "release 0.1.0 " + TOO_OLD):
+            Peer(a.peer, SECRET, member=c.standing()["id"], program=None)
+        self.restart(observer, None)
+        wait_until(lambda: self.serves(observer), "the upgraded observer to serve", 30)
+
+    def test_a_voter_that_is_downgraded_too_late_still_votes(self):
+        members, _ = self.quorum()
+        a, b, c = members
+        self.ok(a.cli("member", "raise-rules", "--yes"))
+        self.wait_until_too_old(self.restart(c, 1))
+        wait_until(lambda: a.members().get("c", {}).get("state") == "voter (outdated)", "its state")
+        b.end()
+        wait_until(lambda: a.cli("pool", "set", "--min-up", "2", "--yes").returncode == 0, "a change")
+        wait_until(lambda: self.serves(a), "the pool to serve", 30)
+        self.assertIn(TOO_OLD, c.cli("pool", "set", "--min-up", "3", "--yes").stderr)
+        self.restart(c, None)
+        wait_until(lambda: self.serves(c), "the upgraded voter to serve", 30)
+        self.assertEqual(c.proxy.status()["pools"][0]["rules"]["min_up"], 2)
+
+    def test_a_recovery_keeps_the_rules_and_they_rise_by_themselves_after_the_upgrade(self):
+        a, = self.found("a", {"backends": [self.redis().address]}, max_rules=1)
+
+        def rules_after_recovery():
+            a.end()
+            self.ok(run(QUORATE, "member", "recover", "--config", a.config, "--force"))
+            generation = a.start().standing()["generation"]
+            self.assertGreater(generation, 1)
+            return a.standing()["rules"]
+
+        self.assertEqual(rules_after_recovery(), 1)
+        newest = self.restart(a, None).standing()["known_rules"]
+        wait_until(lambda: time.sleep(0.2) or a.standing()["rules"] == newest, "the raise", 30)
+        self.assertEqual(rules_after_recovery(), newest)
+        self.wait_until_too_old(self.restart(a, 1))
+
+
+if __name__ == "__main__":
+    harness.main()
