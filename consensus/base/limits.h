@@ -85,8 +85,14 @@ inline constexpr uint32_t kPinnedOpening = 32;
 /// Unfinished commands of replicated pools, per worker. The same limit applies separately to
 /// commands forwarded by other workers and proxies.
 inline constexpr size_t kReplicatedOperations = 16384;
-/// Arguments of a blocking command in a replicated pool, where each key is polled.
+/// Arguments of a blocking command in a replicated pool. In other pools, a pop with more keys does
+/// not share the checks of its keys with other clients.
 inline constexpr size_t kBlockingArguments = 4096;
+/// Keys of all blocking commands of a worker that share their checks. Further commands repeat their
+/// rounds after a pause.
+inline constexpr size_t kWaitedKeys = 524'288;
+/// A blocking command's key is checked on a shared connection only up to this length.
+inline constexpr size_t kCheckedKeyBytes = 512;
 /// Keys of one command (MGET, DEL …) that are started before the next command gets its turn.
 inline constexpr uint32_t kPartsAtOnce = 512;
 /// Replaces kPartsAtOnce while other commands use more than half of kReplicatedOperations.

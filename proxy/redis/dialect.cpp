@@ -18,8 +18,10 @@ using wire::CommandSpec;
 
 RedisDialect::RedisDialect(Core& relay)
     : relay_(relay),
-      replication_(relay, std::bind_front(&VersionedBlocking::on_tried, &versioned_blocking_)),
-      rounds_(relay, std::bind_front(&BlockingSteps::on_reply, &steps_)) {}
+      replication_(relay, key_waiters_,
+                   std::bind_front(&VersionedBlocking::on_tried, &versioned_blocking_),
+                   std::bind_front(&KeyChecks::on_answer, &key_checks_)),
+      rounds_(relay, key_waiters_, std::bind_front(&BlockingSteps::on_reply, &steps_)) {}
 
 [[gnu::always_inline]] inline Progress RedisDialect::dispatch(Session& session,
                                                               std::string_view raw) {

@@ -5,10 +5,10 @@
 //                     +--> Dispatcher (may it run now?) --> Router --> family
 //
 // A family calls only the families that its constructor takes. The members below are in that order.
-// Only Replication, Rounds and GuardedScripts call back, each through one function object.
+// Only Replication, Rounds and GuardedScripts call back, through function objects.
 // Each folder uses only the folders that are listed above it:
 //
-//   common/        Command, the proxy's own replies, and questions to backends
+//   common/        Command, the proxy's own replies, questions to backends, and sleeping commands
 //   pushes/        messages that servers send unasked: channels, invalidations, MONITOR
 //   replication/   the way from commands of versioned pools to their coordinators and replicas
 //   data/          commands that backends execute: on one key, split, on all backends, scripts
@@ -24,11 +24,15 @@
 #include "backends/wire/resp_request.h"
 #include "proxy/redis/blocking/blocking.h"
 #include "proxy/redis/blocking/blocking_steps.h"
+#include "proxy/redis/blocking/key_checks.h"
+#include "proxy/redis/blocking/key_search.h"
+#include "proxy/redis/blocking/lookout.h"
 #include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/blocking/unblocker.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/failed_questions.h"
+#include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/pool_server.h"
 #include "proxy/redis/common/relay_names.h"
@@ -139,7 +143,8 @@ class RedisDialect final : public relay::Dialect {
   std::string encoded_;    // an inline command as an array
   std::string text_;       // scratch buffer
 
-  // Events reach these four receivers in this order.
+  // Events reach these receivers in this order.
+  KeyWaiters key_waiters_{relay_};
   Replication replication_;
   Subscriptions subscriptions_{relay_};
   Invalidations invalidations_{relay_};
@@ -171,7 +176,10 @@ class RedisDialect final : public relay::Dialect {
   InfoCommand info_{relay_, replies_, server_};
   PubSub pubsub_{relay_, subscriptions_, replies_, databases_, forwarder_};
   TrackingCommands tracking_{relay_, invalidations_, monitors_, replies_};
-  BlockingSteps steps_{relay_, rounds_, forwarder_};
+  KeyChecks key_checks_{relay_, replication_.operations()};
+  KeySearch key_search_{relay_, key_checks_};
+  Lookout lookout_{relay_, key_waiters_, key_checks_};
+  BlockingSteps steps_{relay_, key_waiters_, rounds_, key_search_, forwarder_};
   Unblocker unblocker_{relay_, rounds_};
   Blocking blocking_{relay_,     invalidations_, rounds_, replies_,
                      databases_, forwarder_,     steps_,  unblocker_};
@@ -192,7 +200,8 @@ class RedisDialect final : public relay::Dialect {
   VersionedCommands versioned_{relay_, replication_, replies_};
   VersionedTransactions versioned_transactions_{relay_, replication_, replies_, paused_writes_};
   VersionedScripts versioned_scripts_{relay_, replication_, replies_, scripts_, versioned_};
-  VersionedBlocking versioned_blocking_{relay_, replication_, rounds_, replies_};
+  VersionedBlocking versioned_blocking_{relay_,  key_waiters_, replication_,
+                                        rounds_, key_search_,  replies_};
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, transactions_};

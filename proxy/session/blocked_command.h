@@ -1,7 +1,7 @@
-// BlockedCommand: the state of a blocking command between two steps. Such a command either waits on
-// several backends in turn (BLPOP with keys on different backends, WAIT) or is retried until it
-// succeeds (pops in a replicated pool). The steps are in proxy/redis. A command that waits on a
-// single backend needs no such state.
+// BlockedCommand: the state of a blocking command between two steps. Such a command either asks
+// several backends in turn (WAIT), or tries its keys in rounds and sleeps between them (BLPOP with
+// keys on different backends, every pop in a replicated pool). The steps are in proxy/redis. A
+// command that waits on a single backend needs no such state.
 #pragma once
 
 #include <cstddef>
@@ -16,30 +16,45 @@ namespace quorate::session {
 
 struct BlockedCommand {
   enum class Unblock : uint8_t { kNo, kTimeout, kError };
+  /// What the current round knows about a key.
+  enum class Sight : uint8_t { kUnknown, kAsked, kMissing, kMayExist };
 
-  /// Consecutive keys that one request may name together. For WAIT: a backend and no keys.
-  struct Run {
-    uint32_t backend = 0;
-    uint32_t group = 0;          ///< PoolPlan::group_of() of every key
-    std::vector<uint32_t> keys;  ///< indexes into `words`
-  };
+  /// Forgets what the round has seen, so that the next round begins with the first key.
+  void end_round() {
+    next = 0;
+    ++rounds;
+    sights.clear();
+    search = 0;
+  }
 
-  std::vector<std::string> words;  ///< the command
-  std::vector<Run> runs;
+  /// WAIT, and XREAD with "$": the command. A pop on several backends: its name and its options.
+  std::vector<std::string> words;
   uint32_t slot = 0;
-  bool is_silent = false;     ///< CLIENT REPLY OFF
-  bool is_wait = false;       ///< WAIT
-  size_t next = 0;            ///< the next run to poll; after the last run, the command blocks
-  size_t turn = 0;            ///< selects the run to block on, round robin
-  base::Instant deadline{};   ///< the client's timeout; kNever if there is none
-  std::string refusal;        ///< the backend's error when the command was queued there
-  int64_t least = INT64_MAX;  ///< WAIT: the lowest replica count of all backends
+  bool is_silent = false;    ///< CLIENT REPLY OFF
+  base::Instant deadline{};  ///< the client's timeout; kNever if there is none
   Unblock unblock = Unblock::kNo;
+  size_t next = 0;  ///< the next of `keys` or of `backends` to ask
+
+  // WAIT only.
+  bool is_wait = false;
+  std::vector<uint32_t> backends;
+  int64_t least = INT64_MAX;  ///< the lowest replica count of all backends
+
+  // Pops and stream reads.
+  std::vector<std::string> keys;  ///< in the client's order
+  std::vector<Sight> sights;      ///< one per key; empty until the round asks which keys exist
+  uint64_t search = 0;            ///< names the round in these questions
+  size_t rounds = 0;              ///< the rounds that found nothing
+  bool reads_streams = false;     ///< a key that exists may still have nothing for the command
+  bool is_asleep = false;         ///< no step is due until KeyWaiters wakes the command
+
+  // Pools without replicas only.
+  size_t polled_end = 0;  ///< the poll in flight covers the keys from `next` up to this index
+  std::string refusal;    ///< the backend's error when the poll was queued there
 
   // Replicated pools only.
-  std::vector<redis::ReplicatedCommand> pops;  ///< one pop per key, in the client's order
+  std::vector<redis::ReplicatedCommand> pops;  ///< one per key
   bool is_asked = false;                       ///< pops[next] is in flight
-  base::Instant again_at{};                    ///< the earliest time to try pops[next]
 };
 
 }  // namespace quorate::session

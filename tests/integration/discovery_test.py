@@ -32,7 +32,7 @@ def slot_of(key):
     return crc16(key) % SLOTS
 
 
-class Cluster(harness.Test):
+class RedisNodes(harness.Test):
     """A Redis Cluster of three primaries. With `replicas`, each primary has one replica."""
 
     def node(self, number, node_timeout=15_000):
@@ -122,6 +122,8 @@ class Cluster(harness.Test):
             self.move_keys(keys, source, target)
         self.end_move(slot, source, target)
 
+
+class Cluster(RedisNodes):
     def test_an_ordinary_client_uses_a_cluster_as_one_server(self):
         self.cluster()
         _, client = self.proxied()

@@ -58,7 +58,7 @@ Progress Blocking::wait_for_replicas(const Command& command) {
   const auto& without_slots = pool.plan->without_slots;  // these nodes may have no replicas
   for (const cluster::BackendId member : pool.plan->members) {
     if (std::ranges::find(without_slots, member) != without_slots.end()) continue;
-    blocked->runs.push_back({.backend = member, .group = member, .keys = {}});
+    blocked->backends.push_back(member);
   }
   blocked->words.assign(arguments.begin(), arguments.end());
   blocked->is_wait = true;
@@ -120,16 +120,18 @@ Progress Blocking::block_on_several(const Command& command) {
   if (const auto error = error_of_pop(spec.id, arguments)) return replies_.refuse(session, *error);
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   auto blocked = std::make_unique<BlockedCommand>();
+  size_t behind_keys = 0;
   for (const auto key : keys) {
     link::Backend& backend = relay_.backends.for_key(pool, arguments[key.index]);
     if (const Stop stop = databases_.require(session, backend)) return *stop;
-    const uint32_t group = pool.plan->group_of(arguments[key.index], backend.number());
-    if (blocked->runs.empty() || blocked->runs.back().group != group) {
-      blocked->runs.push_back({.backend = backend.number(), .group = group, .keys = {}});
-    }
-    blocked->runs.back().keys.push_back(key.index);
+    blocked->keys.emplace_back(arguments[key.index]);
+    behind_keys = key.index + 1;
   }
-  blocked->words.assign(arguments.begin(), arguments.end());
+  blocked->words.emplace_back(arguments.front());
+  if (spec.id == RedisCommand::kBlmpop || spec.id == RedisCommand::kBzmpop) {
+    for (const std::string_view word : arguments.subspan(behind_keys))
+      blocked->words.emplace_back(word);
+  }
   blocked->deadline =
       *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
   session.blocked = std::move(blocked);

@@ -1,15 +1,16 @@
 // BlockingSteps: the steps of a blocking command that involves several backends (session.blocked).
 //
-// A pop runs one step at a time, so that it never pops two elements:
+// A pop runs in rounds, and no server blocks for it:
 //
-//   1. Poll each run of neighbouring keys on one backend, in the order of the keys, with MULTI,
-//      BLPOP, EXEC. Inside MULTI the pop does not block, and its reply keeps its shape.
-//   2. Block on one backend, with all its keys, for a time slice. The backends take turns.
-//   3. Repeat until an element is popped, the client's timeout is over, or a backend is lost.
+//   1. KeySearch names the first key that may have an element.
+//   2. A poll tries that key and its neighbours on the same backend, with MULTI, BLPOP, EXEC.
+//   Inside
+//      MULTI the pop does not block, and its reply keeps its shape. If it gets nothing: step 1.
+//   3. After the last key, the command sleeps in KeyWaiters, without a link, until one of its keys
+//      exists. Then the next round begins.
 //
-// So an element on any backend is found within a slice, and within a round an earlier key wins.
-// Clients that wait for the same key are served in no fixed order. The slice grows with the number
-// of blocked clients, which bounds the load.
+// Only one poll is in flight, so the command never pops two elements, and an earlier key wins. No
+// round begins after the client has left. Clients are served in no fixed order.
 //
 // WAIT asks the backends one after another, with the remaining time. The lowest count is the reply,
 // because any backend may hold a write of the client.
@@ -17,9 +18,10 @@
 
 #include <string>
 #include <string_view>
-#include <vector>
 
+#include "proxy/redis/blocking/key_search.h"
 #include "proxy/redis/blocking/rounds.h"
+#include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/forwarder.h"
 
@@ -27,8 +29,9 @@ namespace quorate::redis {
 
 class BlockingSteps {
  public:
-  BlockingSteps(Core& relay, Rounds& rounds, Forwarder& forwarder)
-      : relay_(relay), rounds_(rounds), forwarder_(forwarder) {}
+  BlockingSteps(Core& relay, KeyWaiters& waiters, Rounds& rounds, KeySearch& search,
+                Forwarder& forwarder)
+      : relay_(relay), waiters_(waiters), rounds_(rounds), search_(search), forwarder_(forwarder) {}
 
   /// Sends the next step of session.blocked, or ends the command.
   void next(Session& session);
@@ -37,19 +40,26 @@ class BlockingSteps {
 
  private:
   /// The kind of a step, in Pending::opcode.
-  enum Step : uint16_t { kQueued, kExecuted, kWaited, kReplicas };
+  enum Step : uint16_t { kSelected, kQueued, kExecuted, kReplicas };
 
-  void send_poll(Session& session, const session::BlockedCommand::Run& run);
-  void send_slice(Session& session, uint32_t group);
+  void next_of_pop(Session& session);
+  /// Returns true if session.pin leads to `backend`. Otherwise the command waits or has ended.
+  bool pin(Session& session, link::Backend& backend);
+  void refuse(Session& session, const link::Backend& backend, PinResult result);
+  void send_poll(Session& session);
+  /// Asks whether the backend has the session's database. While the command slept, the backend may
+  /// have restarted, or a key may have got a new owner.
+  void try_database(Session& session);
   void send_wait(Session& session);
-  /// Appends the blocked command with other keys and another timeout.
-  static void append_part(const session::BlockedCommand& blocked, const std::vector<uint32_t>& keys,
-                          std::string_view timeout, std::string& out);
+  /// Appends the blocked command with only the keys of its poll.
+  static void append_part(const session::BlockedCommand& blocked, std::string& out);
   /// Ends a pop with nil, and WAIT with its count.
   void end_waiting(Session& session);
 
   Core& relay_;
+  KeyWaiters& waiters_;
   Rounds& rounds_;
+  KeySearch& search_;
   Forwarder& forwarder_;
   std::string text_;  // scratch buffer
 };

@@ -31,6 +31,7 @@ void Rounds::send_blocking(Session& session, std::string_view bytes, relay::Requ
 }
 
 void Rounds::end(Session& session, std::string_view reply) {
+  waiters_.remove(session);
   const auto blocked = std::move(session.blocked);
   if (blocked->is_silent) reply = {};
   relay_.output.fill_slot(session, blocked->slot, reply.data(), reply.size(), true);
@@ -68,6 +69,7 @@ void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::Repl
   }
   pending.kind = link::PendingKind::kClient;
   pending.shape = session->blocked->is_silent ? relay::kSilent : relay::kAsIs;
+  waiters_.remove(*session);
   session->blocked.reset();
   link::ReplyPiece shown = piece;
   shown.bytes += part.without;

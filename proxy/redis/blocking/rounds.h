@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
@@ -23,8 +24,8 @@ class Rounds final : public Receiver {
   /// Decides on the first piece of a step's reply.
   using Judge = std::function<RoundPart(Session&, const link::Pending&, const link::ReplyPiece&)>;
 
-  Rounds(Core& relay, Judge judge)
-      : Receiver(relay.receivers), relay_(relay), judge_(std::move(judge)) {}
+  Rounds(Core& relay, KeyWaiters& waiters, Judge judge)
+      : Receiver(relay.receivers), relay_(relay), waiters_(waiters), judge_(std::move(judge)) {}
 
   /// Opens the slot of session.blocked. The session's next commands wait for end().
   void begin(Session& session, bool is_write);
@@ -51,6 +52,7 @@ class Rounds final : public Receiver {
 
  private:
   Core& relay_;
+  KeyWaiters& waiters_;
   const Judge judge_;
   std::string_view unblocked_error_ = kUnblocked;
 };

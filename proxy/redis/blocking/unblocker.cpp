@@ -27,7 +27,7 @@ void Unblocker::unblock(Session& session, bool with_error) {
   if (session.blocked != nullptr) {
     session.blocked->unblock =
         with_error ? BlockedCommand::Unblock::kError : BlockedCommand::Unblock::kTimeout;
-    if (!session.blocked->pops.empty()) return relay_.clients.schedule(session);
+    if (session.pin == nullptr) return relay_.clients.schedule(session);
   }
   link::Link* pin = session.pin;
   if (pin == nullptr || pin->pendings().empty() || is_replying(*pin)) return;
@@ -59,9 +59,8 @@ void Unblocker::unblock_for_shutdown(Session& session) {
 void Unblocker::stop_waiting(Session& session) {
   if (session.blocked != nullptr) {
     const BlockedCommand& blocked = *session.blocked;
-    const bool is_in_first_round = blocked.turn == 0 && blocked.next < blocked.runs.size();
-    const bool is_popping = blocked.is_asked || (!blocked.pops.empty() && blocked.turn == 0);
-    if (blocked.is_wait || !(is_in_first_round || is_popping)) relay_.clients.kill(session);
+    const bool is_popping = blocked.rounds == 0 || blocked.is_asked;
+    if (blocked.is_wait || !is_popping) relay_.clients.kill(session);
     return;
   }
   link::Link* pin = session.pin;

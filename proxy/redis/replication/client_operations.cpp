@@ -64,6 +64,16 @@ bool ClientOperations::try_to_pop(Session& session, const ReplicatedCommand& com
   return true;
 }
 
+bool ClientOperations::check_key(cluster::PoolId pool, base::SlabId check,
+                                 const ReplicatedCommand& read) {
+  if (pools_.is_full(pool) || operations_.size() >= limits::kReplicatedOperations / 2) return false;
+  ClientOperation& operation = operations_.emplace(pool, Kind::kCheck);
+  operation.owner = check;
+  operation.resp3 = true;
+  begin(operation, read);
+  return true;
+}
+
 void ClientOperations::submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part,
                                    bool resp3, const ReplicatedCommand& command) {
   ClientOperation& operation = operations_.emplace(pool, Kind::kPart);
@@ -89,7 +99,7 @@ void ClientOperations::begin(ClientOperation& operation, const ReplicatedCommand
   operation.shape = command.reply_shape();
   if (!operation.resp3) operation.queued_shapes = command.queued_shapes();
   if (!key_waiters_.empty() && operation.kind != Kind::kPop && !command.is_read() &&
-      key_waiters_.contains(command.key())) {
+      key_waiters_.contains(operation.pool, command.key())) {
     operation.wakes = command.key();
   }
   const base::SlabId id = operation.id;
@@ -115,20 +125,22 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply) {
     wire::append_as_resp2(reply, operation->shape, operation->queued_shapes, reply_);
     reply = reply_;
   }
-  if (!operation->wakes.empty()) key_waiters_.wake(operation->wakes);
+  if (!operation->wakes.empty()) key_waiters_.on_written(operation->pool, operation->wakes);
   if (operation->is_silent) reply = {};
   const base::SlabId owner = operation->owner;
   const uint32_t slot = operation->slot;
   const Kind kind = operation->kind;
   operations_.erase(id);
-  if (kind == Kind::kPop) {
+  if (kind == Kind::kCommand || kind == Kind::kWatch) {
+    relay_.output.answer_slot(owner, slot, reply);
+  } else if (kind == Kind::kPop) {
     Session* session = relay_.clients.find_live(owner);
     if (session != nullptr && session->blocked != nullptr) on_tried_(*session, got_nothing, reply);
   } else if (kind == Kind::kPart) {
     --running_parts_;
     relay_.joins.answer_fragment(owner, slot, reply);
   } else {
-    relay_.output.answer_slot(owner, slot, reply);
+    on_checked_(owner, reply);
   }
 }
 

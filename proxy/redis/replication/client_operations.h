@@ -16,8 +16,8 @@
 #include "backends/redis/replicated_command.h"
 #include "backends/wire/resp_downgrade.h"
 #include "consensus/base/slab.h"
+#include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/replication/key_waiters.h"
 #include "proxy/redis/replication/replicated_pools.h"
 #include "proxy/redis/replication/room_queue.h"
 
@@ -27,9 +27,16 @@ class ClientOperations {
  public:
   /// Receives the result of try_to_pop().
   using OnTried = std::function<void(Session& session, bool got_nothing, std::string_view reply)>;
+  /// Receives the reply of check_key().
+  using OnChecked = std::function<void(base::SlabId check, std::string_view reply)>;
 
-  ClientOperations(Core& relay, ReplicatedPools& pools, KeyWaiters& key_waiters, OnTried on_tried)
-      : relay_(relay), pools_(pools), key_waiters_(key_waiters), on_tried_(std::move(on_tried)) {}
+  ClientOperations(Core& relay, ReplicatedPools& pools, KeyWaiters& key_waiters, OnTried on_tried,
+                   OnChecked on_checked)
+      : relay_(relay),
+        pools_(pools),
+        key_waiters_(key_waiters),
+        on_tried_(std::move(on_tried)),
+        on_checked_(std::move(on_checked)) {}
 
   /// Returns true if the session may submit an operation. Otherwise calls wait_for_room().
   bool has_room(Session& session);
@@ -46,6 +53,8 @@ class ClientOperations {
   Progress watch(Session& session, const ReplicatedCommand& command);
   /// Returns false if there is no room; the session does not wait. The result goes to OnTried.
   bool try_to_pop(Session& session, const ReplicatedCommand& command);
+  /// Returns false if half of the room is in use. The reply to `read` goes to OnChecked.
+  bool check_key(cluster::PoolId pool, base::SlabId check, const ReplicatedCommand& read);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.
   void submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part, bool resp3,
                    const ReplicatedCommand& command);
@@ -63,6 +72,7 @@ class ClientOperations {
     kCommand,  ///< a reply slot
     kWatch,    ///< the session's transaction; a reply slot gets the OK
     kPop,      ///< OnTried
+    kCheck,    ///< OnChecked
     kPart,     ///< a fragment of a join
   };
   struct ClientOperation {
@@ -74,7 +84,7 @@ class ClientOperations {
     const Kind kind;
     bool is_silent = false;
     bool resp3 = false;
-    base::SlabId owner{};  ///< the session; for kPart, the join
+    base::SlabId owner{};  ///< the session; for kPart, the join; for kCheck, the check
     uint32_t slot = 0;     ///< the reply slot; for kPart, the fragment's number
     wire::ReplyShape shape{};
     std::vector<wire::ReplyShape> queued_shapes{};  ///< one per command of a transaction
@@ -92,6 +102,7 @@ class ClientOperations {
   ReplicatedPools& pools_;
   KeyWaiters& key_waiters_;
   const OnTried on_tried_;
+  const OnChecked on_checked_;
   base::Slab<ClientOperation> operations_;
   size_t running_parts_ = 0;
   RoomQueue waiters_;

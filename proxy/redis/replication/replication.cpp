@@ -6,12 +6,13 @@
 
 namespace quorate::redis {
 
-Replication::Replication(Core& relay, ClientOperations::OnTried on_tried)
+Replication::Replication(Core& relay, KeyWaiters& key_waiters, ClientOperations::OnTried on_tried,
+                         ClientOperations::OnChecked on_checked)
     : Receiver(relay.receivers),
       relay_(relay),
       pools_(relay, [this](ReplicatedPool& pool) { carry_out(pool); }),
       requests_(relay, pools_, std::bind_front(&KeyListings::on_answer, &listings_)),
-      operations_(relay, pools_, key_waiters_, std::move(on_tried)) {}
+      operations_(relay, pools_, key_waiters, std::move(on_tried), std::move(on_checked)) {}
 
 void Replication::on_plan() {
   pools_.adopt();
@@ -19,7 +20,6 @@ void Replication::on_plan() {
 }
 
 void Replication::on_time() {
-  key_waiters_.on_time();
   pools_.for_each([this](ReplicatedPool& pool) {
     pool.publications.send(requests_);
     if (pool.coordinator.next_deadline() <= relay_.turn.now()) {

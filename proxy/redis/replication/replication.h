@@ -9,11 +9,11 @@
 //                 (MGET, DEL)      (other workers)     (SCAN, KEYS)
 #pragma once
 
+#include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/replication/client_operations.h"
 #include "proxy/redis/replication/forwards.h"
 #include "proxy/redis/replication/key_listings.h"
-#include "proxy/redis/replication/key_waiters.h"
 #include "proxy/redis/replication/multi_key_operations.h"
 #include "proxy/redis/replication/replica_requests.h"
 #include "proxy/redis/replication/replicated_pools.h"
@@ -22,10 +22,10 @@ namespace quorate::redis {
 
 class Replication final : public Receiver {
  public:
-  Replication(Core& relay, ClientOperations::OnTried on_tried);
+  Replication(Core& relay, KeyWaiters& key_waiters, ClientOperations::OnTried on_tried,
+              ClientOperations::OnChecked on_checked);
 
   ReplicatedPools& pools() { return pools_; }
-  KeyWaiters& key_waiters() { return key_waiters_; }
   ClientOperations& operations() { return operations_; }
   MultiKeyOperations& multi_key() { return multi_key_; }
   KeyListings& listings() { return listings_; }
@@ -45,7 +45,6 @@ class Replication final : public Receiver {
 
   Core& relay_;
   ReplicatedPools pools_;
-  KeyWaiters key_waiters_{relay_};
   ReplicaRequests requests_;
   ClientOperations operations_;
   MultiKeyOperations multi_key_{relay_, pools_, operations_};

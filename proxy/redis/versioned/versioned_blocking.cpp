@@ -1,6 +1,5 @@
 #include "proxy/redis/versioned/versioned_blocking.h"
 
-#include <algorithm>
 #include <array>
 #include <memory>
 #include <set>
@@ -21,9 +20,6 @@ using wire::RedisCommand;
 
 namespace {
 
-constexpr Milliseconds kShortestPause{50};
-constexpr Milliseconds kLongestPause{1000};
-constexpr Milliseconds kPausePerClient{1};
 constexpr std::string_view kTooManyKeys =
     "ERR too many arguments for a command that waits, in a pool that keeps replicas: at most 4096";
 constexpr std::string_view kWaitsWithTooMuch =
@@ -64,12 +60,14 @@ Progress VersionedBlocking::block(const Command& command) {
     }
     if (refusal) return replies_.refuse(session, *refusal);
     blocked->pops.push_back(replicated_);
+    blocked->keys.emplace_back(arguments[key.index]);
   }
   if (blocked->pops.empty()) {
     return replies_.refuse(session,
                            replicated_.assign(spec, arguments, pool).value_or("ERR syntax error"));
   }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
+  blocked->reads_streams = !is_waiting_pop(spec.id);
   blocked->deadline =
       *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
   session.blocked = std::move(blocked);
@@ -84,17 +82,22 @@ void VersionedBlocking::try_to_pop(Session& session) {
   if (blocked.unblock == BlockedCommand::Unblock::kError) {
     return rounds_.end(session, rounds_.unblocked_error());
   }
-  const bool was_tried = blocked.turn > 0;
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout ||
-      (was_tried && blocked.next == 0 && relay_.turn.now() >= blocked.deadline)) {
+      (blocked.rounds > 0 && relay_.turn.now() >= blocked.deadline)) {
     const auto command = static_cast<wire::RedisCommand>(session.last_command);
     return rounds_.end(session, nothing_of(command, is_resp3(session)));
   }
-  if (relay_.turn.now() < blocked.again_at) return;
+  if (blocked.is_asleep) return;
+  const KeySearch::Result found = search_.advance(session);
+  if (found == KeySearch::Result::kWait) return;
+  if (found == KeySearch::Result::kNothing) {
+    if (!end_if_left(session)) waiters_.sleep(session);
+    return;
+  }
   blocked.is_asked = true;
   if (replication_.operations().try_to_pop(session, blocked.pops[blocked.next])) return;
   blocked.is_asked = false;
-  pause(session);
+  if (!end_if_left(session)) waiters_.pause(session);
 }
 
 void VersionedBlocking::on_tried(Session& session, bool got_nothing, std::string_view reply) {
@@ -104,13 +107,11 @@ void VersionedBlocking::on_tried(Session& session, bool got_nothing, std::string
     return read_from(session, last_id_in(reply), reply);
   }
   // As on a server, the client stays blocked if another client stores a value of another type.
-  const bool is_foreign = blocked.turn > 0 && reply.starts_with("-WRONGTYPE");
+  const bool is_foreign = blocked.rounds > 0 && reply.starts_with("-WRONGTYPE");
   if (!got_nothing && !is_foreign) return rounds_.end(session, reply);
-  if (session.has_left && blocked.turn > 0) return pause(session);
-  if (++blocked.next < blocked.pops.size()) return relay_.clients.schedule(session);
-  blocked.next = 0;
-  ++blocked.turn;
-  pause(session);
+  if (blocked.rounds > 0 && end_if_left(session)) return;
+  ++blocked.next;
+  relay_.clients.schedule(session);
 }
 
 std::optional<std::string> VersionedBlocking::ask_for_last_id(std::string_view key,
@@ -136,20 +137,11 @@ void VersionedBlocking::read_from(Session& session, std::optional<std::string_vi
   relay_.clients.schedule(session);
 }
 
-void VersionedBlocking::pause(Session& session) {
-  BlockedCommand& blocked = *session.blocked;
-  if (session.has_left) {
-    session.closing = true;
-    return rounds_.end(session, {});
-  }
-  if (blocked.turn > 0) relay_.clients.count_blocked(session, true);
-  const auto waiting = static_cast<int64_t>(relay_.pools[session.pool].counters.blocked);
-  const auto length = std::clamp(kPausePerClient * waiting, kShortestPause, kLongestPause);
-  blocked.again_at = std::min(relay_.turn.now() + length, blocked.deadline);
-  if (blocked.unblock != BlockedCommand::Unblock::kNo) return relay_.clients.schedule(session);
-  for (const ReplicatedCommand& pop : blocked.pops) {
-    replication_.key_waiters().add(session.id, pop.key(), blocked.again_at);
-  }
+bool VersionedBlocking::end_if_left(Session& session) {
+  if (!session.has_left) return false;
+  session.closing = true;
+  rounds_.end(session, {});
+  return true;
 }
 
 }  // namespace quorate::redis

@@ -1,15 +1,14 @@
 // VersionedBlocking: BLPOP and similar pops, and XREAD and XREADGROUP with BLOCK, in a versioned
-// pool. No server blocks. The proxy tries the keys one after another, each as one operation, and
-// repeats after a pause until a key has data or the client's timeout is over.
+// pool. No server blocks. A round tries the keys one after another, each as one operation, and
+// skips the keys that KeySearch has found missing. Between rounds the command sleeps in KeyWaiters,
+// until a key has data or the client's timeout is over.
 //
-//   try a: nothing ─► try b: nothing ─► pause ─► try a …
-//                                         └─ ends early when this worker writes to a or b
+//   try a: nothing ─► try b: nothing ─► sleep ─► try a …
 //
-// Only one try is in flight, so the command never pops two elements. No try starts after the client
-// has left. The pause grows with the number of blocked clients, which bounds the load. Unlike a
-// server, the proxies do not serve the longest-waiting client first. A read of several streams
-// returns only the first stream that has entries. The ID "$" is resolved once, before the first
-// try.
+// Only one try is in flight, so the command never pops two elements. No round starts after the
+// client has left. Unlike a server, the proxies do not serve the longest-waiting client first. A
+// read of several streams returns only the first stream that has entries. The ID "$" is resolved
+// once, before the first try.
 #pragma once
 
 #include <optional>
@@ -17,8 +16,10 @@
 #include <string_view>
 
 #include "backends/redis/replicated_command.h"
+#include "proxy/redis/blocking/key_search.h"
 #include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/common/command.h"
+#include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/replication/replication.h"
@@ -27,8 +28,14 @@ namespace quorate::redis {
 
 class VersionedBlocking {
  public:
-  VersionedBlocking(Core& relay, Replication& replication, Rounds& rounds, OwnReplies& replies)
-      : relay_(relay), replication_(replication), rounds_(rounds), replies_(replies) {}
+  VersionedBlocking(Core& relay, KeyWaiters& waiters, Replication& replication, Rounds& rounds,
+                    KeySearch& search, OwnReplies& replies)
+      : relay_(relay),
+        waiters_(waiters),
+        replication_(replication),
+        rounds_(rounds),
+        search_(search),
+        replies_(replies) {}
 
   Progress block(const Command& command);
   /// Starts the next try of session.blocked if it is due, or ends the command.
@@ -41,11 +48,14 @@ class VersionedBlocking {
   std::optional<std::string> ask_for_last_id(std::string_view key, const std::string& pool);
   /// Replaces "$" by the stream's last ID. Without an ID, `reply` ends the command.
   void read_from(Session& session, std::optional<std::string_view> id, std::string_view reply);
-  void pause(Session& session);
+  /// Returns false if the client is still there. Otherwise ends the command and closes the session.
+  bool end_if_left(Session& session);
 
   Core& relay_;
+  KeyWaiters& waiters_;
   Replication& replication_;
   Rounds& rounds_;
+  KeySearch& search_;
   OwnReplies& replies_;
   ReplicatedCommand replicated_;  // reused for each command
 };

@@ -1,0 +1,89 @@
+// KeyWaiters: the sessions whose blocking command (session.blocked) has found nothing, and sleeps
+// until its next round. No server blocks for such a command. The command wakes:
+//
+// - when a check finds one of its keys (blocking/lookout.h);
+// - when this worker has written to one of its keys in a replicated pool;
+// - at the client's timeout;
+// - after a pause, if checks cannot serve it: it reads streams, or has too many or too long keys.
+//
+// Only commands with a similar number of keys share their checks, so that a huge command does not
+// slow the checks of a small one. limits::kWaitedKeys bounds the keys of all commands.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/common/waited_keys.h"
+
+namespace quorate::redis {
+
+class KeyWaiters final : public Receiver {
+ public:
+  /// The commands that share one WaitedKeys.
+  struct Circle {
+    static constexpr uint8_t kStreams = UINT8_MAX;  ///< the size class that is never checked
+
+    cluster::PoolId pool{};
+    uint16_t database = 0;
+    uint8_t size_class = 0;
+
+    auto operator<=>(const Circle&) const = default;
+  };
+
+  explicit KeyWaiters(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
+
+  /// Ends a round that found nothing, and lets the command sleep.
+  void sleep(Session& session);
+  /// Lets the command sleep for a pause in the middle of a round.
+  void pause(Session& session);
+  /// Forgets the session's command, which has ended.
+  void remove(const Session& session);
+
+  bool empty() const { return places_ == 0; }
+  bool contains(cluster::PoolId pool, std::string_view key) const;
+  /// Wakes the sessions that may get something from the written key.
+  void on_written(cluster::PoolId pool, std::string_view key);
+
+  /// Calls visit(circle, keys) for each WaitedKeys that needs checks.
+  template <class Visit>
+  void for_each_checked(Visit&& visit) {
+    for (auto& [circle, keys] : circles_) {
+      if (circle.size_class != Circle::kStreams && !keys.empty()) visit(circle, keys);
+    }
+  }
+  /// Takes the result of a check that WaitedKeys::take_due() has asked for.
+  void on_checked(const Circle& circle, std::string_view key, bool may_exist);
+
+  void on_time() override;
+  void on_session_end(Session& session) override { remove(session); }
+
+ private:
+  using Alarms = std::multimap<base::Instant, base::SlabId>;
+  struct Waiter {
+    WaitedKeys* keys = nullptr;  ///< nullptr if the command has no places
+    bool is_checked = false;
+    std::vector<WaitedKeys::Place> places;
+    std::optional<WaitedKeys::Place> woken_by;
+    std::optional<Alarms::iterator> alarm;
+  };
+
+  void take_places(const Session& session, Waiter& waiter);
+  void set_alarm(Session& session, Waiter& waiter, base::Instant at);
+  void end_round(Waiter& waiter, bool ends_command);
+  base::Instant end_of_pause(const Session& session) const;
+  bool wake(const WaitedKeys::Place& place);
+
+  Core& relay_;
+  std::map<Circle, WaitedKeys> circles_;
+  std::unordered_map<uint32_t, Waiter> waiters_;  // by the place of the session's id
+  Alarms alarms_;
+  size_t places_ = 0;
+};
+
+}  // namespace quorate::redis
