@@ -223,7 +223,7 @@ void Worker::take_forwards(std::vector<relay::Forward> forwards) {
 void Worker::take_notices(std::vector<relay::Notice> notices) {
   mailbox_.post([this, notices = std::move(notices)] {
     relay_.handle(now(), [&] {
-      for (const relay::Notice& notice : notices) redis_.invalidations().on_notice(notice);
+      for (const relay::Notice& notice : notices) redis_.invalidation_queue().on_notice(notice);
     });
   });
 }

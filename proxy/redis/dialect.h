@@ -65,6 +65,7 @@
 #include "proxy/redis/dispatcher.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
+#include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/invalidations.h"
 #include "proxy/redis/pushes/monitors.h"
 #include "proxy/redis/pushes/subscriptions.h"
@@ -121,7 +122,7 @@ class RedisDialect final : public relay::Dialect {
 
   // The parts that take messages from other workers and proxies.
   Replication& replication() { return replication_; }
-  Invalidations& invalidations() { return invalidations_; }
+  InvalidationQueue& invalidation_queue() { return invalidation_queue_; }
   ClientQuestions& client_questions() { return client_questions_; }
 
  private:
@@ -143,11 +144,13 @@ class RedisDialect final : public relay::Dialect {
   std::string encoded_;    // an inline command as an array
   std::string text_;       // scratch buffer
 
+  InvalidationQueue invalidation_queue_{relay_};
+
   // Events reach these receivers in this order.
   KeyWaiters key_waiters_{relay_};
   Replication replication_;
   Subscriptions subscriptions_{relay_};
-  Invalidations invalidations_{relay_};
+  Invalidations invalidations_{relay_, invalidation_queue_};
   Monitors monitors_{relay_};
 
   // Shared by the families.

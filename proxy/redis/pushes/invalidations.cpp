@@ -12,12 +12,10 @@ namespace quorate::redis {
 using link::Backend;
 using link::Flavor;
 using link::Link;
-using session::ClientPlace;
 using session::TrackingOptions;
 
 namespace {
 
-constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
 /// The longest time between two attempts to reopen a lost BCAST connection.
 constexpr base::Duration kReviveEvery = std::chrono::milliseconds(100);
 
@@ -228,7 +226,7 @@ void Invalidations::on_tracked(Session& session, Source& source, Connection& con
     wire::append_command(bytes_, {"CLIENT", "TRACKING", "OFF"});
     relay_.requests.forward_quietly(session, *other.link, bytes_, session.database);
   }
-  if (std::exchange(source.is_untracked, false)) invalidate(session, slot_behind(source), {});
+  if (std::exchange(source.is_untracked, false)) queue_.add(session, slot_behind(source), {});
 }
 
 OrWait<Pick> Invalidations::pick(Session& session, const Backend& backend, Link*& link) {
@@ -315,7 +313,7 @@ void Invalidations::on_invalidation(const Link& link, const link::ReplyPiece& pi
   if (!session->tracking->is_on) return;  // the client's later reads are newer than this change
   message.remove_prefix(kInvalidate.size());
   const bool names_keys = message.starts_with('*') && !message.starts_with("*-1");
-  invalidate(*session, slot_behind(*source), names_keys ? message : std::string_view{});
+  queue_.add(*session, slot_behind(*source), names_keys ? message : std::string_view{});
 }
 
 void Invalidations::on_link_lost(Session& session, const Link& link) {
@@ -333,7 +331,7 @@ void Invalidations::on_link_lost(Session& session, const Link& link) {
   }
   if (lost.confirmed == 0 || !session.tracking->is_on) return;
   const auto behind = std::exchange(source->last_slot, std::nullopt);
-  if (behind || session.tracking->options.broadcasts) invalidate(session, behind, {});
+  if (behind || session.tracking->options.broadcasts) queue_.add(session, behind, {});
   mark_untracked(session, *source);
 }
 
@@ -346,21 +344,12 @@ void Invalidations::on_keys_moved(uint32_t pool) {
       return source.resp2.link == nullptr && source.resp3.link == nullptr &&
              relay_.backends[source.backend].removed();
     });
-    invalidate(session, last_opened(session), {});
+    queue_.add_all(session);
     for (const cluster::BackendId member : relay_.pools[pool].plan->members) {
       Source& source = source_of(session, relay_.backends[member]);
       if (source.resp3.link == nullptr) mark_untracked(session, source);
     }
   });
-}
-
-/// Returns the slot of the last command in flight, not counting a blocked command. The replies up
-/// to this slot may come from the previous owners of the keys.
-std::optional<uint32_t> Invalidations::last_opened(const Session& session) {
-  const uint32_t blocked = session.wait == session::Wait::kBlocked ? 1 : 0;
-  const uint32_t count = session.slots.in_flight();
-  if (count <= blocked) return std::nullopt;
-  return session.slots.head() + count - blocked - 1;
 }
 
 // --- BCAST ---
@@ -386,108 +375,6 @@ void Invalidations::revive() {
     return prepare(*session, source_of(*session, backend)) == Step::kReady;
   });
   if (is_any_available && !untracked_.empty()) relay_.turn.wake_in(kReviveEvery);
-}
-
-// --- invalidations to clients ---
-
-bool Invalidations::may_leave(const Session& session, std::optional<uint32_t> behind) {
-  if (session.tracking->keeps_exec || (behind && session.slots.is_open(*behind))) return false;
-  // A push must not interrupt a reply.
-  return session.tracking->options.redirect != 0 || !session.slots.front_has_begun();
-}
-
-void Invalidations::invalidate(Session& session, std::optional<uint32_t> behind,
-                               std::string_view keys) {
-  if (session.dead) return;
-  if (may_leave(session, behind)) return send(session, keys);
-  Tracking& tracking = *session.tracking;
-  const uint32_t head = session.slots.head();
-  uint32_t slot = behind && session.slots.is_open(*behind) ? *behind : head;
-  if (tracking.waiting.empty()) waiting_.push_back(session.id);
-  tracking.waiting_bytes += keys.size();
-  if (keys.empty() || tracking.waiting_bytes > limits::kSubscriberOutput) {
-    // Merge into one invalidation of all keys, behind the last slot that any of them waits for.
-    for (const auto& other : tracking.waiting) {
-      if (session.slots.is_open(other.behind)) {
-        slot = head + std::max(slot - head, other.behind - head);
-      }
-    }
-    tracking.waiting.clear();
-    tracking.waiting_bytes = 0;
-    keys = {};
-  }
-  tracking.waiting.push_back({.behind = slot, .keys = std::string(keys)});
-  relay_.receivers.call_after_event(*this);
-}
-
-bool Invalidations::after_event() {
-  std::erase_if(waiting_, [this](base::SlabId id) {
-    Session* session = relay_.clients.find(id);
-    while (session != nullptr && !session->dead && session->tracking != nullptr) {
-      Tracking& tracking = *session->tracking;
-      if (tracking.waiting.empty()) return true;
-      if (!may_leave(*session, tracking.waiting.front().behind)) return false;
-      const std::string keys = std::move(tracking.waiting.front().keys);
-      tracking.waiting.pop_front();
-      tracking.waiting_bytes -= keys.size();
-      send(*session, keys);
-    }
-    return true;
-  });
-  return !waiting_.empty();
-}
-
-void Invalidations::send(Session& session, std::string_view keys) {
-  const TrackingOptions& options = session.tracking->options;
-  if (options.redirect == 0) {
-    if (session.flavor != Flavor::kResp3) return;  // RESP2 has no pushes; Redis sends none either
-    bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
-    relay_.output.push_now(session, bytes_);
-  } else if (options.target.worker != relay_.worker) {
-    relay_.turn.notices.push_back({.to = options.target,
-                                   .from = {.worker = relay_.worker, .session = session.id},
-                                   .keys = std::string(keys)});
-  } else if (!send_to_target(options.target, keys)) {
-    on_target_lost(session);
-  }
-}
-
-/// Returns false if the target client is gone.
-bool Invalidations::send_to_target(const ClientPlace& target, std::string_view keys) {
-  const Session* session = relay_.clients.find(target.session);
-  if (session == nullptr || session->dead || session->closing) return false;
-  if (session->flavor == Flavor::kResp3) {
-    bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
-  } else if (session->is_subscribed()) {
-    bytes_.assign("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n");
-    bytes_.append(keys.empty() ? "$-1\r\n" : keys);
-  } else {
-    return true;  // the client would mistake the message for a reply
-  }
-  relay_.output.push(target.session, bytes_);
-  return true;
-}
-
-void Invalidations::on_target_lost(Session& session) {
-  session.tracking->lost_target = true;
-  if (session.flavor != Flavor::kResp3) return;
-  bytes_.clear();
-  wire::append_header(bytes_, '>', 2);
-  wire::append_bulk(bytes_, "tracking-redir-broken");
-  wire::append_integer(bytes_, static_cast<int64_t>(session.tracking->options.redirect));
-  relay_.output.push(session.id, bytes_);
-}
-
-void Invalidations::on_notice(const relay::Notice& notice) {
-  if (!notice.target_is_gone) {
-    if (send_to_target(notice.to, notice.keys)) return;
-    relay_.turn.notices.push_back(
-        {.to = notice.from, .from = notice.to, .keys = {}, .target_is_gone = true});
-    return;
-  }
-  Session* session = relay_.clients.find(notice.to.session);
-  if (session == nullptr || session->dead || session->tracking == nullptr) return;
-  if (session->tracking->options.target == notice.from) on_target_lost(*session);
 }
 
 }  // namespace quorate::redis

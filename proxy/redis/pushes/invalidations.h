@@ -1,26 +1,20 @@
-// Invalidations: CLIENT TRACKING. The backends remember the keys that a client has read, and send
-// an invalidation when such a key changes. This class keeps one rule:
+// Invalidations: CLIENT TRACKING on a session's own backend connections. The backends remember the
+// keys that a client has read, and send an invalidation when such a key changes.
 //
-//   The client receives an invalidation after the reply that carried the old value.
-//
-// Otherwise the client would cache the old value forever. A backend keeps this order only within
-// one connection. So a tracking session has its own connections and sends all commands on them. If
-// a reply waits for another backend's reply, the invalidations behind it wait, too.
+// An invalidation must follow the reply that carried the old value (invalidation_queue.h). A backend
+// keeps this order only within one connection. So a tracking session sends all commands on its own
+// connections. If a reply waits for another backend's reply, the invalidations behind it wait, too.
 //
 //   RESP3   GET k ──► the session's connection ───► A   replies, and pushes between them
 //   RESP2   GET k ──► a RESP2 connection ─────────► A   replies only
 //                     a RESP3 connection ◄───────── A   invalidations (by REDIRECT); they wait for
 //                                                       the RESP2 replies in flight
 //
-// The REDIRECT target may be a client of any worker (relay/notice.h). As with a Redis server, the
-// target may get an invalidation before the tracking client gets its reply.
-//
 // All keys are invalidated when changes may have been missed: after a connection is lost, or after
 // keys move to other backends. With BCAST, a lost connection is reopened at once, and all keys are
 // invalidated again when it is ready.
 //
-// pinned_connections limits the connections. Waiting invalidations above a subscriber's output
-// limit are merged into one invalidation of all keys.
+// pinned_connections limits the connections.
 #pragma once
 
 #include <optional>
@@ -32,7 +26,7 @@
 #include "backends/link/backend.h"
 #include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/relay/notice.h"
+#include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/session/session.h"
 
 namespace quorate::redis {
@@ -41,7 +35,8 @@ class Invalidations final : public QuestionReceiver {
  public:
   using Tracking = session::Tracking;
 
-  explicit Invalidations(Core& relay) : QuestionReceiver(relay), relay_(relay) {}
+  Invalidations(Core& relay, InvalidationQueue& queue)
+      : QuestionReceiver(relay), relay_(relay), queue_(queue) {}
 
   enum class Verdict : uint8_t {
     kReady,
@@ -66,9 +61,6 @@ class Invalidations final : public QuestionReceiver {
   /// Ends CLIENT CACHING after its command or transaction was sent or refused.
   void end_caching(Session& session);
 
-  /// Takes an invalidation from another worker.
-  void on_notice(const relay::Notice& notice);
-
   /// Takes the RESP3 pushes of lent links.
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_link_lost(Session& session, const link::Link& link) override;
@@ -77,8 +69,6 @@ class Invalidations final : public QuestionReceiver {
   void on_time() override { revive(); }
   void on_session_end(Session& session) override { turn_off(session); }
   void on_keys_moved(uint32_t pool) override;
-  /// Returns true if invalidations still wait. Sends the invalidations whose replies have left.
-  bool after_event() override;
 
  private:
   using Source = Tracking::Source;
@@ -99,7 +89,6 @@ class Invalidations final : public QuestionReceiver {
   void revive();
 
   static Source& source_of(Session& session, const link::Backend& backend);
-  static std::optional<uint32_t> last_opened(const Session& session);
   Step prepare(Session& session, Source& source);
   Step open(Session& session, const Source& source, link::Flavor flavor, Connection& connection);
   void ask_to_track(Session& session, Source& source, Connection& connection);
@@ -109,14 +98,9 @@ class Invalidations final : public QuestionReceiver {
   void mark_untracked(const Session& session, Source& source);
 
   std::optional<uint32_t> slot_behind(const Source& source) const;
-  static bool may_leave(const Session& session, std::optional<uint32_t> behind);
-  void invalidate(Session& session, std::optional<uint32_t> behind, std::string_view keys);
-  void send(Session& session, std::string_view keys);
-  bool send_to_target(const session::ClientPlace& target, std::string_view keys);
-  void on_target_lost(Session& session);
 
   Core& relay_;
-  std::vector<base::SlabId> waiting_;  // sessions with waiting invalidations
+  InvalidationQueue& queue_;
   // BCAST: the (session, backend) pairs that have no tracking connection now.
   std::vector<std::pair<base::SlabId, uint32_t>> untracked_;
   std::string bytes_;

@@ -1,0 +1,55 @@
+// InvalidationQueue: sends invalidations to the clients of CLIENT TRACKING. It keeps one rule:
+//
+//   The client receives an invalidation after the reply that carried the old value.
+//
+// Otherwise the client would cache the old value forever. So each invalidation names a reply slot,
+// and waits until that reply has left. Waiting invalidations above a subscriber's output limit are
+// merged into one invalidation of all keys.
+//
+// The REDIRECT target may be a client of any worker (relay/notice.h). As with a Redis server, the
+// target may get an invalidation before the tracking client gets its reply.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/relay/notice.h"
+
+namespace quorate::redis {
+
+/// The start of an invalidation in RESP3. An array of keys follows, or nil for all keys.
+inline constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
+
+class InvalidationQueue final : public Receiver {
+ public:
+  explicit InvalidationQueue(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
+
+  // These three functions require session.tracking.
+
+  /// Invalidates `keys` after the reply in the slot `behind`. `keys` is a RESP array, or empty for
+  /// all keys.
+  void add(Session& session, std::optional<uint32_t> behind, std::string_view keys);
+  void add_key(Session& session, std::optional<uint32_t> behind, std::string_view key);
+  /// Invalidates all keys after the replies of all commands in flight, except a blocked command.
+  void add_all(Session& session);
+
+  /// Takes an invalidation from another worker.
+  void on_notice(const relay::Notice& notice);
+  /// Returns true if invalidations still wait. Sends the invalidations whose replies have left.
+  bool after_event() override;
+
+ private:
+  static bool may_leave(const Session& session, std::optional<uint32_t> behind);
+  void send(Session& session, std::string_view keys);
+  bool send_to_target(const session::ClientPlace& target, std::string_view keys);
+  void on_target_lost(Session& session);
+
+  Core& relay_;
+  std::vector<base::SlabId> waiting_;  // sessions with waiting invalidations
+  std::string bytes_;
+};
+
+}  // namespace quorate::redis
