@@ -4,7 +4,8 @@
 // For each flavor in use, all sessions share `connections` main links. Other links are lent to one
 // session at a time: up to `side_connections` side links for values above 64 KiB, and up to
 // `pinned_connections` pinned links for transactions and blocking commands. One more link, the
-// feed, receives the messages for all subscribers of the worker.
+// feed, receives the messages for all subscribers of the worker. A replica of a versioned pool has
+// a tracking link, on which it reports the changes of keys that the worker's clients have cached.
 //
 // A backend is *down* if connecting to it failed. Its commands then fail at once, and the worker
 // reconnects in the background with a growing, jittered backoff. A connection that is lost after it
@@ -122,6 +123,14 @@ class Backend {
     return *feed_;
   }
 
+  /// Returns the link for invalidations. The link may be closed.
+  Link& tracking_link() {
+    if (tracking_ == nullptr) {
+      tracking_ = std::make_unique<Link>(number_, Flavor::kResp3, LinkKind::kTracking);
+    }
+    return *tracking_;
+  }
+
   /// Frees the place of `link` for a new link. The old link closes once it is empty.
   void retire(Link& link);
   /// Returns true if replaced links still hold requests. A session must not overtake its own
@@ -170,6 +179,7 @@ class Backend {
     }
     for (auto& link : retiring_) visit(*link);
     if (feed_ != nullptr) visit(*feed_);
+    if (tracking_ != nullptr) visit(*tracking_);
   }
   /// Frees the retiring links that are closed and that no list refers to.
   void forget_closed();
@@ -228,6 +238,7 @@ class Backend {
   std::array<FlavorLinks, 2> flavors_;
   std::vector<std::unique_ptr<Link>> retiring_;
   std::unique_ptr<Link> feed_;
+  std::unique_ptr<Link> tracking_;
 
   uint8_t obstacles_ = 0;
   base::Duration backoff_;

@@ -30,10 +30,11 @@
 namespace quorate::link {
 
 enum class LinkKind : uint8_t {
-  kMain,    ///< shared by all sessions
-  kFeed,    ///< receives the worker's pub/sub messages; has no pendings
-  kSide,    ///< lent to one session for a value above 64 KiB
-  kPinned,  ///< lent to one session for server-side state: a transaction, a blocked command
+  kMain,      ///< shared by all sessions
+  kFeed,      ///< receives the worker's pub/sub messages; has no pendings
+  kTracking,  ///< receives the invalidations of the keys that the worker tracks on a replica
+  kSide,      ///< lent to one session for a value above 64 KiB
+  kPinned,    ///< lent to one session for server-side state: a transaction, a blocked command
 };
 
 enum class LinkState : uint8_t { kClosed, kConnecting, kHandshake, kReady, kRetiring };

@@ -182,7 +182,9 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
     case RedisCommand::kUnlink: replication = ReplicationClass::kDelta; break;
     case RedisCommand::kExists:
     case RedisCommand::kTouch: replication = ReplicationClass::kRead; break;
-    case RedisCommand::kMget: return refusal_text(spec, ReplicationClass::kUnsupported, pool);
+    case RedisCommand::kMget:
+      if (!in_transaction) return refusal_text(spec, ReplicationClass::kUnsupported, pool);
+      break;
     case RedisCommand::kXinfoStream:
     case RedisCommand::kXinfoGroups:
     case RedisCommand::kXinfoConsumers:
@@ -199,6 +201,19 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
     default: break;
   }
   return std::nullopt;
+}
+
+/// Returns the way to read a command of a transaction, or nothing if the command is not a read.
+std::optional<acceptor::ReadForm> form_of_queued(const ReplicatedCommand::Queued& queued) {
+  if (queued.id == RedisCommand::kUnknown || queued.id == RedisCommand::kWatch) return std::nullopt;
+  if (has_trait(queued.id, CommandTrait::kMetaOnly)) {
+    return queued.arguments.size() == 2 ? std::optional(acceptor::ReadForm::kMeta) : std::nullopt;
+  }
+  const bool is_get = queued.id == RedisCommand::kGet ||
+                      (queued.id == RedisCommand::kMget && queued.arguments.size() == 2);
+  if (is_get) return acceptor::ReadForm::kString;
+  if (wire::rule_of(queued.id).replication != ReplicationClass::kRead) return std::nullopt;
+  return acceptor::ReadForm::kCommand;
 }
 
 }  // namespace
@@ -219,6 +234,7 @@ void ReplicatedCommand::clear() {
   key_part_ = shown_keys_ = 0;
   script_key_.clear();
   watched_.reset();
+  reading_ = {};
   bytes_.clear();
   parts_.clear();
 }
@@ -334,6 +350,23 @@ std::optional<std::string> ReplicatedCommand::add_to_transaction(
   return std::nullopt;
 }
 
+void ReplicatedCommand::end_transaction() {
+  reading_ = {};
+  if (watched_ || touches_no_key()) return;
+  Reading reading{.is_read = true};
+  for (size_t at = 0; at < parts_.size();) {
+    const size_t head = at;
+    const auto form = form_of_queued(next_queued(at));
+    if (!form) return;
+    if (*form == acceptor::ReadForm::kMeta) continue;
+    if (reading.form != acceptor::ReadForm::kMeta) return;
+    reading.form = *form;
+    reading.first_part = static_cast<uint32_t>(head + 1);
+    reading.part_count = static_cast<uint32_t>(at - head - 1);
+  }
+  reading_ = reading;
+}
+
 std::optional<std::string> ReplicatedCommand::assign_script(std::string_view body,
                                                             std::span<const std::string_view> keys,
                                                             std::span<const std::string_view> args,
@@ -412,6 +445,7 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
   if (touches_no_key())
     return (id_ == RedisCommand::kExec && class_ == ReplicationClass::kState) || fail();
   if (key_part_ >= parts_.size() || shown_keys_ >= parts_.size()) return fail();
+  if (kind_ == Kind::kTransaction) end_transaction();
   if (kind_ != Kind::kCommand) return true;
   const auto& spec = wire::redis_command_table()[static_cast<size_t>(id_)];
   const bool fits = parts_.size() > key_part_ && spec.accepts_count(parts_.size());
@@ -422,8 +456,43 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
 
 acceptor::ReadForm ReplicatedCommand::read_form() const {
   if (id_ == RedisCommand::kGet) return acceptor::ReadForm::kString;
+  if (reading_.is_read) return reading_.form;
   return has_trait(id_, CommandTrait::kMetaOnly) ? acceptor::ReadForm::kMeta
                                                  : acceptor::ReadForm::kCommand;
+}
+
+void ReplicatedCommand::set_command_of(acceptor::Read& read) const {
+  read.arguments = bytes_;
+  read.argument_count = argument_count();
+  if (!reading_.is_read) return;
+  const auto end_of = [this](uint32_t index) {
+    return size_t{parts_[index].begin} + parts_[index].size + 2;
+  };
+  const size_t begin = end_of(reading_.first_part - 1);
+  read.arguments =
+      read.arguments.substr(begin, end_of(reading_.first_part + reading_.part_count - 1) - begin);
+  read.argument_count = reading_.part_count;
+}
+
+void ReplicatedCommand::finish_queued_reads(const acceptor::Meta& meta, std::string_view reply,
+                                            int64_t now_ms, std::string& out) const {
+  std::string replies;
+  size_t count = 0;
+  ReplicatedCommand one;
+  for (size_t at = 0; at < parts_.size(); ++count) {
+    const Queued queued = next_queued(at);
+    if (queued.id == RedisCommand::kMget) {
+      wire::append_array(replies, 1);
+      replies.append(meta.type == acceptor::Type::kString ? reply : "_\r\n");
+      continue;
+    }
+    one.clear();
+    one.id_ = queued.id;
+    for (const std::string_view argument : queued.arguments) one.add_part(argument);
+    one.finish_read(meta, reply, now_ms, replies);
+  }
+  wire::append_array(out, count);
+  out.append(replies);
 }
 
 void ReplicatedCommand::finish_read(const acceptor::Meta& meta, std::string_view reply,
@@ -443,6 +512,7 @@ void ReplicatedCommand::finish_read(const acceptor::Meta& meta, std::string_view
     case RedisCommand::kPttl: return time(std::max<int64_t>(expires - now_ms, 0));
     case RedisCommand::kExpiretime: return time(base::saturating_add<int64_t>(expires, 500) / 1000);
     case RedisCommand::kPexpiretime: return time(expires);
+    case RedisCommand::kExec: return finish_queued_reads(meta, reply, now_ms, out);
     default: break;
   }
   if (id_ == RedisCommand::kGet && meta.type != acceptor::Type::kString) {

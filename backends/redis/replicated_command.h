@@ -105,6 +105,9 @@ class ReplicatedCommand {
   std::optional<std::string> add_to_transaction(const wire::CommandSpec& spec,
                                                 std::span<const std::string_view> args,
                                                 std::string_view pool);
+  /// Ends the transaction. It becomes a read if it watches nothing, only reads, and needs the key's
+  /// value for at most one command (MULTI, PTTL k, GET k, EXEC). Any other transaction is a write.
+  void end_transaction();
   /// Works like assign(), for EVAL on one key (key_of_script()). The caller resolves EVALSHA.
   std::optional<std::string> assign_script(std::string_view body,
                                            std::span<const std::string_view> keys,
@@ -127,7 +130,7 @@ class ReplicatedCommand {
   bool touches_no_key() const { return kind_ == Kind::kTransaction && key_part_ == 0; }
   Kind kind() const { return kind_; }
   ReplicationClass replication() const { return class_; }
-  bool is_read() const { return class_ == ReplicationClass::kRead; }
+  bool is_read() const { return class_ == ReplicationClass::kRead || reading_.is_read; }
   wire::RedisCommand id() const { return id_; }
   std::string_view key() const;
   std::optional<Watched> watched() const { return watched_; }
@@ -159,6 +162,8 @@ class ReplicatedCommand {
   // ---- Reads.
 
   acceptor::ReadForm read_form() const;
+  /// Sets the command that a replica runs for ReadForm::kCommand.
+  void set_command_of(acceptor::Read& read) const;
   /// Appends the client's reply, in RESP3. `meta` belongs to the version that a majority agrees on;
   /// its type is kNone if the key is absent. `reply` is the read's Answer::reply. With
   /// ReadForm::kCommand it is needed for an absent key too.
@@ -192,6 +197,17 @@ class ReplicatedCommand {
     uint32_t size;
   };
 
+  /// The way to read a transaction. The encoded form lacks it: to an owner of release 0.1.0, every
+  /// transaction is a write.
+  struct Reading {
+    bool is_read = false;
+    acceptor::ReadForm form = acceptor::ReadForm::kMeta;
+    uint32_t first_part = 0;  // the command that needs the value
+    uint32_t part_count = 0;
+  };
+
+  void finish_queued_reads(const acceptor::Meta& meta, std::string_view reply, int64_t now_ms,
+                           std::string& out) const;
   bool is_allowed_command() const;
   bool is_allowed_transaction() const;
   void unwrap(std::string_view replies, std::string& out) const;
@@ -208,6 +224,7 @@ class ReplicatedCommand {
   uint32_t shown_keys_ = 0;  // kScript: the number of KEYS after the body
   std::string script_key_;   // the key of a script, or of a transaction that touches_no_key()
   std::optional<Watched> watched_;
+  Reading reading_;
   std::string bytes_;        // the arguments, as bulk strings
   std::vector<Part> parts_;  // one per argument
 };

@@ -338,7 +338,7 @@ RULE(kUnsubscribe,         kBound,     kMayWrite, kAnyType, kLocal,       kNoOpt
 //   command              route     effect     reply     replicated    forms, traits
 RULE(kAuth,               kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions)
 RULE(kClient,             kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
-RULE(kClientCaching,      kBound,   kMayWrite, kAnyType, kUnsupported, kNoOptions)
+RULE(kClientCaching,      kBound,   kMayWrite, kAnyType, kLocal,       kNoOptions)
 RULE(kClientGetname,      kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 RULE(kClientGetredir,     kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 RULE(kClientHelp,         kToAny,   kNoWrite,  kAnyType, kUnsupported, kNoOptions)
@@ -350,7 +350,7 @@ RULE(kClientNoEvict,      kToProxy, kMayWrite, kAnyType, kLocal,       kNoOption
 RULE(kClientPause,        kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti, kAsksWorkers, kNeedsNamedUser)
 RULE(kClientReply,        kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions)
 RULE(kClientSetname,      kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
-RULE(kClientTracking,     kBound,   kMayWrite, kAnyType, kUnsupported, kNoOptions)
+RULE(kClientTracking,     kBound,   kMayWrite, kAnyType, kLocal,       kNoOptions)
 RULE(kClientTrackinginfo, kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 RULE(kClientUnblock,      kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti, kAsksWorkers)
 RULE(kClientUnpause,      kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti, kAsksWorkers, kNeedsNamedUser)

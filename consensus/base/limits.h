@@ -77,6 +77,12 @@ inline constexpr size_t kSubscriberOutputForLong = 8 * kMiB;
 inline constexpr int kSubscriberLongSeconds = 60;
 /// Total size of the prefixes that one client names in CLIENT TRACKING ON BCAST.
 inline constexpr size_t kPrefixBytes = 64 * kKiB;
+/// Memory for the keys that the clients of replicated pools have cached: for one client, and for
+/// the process, of which each worker has an equal share. Above a limit, old keys are invalidated.
+inline constexpr size_t kTrackedBytesOfClient = 32 * kMiB;
+inline constexpr size_t kTrackedBytes = 256 * kMiB;
+/// In a replicated pool, a longer key is not tracked, but invalidated directly after each read.
+inline constexpr size_t kTrackedKeyBytes = 16 * kKiB;
 /// Disconnected clients whose last commands still have to run, per worker.
 inline constexpr size_t kLeavers = 1024;
 /// Pinned connections that one worker opens to one backend at the same time; further clients wait.

@@ -18,7 +18,10 @@ using wire::CommandSpec;
 
 RedisDialect::RedisDialect(Core& relay)
     : relay_(relay),
-      replication_(relay, key_waiters_,
+      tracked_keys_({.of_reader = limits::kTrackedBytesOfClient,
+                     .in_sum = limits::kTrackedBytes / relay.facts.workers},
+                    std::bind_front(&InvalidationQueue::add_read, &invalidation_queue_)),
+      replication_(relay, key_waiters_, invalidation_queue_, tracked_keys_,
                    std::bind_front(&VersionedBlocking::on_tried, &versioned_blocking_),
                    std::bind_front(&KeyChecks::on_answer, &key_checks_)),
       rounds_(relay, key_waiters_, std::bind_front(&BlockingSteps::on_reply, &steps_)) {}

@@ -5,7 +5,7 @@
 //                     +--> Dispatcher (may it run now?) --> Router --> family
 //
 // A family calls only the families that its constructor takes. The members below are in that order.
-// Only Replication, Rounds and GuardedScripts call back, through function objects.
+// Only Replication, Rounds, GuardedScripts and TrackedKeys call back, through function objects.
 // Each folder uses only the folders that are listed above it:
 //
 //   common/        Command, the proxy's own replies, questions to backends, and sleeping commands
@@ -46,6 +46,7 @@
 #include "proxy/redis/connection/local_commands.h"
 #include "proxy/redis/connection/pubsub.h"
 #include "proxy/redis/connection/quorate_command.h"
+#include "proxy/redis/connection/read_transactions.h"
 #include "proxy/redis/connection/tracking_commands.h"
 #include "proxy/redis/connection/transactions.h"
 #include "proxy/redis/connection/users.h"
@@ -115,6 +116,9 @@ class RedisDialect final : public relay::Dialect {
   bool redirect(link::Link& link, const link::ReplyPiece& error) override {
     return redirects_.follow(link, error);
   }
+  void on_untracked(Session& session, uint32_t slot, std::string_view request) override {
+    invalidations_.on_untracked(session, slot, request);
+  }
   std::optional<std::string> first_key_of(std::string_view request) const override;
   base::Instant blocking_deadline(std::string_view request) const override {
     return blocking_.deadline_of(request);
@@ -145,12 +149,14 @@ class RedisDialect final : public relay::Dialect {
   std::string text_;       // scratch buffer
 
   InvalidationQueue invalidation_queue_{relay_};
+  TrackedKeys tracked_keys_;
+  ReplicaBroadcasts replica_broadcasts_{relay_, invalidation_queue_};
 
   // Events reach these receivers in this order.
   KeyWaiters key_waiters_{relay_};
   Replication replication_;
   Subscriptions subscriptions_{relay_};
-  Invalidations invalidations_{relay_, invalidation_queue_};
+  Invalidations invalidations_{relay_, invalidation_queue_, tracked_keys_, replica_broadcasts_};
   Monitors monitors_{relay_};
 
   // Shared by the families.
@@ -170,7 +176,7 @@ class RedisDialect final : public relay::Dialect {
   LearnedCommands learned_{relay_, replies_};
   KeyedCommands keyed_{relay_, failed_, replies_, forwarder_, scripts_};
   ReplicaReads replica_reads_{relay_, replies_, forwarder_};
-  SplitCommands split_{relay_, databases_, forwarder_};
+  SplitCommands split_{relay_, invalidations_, databases_, forwarder_};
   Broadcasts broadcasts_{relay_, replies_, databases_, scripts_};
   AdminCommands admin_{relay_, replies_, forwarder_, broadcasts_};
   Scans scans_{relay_, replies_, databases_, forwarder_};
@@ -196,8 +202,10 @@ class RedisDialect final : public relay::Dialect {
   LocalCommands local_{relay_, replication_, replies_, databases_,  forwarder_, users_,
                        info_,  pubsub_,      client_,  connection_, cluster_};
   ExecReplies exec_replies_{relay_, local_};
-  Transactions transactions_{relay_,   invalidations_, replies_, forwarder_,
-                             scripts_, paused_writes_, local_,   exec_replies_};
+  ReadTransactions read_transactions_{relay_, invalidations_, databases_};
+  Transactions transactions_{relay_,         invalidations_, read_transactions_,
+                             replies_,       forwarder_,     scripts_,
+                             paused_writes_, local_,         exec_replies_};
 
   // Versioned pools.
   VersionedCommands versioned_{relay_, replication_, replies_};
@@ -207,7 +215,7 @@ class RedisDialect final : public relay::Dialect {
                                         rounds_, key_search_,  replies_};
 
   // Entry points for replies and commands.
-  Redirects redirects_{relay_, transactions_};
+  Redirects redirects_{relay_, read_transactions_, transactions_};
   JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
   LargeCommands large_{relay_, replies_, databases_, users_};
   Router router_{relay_, replies_, forwarder_, scripts_,  keyed_,    split_, broadcasts_,

@@ -5,19 +5,25 @@
 
 #include "backends/redis/redirection.h"
 #include "backends/wire/key_walk.h"
+#include "consensus/base/text.h"
 #include "consensus/cluster/placement.h"
+#include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
 
 namespace {
 
-constexpr std::string_view kMovedAway =
-    "-TRYAGAIN the key's slot has moved to another node: try again\r\n";
 /// The shortest time between two reports to the control thread.
 constexpr std::chrono::milliseconds kMoveReportInterval{50};
 
 bool is_watch(const link::Pending& pending) {
   return pending.kind == link::PendingKind::kClient && pending.opcode == Transactions::kWatching;
+}
+
+bool is_exec(std::string_view request) {
+  wire::Request framed;
+  return frame_again(request, framed) && base::equal_ignoring_case(framed.name(), "EXEC");
 }
 
 /// Returns true if `reply`, which looks like a redirection, may be a script's own error.
@@ -44,10 +50,10 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
   if (to.kind == Kind::kNotHere && !relay_.backends.is_replica(backend)) return false;
   const link::Pending pending = link.pendings().front();
   const bool is_kept = !pending.is_upload && link.front_begin() < pending.end;
+  std::string bytes;
   if (is_kept) {
-    std::string request;
-    relay_.requests.copy_front(link, pending, request);
-    if (may_be_from_script(request, error.view())) return false;
+    relay_.requests.copy_front(link, pending, bytes);
+    if (may_be_from_script(bytes, error.view())) return false;
   }
   // The other redirections do not mean that the slot has a new owner.
   if (to.kind == Kind::kMoved || to.kind == Kind::kPrimary ||
@@ -55,10 +61,9 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
     report_move(backend);
   }
   if (!is_kept) return false;  // requests stream only in pools without hash slots
+  if (reads_.receives(pending)) return false;
   const bool names_server = to.kind == Kind::kMoved || to.kind == Kind::kAsk;
-  // A plain blocking command can move to another server; a step of Rounds cannot.
-  const bool can_move = pending.is_blocking && pending.kind != link::PendingKind::kReceiver;
-  if (link.kind() == link::LinkKind::kPinned && !can_move) {
+  if (!can_move(link, pending, bytes)) {
     if (names_server) {
       refuse_on_pin(link, pending);
       return true;
@@ -72,12 +77,9 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
   relay::Fences::note_answered(link, session->id);
   relay::HeldRequest request =
       relay_.held.copy_front(link, names_server ? kMovedAway : error.view());
-  link::Backend* target = nullptr;
-  if (names_server) {
-    const std::string_view own_host = relay_.backends.plan_of(link.backend()).host;
-    target = relay_.backends.at_address(*relay_.backends.pool_of(link).plan,
-                                        to.host.empty() ? own_host : to.host, to.port);
-  }
+  link::Backend* target = named_backend(relay_, link, to);
+  // The error carries no value, so no invalidation has to wait for this request's slot.
+  link.pendings().front().kind = link::PendingKind::kDiscard;
   relay_.delivery.finish_request(link);
   // A second MOVED waits, so that two nodes that name each other cause no busy loop.
   const bool asks = to.kind == Kind::kAsk;
@@ -86,6 +88,20 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
     relay_.held.hold(*session, std::move(request));
   }
   return true;
+}
+
+bool Redirects::can_move(const link::Link& link, const link::Pending& pending,
+                         std::string_view request) {
+  // A plain blocking command can move to another server; a step of Rounds cannot.
+  if (pending.is_blocking) return pending.kind != link::PendingKind::kReceiver;
+  if (is_exec(request)) return false;
+  if (link.kind() != link::LinkKind::kPinned) return true;
+  // A session with CLIENT TRACKING also sends its plain commands on pinned links.
+  const Session* session = relay_.joins.session_of(pending);
+  if (session == nullptr || session->tracking == nullptr) return false;
+  const bool is_under_watch =
+      &link == session->pin && session->transaction != nullptr && session->transaction->watching;
+  return !is_under_watch && !is_watch(pending) && pending.opcode != Transactions::kQueued;
 }
 
 void Redirects::report_move(const link::Backend& backend) {

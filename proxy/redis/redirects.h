@@ -10,7 +10,7 @@
 // look like a redirection; such an error is passed on, because the script may have written.
 //
 // State on a pinned link cannot move. A transaction there is refused with -TRYAGAIN, and begins on
-// the right server when the client tries again.
+// the right server when the client tries again. ReadTransactions follows redirections itself.
 #pragma once
 
 #include "proxy/redis/common/relay_names.h"
@@ -20,16 +20,20 @@ namespace quorate::redis {
 
 class Redirects {
  public:
-  Redirects(Core& relay, Transactions& transactions) : relay_(relay), transactions_(transactions) {}
+  Redirects(Core& relay, const ReadTransactions& reads, Transactions& transactions)
+      : relay_(relay), reads_(reads), transactions_(transactions) {}
 
   /// Returns true if `error` was a redirection and the link's oldest request is finished.
   bool follow(link::Link& link, const link::ReplyPiece& error);
 
  private:
+  /// Returns false if the request depends on state of its connection.
+  bool can_move(const link::Link& link, const link::Pending& pending, std::string_view request);
   void report_move(const link::Backend& backend);
   void refuse_on_pin(link::Link& link, const link::Pending& pending);
 
   Core& relay_;
+  const ReadTransactions& reads_;
   Transactions& transactions_;
   base::Instant last_report_{};
 };

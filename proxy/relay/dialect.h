@@ -107,6 +107,9 @@ class Dialect {
 
   /// Returns true if the error was a redirection and the link's oldest request is finished.
   virtual bool redirect(link::Link&, const link::ReplyPiece& /*error*/) { return false; }
+  /// A request of a session with CLIENT TRACKING is sent again, on a link that tracks no keys. Its
+  /// reply will fill `slot`.
+  virtual void on_untracked(Session&, uint32_t /*slot*/, std::string_view /*request*/) {}
   /// Returns the first key of a forwarded request, if the request has a key.
   virtual std::optional<std::string> first_key_of(std::string_view /*request*/) const {
     return std::nullopt;

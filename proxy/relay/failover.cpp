@@ -59,7 +59,8 @@ void Failover::close_waiting_links(Backend& backend) {
   backend.for_each_link([&](Link& link) {
     const Session* owner = link.is_lent() ? clients_.find_live(link.owner) : nullptr;
     const bool listens =
-        owner != nullptr && (owner->tracking != nullptr || owner->monitor != nullptr);
+        link.kind() == link::LinkKind::kTracking ||
+        (owner != nullptr && (owner->tracking != nullptr || owner->monitor != nullptr));
     const bool waits = !link.pendings().empty() && link.pendings().back().is_blocking;
     if (waits || listens || (link.is_feed() && link.state() != LinkState::kClosed)) {
       links.push_back(&link);

@@ -95,6 +95,8 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
     if (!backends_.ensure_open(*link) || !link->has_room()) return false;
     pending.arrival = turn_.now();
   }
+  if (session.tracking != nullptr) [[unlikely]]
+    leave_tracking_link(session, pending, bytes);
   pending.is_retry = true;
   requests_.select_database(*link, pending.detail);
   const Fenced fenced(fences_, *link, pending.needs_fences);
@@ -110,6 +112,15 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
   if (joins_.receives(pending)) joins_.move_fragment(pending, backend.number());
   turn_.attend(*link);
   return true;
+}
+
+void HeldRequests::leave_tracking_link(Session& session, const Pending& pending,
+                                       const base::ByteChain& bytes) {
+  session.keeps_order = true;       // the next commands use the session's own links again
+  if (pending.is_blocking) return;  // a blocking command goes to another of these links
+  std::string text(bytes.size(), '\0');
+  bytes.copy_out(0, text.size(), text.data());
+  dialects_.of(session).on_untracked(session, *joins_.slot_of(pending), text);
 }
 
 void HeldRequests::retry(bool all) {

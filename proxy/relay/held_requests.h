@@ -85,6 +85,9 @@ class HeldRequests {
   void end_overtaken(const Answered& later);
 
  private:
+  /// Prepares the retry of a request from a session with CLIENT TRACKING.
+  void leave_tracking_link(Session& session, const link::Pending& pending,
+                           const base::ByteChain& bytes);
   bool is_overtaken(const HeldRequest& held, const Answered& later);
   /// Returns the Redis Cluster slot of the request's keys, or UINT16_MAX if it has no key.
   uint16_t key_slot_in(const Session& session, std::string_view request) const;

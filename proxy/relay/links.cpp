@@ -18,6 +18,9 @@ OrWait<PinResult> Links::pin(Session& session, Backend& backend, uint32_t own) {
   Link* link = nullptr;
   // A tracking session pins its tracking link, because all its requests must use that link.
   if (session.tracking != nullptr && backend.available()) {
+    const bool has_redirected = session.keeps_order || session.deferred != 0;
+    if (has_redirected && session.slots.in_flight() > own) return Wait::kAnswered;
+    session.keeps_order = false;
     const auto verdict = dialects_.of(session).pick_tracked(session, backend, link);
     if (verdict.result == Pick::kWait) return verdict.wait;
     if (verdict.result != Pick::kLink) return PinResult::kUnavailable;
@@ -199,8 +202,10 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
     if (session.slots.in_flight() != 0) return Wait::kAnswered;
     session.keeps_order = false;
   }
-  if (session.tracking != nullptr) [[unlikely]]
+  if (session.tracking != nullptr && !session.versioned()) [[unlikely]] {
+    if (session.deferred != 0) return Wait::kAnswered;
     return dialects_.of(session).pick_tracked(session, backend, link);
+  }
   Link* chosen = nullptr;
   if (session.pin != nullptr && session.pin->backend() == backend.number()) [[unlikely]] {
     chosen = session.pin;  // requests of every size follow the pin, to keep their order

@@ -38,6 +38,8 @@ void Losses::drop(Link& link, LinkLoss loss) {
     if (link.owner != base::SlabId{}) backend.give_back(link);
   } else if (link.is_feed()) {
     receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
+  } else if (link.kind() == link::LinkKind::kTracking) {
+    if (served) receivers_.notify(&Receiver::on_tracking_link_lost, backend);
   } else if (state == LinkState::kRetiring) {
     // Backend::forget_closed() frees the link when the io layer is done with it.
   } else if (!again.empty()) {

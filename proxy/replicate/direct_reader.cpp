@@ -95,10 +95,7 @@ void DirectReader::ask(Operation& operation, uint8_t place, bool wants_value) {
     round.value_place = place;
     round.value_from |= bit_of(place);
     read.form = operation.command.read_form();
-    if (read.form == acceptor::ReadForm::kCommand) {
-      read.arguments = operation.command.arguments();
-      read.argument_count = operation.command.argument_count();
-    }
+    if (read.form == acceptor::ReadForm::kCommand) operation.command.set_command_of(read);
   }
   requests_.ask_vote(operation, place, read);
 }
@@ -170,7 +167,7 @@ void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agree
       {vote.version, vote.type, vote.expires_at_ms, {}},
       needs_value ? std::string_view(operation.read_reply) : std::string_view(), context_.wall_ms(),
       operation.reply);
-  operation.enter<Ready>().read_version = read_version;
+  operation.enter<Ready>().found = {read_version, vote.expires_at_ms, is_present};
   operations_.wake(*operation.key);
 }
 

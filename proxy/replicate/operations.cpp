@@ -61,6 +61,11 @@ void Operations::answer(Operation& operation, End end) {
 
 void Operations::succeed(Operation& operation) { answer(operation, End::kSucceeded); }
 
+void Operations::succeed_direct_read(Operation& operation) {
+  answer(operation, End::kSucceeded);
+  output_.ended.back().found = operation.as<Ready>().found;
+}
+
 void Operations::fail(Operation& operation, std::string_view why) {
   operation.reply.assign("-").append(why).append("\r\n");
   answer(operation, End::kFailed);

@@ -49,6 +49,8 @@ class Operations {
   /// Sends `operation.reply` to the caller. The operation holds its key until finish().
   void answer(Operation& operation, End end);
   void succeed(Operation& operation);
+  /// Like succeed(), and reports the state that was found. REQUIRES: the caller is a client.
+  void succeed_direct_read(Operation& operation);
   /// Replies that the command was certainly not applied.
   void fail(Operation& operation, std::string_view why);
   void answer_unknown(Operation& operation);

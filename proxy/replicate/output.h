@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,14 @@ enum class End : uint8_t {
   kNotDelivered,  ///< the connection is missing (empty reply) or full (any other reply)
 };
 
+/// The state of a key on which a majority of its replicas agreed in a direct read.
+struct FoundState {
+  base::Version
+      version;  ///< for an absent key: its tombstone, or the floor of forgotten tombstones
+  int64_t expires_at_ms = 0;
+  bool is_present = false;
+};
+
 struct Output {
   struct Asked {
     RequestId id{};
@@ -47,6 +56,7 @@ struct Output {
     /// A complete RESP3 reply. kFailed and kUnknown carry an error such as TRYAGAIN or
     /// INDETERMINATE.
     std::string_view reply;
+    std::optional<FoundState> found{};  ///< set only by a direct read
   };
   struct Forwarded {
     ForwardId id{};

@@ -66,10 +66,7 @@ void OwnerReader::ask(Operation& operation, uint8_t place) {
   } else if ((operation.round().value_from & 1u << place) != 0) {
     if (operation.command.is_read()) {
       read.form = operation.command.read_form();
-      if (read.form == acceptor::ReadForm::kCommand) {
-        read.arguments = operation.command.arguments();
-        read.argument_count = operation.command.argument_count();
-      }
+      if (read.form == acceptor::ReadForm::kCommand) operation.command.set_command_of(read);
     } else if (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead) {
       read.form = acceptor::ReadForm::kCommand;
       read.arguments = operation.plan.arguments;

@@ -51,7 +51,7 @@ void Scheduler::run_queue(Key& key) {
     Operation& front = *key.first;
     if (front.is<Ready>()) {
       if (!front.caller.is_answered) {
-        const base::Version version = front.as<Ready>().read_version;
+        const base::Version version = front.as<Ready>().found.version;
         // A read must not return an older state than the reads before it. A restarted read began
         // after they ended, so it cannot be older, whatever floor a server reported to them.
         const bool overtaken =
@@ -64,7 +64,7 @@ void Scheduler::run_queue(Key& key) {
         }
         key.newest_read = std::max(key.newest_read, version);
         ++counters_.direct_reads;
-        operations_.succeed(front);
+        operations_.succeed_direct_read(front);
       }
       operations_.pop_front(key);
       continue;

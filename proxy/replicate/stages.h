@@ -14,6 +14,7 @@
 #include "consensus/base/time.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/replica_table.h"
+#include "proxy/replicate/output.h"
 #include "proxy/replicate/replica_set.h"
 
 namespace quorate::replicate {
@@ -67,7 +68,7 @@ struct Repairing {
 };
 /// The operation is complete, and leaves the queue after the operations before it.
 struct Ready {
-  base::Version read_version;  ///< the version that a direct read has found
+  FoundState found;  ///< the result of a direct read
 };
 
 using OperationStage = std::variant<Unused, Queued, Reading, Inconclusive, Routing, Forwarded,

@@ -76,6 +76,8 @@ struct Transaction {
   };
   std::vector<Own> own;
   size_t queue_length = 0;
+  size_t reads = 0;      ///< the reads at the start of `queued` (connection/read_transactions.h)
+  std::string read_key;  ///< the first key of these reads
   std::vector<std::string> queued;  ///< commands without keys, before a key has chosen the backend
   std::set<std::string> scripts;    ///< names of the scripts that `queued` calls
   size_t held_bytes = 0;            ///< size of `own` and `queued`

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -59,6 +60,12 @@ struct Tracking {
     std::vector<std::string> prefixes;  ///< the prefixes that the command adds
   };
 
+  /// A SET of this client in a replicated pool (pushes/replica_broadcasts.h).
+  struct OwnWrite {
+    uint64_t value_hash = 0;
+    std::vector<uint32_t> reported_by;  ///< the backends that have reported the key since then
+  };
+
   TrackingOptions options;
   uint32_t version = 0;      ///< counts changes of the options, including `change`
   bool is_on = false;        ///< the client has received the OK for CLIENT TRACKING ON
@@ -69,7 +76,8 @@ struct Tracking {
   std::deque<Invalidation> waiting;
   size_t waiting_bytes = 0;
   std::unique_ptr<Change> change;
-  std::string refusal;  ///< the error for the current command, without its "-"
+  std::map<uint64_t, OwnWrite> own_writes;  ///< BCAST with NOLOOP: by the hash of the key
+  std::string refusal;                      ///< the error for the current command, without its "-"
 
   /// Records that `link` has brought a reply, or a part of a reply, for `slot`.
   void note_reply(const link::Link& link, uint32_t slot) {

@@ -350,11 +350,10 @@ class OnOneKey(QuorumTest):
                     self.assertIsInstance(done[0] if isinstance(done, list) else done, Error)
                 self.assertEqual(client.ask("SET", "k", "v"), b"OK")
 
-    def test_nobody_is_told_of_what_changes(self):
+    def test_monitor_is_refused(self):
         members, _ = self.quorum(proxies="a")
         with Resp(members[0].proxy.address()) as client:
-            for words in (("CLIENT", "TRACKING", "ON"), ("CLIENT", "CACHING", "YES"), ("MONITOR",)):
-                self.assertIn(MODE, client.ask(*words))
+            self.assertIn(MODE, client.ask("MONITOR"))
 
     def test_counters_that_clients_raise_by_watch_lose_nothing(self):
         members, _ = self.quorum(proxies="ab")

@@ -59,4 +59,11 @@ bool seems_busy(Core& relay, const Session& session, link::Backend& backend) {
   return !ahead.empty() && ahead.front().arrival + kAtWork <= relay.turn.now();
 }
 
+link::Backend* named_backend(Core& relay, const link::Link& link, const Redirection& to) {
+  if (to.kind != Redirection::Kind::kMoved && to.kind != Redirection::Kind::kAsk) return nullptr;
+  const std::string_view own_host = relay.backends.plan_of(link.backend()).host;
+  return relay.backends.at_address(*relay.backends.pool_of(link).plan,
+                                   to.host.empty() ? own_host : to.host, to.port);
+}
+
 }  // namespace quorate::redis

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "backends/redis/redirection.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
 
@@ -21,5 +22,9 @@ link::Backend& first_backend(Core& relay, PoolRuntime& pool);
 
 /// Returns true if requests have waited for the backend for a while, perhaps behind a script.
 bool seems_busy(Core& relay, const Session& session, link::Backend& backend);
+
+/// Returns the backend that a MOVED or ASK from `link` names. Returns nullptr for any other
+/// redirection, and for a server that the plan does not have.
+link::Backend* named_backend(Core& relay, const link::Link& link, const Redirection& to);
 
 }  // namespace quorate::redis

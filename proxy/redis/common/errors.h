@@ -26,4 +26,8 @@ std::string no_permission(const wire::CommandSpec& spec);
 /// Appends the RESP error for a request to `backend` that ended without a reply.
 void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd end);
 
+/// The whole reply that replaces a MOVED or ASK that the proxy cannot follow.
+inline constexpr std::string_view kMovedAway =
+    "-TRYAGAIN the key's slot has moved to another node: try again\r\n";
+
 }  // namespace quorate::redis

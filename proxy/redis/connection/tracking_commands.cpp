@@ -16,6 +16,34 @@ using session::Tracking;
 using session::TrackingOptions;
 using wire::RedisCommand;
 
+namespace {
+
+/// Returns a server's error if the options do not fit each other or the `earlier` options.
+std::optional<std::string_view> conflict_of(const TrackingOptions& options, bool has_prefixes,
+                                            const Tracking* earlier) {
+  if (has_prefixes && !options.broadcasts) {
+    return "ERR PREFIX option requires BCAST mode to be enabled";
+  }
+  const bool was_on = earlier != nullptr && earlier->is_on;
+  if (was_on && earlier->options.broadcasts != options.broadcasts) {
+    return "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and "
+           "then re-enabling it with a different mode.";
+  }
+  if (options.broadcasts && (options.opts_in || options.opts_out)) {
+    return "ERR OPTIN and OPTOUT are not compatible with BCAST";
+  }
+  if (options.opts_in && options.opts_out)
+    return "ERR You can't specify both OPTIN mode and OPTOUT mode";
+  if (was_on && ((options.opts_in && earlier->options.opts_out) ||
+                 (options.opts_out && earlier->options.opts_in))) {
+    return "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and "
+           "then re-enabling it with a different mode.";
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
 Progress TrackingCommands::client_tracking(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
@@ -120,7 +148,11 @@ Progress TrackingCommands::monitor(const Command& command) {
   Session& session = command.session;
   PoolRuntime& pool = relay_.pools[session.pool];
   if (session.user == nullptr) return replies_.refuse(session, no_permission(command.spec));
-  if (pool.plan->by_slot) return refuse_in_cluster(session, "MONITOR");
+  if (pool.plan->by_slot) {
+    return replies_.refuse(session,
+                           "ERR MONITOR is not possible in a pool with discovery = "
+                           "\"cluster\", where keys move between the nodes");
+  }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   if (session.monitor != nullptr && session.monitor->has_begun) {
     return kDone;  // a server does not reply to a second MONITOR
@@ -157,8 +189,11 @@ void TrackingCommands::end_tracked_command(Session& session, const wire::Command
 Progress TrackingCommands::turn_on(Session& session, TrackingOptions options,
                                    const std::vector<std::string>& prefixes) {
   PoolRuntime& pool = relay_.pools[session.pool];
-  if (pool.plan->by_slot) return refuse_in_cluster(session, "CLIENT TRACKING");
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
+  if (session.versioned()) {
+    const auto conflict = conflict_of(options, !prefixes.empty(), session.tracking.get());
+    if (conflict) return replies_.refuse(session, *conflict);
+  }
   if (session.tracking != nullptr) options.prefixes = session.tracking->options.prefixes;
   for (const std::string& prefix : prefixes) options.prefixes.push_back(prefix);
   const bool is_all = options.broadcasts && prefixes.empty();
@@ -190,12 +225,6 @@ void TrackingCommands::locate(Session& session, uint64_t client_id) {
        .question = {.kind = ClientQuestion::Kind::kLocate,
                     .filter = {.pool = session.pool, .ids = {client_id}}}});
   relay_.turn.attend(session);
-}
-
-Progress TrackingCommands::refuse_in_cluster(Session& session, std::string_view what) {
-  return replies_.refuse(session, std::string("ERR ").append(what).append(
-                                      " is not possible in a pool with discovery = \"cluster\", "
-                                      "where keys move between the nodes"));
 }
 
 }  // namespace quorate::redis

@@ -2,7 +2,7 @@
 // parses the commands; Invalidations and Monitors do the work.
 //
 // The backends check that the options of CLIENT TRACKING ON fit each other and the earlier options.
-// The client gets their error.
+// The client gets their error. In a replicated pool, the backends check only the prefixes.
 #pragma once
 
 #include <optional>
@@ -50,8 +50,6 @@ class TrackingCommands {
                    const std::vector<std::string>& prefixes);
   /// Asks all workers for the client with this ID.
   void locate(Session& session, uint64_t client_id);
-  /// Refuses a command that would have to follow the slots of a Redis Cluster from node to node.
-  Progress refuse_in_cluster(Session& session, std::string_view what);
 
   Core& relay_;
   Invalidations& invalidations_;

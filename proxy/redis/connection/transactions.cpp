@@ -97,7 +97,12 @@ Progress Transactions::enqueue(const Command& command) {
   }
   bool crosses = false;
   link::Backend* backend = backend_of_keys(relay_, command, crosses);
-  if (backend == nullptr && session.holds_pin) {
+  link::Backend* home = reads_.backend_of(session);
+  crosses = crosses || (home != nullptr && backend != nullptr && backend != home);
+  if (backend != nullptr && !crosses && reads_.takes(command)) return hold(command);
+  if (backend == nullptr && home != nullptr) {
+    backend = home;
+  } else if (backend == nullptr && session.holds_pin) {
     backend = relay_.backends.find(session.pin->backend());
   } else if (backend == nullptr && one_backend) {
     backend = relay_.backends.find(members.front());
@@ -209,10 +214,17 @@ Progress Transactions::exec(const Command& command) {
     exec_replies_.send(session, "*0\r\n", own);
     return kDone;
   }
+  link::Backend* home = reads_.backend_of(session);
+  if (home != nullptr && transaction.reads == transaction.queue_length) {
+    const Progress progress = reads_.exec(session, *home);
+    if (progress.is_done()) end(session);
+    return progress;
+  }
   if (!transaction.begun) {
-    // No queued command has a key. EXEC uses the pinned link if the session still has that link,
+    // If no queued command has a key, EXEC uses the pinned link if the session still has that link,
     // and otherwise the backend where scripts without keys run.
-    link::Backend& backend = session.pin != nullptr
+    link::Backend& backend = home != nullptr ? *home
+                             : session.pin != nullptr
                                  ? relay_.backends[session.pin->backend()]
                                  : first_backend(relay_, relay_.pools[session.pool]);
     if (const Stop stop = begin_on(session, backend)) {
@@ -304,7 +316,7 @@ Stop Transactions::queue_on(const Command& command, link::Backend& backend) {
     forwarder_.send_config_get(command, *session.pin);
   } else {
     relay_.requests.forward(session, *session.pin, command.raw.data(), command.raw.size(),
-                            {.detail = session.database});
+                            {.opcode = kQueued, .detail = session.database});
   }
   if (!command.form().is_known) session.pin->fences.ran_unknown = true;
   scripts_.count_queued(command);

@@ -8,6 +8,8 @@
 //   CLIENT ID, …   The proxy answers QUEUED, and runs the command at EXEC (exec_replies.h).
 //   EXEC           The backend replies, and the link is given back.
 //
+// In a Redis Cluster, the proxy also holds the reads of a tracking client (read_transactions.h).
+//
 // WATCH pins the link too. If the link is lost, the watched keys count as changed and EXEC replies
 // nil. If the link is lost after the backend got MULTI, EXEC is refused. Neither case executes
 // anything.
@@ -22,6 +24,7 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/connection/exec_replies.h"
 #include "proxy/redis/connection/local_commands.h"
+#include "proxy/redis/connection/read_transactions.h"
 #include "proxy/redis/data/forwarder.h"
 #include "proxy/redis/data/paused_writes.h"
 #include "proxy/redis/data/scripts.h"
@@ -31,11 +34,12 @@ namespace quorate::redis {
 
 class Transactions {
  public:
-  Transactions(Core& relay, Invalidations& invalidations, OwnReplies& replies, Forwarder& forwarder,
-               Scripts& scripts, PausedWrites& paused_writes, LocalCommands& local,
-               ExecReplies& exec_replies)
+  Transactions(Core& relay, Invalidations& invalidations, ReadTransactions& reads,
+               OwnReplies& replies, Forwarder& forwarder, Scripts& scripts,
+               PausedWrites& paused_writes, LocalCommands& local, ExecReplies& exec_replies)
       : relay_(relay),
         invalidations_(invalidations),
+        reads_(reads),
         replies_(replies),
         forwarder_(forwarder),
         scripts_(scripts),
@@ -43,8 +47,9 @@ class Transactions {
         local_(local),
         exec_replies_(exec_replies) {}
 
-  /// The Pending::opcode of WATCH.
+  /// The Pending::opcode of WATCH, and of a command that a server queues.
   static constexpr uint16_t kWatching = 1;
+  static constexpr uint16_t kQueued = 2;
 
   /// Runs one of the five commands, or any command inside MULTI.
   Progress run(const Command& command);
@@ -92,6 +97,7 @@ class Transactions {
 
   Core& relay_;
   Invalidations& invalidations_;
+  ReadTransactions& reads_;
   OwnReplies& replies_;
   Forwarder& forwarder_;
   Scripts& scripts_;

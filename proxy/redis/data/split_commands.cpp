@@ -106,6 +106,9 @@ Progress SplitCommands::send_by_slot(const Command& command, wire::Route route, 
   }
   Join& join = open_join(command, route.join);
   for (uint32_t i = 0; i < parts_.size(); ++i) {
+    // CLIENT CACHING applies to one command, and a node may get several parts.
+    if (command.session.has_lent) [[unlikely]]
+      invalidations_.send_caching(command.session, *parts_[i].link);
     relay_.requests.append(*parts_[i].link, texts[i]);
     relay_.joins.forward_fragment(command.session, *parts_[i].link, join, i, join.is_write,
                                   command.form().wrong_types);

@@ -12,13 +12,18 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/forwarder.h"
+#include "proxy/redis/pushes/invalidations.h"
 
 namespace quorate::redis {
 
 class SplitCommands {
  public:
-  SplitCommands(Core& relay, Databases& databases, Forwarder& forwarder)
-      : relay_(relay), databases_(databases), forwarder_(forwarder) {}
+  SplitCommands(Core& relay, Invalidations& invalidations, Databases& databases,
+                Forwarder& forwarder)
+      : relay_(relay),
+        invalidations_(invalidations),
+        databases_(databases),
+        forwarder_(forwarder) {}
 
   /// `step` is the number of arguments for each key: 2 for MSET, otherwise 1.
   Progress send(const Command& command, wire::Route route, uint32_t step);
@@ -40,6 +45,7 @@ class SplitCommands {
   Join& open_join(const Command& command, wire::ReplyJoin how);
 
   Core& relay_;
+  Invalidations& invalidations_;
   Databases& databases_;
   Forwarder& forwarder_;
   std::vector<Part> parts_;

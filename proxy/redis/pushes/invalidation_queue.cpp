@@ -19,7 +19,7 @@ bool InvalidationQueue::may_leave(const Session& session, std::optional<uint32_t
 }
 
 void InvalidationQueue::add(Session& session, std::optional<uint32_t> behind,
-                               std::string_view keys) {
+                            std::string_view keys) {
   if (session.dead) return;
   if (may_leave(session, behind)) return send(session, keys);
   Tracking& tracking = *session.tracking;
@@ -55,6 +55,10 @@ void InvalidationQueue::add_all(Session& session) {
   const uint32_t count = session.slots.in_flight();
   if (count <= blocked) return add(session, std::nullopt, {});
   add(session, session.slots.head() + count - blocked - 1, {});
+}
+
+void InvalidationQueue::add_read(TrackedKeys::Read read, std::string_view key) {
+  if (Session* session = relay_.clients.find_live(read.session)) add_key(*session, read.slot, key);
 }
 
 bool InvalidationQueue::after_event() {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/pushes/tracked_keys.h"
 #include "proxy/relay/notice.h"
 
 namespace quorate::redis {
@@ -35,6 +36,8 @@ class InvalidationQueue final : public Receiver {
   void add_key(Session& session, std::optional<uint32_t> behind, std::string_view key);
   /// Invalidates all keys after the replies of all commands in flight, except a blocked command.
   void add_all(Session& session);
+  /// Like add_key(), for a session that may be gone.
+  void add_read(TrackedKeys::Read read, std::string_view key);
 
   /// Takes an invalidation from another worker.
   void on_notice(const relay::Notice& notice);

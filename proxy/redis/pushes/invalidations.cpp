@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/relay/process_facts.h"
 
@@ -23,6 +25,9 @@ std::string_view text_of_line(std::string_view reply) {
   return reply.substr(1, reply.find("\r\n") - 1);
 }
 
+/// Returns true if the session's RESP3 connections track. Otherwise its RESP2 connections track.
+bool tracks_in_resp3(const Session& session) { return is_resp3(session) || session.versioned(); }
+
 }  // namespace
 
 // --- on and off ---
@@ -39,9 +44,11 @@ OrWait<Invalidations::Verdict> Invalidations::turn_on(Session& session, Tracking
         Tracking::Change{.options = std::move(options), .prefixes = prefixes});
     ++tracking.version;
   }
-  bool is_any_ready = false;
+  const bool needs_links = !session.versioned() || tracking.change->options.broadcasts;
+  bool is_any_ready = !needs_links;
   Wait wait = Wait::kNone;
   for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+    if (!needs_links) break;
     Backend& backend = relay_.backends[member];
     Source& source = source_of(session, backend);
     // After a refusal, only wait for the requests that are in flight already.
@@ -65,7 +72,7 @@ OrWait<Invalidations::Verdict> Invalidations::turn_on(Session& session, Tracking
   tracking.lost_target = false;
   if (!std::exchange(tracking.is_on, true)) ++relay_.facts.pool_tracking[session.pool];
   for (Source& source : tracking.sources) {
-    const Connection& connection = session.flavor == Flavor::kResp3 ? source.resp3 : source.resp2;
+    const Connection& connection = tracks_in_resp3(session) ? source.resp3 : source.resp2;
     if (connection.confirmed != tracking.version) mark_untracked(session, source);
   }
   return Verdict::kReady;
@@ -88,6 +95,7 @@ void Invalidations::turn_off(Session& session) {
   if (session.tracking == nullptr) return;
   const auto tracking = std::move(session.tracking);
   session.note_lent();
+  tracked_.forget(session.id);
   if (tracking->is_on) --relay_.facts.pool_tracking[session.pool];
   for (const Source& source : tracking->sources) {
     give_up(session, source.resp2);
@@ -118,19 +126,19 @@ Invalidations::Source& Invalidations::source_of(Session& session, const Backend&
 
 /// Takes the next step towards a connection that tracks with the client's current options.
 Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
-  const bool is_resp3 = session.flavor == Flavor::kResp3;
-  Connection& connection = is_resp3 ? source.resp3 : source.resp2;
+  const bool in_resp3 = tracks_in_resp3(session);
+  Connection& connection = in_resp3 ? source.resp3 : source.resp2;
   if (source.is_asked()) return Step::kAsked;
   if (connection.confirmed == session.tracking->version) return Step::kReady;
   if (const Step step = open(session, source, Flavor::kResp3, source.resp3); step != Step::kReady) {
     return step;
   }
-  if (!is_resp3) {
+  if (!in_resp3) {
     if (const Step step = open(session, source, Flavor::kResp2, connection); step != Step::kReady) {
       return step;
     }
   }
-  if (!is_resp3 && source.resp3_id == 0) {
+  if (!in_resp3 && source.resp3_id == 0) {
     bytes_.clear();
     wire::append_command(bytes_, {"CLIENT", "ID"});
     ask(session, *source.resp3.link, bytes_, kClientId, 0);
@@ -166,7 +174,10 @@ void Invalidations::ask_to_track(Session& session, Source& source, Connection& c
   const bool adds = tracking.change != nullptr && (connection.confirmed != 0 || !tracking.is_on);
   const TrackingOptions& options =
       tracking.change != nullptr ? tracking.change->options : tracking.options;
-  const auto& prefixes = adds ? tracking.change->prefixes : options.prefixes;
+  std::vector<std::string> prefixes = adds ? tracking.change->prefixes : options.prefixes;
+  if (session.versioned()) {
+    for (std::string& prefix : prefixes) prefix = ReplicaBroadcasts::servers_prefix(prefix);
+  }
   const bool is_all = !adds && std::ranges::find(prefixes, "") != prefixes.end();
   std::vector<std::string_view> words = {"CLIENT", "TRACKING", "ON"};
   const bool is_resp2 = &connection == &source.resp2;
@@ -210,6 +221,7 @@ void Invalidations::finish_question(Session& session, const Backend& backend,
   } else if (!answer.empty() && (tracking.change != nullptr || session.has_steps() ||
                                  session.wait == session::Wait::kQuestion)) {
     tracking.refusal = text_of_line(answer);
+    if (session.versioned()) tracking.refusal = ReplicaBroadcasts::clients_error(tracking.refusal);
   }
   if (session.has_steps()) relay_.clients.schedule(session);
 }
@@ -288,13 +300,31 @@ std::optional<uint32_t> Invalidations::slot_behind(const Source& source) const {
   return source.last_slot;
 }
 
+void Invalidations::on_untracked(Session& session, uint32_t slot, std::string_view request) {
+  wire::Request framed;
+  const bool is_framed = frame_again(request, framed);
+  const auto lookup = is_framed ? wire::look_up_command(framed.arguments) : wire::CommandLookup{};
+  if (!is_framed || lookup.error != wire::CommandError::kNone) return queue_.add(session, slot, {});
+  const wire::CommandSpec& spec = *lookup.spec;
+  const bool reads = spec.flags.has(wire::CommandFlag::kReadonly) ||
+                     spec.categories.has(wire::AclCategory::kScripting);
+  if (!reads) return;
+  const wire::KeyWalk walk(spec, framed.arguments);
+  if (walk.error() != wire::KeyError::kNone) return queue_.add(session, slot, {});
+  if (walk.empty()) return;
+  std::string keys;
+  wire::append_array(keys, walk.size());
+  for (const wire::KeyPosition key : walk) wire::append_bulk(keys, framed.arguments[key.index]);
+  queue_.add(session, slot, keys);
+}
+
 bool Invalidations::on_push(Link& link, const link::ReplyPiece& piece) {
   if (!link.is_lent() || !link.framer.piece_is_push()) return false;
   on_invalidation(link, piece);
   return true;
 }
 
-void Invalidations::on_invalidation(const Link& link, const link::ReplyPiece& piece) {
+void Invalidations::on_invalidation(Link& link, const link::ReplyPiece& piece) {
   Session* session = relay_.clients.find(link.owner);
   if (session == nullptr || session->dead || session->tracking == nullptr) return;
   Source* source = session->tracking->find(link);
@@ -313,6 +343,7 @@ void Invalidations::on_invalidation(const Link& link, const link::ReplyPiece& pi
   if (!session->tracking->is_on) return;  // the client's later reads are newer than this change
   message.remove_prefix(kInvalidate.size());
   const bool names_keys = message.starts_with('*') && !message.starts_with("*-1");
+  if (names_keys && session->versioned()) return broadcasts_.on_reported(*session, link, message);
   queue_.add(*session, slot_behind(*source), names_keys ? message : std::string_view{});
 }
 

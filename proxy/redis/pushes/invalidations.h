@@ -1,9 +1,10 @@
 // Invalidations: CLIENT TRACKING on a session's own backend connections. The backends remember the
 // keys that a client has read, and send an invalidation when such a key changes.
 //
-// An invalidation must follow the reply that carried the old value (invalidation_queue.h). A backend
-// keeps this order only within one connection. So a tracking session sends all commands on its own
-// connections. If a reply waits for another backend's reply, the invalidations behind it wait, too.
+// An invalidation must follow the reply that carried the old value (invalidation_queue.h). A
+// backend keeps this order only within one connection. So a tracking session sends all commands on
+// its own connections. If a reply waits for another backend's reply, the invalidations behind it
+// wait, too.
 //
 //   RESP3   GET k ──► the session's connection ───► A   replies, and pushes between them
 //   RESP2   GET k ──► a RESP2 connection ─────────► A   replies only
@@ -13,6 +14,9 @@
 // All keys are invalidated when changes may have been missed: after a connection is lost, or after
 // keys move to other backends. With BCAST, a lost connection is reopened at once, and all keys are
 // invalidated again when it is ready.
+//
+// In a replicated pool, only BCAST takes connections, and they carry no commands
+// (replica_broadcasts.h). The reads are tracked by replication/replica_tracking.h.
 //
 // pinned_connections limits the connections.
 #pragma once
@@ -27,6 +31,8 @@
 #include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
+#include "proxy/redis/pushes/replica_broadcasts.h"
+#include "proxy/redis/pushes/tracked_keys.h"
 #include "proxy/session/session.h"
 
 namespace quorate::redis {
@@ -35,8 +41,13 @@ class Invalidations final : public QuestionReceiver {
  public:
   using Tracking = session::Tracking;
 
-  Invalidations(Core& relay, InvalidationQueue& queue)
-      : QuestionReceiver(relay), relay_(relay), queue_(queue) {}
+  Invalidations(Core& relay, InvalidationQueue& queue, TrackedKeys& tracked,
+                ReplicaBroadcasts& broadcasts)
+      : QuestionReceiver(relay),
+        relay_(relay),
+        queue_(queue),
+        tracked_(tracked),
+        broadcasts_(broadcasts) {}
 
   enum class Verdict : uint8_t {
     kReady,
@@ -61,6 +72,10 @@ class Invalidations final : public QuestionReceiver {
   /// Ends CLIENT CACHING after its command or transaction was sent or refused.
   void end_caching(Session& session);
 
+  /// Invalidates the keys that `request` reads, directly after its reply in `slot`. The request was
+  /// redirected to a shared link, where no server tracks the keys.
+  void on_untracked(Session& session, uint32_t slot, std::string_view request);
+
   /// Takes the RESP3 pushes of lent links.
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_link_lost(Session& session, const link::Link& link) override;
@@ -84,7 +99,7 @@ class Invalidations final : public QuestionReceiver {
   /// `answer` is empty if the question was lost.
   void finish_question(Session& session, const link::Backend& backend,
                        const link::Pending& question, std::string_view answer);
-  void on_invalidation(const link::Link& link, const link::ReplyPiece& piece);
+  void on_invalidation(link::Link& link, const link::ReplyPiece& piece);
   /// Reconnects the lost links of BCAST sessions, where the backend is available.
   void revive();
 
@@ -101,6 +116,8 @@ class Invalidations final : public QuestionReceiver {
 
   Core& relay_;
   InvalidationQueue& queue_;
+  TrackedKeys& tracked_;
+  ReplicaBroadcasts& broadcasts_;
   // BCAST: the (session, backend) pairs that have no tracking connection now.
   std::vector<std::pair<base::SlabId, uint32_t>> untracked_;
   std::string bytes_;

@@ -100,6 +100,8 @@ bool Subscriptions::comes_from_everywhere(const Topic& topic) const {
 }
 
 bool Subscriptions::has_home(const Topic& topic, const Backend& backend) const {
+  // Invalidations come from the proxy, so their listeners outlive the loss of any backend.
+  if (topic.kind == Kind::kChannel && topic.name == "__redis__:invalidate") return false;
   PoolRuntime& pool = relay_.pools[topic.pool];
   if (!comes_from_everywhere(topic)) return &relay_.backends.for_key(pool, topic.name) == &backend;
   return std::ranges::find(pool.plan->members, backend.number()) != pool.plan->members.end();

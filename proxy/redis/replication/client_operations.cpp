@@ -35,6 +35,8 @@ void ClientOperations::wake_waiters() {
 Progress ClientOperations::submit(Session& session, const ReplicatedCommand& command) {
   if (!has_room(session)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand);
+  if (session.tracking != nullptr) [[unlikely]]
+    track(session, operation, command);
   begin(operation, command);
   return kDone;
 }
@@ -43,6 +45,7 @@ Progress ClientOperations::submit(Session& session, std::unique_ptr<LatchedScrip
   if (!has_room(session)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand);
   operation.latched = std::move(script);
+  if (session.tracking != nullptr) track(session, operation, operation.latched->command());
   begin(operation, operation.latched->command());
   if (session.slots.in_flight() != 0) session.hold_later_commands(session::Wait::kAnswered);
   return kDone;
@@ -75,11 +78,15 @@ bool ClientOperations::check_key(cluster::PoolId pool, base::SlabId check,
 }
 
 void ClientOperations::submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part,
-                                   bool resp3, const ReplicatedCommand& command) {
+                                   bool resp3,
+                                   const std::optional<TrackedCommands::Origin>& tracked,
+                                   const ReplicatedCommand& command) {
   ClientOperation& operation = operations_.emplace(pool, Kind::kPart);
   operation.owner = join;
   operation.slot = part;
   operation.resp3 = resp3;
+  if (tracked) [[unlikely]]
+    operation.tracked = tracked_.begin(*tracked, command);
   ++running_parts_;
   begin(operation, command);
 }
@@ -95,6 +102,11 @@ void ClientOperations::submit_next_steps() {
   }
 }
 
+void ClientOperations::track(const Session& session, ClientOperation& operation,
+                             const ReplicatedCommand& command) {
+  operation.tracked = tracked_.begin(TrackedCommands::origin_of(session, operation.slot), command);
+}
+
 void ClientOperations::begin(ClientOperation& operation, const ReplicatedCommand& command) {
   operation.shape = command.reply_shape();
   if (!operation.resp3) operation.queued_shapes = command.queued_shapes();
@@ -104,11 +116,12 @@ void ClientOperations::begin(ClientOperation& operation, const ReplicatedCommand
   }
   const base::SlabId id = operation.id;
   ReplicatedPool* pool = pools_.find(operation.pool);
-  if (pool == nullptr) return finish(id, kUnknownPoolError);
+  if (pool == nullptr) return finish(id, kUnknownPoolError, std::nullopt);
   pools_.coordinator_of(*pool).submit(replicate::OperationId{number_of(id)}, command, pools_.now());
 }
 
-void ClientOperations::finish(base::SlabId id, std::string_view reply) {
+void ClientOperations::finish(base::SlabId id, std::string_view reply,
+                              const std::optional<replicate::FoundState>& found) {
   const ClientOperation* operation = operations_.find(id);
   if (operation == nullptr) return;
   std::optional<std::string> last_reply;
@@ -117,6 +130,8 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply) {
     if (!last_reply) return next_steps_.push_back(id);
     reply = *last_reply;
   }
+  if (operation->tracked != nullptr) [[unlikely]]
+    tracked_.finish(*operation->tracked, reply, found);
   if (operation->kind == Kind::kWatch) reply = store_watched(*operation, reply);
   const bool got_nothing = reply == "_\r\n";
   reply_.clear();

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,6 +21,7 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/replication/replicated_pools.h"
 #include "proxy/redis/replication/room_queue.h"
+#include "proxy/redis/replication/tracked_commands.h"
 
 namespace quorate::redis {
 
@@ -30,11 +32,12 @@ class ClientOperations {
   /// Receives the reply of check_key().
   using OnChecked = std::function<void(base::SlabId check, std::string_view reply)>;
 
-  ClientOperations(Core& relay, ReplicatedPools& pools, KeyWaiters& key_waiters, OnTried on_tried,
-                   OnChecked on_checked)
+  ClientOperations(Core& relay, ReplicatedPools& pools, KeyWaiters& key_waiters,
+                   TrackedCommands& tracked, OnTried on_tried, OnChecked on_checked)
       : relay_(relay),
         pools_(pools),
         key_waiters_(key_waiters),
+        tracked_(tracked),
         on_tried_(std::move(on_tried)),
         on_checked_(std::move(on_checked)) {}
 
@@ -57,10 +60,12 @@ class ClientOperations {
   bool check_key(cluster::PoolId pool, base::SlabId check, const ReplicatedCommand& read);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.
   void submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part, bool resp3,
+                   const std::optional<TrackedCommands::Origin>& tracked,
                    const ReplicatedCommand& command);
 
   /// Delivers the coordinator's reply, which is in RESP3.
-  void finish(base::SlabId id, std::string_view reply);
+  void finish(base::SlabId id, std::string_view reply,
+              const std::optional<replicate::FoundState>& found);
   /// Submits the next command of each LatchedScript whose previous command has ended.
   void submit_next_steps();
   /// Resumes as many waiting sessions as there is room for.
@@ -90,9 +95,11 @@ class ClientOperations {
     std::vector<wire::ReplyShape> queued_shapes{};  ///< one per command of a transaction
     std::string wakes{};                            ///< the written key, if a session waits for it
     std::unique_ptr<LatchedScript> latched{};
+    std::unique_ptr<TrackedCommands::Running> tracked{};
   };
 
   ClientOperation& open(Session& session, Kind kind);
+  void track(const Session& session, ClientOperation& operation, const ReplicatedCommand& command);
   void begin(ClientOperation& operation, const ReplicatedCommand& command);
   /// Returns the client's reply. Stores the watched key's version in the session's transaction, if
   /// that WATCH is still open.
@@ -101,6 +108,7 @@ class ClientOperations {
   Core& relay_;
   ReplicatedPools& pools_;
   KeyWaiters& key_waiters_;
+  TrackedCommands& tracked_;
   const OnTried on_tried_;
   const OnChecked on_checked_;
   base::Slab<ClientOperation> operations_;

@@ -15,14 +15,16 @@ bool MultiKeyOperations::has_room(Session& session, size_t keys) {
   return false;
 }
 
-void MultiKeyOperations::submit_each(Session& session, base::SlabId join,
+void MultiKeyOperations::submit_each(Session& session, const Join& join,
                                      const wire::CommandSpec& spec,
                                      std::span<const std::string_view> keys) {
   Parts parts{.session = session.id,
-              .join = join,
+              .join = join.id,
               .pool = session.pool,
               .resp3 = session.flavor == link::Flavor::kResp3,
               .spec = &spec};
+  if (session.tracking != nullptr) [[unlikely]]
+    parts.tracked = TrackedCommands::origin_of(session, join.slot);
   // A long command leaves half of the room to other commands.
   const size_t room = limits::kReplicatedOperations / (keys.size() > limits::kPartsAtOnce ? 2 : 1);
   while (parts.next < keys.size() && operations_.size() < room && !pools_.is_full(parts.pool)) {
@@ -38,7 +40,8 @@ void MultiKeyOperations::submit_part(Parts& parts, std::string_view key) {
   const std::array<std::string_view, 2> one{parts.spec->name, key};
   const auto refusal = command_.assign(*parts.spec, one, {});
   ASSERT(!refusal);
-  operations_.submit_part(parts.pool, parts.join, parts.next++, parts.resp3, command_);
+  operations_.submit_part(parts.pool, parts.join, parts.next++, parts.resp3, parts.tracked,
+                          command_);
 }
 
 bool MultiKeyOperations::submit_some_parts(size_t count) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <deque>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -24,7 +25,7 @@ class MultiKeyOperations {
   bool has_room(Session& session, size_t keys);
   /// Runs the one-key command `spec` for each key; the replies go to `join`. If some parts have to
   /// wait for room, the session waits for the command's reply.
-  void submit_each(Session& session, base::SlabId join, const wire::CommandSpec& spec,
+  void submit_each(Session& session, const Join& join, const wire::CommandSpec& spec,
                    std::span<const std::string_view> keys);
   /// Submits as many waiting parts as there is room for.
   void submit_waiting_parts();
@@ -41,6 +42,7 @@ class MultiKeyOperations {
     const wire::CommandSpec* spec = nullptr;
     uint32_t next = 0;               ///< the number of the next part
     std::deque<std::string> keys{};  ///< the keys from part `next` on
+    std::optional<TrackedCommands::Origin> tracked{};
   };
 
   void submit_part(Parts& parts, std::string_view key);

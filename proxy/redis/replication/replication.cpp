@@ -6,13 +6,17 @@
 
 namespace quorate::redis {
 
-Replication::Replication(Core& relay, KeyWaiters& key_waiters, ClientOperations::OnTried on_tried,
+Replication::Replication(Core& relay, KeyWaiters& key_waiters, InvalidationQueue& invalidations,
+                         TrackedKeys& tracked_keys, ClientOperations::OnTried on_tried,
                          ClientOperations::OnChecked on_checked)
     : Receiver(relay.receivers),
       relay_(relay),
       pools_(relay, [this](ReplicatedPool& pool) { carry_out(pool); }),
       requests_(relay, pools_, std::bind_front(&KeyListings::on_answer, &listings_)),
-      operations_(relay, pools_, key_waiters, std::move(on_tried), std::move(on_checked)) {}
+      tracking_(relay, pools_, invalidations, tracked_keys),
+      tracked_(relay, invalidations, tracked_keys, tracking_),
+      operations_(relay, pools_, key_waiters, tracked_, std::move(on_tried),
+                  std::move(on_checked)) {}
 
 void Replication::on_plan() {
   pools_.adopt();
@@ -52,7 +56,7 @@ void Replication::carry_out(ReplicatedPool& pool) {
   const replicate::Output& output = pool.coordinator.output();
   for (const auto& one : output.asked) requests_.add(pool, one.backend, one.request, one.id);
   for (const auto& one : output.ended) {
-    operations_.finish(slab_id(static_cast<uint64_t>(one.id)), one.reply);
+    operations_.finish(slab_id(static_cast<uint64_t>(one.id)), one.reply, one.found);
   }
   for (const auto& one : output.forwarded) forwards_.send(pool, one);
   for (const auto& one : output.guests_ended) {

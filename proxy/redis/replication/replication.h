@@ -7,6 +7,8 @@
 //                      │                  ▼                 ▼
 //             MultiKeyOperations       Forwards        KeyListings
 //                 (MGET, DEL)      (other workers)     (SCAN, KEYS)
+//
+// For a session with CLIENT TRACKING, ClientOperations also calls TrackedCommands.
 #pragma once
 
 #include "proxy/redis/common/key_waiters.h"
@@ -22,7 +24,8 @@ namespace quorate::redis {
 
 class Replication final : public Receiver {
  public:
-  Replication(Core& relay, KeyWaiters& key_waiters, ClientOperations::OnTried on_tried,
+  Replication(Core& relay, KeyWaiters& key_waiters, InvalidationQueue& invalidations,
+              TrackedKeys& tracked_keys, ClientOperations::OnTried on_tried,
               ClientOperations::OnChecked on_checked);
 
   ReplicatedPools& pools() { return pools_; }
@@ -46,6 +49,8 @@ class Replication final : public Receiver {
   Core& relay_;
   ReplicatedPools pools_;
   ReplicaRequests requests_;
+  ReplicaTracking tracking_;
+  TrackedCommands tracked_;
   ClientOperations operations_;
   MultiKeyOperations multi_key_{relay_, pools_, operations_};
   KeyListings listings_{relay_, pools_, requests_, operations_};

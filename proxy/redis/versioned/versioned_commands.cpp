@@ -46,8 +46,8 @@ Progress VersionedCommands::split(const Command& command) {
   Join& join = relay_.joins.open(session, elements ? JoinKind::kValues : JoinKind::kParts,
                                  static_cast<uint32_t>(keys.size()), false);
   join.is_write = !elements && spec.id != RedisCommand::kExists && spec.id != RedisCommand::kTouch;
-  replication_.multi_key().submit_each(session, join.id,
-                                       elements ? *wire::find_command("GET") : spec, keys);
+  replication_.multi_key().submit_each(session, join, elements ? *wire::find_command("GET") : spec,
+                                       keys);
   return kDone;
 }
 

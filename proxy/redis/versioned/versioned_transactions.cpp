@@ -121,6 +121,7 @@ Progress VersionedTransactions::exec(Session& session) {
   if (transaction.watched_key) {
     transaction.replicated->set_watched(*transaction.watched_key, transaction.watched);
   }
+  transaction.replicated->end_transaction();
   const Progress progress = replication_.operations().submit(session, *transaction.replicated);
   if (!progress.is_done()) return progress;
   session.transaction.reset();

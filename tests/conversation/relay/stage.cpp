@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/text.h"
+#include "proxy/redis/replication/versioned_links.h"
 
 namespace quorate::conversation {
 
@@ -72,6 +73,15 @@ bool Stage::understand(std::string_view line) {
     if (text.starts_with(' ')) text.remove_prefix(1);
     return loop_ != nullptr && speak(line.substr(0, arrow), text, raw);
   }
+  if (replicas_ != nullptr && line == "reconfigure") {
+    replicas_->reconfigure();
+    loop_->adopt(replicas_->plan_from(loop_->core().pools.plan()));
+    return true;
+  }
+  if (replicas_ != nullptr && line == "out of touch") {
+    loop_->core().facts.in_touch = false;
+    return true;
+  }
   const std::string_view who = next_word(line);
   if (who == "pool") {
     make_pool(line);
@@ -137,6 +147,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.password = value;
   else if (name == "follows")
     settings_.follows_servers = settings_.by_slot = value == "yes";
+  else if (name == "quorum" && value == "yes")
+    replicas_ = std::make_unique<Replicas>(3);
   else if (name == "fences")
     shows_fences_ = value == "shown";
   else if (name == "epoch")
@@ -184,8 +196,14 @@ void Stage::make_pool(std::string_view text) {
     backend.database = backend_database_;
   }
   auto plan = simulation::make_plan(settings_, backends);
+  if (replicas_ != nullptr) plan = replicas_->plan_from(*plan);
   if (loop_ == nullptr) {
     loop_ = std::make_unique<simulation::RelayLoop>(1, std::move(plan));
+    // The cluster's time in milliseconds is the time since the start of the case.
+    if (replicas_ != nullptr) {
+      loop_->core().facts.cluster_offset_us =
+          -std::chrono::duration_cast<base::WallTime>(loop_->now().time_since_epoch()).count();
+    }
   } else {
     loop_->adopt(std::move(plan));
   }
@@ -271,6 +289,12 @@ bool Stage::speak(std::string_view who, std::string_view text, bool raw) {
 bool Stage::act(std::string_view who, std::string_view what) {
   const std::string_view verb = next_word(what);
   if (who.size() == 1 && who[0] >= 'A' && who[0] <= 'Z') {
+    if (verb == "holds" && replicas_ != nullptr) {
+      const std::string_view key = next_word(what);
+      const std::string_view meta = next_word(what);
+      replicas_->hold(static_cast<uint32_t>(who[0] - 'A'), key, meta, what);
+      return true;
+    }
     if (verb == "refuses" || verb == "accepts" || verb == "hangs" || verb == "is") {
       welcomes_[who[0]] = verb == "refuses"   ? Welcome::kRefuses
                           : verb == "accepts" ? Welcome::kAccepts
@@ -333,6 +357,7 @@ void Stage::pump() {
     answer_dials();
     answer_greetings();
     answer_fences();
+    answer_replica_reads();
     busy = false;
     std::vector<Socket*> readable;
     loop_->for_each_socket([&](Socket& socket) {
@@ -364,6 +389,7 @@ std::string Stage::name_for(const Socket& socket) const {
     return used;
   };
   if (link.is_feed()) return base + "~";
+  if (link.kind() == link::LinkKind::kTracking) return base + "!";
   if (link.is_lent()) {
     const char* mark = link.kind() == link::LinkKind::kPinned ? "*" : "+";
     for (int number = 1;; ++number) {
@@ -414,8 +440,22 @@ void Stage::answer_greetings() {
     const bool silent = welcomes_.contains(letter) && welcomes_.at(letter) == Welcome::kSilent;
     if (silent || socket.link->state() != link::LinkState::kHandshake) return;
     socket.from_relay.clear();
-    socket.to_relay += greeting_replies(socket.link->flavor(), socket.link->greeting_replies_left(),
+    const bool is_versioned = redis::is_versioned(loop_->core(), *socket.link);
+    socket.to_relay += greeting_replies(socket.link->flavor(),
+                                        is_versioned ? 1 : socket.link->greeting_replies_left(),
                                         100 + socket.number, redis_version_);
+    if (is_versioned) socket.to_relay += Replicas::greeting_replies();
+  });
+}
+
+void Stage::answer_replica_reads() {
+  loop_->for_each_socket([&](Socket& socket) {
+    if (socket.is_client || !socket.open || socket.from_relay.empty()) return;
+    if (!redis::is_versioned(loop_->core(), *socket.link)) return;
+    if (socket.link->state() == link::LinkState::kHandshake) return;
+    const auto replies =
+        replicas_->replies_to(socket.backend, std::exchange(socket.from_relay, {}));
+    socket.to_relay += fences_[socket.number].mix_into(Flavor::kResp3, replies);
   });
 }
 

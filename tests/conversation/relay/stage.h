@@ -12,6 +12,8 @@
 //   1 ends · breaks · takes 100 · takes nothing · takes all        A likewise
 //   A refuses · hangs · accepts · is silent    the outcome of the next connections to A
 //   news A answers · unreachable · readonly · replaced    from the control thread (BackendNews)
+//   A holds k META VALUE          with quorum=yes: the state that replica A gives to direct reads
+//   reconfigure · out of touch    with quorum=yes: a slot changes its replicas; the group is lost
 //   time 500ms
 //   together … apart              the events between them happen in one turn of the loop
 //   drain
@@ -19,9 +21,9 @@
 //
 // Connection names: A is the main connection to backend A, and A:2 the second main connection. A3
 // uses RESP3 and Ab the binary protocol. A+1, A+2 … are side links, A*1 is pinned, A~ is the feed,
-// and A' is replaced but still in use. The stage answers handshakes (CLIENT ID counts from 100)
-// unless the backend "is silent". The stage also answers and hides fences, unless the pool has
-// fences=shown.
+// A3! is the tracking link, and A' is replaced but still in use. The stage answers handshakes
+// (CLIENT ID counts from 100) unless the backend "is silent". The stage also answers and hides
+// fences, unless the pool has fences=shown.
 #pragma once
 
 #include <map>
@@ -32,6 +34,7 @@
 
 #include "tests/conversation/relay/fence_answers.h"
 #include "tests/conversation/relay/notation.h"
+#include "tests/conversation/relay/replicas.h"
 #include "tests/simulation/relay/plans.h"
 #include "tests/simulation/relay/relay_loop.h"
 
@@ -65,6 +68,7 @@ class Stage {
   void answer_dials();
   void answer_greetings();
   void answer_fences();
+  void answer_replica_reads();
   void collect();
   void say(std::string line) { said_.push_back(std::move(line)); }
   simulation::Socket* client(uint64_t number);
@@ -76,6 +80,7 @@ class Stage {
   std::string backend_user_;
   std::string backend_password_;
   uint16_t backend_database_ = 0;
+  std::unique_ptr<Replicas> replicas_;  // with quorum=yes
   std::unique_ptr<simulation::RelayLoop> loop_;
   std::map<uint64_t, uint64_t> clients_;  // client number in the case -> socket number
   std::map<uint64_t, Seen> seen_;         // by the socket's number

@@ -1,9 +1,9 @@
-// Client-side caching: node caching.js MODULE HOST PORT. node-redis has a built-in cache. With
-// ioredis the application keeps the cache and receives invalidations on a second connection.
+// Client-side caching: node caching.js MODULE HOST PORT [cluster]. node-redis has a built-in cache.
+// With ioredis the application keeps the cache and receives invalidations on a second connection.
 'use strict';
 const assert = require('node:assert/strict');
 
-const [moduleName, host, port] = process.argv.slice(2);
+const [moduleName, host, port, kind] = process.argv.slice(2);
 const KEYS = Array.from({ length: 300 }, (_, i) => `k:${i}`);
 
 async function until(condition, what) {
@@ -16,11 +16,14 @@ async function until(condition, what) {
 
 /// Returns [get(key), set(key, value), hits(), close()].
 async function nodeRedis() {
-  const { createClient, BasicClientSideCache } = require(moduleName);
-  const cache = new BasicClientSideCache({ ttl: 0, maxEntries: 0 });
+  const redis = require(moduleName);
+  const Cache = kind === 'cluster' ? redis.BasicPooledClientSideCache : redis.BasicClientSideCache;
+  const cache = new Cache({ ttl: 0, maxEntries: 0 });
   const socket = { host, port: Number(port), reconnectStrategy: false };
-  const client = createClient({ RESP: 3, socket, clientSideCache: cache });
-  const writer = createClient({ socket });
+  const client = kind === 'cluster'
+    ? redis.createCluster({ RESP: 3, rootNodes: [{ socket }], clientSideCache: cache })
+    : redis.createClient({ RESP: 3, socket, clientSideCache: cache });
+  const writer = redis.createClient({ socket });
   await Promise.all([client.connect(), writer.connect()]);
   return [(key) => client.get(key), (key, value) => writer.set(key, value),
           () => cache.stats().hitCount, () => Promise.all([client.close(), writer.close()])];
@@ -54,12 +57,15 @@ async function ioredis() {
 async function main() {
   const [get, set, hits, close] = await (moduleName.startsWith('redis') ? nodeRedis() : ioredis());
   for (let round = 0; round < 10; round++) {
-    const before = await hits();
     await Promise.all(KEYS.map((key) => set(key, `${key} ${round}`)));
     const isNew = (value, i) => value === `${KEYS[i]} ${round}`;
     await until(async () => (await Promise.all(KEYS.map(get))).every(isNew), 'the new values');
-    assert.ok((await Promise.all(KEYS.map(get))).every(isNew));
-    assert.ok(await hits() >= before + KEYS.length);
+    // In a replicated pool, the slowest replica may invalidate a new value once more.
+    await until(async () => {
+      const before = await hits();
+      assert.ok((await Promise.all(KEYS.map(get))).every(isNew));
+      return await hits() === before + KEYS.length;
+    }, 'the cache to answer all reads');
   }
   await close();
 }

@@ -408,9 +408,9 @@ void RelayLoop::check_invariants() {
     const bool is_redis =
         session.flavor == link::Flavor::kResp2 || session.flavor == link::Flavor::kResp3;
     ASSERT(!is_redis ||
-           session.restricted == (!session.authenticated || session.user != nullptr ||
-                                  session.transaction != nullptr || session.in_subscriber_mode() ||
-                                  session.reads_replicas));
+           session.restricted == (session.versioned() || !session.authenticated ||
+                                  session.user != nullptr || session.transaction != nullptr ||
+                                  session.in_subscriber_mode() || session.reads_replicas));
     ASSERT(session.deferred <= in_flight);
     if (in_flight == 0) ASSERT(!session.slots.holds_any() && session.deferred == 0);
     if (session.side != nullptr) {

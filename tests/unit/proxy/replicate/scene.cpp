@@ -109,6 +109,7 @@ uint64_t Scene::submit_transaction(uint32_t proxy,
     ASSERT(seen);
     command.set_watched("{k}", *seen);
   }
+  command.end_transaction();
   return submit(proxy, command);
 }
 

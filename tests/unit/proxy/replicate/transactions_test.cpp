@@ -55,6 +55,20 @@ TEST_CASE("replicate: WATCH does not abort for a key that has stayed absent") {
   CHECK(commits(scene, watched));
 }
 
+TEST_CASE("replicate: a transaction with one read of the value makes no version") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "5"}) == "ok +OK");
+  SUBCASE("the replicas agree") {}
+  SUBCASE("the owner has to answer") {
+    for (uint32_t backend = 0; backend < 3; ++backend) scene.cut(1, backend);
+  }
+  const std::string watched = scene.call(0, {"watch", "{k}"});
+  const uint64_t exec = scene.submit_transaction(1, {{"pttl", "{k}"}, {"get", "{k}"}});
+  scene.pass(100ms);
+  CHECK(scene.end_of(exec) == "ok *2 :-1 $1 5");
+  CHECK(scene.call(0, {"watch", "{k}"}) == watched);
+}
+
 TEST_CASE("replicate: a message is published when its change is chosen, and once") {
   for (const Fate fate : {Fate::kNever, Fate::kExecuted}) {
     for (uint32_t reached = 0; reached < 3; ++reached) {
