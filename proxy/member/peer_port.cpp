@@ -294,13 +294,18 @@ void PeerPort::close_observer(group::ConnectionId connection) {
   lose(*link, "closed by this voter");
 }
 
-void PeerPort::review_peers() {
+void PeerPort::review_peers(const std::function<std::string(const peer::Hello&)>& objection) {
   for (const uint64_t id : links_.established()) {
     PeerLink* link = links_.find(id);
     if (link == nullptr) continue;
-    const std::string why = local_.objection(link->connection()->remote());
+    const std::string why = objection(link->connection()->remote());
     if (!why.empty()) expel(*link, "handshake", why);
   }
+}
+
+const peer::Hello* PeerPort::hello_of(raft::MemberId member) const {
+  const PeerLink* link = links_.incoming_from(member);
+  return link == nullptr ? nullptr : &link->connection()->remote();
 }
 
 void PeerPort::disconnect_from_voter() {

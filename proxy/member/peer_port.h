@@ -71,6 +71,7 @@ class PeerPort final : private io::Stream::Listener {
 
   /// Returns this member's identity for handshakes. A change applies to new connections.
   peer::Local& local() { return local_; }
+  const peer::Local& local() const { return local_; }
   PeerOutbox& outbox() { return outbox_; }
   const PeerOutbox& outbox() const { return outbox_; }
 
@@ -85,8 +86,10 @@ class PeerPort final : private io::Stream::Listener {
   /// Returns true if a connection attempt to every member has succeeded or failed.
   bool has_tried_all() const { return members_.has_tried_all(); }
   void close_observer(group::ConnectionId connection);
-  /// Closes the connections whose handshake Local::objection would refuse now.
-  void review_peers();
+  /// Closes each established connection for whose peer `objection` returns a reason.
+  void review_peers(const std::function<std::string(const peer::Hello&)>& objection);
+  /// Returns the hello of a member that has dialed this port, or nullptr.
+  const peer::Hello* hello_of(raft::MemberId member) const;
 
   void connect_to_voter(const std::string& address);
   void disconnect_from_voter();

@@ -332,7 +332,9 @@ bool Voter::carry_out(group::Output& output) {
   }
   if (output.persist) disk_->write(std::move(*output.persist));
   // A peer that is too old must be gone before the messages with the raise are sent.
-  if (output.map != nullptr && output.map->rules > map_->rules) port_->review_peers();
+  if (output.map != nullptr && output.map->rules > map_->rules) {
+    port_->review_peers([this](const peer::Hello& remote) { return objection_to_release(remote); });
+  }
   if (output.peers) port_->set_members(*output.peers);
   for (const group::MemberEnvelope& one : output.to_members) {
     port_->outbox().send_to_member(one.to, *one.bytes);
@@ -497,11 +499,13 @@ void Voter::ask_next(const Question& question, std::function<void(std::string, s
 
 // ---- Requests from peers.
 
+std::string Voter::objection_to_release(const peer::Hello& remote) const {
+  const auto why = group_ ? group_->objection_to(remote.member, remote.program) : std::nullopt;
+  return why ? remote.name + ": " + *why : std::string();
+}
+
 std::string Voter::objection_to(const peer::Hello& remote) const {
-  if (const auto why =
-          group_ ? group_->objection_to(remote.member, remote.program) : std::nullopt) {
-    return remote.name + ": " + *why;
-  }
+  if (std::string why = objection_to_release(remote); !why.empty()) return why;
   if (raft::number(remote.member) == 0 || remote.cluster_id != peer::ClusterId{}) return {};
   std::string name;
   if (const auto now = map_->members.find(remote.member); now != map_->members.end()) {
@@ -671,17 +675,31 @@ MemberTable Voter::table() const {
   return table;
 }
 
+/// Adds the programs that this member knows, because a leader of release 0.1.0 names none.
+MemberTable Voter::with_programs(MemberTable table) const {
+  for (MemberRow& row : table.rows) {
+    if (row.id == 0 || row.known_rules) continue;
+    const raft::MemberId id{row.id};
+    const peer::Hello* hello = id == identity_.id ? &port_->local().hello : port_->hello_of(id);
+    if (hello == nullptr) continue;
+    row.release = hello->program.release;
+    row.known_rules = hello->program.rules;
+  }
+  return table;
+}
+
 void Voter::list_members(std::function<void(MemberTable)> answer) {
   if (!group_ || !stopped_.empty() || !group_->leader()) return answer({});
   if (group_->status().leads) return answer(table());
   const auto& addresses = group_->configuration().addresses;
   const auto leader = addresses.find(*group_->leader());
   if (leader == addresses.end()) return answer({});
-  port_->ask(leader->second, encode(Question(ListMembers{})),
-             [answer = std::move(answer)](const std::string& text, const std::string& problem) {
-               const auto table = decode_table(problem.empty() ? text : encode_error(problem));
-               answer(table ? table.value() : MemberTable{});
-             });
+  port_->ask(
+      leader->second, encode(Question(ListMembers{})),
+      [this, answer = std::move(answer)](const std::string& text, const std::string& problem) {
+        const auto table = decode_table(problem.empty() ? text : encode_error(problem));
+        answer(table ? with_programs(table.value()) : MemberTable{});
+      });
 }
 
 }  // namespace quorate::member

@@ -97,8 +97,10 @@ class Voter final : public Membership {
   void answer_register(const Register& question, std::function<void(std::string)> answer);
   void answer_admit(const Admit& question, std::function<void(std::string)> answer);
   std::string objection_to(const peer::Hello& remote) const;
+  std::string objection_to_release(const peer::Hello& remote) const;
   void on_refused(raft::MemberId by, const std::string& why);
   MemberTable table() const;
+  MemberTable with_programs(MemberTable table) const;
 
   uv_loop_t* loop_;
   io::Mailbox& mailbox_;

@@ -20,6 +20,10 @@ BEFORE = os.path.abspath(os.environ["QUORATE_BEFORE"])
 MISUNDERSTANDINGS = re.compile(r".*(member stopped|invalid message|upgrade needed|cannot read).*")
 
 
+def release_of(program):
+    return run(program, "--version").stdout.split()[1]
+
+
 class Soak(Faults):
     program = BEFORE
 
@@ -62,6 +66,8 @@ class Soak(Faults):
 
         # max_rules keeps the way back open, even when all proxies happen to be new.
         self.change_release(self.all[0], QUORATE, self.old_rules)
+        wait_until(lambda: [self.all[0].members().get(name, {}).get("release") for name in "abc"] ==
+                   [release_of(one.program) for one in self.all], "each member's release")
         faults = [*self.faults(), self.leader_changes]
         self.draw.shuffle(faults)
         turns = 0
@@ -85,8 +91,8 @@ class Soak(Faults):
         self.change_release(self.observer, QUORATE)
         wait_until(lambda: all(one.standing()["rules"] == new_rules for one in everybody),
                    "the rules to rise", 60)
-        release = run(QUORATE, "--version").stdout.split()[1]
-        self.assertEqual({row["release"] for row in self.all[0].members().values()}, {release})
+        wait_until(lambda: {row["release"] for row in self.all[0].members().values()} ==
+                   {release_of(QUORATE)}, "each proxy's release")
         for proxy in self.proxies:
             self.assertIsNone(MISUNDERSTANDINGS.search(proxy.log()), proxy.log_path)
 

@@ -147,6 +147,9 @@ class Rules(QuorumTest):
         members, _ = self.quorum()
         a, b, c = members
         self.ok(a.cli("member", "raise-rules", "--yes"))
+        for member in members:  # the raise has closed no connection between the founders
+            wait_until(lambda member=member: member.standing()["rules"] > 1, "the raise")
+            self.assertEqual(member.proxy.events("peer refused"), [])
         self.wait_until_too_old(self.restart(c, 1))
         wait_until(lambda: a.members().get("c", {}).get("state") == "voter (outdated)", "its state")
         b.end()
