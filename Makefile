@@ -11,7 +11,8 @@ make soak           long simulations and fault injection, for hours (ONLY: a par
 make format         format the sources
 make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, replicate-sim (MIX=name)
 make mutations      plant bugs in Raft, storage and replication, and show which tests find them
-make suites         run the test suites of Redis, memcached and redis-py through quorate (40 min)
+make suites         run the test suites of Redis, memcached and redis-py, and real applications,
+                    through quorate (50 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
 make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 min;
                     BENCH=check: only check that the instructions per request did not grow)
@@ -50,7 +51,8 @@ mutations: deps-test
 suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
-	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; exit $$failed
+	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; \
+	QUORATE=$(CURDIR)/build/quorate $(PYTHON) tests/suites/applications_suite.py && exit $$failed
 record-release: deps-test build
 	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py
 bench: deps-test
