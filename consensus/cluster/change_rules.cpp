@@ -64,6 +64,7 @@ RulesVersion rules_needed(Distribution distribution) {
     case Distribution::kModula:
     case Distribution::kRandom:
     case Distribution::kLibmemcachedKetama: return kFirstRules;
+    case Distribution::kLibmemcachedConsistent: return 2;
   }
   return kNewestRules;
 }

@@ -11,6 +11,7 @@ namespace {
 
 constexpr uint32_t kPointsPerServer = 160;
 constexpr uint32_t kPointsPerHash = 4;  // the words of one MD5
+constexpr uint32_t kUnweightedPoints = 100;
 
 }  // namespace
 
@@ -38,6 +39,24 @@ std::vector<RingPoint> ketama_points(std::span<const KetamaServer> servers) {
       for (const uint32_t token : md5(hashed)) {
         points.push_back({.token = ketama_place(token), .member = server.member});
       }
+    }
+  }
+  std::ranges::stable_sort(points, {}, &RingPoint::token);
+  return points;
+}
+
+std::vector<RingPoint> consistent_points(std::span<const KetamaServer> servers, HashKind hash) {
+  if (std::ranges::any_of(servers, [](const KetamaServer& one) { return one.weight > 1; })) {
+    return ketama_points(servers);
+  }
+  std::vector<RingPoint> points;
+  points.reserve(servers.size() * kUnweightedPoints);
+  std::string hashed;
+  for (const KetamaServer& server : servers) {
+    for (uint32_t i = 0; i < kUnweightedPoints; ++i) {
+      hashed.assign(server.name).append("-").append(std::to_string(i));
+      const uint32_t token = ketama_token(position_of(hash, hash_of(hash, hashed)));
+      points.push_back({.token = ketama_place(token), .member = server.member});
     }
   }
   std::ranges::stable_sort(points, {}, &RingPoint::token);

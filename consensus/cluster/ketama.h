@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "consensus/cluster/hash.h"
 #include "consensus/cluster/ring.h"
 
 namespace quorate::cluster {
@@ -27,6 +28,11 @@ uint32_t ketama_point_count(uint32_t weight, uint32_t total_weight, uint32_t ser
 /// leaves out servers that are off the ring, which can change the other servers' point counts.
 /// REQUIRES: weights > 0, and their sum is below 2^32.
 std::vector<RingPoint> ketama_points(std::span<const KetamaServer> servers);
+
+/// Returns the sorted points of libmemcached's unweighted ketama: 100 for each server, made with
+/// the hash of the keys. If any weight is above 1, libmemcached switches to ketama_points(), and so
+/// does this function.
+std::vector<RingPoint> consistent_points(std::span<const KetamaServer> servers, HashKind hash);
 
 /// Returns the last 64-bit place whose high half is `token`, so the token owns that whole range.
 constexpr uint64_t ketama_place(uint32_t token) { return uint64_t{token} << 32 | UINT32_MAX; }

@@ -15,7 +15,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::array<std::string_view, kDistributions> kDistributionNames = {
-    "ring", "ketama", "modula", "random", "libmemcached-ketama"};
+    "ring", "ketama", "modula", "random", "libmemcached-ketama", "libmemcached-consistent"};
 
 using MemberSpan = std::span<const PlacementMember>;
 
@@ -63,13 +63,13 @@ std::vector<RingPoint> virtual_nodes(MemberSpan members, uint32_t points_per_wei
   return points;
 }
 
-std::vector<RingPoint> ketama(MemberSpan members, const std::vector<uint32_t>& order) {
+std::vector<KetamaServer> servers_of(MemberSpan members, const std::vector<uint32_t>& order) {
   std::vector<KetamaServer> servers;
   servers.reserve(order.size());
   for (const uint32_t member : order) {
     servers.push_back({members[member].name, members[member].weight, member});
   }
-  return ketama_points(servers);
+  return servers;
 }
 
 std::vector<uint32_t> number_zones(MemberSpan members) {
@@ -161,8 +161,15 @@ Placement Placement::build(const PlacementRules& rules, MemberSpan members) {
   std::vector<RingPoint> points;
   switch (rules.distribution) {
     case Distribution::kRing: points = virtual_nodes(members, rules.points); break;
-    case Distribution::kKetama: points = ketama(members, in_twemproxy_order(members)); break;
-    case Distribution::kLibmemcachedKetama: points = ketama(members, on_ring(members)); break;
+    case Distribution::kKetama:
+      points = ketama_points(servers_of(members, in_twemproxy_order(members)));
+      break;
+    case Distribution::kLibmemcachedKetama:
+      points = ketama_points(servers_of(members, on_ring(members)));
+      break;
+    case Distribution::kLibmemcachedConsistent:
+      points = consistent_points(servers_of(members, on_ring(members)), rules.hash);
+      break;
     case Distribution::kModula:
       for (const uint32_t i : in_twemproxy_order(members))
         placement.slots_.add(i, members[i].weight);

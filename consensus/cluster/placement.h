@@ -24,16 +24,22 @@
 namespace quorate::cluster {
 
 enum class Distribution : uint8_t {
-  kRing,                ///< virtual nodes: `points` for each unit of weight
-  kKetama,              ///< twemproxy's, bit for bit
-  kModula,              ///< twemproxy's: hash modulo the sum of the weights
-  kRandom,              ///< twemproxy's: any member, whatever the key and the weights
-  kLibmemcachedKetama,  ///< MEMCACHED_BEHAVIOR_KETAMA_WEIGHTED, bit for bit
+  kRing,                    ///< virtual nodes: `points` for each unit of weight
+  kKetama,                  ///< twemproxy's, bit for bit
+  kModula,                  ///< twemproxy's: hash modulo the sum of the weights
+  kRandom,                  ///< twemproxy's: any member, whatever the key and the weights
+  kLibmemcachedKetama,      ///< MEMCACHED_BEHAVIOR_KETAMA_WEIGHTED, bit for bit
+  kLibmemcachedConsistent,  ///< MEMCACHED_BEHAVIOR_KETAMA, bit for bit
 };
 
-inline constexpr uint8_t kDistributions = 5;
+inline constexpr uint8_t kDistributions = 6;
 
-/// Returns the configuration's name: "ring", "ketama", "modula", "random", "libmemcached-ketama".
+constexpr bool is_libmemcached(Distribution distribution) {
+  return distribution == Distribution::kLibmemcachedKetama ||
+         distribution == Distribution::kLibmemcachedConsistent;
+}
+
+/// Returns the configuration's name: "ring", "ketama", "libmemcached-consistent" …
 std::string_view name_of(Distribution distribution);
 std::optional<Distribution> distribution_named(std::string_view name);
 

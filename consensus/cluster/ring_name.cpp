@@ -13,7 +13,7 @@ constexpr uint16_t kMemcachedPort =
 
 std::string unix_name(Distribution distribution, std::string_view path) {
   // Twemproxy takes "path:port" for the name, and a socket's port is empty; libmemcached's is 0.
-  const std::string_view port = distribution == Distribution::kLibmemcachedKetama ? ":0" : ":";
+  const std::string_view port = is_libmemcached(distribution) ? ":0" : ":";
   return std::string(path).append(port);
 }
 
@@ -26,7 +26,7 @@ std::string tcp_name(Distribution distribution, std::string_view address) {
   const auto port = base::parse_integer<uint16_t>(written);
   if (port == kMemcachedPort) return std::string(host);
   // Libmemcached prints the parsed number, whereas twemproxy keeps the text ("06379").
-  if (port && distribution == Distribution::kLibmemcachedKetama) {
+  if (port && is_libmemcached(distribution)) {
     return std::string(host).append(":").append(std::to_string(*port));
   }
   return std::string(host).append(":").append(written);

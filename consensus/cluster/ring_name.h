@@ -1,7 +1,7 @@
 // Derives the ring name of a backend without a configured name from its address. Each distribution
 // has its own rule, and all programs that share a ring must use the same rule.
 //
-//   address               ring                  ketama, modula, random   libmemcached-ketama
+//   address               ring                  ketama, modula, random   libmemcached-*
 //   "10.0.0.1:6379"       as written            "10.0.0.1:6379"          "10.0.0.1:6379"
 //   "10.0.0.1:11211"      as written            "10.0.0.1"               "10.0.0.1"
 //   "[::1]:6379"          as written            "::1:6379"               "::1:6379"

@@ -4,7 +4,7 @@
 //
 //   rules   release   what is new
 //   1       0.1.0
-//   2       0.2.0     NoteRelease and Member::release
+//   2       0.2.0     NoteRelease, Member::release, Distribution::kLibmemcachedConsistent
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.

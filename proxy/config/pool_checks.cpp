@@ -115,7 +115,20 @@ void check_weights(const PoolSettings& pool, const TableFindings& table) {
 
 void check_placement(const PoolSettings& pool, const TableFindings& table) {
   if (!table.sound({"distribution", "backends"})) return;
-  const bool circle = pool.distribution == Distribution::kRing ||
+  // Without weights, "libmemcached-consistent" makes its points with the hash of the keys.
+  const auto heavy = std::ranges::find_if(
+      pool.backends, [](const BackendSettings& one) { return one.weight > 1; });
+  const bool switches =
+      pool.distribution == Distribution::kLibmemcachedConsistent && heavy != pool.backends.end();
+  if (switches) {
+    table.backend(static_cast<size_t>(heavy - pool.backends.begin()))
+        .warning("weight",
+                 "weight: as in libmemcached, a weight above 1 switches to another ring, and most "
+                 "keys move when the last such backend leaves; distribution "
+                 "\"libmemcached-ketama\" with hash " +
+                     toml_of(pool.hash) + " always has that ring");
+  }
+  const bool circle = switches || pool.distribution == Distribution::kRing ||
                       pool.distribution == Distribution::kKetama ||
                       pool.distribution == Distribution::kLibmemcachedKetama;
   if (table.sound({"hash"}) && pool.backends.size() > 1 && circle &&

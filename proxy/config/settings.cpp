@@ -33,6 +33,7 @@ PoolSettings default_pool(Protocol protocol, Distribution distribution) {
   pool.distribution = distribution;
   if (protocol == Protocol::kMemcached) pool.hash_tag.clear();
   if (distribution == Distribution::kLibmemcachedKetama) pool.hash = HashKind::kMd5;
+  if (distribution == Distribution::kLibmemcachedConsistent) pool.hash = HashKind::kOneAtATime;
   return pool;
 }
 

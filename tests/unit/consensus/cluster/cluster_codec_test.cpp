@@ -39,6 +39,18 @@ TEST_CASE("a change is refused until the cluster uses its rules, and the rules o
   CHECK(validate(map, RaiseRules{1}).value().kind == RefusalKind::kConflict);
 }
 
+TEST_CASE("a pool with libmemcached's unweighted ketama needs rules 2") {
+  ClusterMap map = full_map();
+  DefinePool pool{.rules = {.name = "pages"}, .backends = {{.name = "m", .address = "m:1"}}};
+  pool.rules.placement.distribution = Distribution::kLibmemcachedKetama;
+  CHECK_FALSE(validate(map, pool));
+  pool.rules.placement.distribution = Distribution::kLibmemcachedConsistent;
+  CHECK(validate(map, pool).value().kind == RefusalKind::kRules);
+  done(map, RaiseRules{2});
+  done(map, decode_change(encode(Change(pool))).value());
+  CHECK(decode_map(encode(map)).value().find_pool("pages")->rules == pool.rules);
+}
+
 TEST_CASE("every kind of change survives its bytes, and every cut of them is refused") {
   const BackendRules rules{.name = "b", .address = "b:1", .zone = "z", .weight = 3, .spare = true};
   const std::vector<Change> changes = {

@@ -16,9 +16,12 @@ namespace {
 
 using PlacementMembers = std::vector<PlacementMember>;
 
-constexpr std::array kAllDistributions = {Distribution::kRing, Distribution::kKetama,
-                                          Distribution::kModula, Distribution::kRandom,
-                                          Distribution::kLibmemcachedKetama};
+constexpr std::array kAllDistributions = {Distribution::kRing,
+                                          Distribution::kKetama,
+                                          Distribution::kModula,
+                                          Distribution::kRandom,
+                                          Distribution::kLibmemcachedKetama,
+                                          Distribution::kLibmemcachedConsistent};
 
 PlacementMember member(std::string name, uint32_t weight = 1, bool on_ring = true) {
   return {.name = std::move(name), .weight = weight, .on_ring = on_ring, .zone = ""};

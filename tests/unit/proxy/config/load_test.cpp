@@ -150,6 +150,8 @@ TEST_CASE("defaults that depend on other keys give way to what is written") {
   CHECK(pool(memcached).hash_tag.empty());
   CHECK(pool(memcached + "hash_tag = \"{}\"\n").hash_tag == "{}");
   CHECK(pool(memcached + "distribution = \"libmemcached-ketama\"\n").hash == HashKind::kMd5);
+  CHECK(pool(memcached + "distribution = \"libmemcached-consistent\"\n").hash ==
+        HashKind::kOneAtATime);
   CHECK(pool(memcached + "distribution = \"libmemcached-ketama\"\nhash = \"xxh3\"\n").hash ==
         HashKind::kXxh3);
   CHECK(pool(memcached).backends[0].name == "10.0.0.1:11211");
