@@ -29,6 +29,7 @@
 #include "proxy/redis/blocking/lookout.h"
 #include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/blocking/unblocker.h"
+#include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/failed_questions.h"
@@ -188,10 +189,11 @@ class RedisDialect final : public relay::Dialect {
   KeyChecks key_checks_{relay_, replication_.operations()};
   KeySearch key_search_{relay_, key_checks_};
   Lookout lookout_{relay_, key_waiters_, key_checks_};
-  BlockingSteps steps_{relay_, key_waiters_, rounds_, key_search_, forwarder_};
+  WriteMarks marks_{relay_, rounds_};
+  BlockingSteps steps_{relay_, key_waiters_, rounds_, key_search_, forwarder_, marks_};
   Unblocker unblocker_{relay_, rounds_};
   Blocking blocking_{relay_,     invalidations_, rounds_, replies_,
-                     databases_, forwarder_,     steps_,  unblocker_};
+                     databases_, marks_,         steps_,  unblocker_};
   ClientQuestions client_questions_{relay_, tracking_, unblocker_};
   ClientModes modes_{relay_, failed_, replies_, server_};
   ClientCommands client_{relay_, replies_, server_, users_, modes_, tracking_, client_questions_};
@@ -203,9 +205,9 @@ class RedisDialect final : public relay::Dialect {
                        info_,  pubsub_,      client_,  connection_, cluster_};
   ExecReplies exec_replies_{relay_, local_};
   ReadTransactions read_transactions_{relay_, invalidations_, databases_};
-  Transactions transactions_{relay_,         invalidations_, read_transactions_,
-                             replies_,       forwarder_,     scripts_,
-                             paused_writes_, local_,         exec_replies_};
+  Transactions transactions_{relay_,  invalidations_, read_transactions_, replies_,
+                             server_, forwarder_,     scripts_,           paused_writes_,
+                             local_,  exec_replies_};
 
   // Versioned pools.
   VersionedCommands versioned_{relay_, replication_, replies_};

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "backends/wire/route_class.h"
+#include "proxy/redis/blocking/blocking_words.h"
 #include "proxy/redis/common/backend_queries.h"
 
 namespace quorate::redis {
@@ -64,12 +65,12 @@ Progress Router::route_connection_bound(const Command& command) {
     case RedisCommand::kUnsubscribe: return pubsub_.unsubscribe(command, TopicKind::kChannel);
     case RedisCommand::kPunsubscribe: return pubsub_.unsubscribe(command, TopicKind::kPattern);
     case RedisCommand::kSunsubscribe: return pubsub_.unsubscribe(command, TopicKind::kShard);
-    case RedisCommand::kWait: return blocking_.wait_for_replicas(command);
     case RedisCommand::kClientTracking: return tracking_.client_tracking(command);
     case RedisCommand::kClientCaching: return tracking_.client_caching(command);
     case RedisCommand::kMonitor: return tracking_.monitor(command);
     default: break;
   }
+  if (waits_for_writes(spec, command.arguments)) return blocking_.wait_for_replicas(command);
   if (spec.flags.has(CommandFlag::kBlocking)) return blocking_.block(command);
   return replies_.refuse(command.session,
                          "ERR '" + std::string(spec.name) +

@@ -35,10 +35,10 @@ struct BlockedCommand {
   Unblock unblock = Unblock::kNo;
   size_t next = 0;  ///< the next of `keys` or of `backends` to ask
 
-  // WAIT only.
+  // WAIT and WAITAOF only.
   bool is_wait = false;
   std::vector<uint32_t> backends;
-  int64_t least = INT64_MAX;  ///< the lowest replica count of all backends
+  std::vector<int64_t> least;  ///< the lowest counts of all backends: one for WAIT, two for WAITAOF
 
   // Pops and stream reads.
   std::vector<std::string> keys;  ///< in the client's order

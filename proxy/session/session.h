@@ -69,10 +69,15 @@ struct Transaction {
   std::optional<base::SlabId> watch;  ///< the running operation that reads the key's version
   /// An element of EXEC's reply that the proxy makes itself, or changes.
   struct Own {
-    size_t place;         ///< the number of commands that were queued before it
-    std::string command;  ///< a command that the proxy answers; empty for a backend's CONFIG GET
+    enum class Kind : uint8_t {
+      kCommand,   ///< the proxy answers `command`
+      kSettings,  ///< the backend's reply to CONFIG GET, whose passwords are masked
+      kCounts,    ///< the backend's reply to WAIT or WAITAOF, whose counts become 0
+    };
 
-    bool is_config_get() const { return command.empty(); }
+    size_t place;  ///< the number of commands that were queued before it
+    Kind kind;
+    std::string command;
   };
   std::vector<Own> own;
   size_t queue_length = 0;

@@ -54,7 +54,9 @@ CALLS = [line.split() for line in """
 """.strip().splitlines()]
 KEYLESS_CALLS = [("COMMAND", "GETKEYS", "GET"), ("COMMAND", "GETKEYSANDFLAGS", "PING"),
                  ("CLUSTER", "MYSHARDID"), ("CLUSTER", "OTHER"), ("SCRIPT", "SHOW", "0" * 40),
-                 ("SCRIPT", "SHOW"), ("COMMANDLOG", "OTHER"), ("CONFIG", "OTHER"), ("HEXPIRE",)]
+                 ("SCRIPT", "SHOW"), ("COMMANDLOG", "OTHER"), ("CONFIG", "OTHER"), ("HEXPIRE",),
+                 ("MULTI",), ("MULTI",), ("WATCH", "k"), ("EXEC",), ("MULTI",), ("SAVE",), ("EXEC",),
+                 ("WAITAOF", 0, 0, 0), ("WAITAOF", 1, 0, 0), ("WAITAOF", 0, "x", 0), ("WAITAOF", 0, 0, -1)]
 
 
 def programs():
@@ -236,6 +238,105 @@ class Checks(NewerTest):
         self.assert_same(self.client(alone.address), self.client(self.in_front_of([server]).address()),
                          [("SUBSCRIBE", "c"), ("PROBE.READ", "k"), ("HTTL", "h", "FIELDS", 1, "f"),
                           ("ZRANK", "z", "m", "WITHSCORE")])
+
+
+class Waiting(NewerTest):
+    def with_replica(self, program):
+        """Returns a primary that syncs its AOF, and its replica."""
+        def start(*options):
+            name = str(harness.free_port())
+            return self.redis("--appendonly", "yes", "--appendfsync", "always", "--appenddirname", name,
+                              "--dbfilename", name + ".rdb", "--repl-diskless-sync-delay", "0", *options,
+                              program=program)
+        primary = start()
+        return primary, start("--replicaof", harness.HOST, str(primary.port))
+
+    def test_wait_and_waitaof_do_not_count_a_frozen_replica(self):
+        for program in (newer_redis("8.8"), valkey()):
+            (first, _), (last, replica) = [self.with_replica(program) for _ in range(2)]
+            for backends in ([last], [first, last]):
+                with self.subTest(program=program, backends=len(backends)):
+                    proxy = self.in_front_of(backends)
+                    write = ("SET", self.keys_by_owner(proxy, backends, 1)[-1][0], "v")
+                    client = self.client(proxy.address())
+                    self.assertEqual(client.ask_all([write, ("WAIT", 1, 0), ("WAITAOF", 1, 1, 0)]),
+                                     [b"OK", 1, [1, 1]])
+                    replica.freeze()
+                    client.ask(*write)
+                    self.assertEqual(client.ask_all([["MULTI"], ("WAIT", 1, 0), ("WAITAOF", 0, 1, 0),
+                                                     ["EXEC"]])[3], [0, [0, 0]])
+                    self.assertEqual(client.ask("WAIT", 1, 50), 0)
+                    self.assertEqual(client.ask("WAITAOF", 1, 1, 50)[1], 0)
+                    replica.thaw()
+                    self.assertEqual(client.ask("WAIT", 1, 0), 1)
+                    self.assertEqual(client.ask("FUNCTION", "LIST"), [])
+
+    def test_wait_gets_an_error_if_the_server_denies_what_it_needs(self):
+        server = self.redis("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-function",
+                            program=newer_redis("8.8"))
+        replies = self.client(self.in_front_of([server]).address()).ask_all(
+            [("SET", "k", "v"), ("WAIT", 1, 0), ("GET", "k")])
+        self.assertRegex(replies[1], b"^NOPERM .* needs FUNCTION RESTORE")
+        self.assertEqual(replies[2], b"v")
+
+    def test_monitor_shows_only_the_clients_wait(self):
+        proxy = self.in_front_of([self.redis(program=valkey())], users=OPERATOR)
+        monitor = self.client(proxy.address())
+        self.assertEqual(monitor.ask("MONITOR"), b"OK")
+        self.client(proxy.address()).ask_all([("SET", "k", "v"), ("WAIT", 0, 0)])
+        self.assertEqual([monitor.read().split(b'"')[1] for _ in range(2)], [b"SET", b"WAIT"])
+
+
+class Discovered(NewerTest):
+    def test_a_cluster_of_newer_servers_replies_like_one_server(self):
+        program = newer_redis("8.8")
+        buses = [str(harness.free_port()) for _ in range(4)]
+        servers = [self.redis("--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-config-file", bus,
+                              "--cluster-announce-ip", harness.HOST, "--repl-diskless-sync-delay", "0",
+                              "--dbfilename", bus + ".rdb", program=program) for bus in buses]
+        nodes = [self.client(server.address) for server in servers]
+        nodes[0].ask("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+        nodes[1].ask("CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+        for server, bus in zip(servers[1:], buses[1:]):
+            nodes[0].ask("CLUSTER", "MEET", harness.HOST, server.port, bus)
+        for primary, replica in zip(nodes, nodes[2:]):
+            wait_until(lambda: replica.ask("CLUSTER", "REPLICATE", primary.ask("CLUSTER", "MYID")) == b"OK",
+                       "a replica to know its primary")
+        wait_until(lambda: all(b"cluster_state:ok" in node.ask("CLUSTER", "INFO") for node in nodes),
+                   "the cluster")
+        client = self.client(self.in_front_of(servers[:1], discovery="cluster").address())
+        alone = self.client(self.redis(program=program).address)
+        for tag in "ab":  # one tag of each primary
+            self.assert_same_on_tag(alone, client, tag)
+        self.assertEqual(client.ask("WAIT", 1, 0), 1)
+        servers[2].freeze()
+        self.assertEqual(client.ask_all([("SET", "b", 1), ("WAIT", 1, 50)]), [b"OK", 0])
+
+    def test_new_commands_read_from_a_replica_and_follow_a_failover(self):
+        program = newer_redis("7.4")
+        options = ["--repl-diskless-sync-delay", "0", "--replica-announce-ip", harness.HOST]
+        primary = self.redis(*options, program=program)
+        replica = self.redis(*options, "--replicaof", harness.HOST, str(primary.port), program=program)
+        old, new = self.client(primary.address), self.client(replica.address)
+        wait_until(lambda: b"state=online" in old.ask("INFO", "replication"), "the replica")
+        address = f"{harness.HOST}:{harness.free_port()}"
+        config = self.write("sentinel.conf", f"port {address.split(':')[1]}\nbind {harness.HOST}\n"
+                                             f"sentinel monitor main {harness.HOST} {primary.port} 1\n")
+        harness.Server(self, [program, config, "--sentinel"], address).start()
+        sentinel = self.client(address)
+        wait_until(lambda: b"ok" in (sentinel.ask("SENTINEL", "REPLICAS", "main") or [[]])[0],
+                   "the sentinel to know the replica")
+        proxy = self.quorate({"p": {"discovery": "sentinel", "sentinel_name": "main", "reads": "replica",
+                                    "backends": [address], "busy_timeout": "60s"}})
+        client = self.client(proxy.address())
+        self.assertEqual(client.ask_all([("HSET", "h", "f", 1), ("WAIT", 1, 0)]), [1, 1])
+        wait_until(lambda: client.ask("HTTL", "h", "FIELDS", 1, "f") == [-1] and
+                   b"cmdstat_httl" in new.ask("INFO", "commandstats"), "a read at the replica")
+        old.ask("REPLICAOF", harness.HOST, harness.free_port())
+        client.send("HEXPIRE", "h", 1000, "FIELDS", 1, "f")
+        wait_until(lambda: b"READONLY" in old.ask("INFO", "errorstats"), "the refusal")
+        self.assertEqual(sentinel.ask("SENTINEL", "FAILOVER", "main"), b"OK")
+        self.assertEqual(client.read(), [1])
 
 
 class Quorum(QuorumTest):

@@ -62,6 +62,7 @@ Progress Blocking::wait_for_replicas(const Command& command) {
   }
   blocked->words.assign(arguments.begin(), arguments.end());
   blocked->is_wait = true;
+  blocked->least.assign(is_waitaof(arguments) ? 2 : 1, INT64_MAX);
   blocked->deadline =
       *timeout == Milliseconds::zero() ? base::kNever : relay_.turn.now() + *timeout;
   session.blocked = std::move(blocked);
@@ -74,9 +75,10 @@ base::Instant Blocking::deadline_of(std::string_view request) const {
   wire::Request framed;
   if (!frame_again(request, framed)) return base::kNever;
   const auto lookup = wire::look_up_command(framed.arguments);
-  if (lookup.error != wire::CommandError::kNone) return base::kNever;
+  const bool is_listed = lookup.error == wire::CommandError::kNone;
   // A server refuses an invalid timeout at once.
-  const auto timeout = timeout_of(lookup.spec->id, framed.arguments);
+  const auto timeout =
+      timeout_of(is_listed ? lookup.spec->id : RedisCommand::kUnknown, framed.arguments);
   if (timeout == Milliseconds::zero()) return base::kNever;
   return relay_.turn.now() + timeout.value_or(Milliseconds::zero()) + kServerLateness;
 }
@@ -96,10 +98,10 @@ Progress Blocking::block_on_one(const Command& command, link::Backend& backend) 
   }
   relay_.requests.select_database(*session.pin, session.database);
   invalidations_.send_caching(session, *session.pin);
-  if (spec.id == RedisCommand::kWait) forwarder_.send_quietly(session, "PING");
+  const bool is_wait = waits_for_writes(spec, command.arguments);
+  if (is_wait) marks_.send(session);
   const base::Instant until = deadline_of(command.raw);
-  const bool is_write =
-      !spec.flags.has(wire::CommandFlag::kReadonly) && spec.id != RedisCommand::kWait;
+  const bool is_write = !spec.flags.has(wire::CommandFlag::kReadonly) && !is_wait;
   if (!command.form().is_known) session.pin->fences.ran_unknown = true;
   relay_.requests.forward_blocking(session, command.raw,
                                    {.is_write = is_write, .detail = session.database}, until);

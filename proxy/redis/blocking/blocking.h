@@ -1,14 +1,12 @@
-// Blocking: starts the commands that block on a server: BLPOP and similar pops, XREAD BLOCK, and
-// WAIT.
+// Blocking: starts the commands that block on a server: BLPOP and similar pops, XREAD BLOCK, WAIT
+// and WAITAOF.
 //
 // If all keys belong to one backend, the command goes there unchanged, on a pinned link, and the
 // backend applies the timeout. The session dispatches nothing meanwhile. Its socket is still read,
 // so that no element is popped for a client that has left. With several backends, BlockingSteps
 // continues the command.
 //
-// WAIT counts the replicas that have all writes of its connection. The client's writes used shared
-// links and are already answered. A PING moves the pinned link to the server's current replication
-// offset, which includes these writes.
+// WAIT and WAITAOF first wait for the client's replies, and are sent behind a mark (write_marks.h).
 #pragma once
 
 #include <string_view>
@@ -16,11 +14,11 @@
 #include "proxy/redis/blocking/blocking_steps.h"
 #include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/blocking/unblocker.h"
+#include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/databases.h"
-#include "proxy/redis/data/forwarder.h"
 #include "proxy/redis/pushes/invalidations.h"
 
 namespace quorate::redis {
@@ -28,19 +26,19 @@ namespace quorate::redis {
 class Blocking {
  public:
   Blocking(Core& relay, Invalidations& invalidations, Rounds& rounds, OwnReplies& replies,
-           Databases& databases, Forwarder& forwarder, BlockingSteps& steps, Unblocker& unblocker)
+           Databases& databases, WriteMarks& marks, BlockingSteps& steps, Unblocker& unblocker)
       : relay_(relay),
         invalidations_(invalidations),
         rounds_(rounds),
         replies_(replies),
         databases_(databases),
-        forwarder_(forwarder),
+        marks_(marks),
         steps_(steps),
         unblocker_(unblocker) {}
 
-  /// Starts any blocking command except WAIT.
+  /// Starts any blocking command except WAIT and WAITAOF.
   Progress block(const Command& command);
-  /// Starts WAIT.
+  /// Starts WAIT or WAITAOF.
   Progress wait_for_replicas(const Command& command);
   /// Returns the time by which a blocking request is answered if it is sent now, or kNever.
   base::Instant deadline_of(std::string_view request) const;
@@ -57,7 +55,7 @@ class Blocking {
   Rounds& rounds_;
   OwnReplies& replies_;
   Databases& databases_;
-  Forwarder& forwarder_;
+  WriteMarks& marks_;
   BlockingSteps& steps_;
   Unblocker& unblocker_;
 };

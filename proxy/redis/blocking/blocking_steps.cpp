@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "backends/redis/handshake.h"
+#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/blocking/blocking_words.h"
@@ -24,6 +25,19 @@ constexpr std::string_view kPollTimeout = "0.100";
 /// Returns true if the pop got no element.
 bool is_nothing(std::string_view reply) {
   return reply == "*-1\r\n" || reply == "_\r\n" || reply == "$-1\r\n";
+}
+
+/// Returns false unless `reply` is the count of WAIT or the two counts of WAITAOF. Lowers `least`
+/// to these counts.
+bool keep_lowest(std::string_view reply, std::vector<int64_t>& least) {
+  wire::RespCursor cursor(reply);
+  wire::RespElement element;
+  if (least.size() > 1 && !(cursor.read(element) && element.is_array())) return false;
+  for (int64_t& lowest : least) {
+    if (!cursor.read(element) || element.type != ':') return false;
+    lowest = std::min(lowest, base::parse_integer<int64_t>(element.text).value_or(0));
+  }
+  return true;
 }
 
 }  // namespace
@@ -101,13 +115,10 @@ RoundPart BlockingSteps::on_reply(Session& session, const link::Pending& pending
       }
       blocked.next = blocked.polled_end;
       break;
-    case kReplicas: {
-      const auto count = base::parse_integer<int64_t>(reply.substr(1, reply.find("\r\n") - 1));
-      if (!reply.starts_with(':') || !count) return {.is_reply = true};
-      blocked.least = std::min(blocked.least, *count);
+    case kReplicas:
+      if (!keep_lowest(reply, blocked.least)) return {.is_reply = true};
       ++blocked.next;
       break;
-    }
   }
   relay_.clients.schedule(session);
   return {};
@@ -149,9 +160,11 @@ void BlockingSteps::send_wait(Session& session) {
     left = std::to_string(std::max<int64_t>(rest.count(), 1));
     until = std::max(blocked.deadline, relay_.turn.now()) + kServerLateness;
   }
-  forwarder_.send_quietly(session, "PING");
+  marks_.send(session);
+  std::vector<std::string_view> words(blocked.words.begin(), blocked.words.end());
+  words.back() = left;
   text_.clear();
-  wire::append_command(text_, {blocked.words[0], blocked.words[1], left});
+  wire::append_command(text_, words);
   rounds_.send_blocking(session, text_, {.opcode = kReplicas, .detail = session.database}, until);
 }
 
@@ -170,7 +183,10 @@ void BlockingSteps::end_waiting(Session& session) {
   const BlockedCommand& blocked = *session.blocked;
   if (!blocked.is_wait) return rounds_.end(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
   text_.clear();
-  wire::append_integer(text_, blocked.least == INT64_MAX ? 0 : blocked.least);
+  // After CLIENT UNBLOCK, nothing is known about the backends that were not asked.
+  const bool is_known = blocked.next != 0 && blocked.next == blocked.backends.size();
+  if (blocked.least.size() > 1) wire::append_array(text_, blocked.least.size());
+  for (const int64_t count : blocked.least) wire::append_integer(text_, is_known ? count : 0);
   rounds_.end(session, text_);
 }
 

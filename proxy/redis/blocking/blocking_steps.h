@@ -12,8 +12,8 @@
 // Only one poll is in flight, so the command never pops two elements, and an earlier key wins. No
 // round begins after the client has left. Clients are served in no fixed order.
 //
-// WAIT asks the backends one after another, with the remaining time. The lowest count is the reply,
-// because any backend may hold a write of the client.
+// WAIT and WAITAOF ask the backends one after another, with the remaining time. The lowest count is
+// the reply, because any backend may hold a write of the client.
 #pragma once
 
 #include <string>
@@ -21,6 +21,7 @@
 
 #include "proxy/redis/blocking/key_search.h"
 #include "proxy/redis/blocking/rounds.h"
+#include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/forwarder.h"
@@ -30,8 +31,13 @@ namespace quorate::redis {
 class BlockingSteps {
  public:
   BlockingSteps(Core& relay, KeyWaiters& waiters, Rounds& rounds, KeySearch& search,
-                Forwarder& forwarder)
-      : relay_(relay), waiters_(waiters), rounds_(rounds), search_(search), forwarder_(forwarder) {}
+                Forwarder& forwarder, WriteMarks& marks)
+      : relay_(relay),
+        waiters_(waiters),
+        rounds_(rounds),
+        search_(search),
+        forwarder_(forwarder),
+        marks_(marks) {}
 
   /// Sends the next step of session.blocked, or ends the command.
   void next(Session& session);
@@ -61,6 +67,7 @@ class BlockingSteps {
   Rounds& rounds_;
   KeySearch& search_;
   Forwarder& forwarder_;
+  WriteMarks& marks_;
   std::string text_;  // scratch buffer
 };
 

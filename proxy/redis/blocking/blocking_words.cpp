@@ -36,6 +36,8 @@ TimeoutPlace timeout_place(RedisCommand command, std::span<const std::string_vie
     case RedisCommand::kBlmpop:
     case RedisCommand::kBzmpop: return {1, false};
     case RedisCommand::kWait: return {2, true};
+    case RedisCommand::kUnknown:
+      return is_waitaof(arguments) ? TimeoutPlace{3, true} : TimeoutPlace{};
     case RedisCommand::kXread:
     case RedisCommand::kXreadgroup: {
       const size_t block = wire::find_stream_options(arguments).block;
@@ -59,6 +61,14 @@ std::optional<double> seconds_of(std::string_view word) {
 }
 
 }  // namespace
+
+bool waits_for_writes(const wire::CommandSpec& spec, std::span<const std::string_view> arguments) {
+  return spec.id == RedisCommand::kWait || is_waitaof(arguments);
+}
+
+bool is_waitaof(std::span<const std::string_view> arguments) {
+  return arguments.size() == 4 && base::equal_ignoring_case(arguments.front(), "WAITAOF");
+}
 
 std::optional<Milliseconds> timeout_of(RedisCommand command,
                                        std::span<const std::string_view> arguments) {

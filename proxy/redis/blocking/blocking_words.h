@@ -16,6 +16,11 @@ using Milliseconds = std::chrono::milliseconds;
 /// The margin for a server's late timeout. By default a server checks timeouts ten times a second.
 inline constexpr Milliseconds kServerLateness{1000};
 
+/// Returns true for WAIT and WAITAOF. WAITAOF is newer than the table, so it has no RedisCommand.
+bool waits_for_writes(const wire::CommandSpec& spec, std::span<const std::string_view> arguments);
+/// Returns true for a call of WAITAOF.
+bool is_waitaof(std::span<const std::string_view> arguments);
+
 /// Returns the command's timeout: zero for no limit, or nothing if a server would refuse it.
 std::optional<std::chrono::milliseconds> timeout_of(wire::RedisCommand command,
                                                     std::span<const std::string_view> arguments);

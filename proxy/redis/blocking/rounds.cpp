@@ -56,6 +56,19 @@ bool Rounds::end_unsent(Session& session, std::string_view reply) {
   return true;
 }
 
+void Rounds::end_early(Session& session, std::string_view reply) {
+  link::Link& link = *session.pin;
+  const link::Pending waiting = link.pendings().back();
+  if (waiting.kind == link::PendingKind::kDiscard) return;  // the command has timed out
+  for (uint32_t i = 0; i < link.pendings().size(); ++i) {
+    link.pendings()[i].kind = link::PendingKind::kDiscard;
+  }
+  relay_.lent.lose_pin(session);
+  if (session.dead) return;
+  if (receives(waiting)) return end(session, reply);
+  relay_.output.answer_slot(session.id, waiting.slot, waiting.shape == relay::kSilent ? "" : reply);
+}
+
 void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) {
   Session* session = relay_.clients.find_live(pending.owner);
   if (session == nullptr || session->blocked == nullptr) {

@@ -41,6 +41,10 @@ class Rounds final : public Receiver {
   /// step.
   bool end_unsent(Session& session, std::string_view reply);
 
+  /// Closes the pinned link, and ends the blocking command on it with `reply`. REQUIRES: no other
+  /// command of the session is in flight.
+  void end_early(Session& session, std::string_view reply);
+
   /// Returns the reply of a command that is unblocked with an error.
   std::string_view unblocked_error() const { return unblocked_error_; }
   /// Makes unblocked_error() name the shutdown.

@@ -24,6 +24,11 @@ size_t size_of_first(std::string_view bytes) {
   return progress.done ? progress.consumed : bytes.size();
 }
 
+std::string with_zero_counts(std::string_view reply) {
+  if (reply.starts_with(':')) return ":0\r\n";
+  return std::string(reply.starts_with("*2\r\n") ? "*2\r\n:0\r\n:0\r\n" : reply);
+}
+
 }  // namespace
 
 bool ExecReplies::is_own(const Command& command) {
@@ -77,9 +82,9 @@ void ExecReplies::send(Session& session, std::string_view reply,
   session.replies_off = were_off || std::exchange(session.skip_next_reply, false);
   reply.remove_prefix(line_end + 2);
   std::string text;
-  const auto masked =
-      static_cast<size_t>(std::ranges::count_if(own, &Transaction::Own::is_config_get));
-  const size_t all = static_cast<size_t>(*count) + own.size() - masked;
+  using enum Transaction::Own::Kind;
+  const auto all = static_cast<size_t>(*count) +
+                   static_cast<size_t>(std::ranges::count(own, kCommand, &Transaction::Own::kind));
   wire::append_array(text, all);
   auto next = own.begin();
   for (size_t place = 0; place < all && !session.dead; ++place) {
@@ -89,10 +94,10 @@ void ExecReplies::send(Session& session, std::string_view reply,
       reply.remove_prefix(size);
       continue;
     }
-    if (next->is_config_get()) {
-      const size_t size = size_of_first(reply);
-      text.append(without_secrets(reply.substr(0, size)));
-      reply.remove_prefix(size);
+    if (next->kind != kCommand) {
+      const std::string_view element = reply.substr(0, size_of_first(reply));
+      text.append(next->kind == kSettings ? without_secrets(element) : with_zero_counts(element));
+      reply.remove_prefix(element.size());
       ++next;
       continue;
     }

@@ -8,6 +8,8 @@
 #include "backends/wire/resp_write.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 
@@ -54,7 +56,7 @@ Progress Transactions::run(const Command& command) {
   const bool open = in_multi(session);
   switch (command.spec.id) {
     case RedisCommand::kMulti:
-      if (open) return replies_.refuse(session, "ERR MULTI calls can not be nested");
+      if (open) return refuse_nested(command, "ERR MULTI calls can not be nested");
       session.begin_transaction().open = true;
       session.begin_transaction().multi = command.raw;
       return replies_.ok(session);
@@ -66,7 +68,7 @@ Progress Transactions::run(const Command& command) {
       if (!open) return replies_.refuse(session, "ERR DISCARD without MULTI");
       return discard(session);
     case RedisCommand::kWatch:
-      if (open) return replies_.refuse(session, "ERR WATCH inside MULTI is not allowed");
+      if (open) return refuse_nested(command, "ERR WATCH inside MULTI is not allowed");
       return watch(command);
     case RedisCommand::kUnwatch:
       if (!open) return unwatch(session);
@@ -255,14 +257,11 @@ std::optional<std::string> Transactions::queueing_error(const Command& command) 
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const Transaction& transaction = *session.transaction;
-  if (spec.flags.has(wire::CommandFlag::kNoMulti)) {
-    return "ERR Command not allowed inside a transaction";
-  }
-  const bool is_config_get = spec.id == RedisCommand::kConfigGet;
+  if (spec.flags.has(wire::CommandFlag::kNoMulti)) return not_in_multi(command);
   constexpr size_t kMostLists = 16;  // all client lists are in memory at once
   const size_t most = spec.id == RedisCommand::kClientList ? kMostLists : limits::kOwnInTransaction;
   if (transaction.own.size() >= most && !transaction.aborted &&
-      (is_config_get || ExecReplies::is_own(command))) {
+      (change_of_reply(command) || ExecReplies::is_own(command))) {
     return "ERR too many commands of this kind in a MULTI";
   }
   if (ExecReplies::is_own(command)) return std::nullopt;
@@ -278,6 +277,33 @@ std::optional<std::string> Transactions::queueing_error(const Command& command) 
   return sort_pattern_error(*relay_.pools[session.pool].plan, command);
 }
 
+Progress Transactions::refuse_nested(const Command& command, std::string_view error) {
+  // Valkey flags these commands "no_multi", so they make EXEC fail. Redis only refuses them.
+  if (!server_.release(command.session).is_valkey()) return replies_.refuse(command.session, error);
+  return replies_.refuse_and_abort(command.session, not_in_multi(command));
+}
+
+std::string Transactions::not_in_multi(const Command& command) const {
+  constexpr uint32_t kFirstWithName = 900;
+  const bool has_name = server_.release(command.session).valkey >= kFirstWithName;
+  return "ERR Command " + (has_name ? "'" + std::string(command.spec.name) + "' " : "") +
+         "not allowed inside a transaction";
+}
+
+std::optional<Transaction::Own::Kind> Transactions::change_of_reply(const Command& command) const {
+  if (command.spec.id == RedisCommand::kConfigGet) return Transaction::Own::Kind::kSettings;
+  if (!waits_for_writes(command.spec, command.arguments) || !command.session.has_written) {
+    return std::nullopt;
+  }
+  // Inside MULTI a server counts at once, and no mark can precede it. The count would miss the
+  // client's writes on other links. 0 is also a server's reply just after a write.
+  const auto& members = relay_.pools[command.session.pool].plan->members;
+  if (members.size() == 1 && WriteMarks::is_implied(relay_.backends[members.front()])) {
+    return std::nullopt;
+  }
+  return Transaction::Own::Kind::kCounts;
+}
+
 Progress Transactions::hold(const Command& command) {
   Session& session = command.session;
   Transaction& transaction = *session.transaction;
@@ -287,11 +313,12 @@ Progress Transactions::hold(const Command& command) {
     return replies_.refuse_and_abort(session, kTooLarge);
   }
   if (ExecReplies::is_own(command)) {
-    transaction.own.push_back({transaction.queue_length, std::string(command.raw)});
+    transaction.own.push_back(
+        {transaction.queue_length, Transaction::Own::Kind::kCommand, std::string(command.raw)});
   } else {
     transaction.queued.emplace_back(command.raw);
-    if (command.spec.id == RedisCommand::kConfigGet) {
-      transaction.own.push_back({transaction.queue_length, {}});
+    if (const auto change = change_of_reply(command)) {
+      transaction.own.push_back({transaction.queue_length, *change, {}});
     }
     scripts_.update_shelf(command);
     const bool by_name = is_evalsha(command.spec.id);
@@ -310,8 +337,10 @@ Stop Transactions::queue_on(const Command& command, link::Backend& backend) {
     scripts_.update_shelf(command);
   }
   if (const Stop stop = begin_on(session, backend)) return stop;
+  if (const auto change = change_of_reply(command)) {
+    transaction.own.push_back({transaction.queue_length, *change, {}});
+  }
   if (command.spec.id == RedisCommand::kConfigGet) {
-    transaction.own.push_back({transaction.queue_length, {}});
     // A server that refused MULTI sends the settings at once, so this reply is masked too.
     forwarder_.send_config_get(command, *session.pin);
   } else {

@@ -21,6 +21,7 @@
 
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/pool_server.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/connection/exec_replies.h"
 #include "proxy/redis/connection/local_commands.h"
@@ -35,12 +36,13 @@ namespace quorate::redis {
 class Transactions {
  public:
   Transactions(Core& relay, Invalidations& invalidations, ReadTransactions& reads,
-               OwnReplies& replies, Forwarder& forwarder, Scripts& scripts,
+               OwnReplies& replies, PoolServer& server, Forwarder& forwarder, Scripts& scripts,
                PausedWrites& paused_writes, LocalCommands& local, ExecReplies& exec_replies)
       : relay_(relay),
         invalidations_(invalidations),
         reads_(reads),
         replies_(replies),
+        server_(server),
         forwarder_(forwarder),
         scripts_(scripts),
         paused_writes_(paused_writes),
@@ -79,6 +81,12 @@ class Transactions {
   Progress enqueue(const Command& command);
   /// Returns the error if the command cannot be part of a transaction.
   std::optional<std::string> queueing_error(const Command& command);
+  /// Refuses MULTI or WATCH inside MULTI. `error` is the text of Redis.
+  Progress refuse_nested(const Command& command, std::string_view error);
+  /// Returns the server's error for a command with the flag "no_multi".
+  std::string not_in_multi(const Command& command) const;
+  /// Returns nothing if the client gets the backend's reply to a queued command unchanged.
+  std::optional<session::Transaction::Own::Kind> change_of_reply(const Command& command) const;
   /// Answers QUEUED, and holds the command until EXEC or until a key chooses the backend. A
   /// transaction that will not run holds nothing.
   Progress hold(const Command& command);
@@ -99,6 +107,7 @@ class Transactions {
   Invalidations& invalidations_;
   ReadTransactions& reads_;
   OwnReplies& replies_;
+  PoolServer& server_;
   Forwarder& forwarder_;
   Scripts& scripts_;
   PausedWrites& paused_writes_;

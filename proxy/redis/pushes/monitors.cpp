@@ -14,7 +14,8 @@ using session::Monitor;
 namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
-/// the switches of modes, command lookups, health checks (kProbe) and fences (link::Fence).
+/// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence) and marks
+/// (WriteMarks).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
@@ -24,6 +25,7 @@ constexpr std::string_view kOwnWords[] = {
     "\"COMMAND\" \"INFO\"",
     "\"Ping\"",
     "\"ECHO\" \"QUORATE-",
+    "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
 };
 
 bool is_proxy_request(std::string_view line) {
