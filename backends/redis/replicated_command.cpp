@@ -266,7 +266,12 @@ std::optional<std::string> ReplicatedCommand::add_command(const wire::CommandSpe
   // Three more parts may be added: a head, and the COUNT option of a scan.
   if (parts_.size() + args.size() + 3 > acceptor::kMaxArguments) return std::string(kTooMany);
   if (auto error = error_of_pop(spec.id, args)) return error;
-  if (auto error = error_of_streams(spec.id, args)) return error;
+  if (auto error = error_of_streams(spec.id, args)) {
+    const bool claims =
+        spec.id == RedisCommand::kXreadgroup && has_option(args.first(keys.front()), 4, "CLAIM");
+    return claims ? refusal_text(spec, ReplicationClass::kUnsupported, pool) + " with CLAIM"
+                  : error;
+  }
   if (auto refusal = classify_call(spec, args, pool, in_transaction, replication)) return refusal;
   std::vector<std::string_view> run(args.begin(), args.end());
   uint32_t key = keys.front();

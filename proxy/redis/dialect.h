@@ -199,7 +199,7 @@ class RedisDialect final : public relay::Dialect {
   ClientCommands client_{relay_, replies_, server_, users_, modes_, tracking_, client_questions_};
   ConnectionCommands connection_{relay_,   subscriptions_, invalidations_, monitors_,
                                  replies_, server_,        users_};
-  ClusterEmulation cluster_{relay_, replies_};
+  ClusterEmulation cluster_{relay_, replies_, server_};
   QuorateCommand quorate_{relay_, replies_};
   LocalCommands local_{relay_, replication_, replies_, databases_,  forwarder_, users_,
                        info_,  pubsub_,      client_,  connection_, cluster_};

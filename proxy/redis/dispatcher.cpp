@@ -79,7 +79,7 @@ Progress Dispatcher::dispatch_learned(Session& session, const wire::CommandLooku
   CommandSpec spec;
   if (const Stop stop = learned_.resolve(session, lookup, arguments, spec)) return *stop;
   // Replicas may have different versions, and other proxies accept only the table's forms.
-  if (session.versioned() && class_of(spec) != ReplicationClass::kLocal) {
+  if (session.versioned() && spec.container != RedisCommand::kCommand) {
     const std::string_view why =
         spec.id != RedisCommand::kUnknown ? ": this form is newer than Redis 7.0" : "";
     return replies_.refuse_and_abort(

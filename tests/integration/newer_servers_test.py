@@ -55,6 +55,7 @@ CALLS = [line.split() for line in """
 KEYLESS_CALLS = [("COMMAND", "GETKEYS", "GET"), ("COMMAND", "GETKEYSANDFLAGS", "PING"),
                  ("CLUSTER", "MYSHARDID"), ("CLUSTER", "OTHER"), ("SCRIPT", "SHOW", "0" * 40),
                  ("SCRIPT", "SHOW"), ("COMMANDLOG", "OTHER"), ("CONFIG", "OTHER"), ("HEXPIRE",),
+                 ("READONLY",), ("READWRITE",), ("CLUSTER", "KEYSLOT", "k"), ("ASKING",),
                  ("MULTI",), ("MULTI",), ("WATCH", "k"), ("EXEC",), ("MULTI",), ("SAVE",), ("EXEC",),
                  ("WAITAOF", 0, 0, 0), ("WAITAOF", 1, 0, 0), ("WAITAOF", 0, "x", 0), ("WAITAOF", 0, 0, -1)]
 
@@ -141,6 +142,10 @@ class SameReplies(NewerTest):
             self.assertTrue(client.ask("SCRIPT", "SHOW", sha).endswith(b"-- %d" % number))
         self.assertEqual(client.ask("COMMANDLOG", "LEN", "large-request"), 3)
         self.assertEqual(len(client.ask("COMMANDLOG", "GET", 10, "large-request")), 3)
+
+    def test_an_emulated_cluster_names_its_shard(self):
+        proxy = self.in_front_of([self.redis(program=newer_redis("7.4"))], emulate_cluster=True)
+        self.assertRegex(self.client(proxy.address()).ask("CLUSTER", "MYSHARDID"), b"^[0-9a-f]{40}$")
 
 
 class Changes(NewerTest):
@@ -347,6 +352,7 @@ class Quorum(QuorumTest):
         wait_until(lambda: self.serves(member), "the pool to serve", 30)
         with Resp(member.proxy.address()) as client:
             for call in (("ZRANK", "z", "m", "WITHSCORE"), ("DELIFEQ", "k", "v"),
+                         ("XREADGROUP", "GROUP", "g", "c", "CLAIM", 1, "STREAMS", "x", ">"),
                          ("SCRIPT", "SHOW", "0" * 40), ("HTTL", "h", "FIELDS", 1, "f")):
                 self.assertIn(b'consistency is "quorum"', client.ask(*call))
                 self.assertRegex(client.ask_all([["MULTI"], call, ["EXEC"]])[2], b"^EXECABORT")

@@ -270,7 +270,7 @@ OBJECT FREQ <key>
 OBJECT HELP
 OBJECT {NOSUCH|ENCODING}
 MEMORY USAGE <key>
-SORT <key> [BY w_*] ALPHA
+SORT <key> [BY nosort] [GET #] ALPHA
 SORT <key> [LIMIT <index> <count>] [{ASC|DESC}] ALPHA
 SORT_RO <key> ALPHA [LIMIT <index> <count>]
 SORT <key> ALPHA STORE <key>

@@ -48,6 +48,13 @@ class Sort(harness.Test):
         client.ask_all([("RPUSH", "list", 1, 2), ("MSET", "w_1", 20, "w_2", 10)])
         self.assertEqual(client.ask("SORT", "list", "BY", "w_*", "GET", "w_*"), [b"10", b"20"])
 
+    def test_a_renamed_sort_is_refused_too(self):
+        servers = [self.redis("--rename-command", "SORT", "ORDER") for _ in range(2)]
+        proxy = self.quorate({"p": {"backends": [one.address for one in servers]}})
+        client = self.enterContext(Resp(proxy.address()))
+        self.assertEqual(client.ask("ORDER", "list", "BY", "nosort"), [])
+        self.assertRegex(client.ask("ORDER", "list", "BY", "w_*"), b"^ERR BY option of SORT denied")
+
     def test_a_pattern_needs_the_hash_tag_of_its_own_pool(self):
         client = self.enterContext(Resp(self.redis_pool(hash_tag="<>")[0].address()))
         self.assertEqual(client.ask("SORT", "<t>list", "BY", "<t>*"), [])

@@ -23,8 +23,8 @@ link::Backend* backend_of_keys(Core& relay, const Command& command, bool& crosse
 }
 
 std::optional<std::string> sort_pattern_error(const PoolPlan& pool, const Command& command) {
-  const bool sorts = command.spec.id == wire::RedisCommand::kSort ||
-                     command.spec.id == wire::RedisCommand::kSortRo;
+  // A renamed SORT is a learned command: it has this name, but no RedisCommand.
+  const bool sorts = command.spec.name == "sort" || command.spec.name == "sort_ro";
   if (!sorts || !pool.hides_sharding()) return std::nullopt;
   const Arguments arguments = command.arguments;
   for (size_t i = 2; i + 1 < arguments.size(); ++i) {

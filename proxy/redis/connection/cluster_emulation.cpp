@@ -83,8 +83,22 @@ void append_shards(std::string& out, const std::string& id, const OwnAddress& ow
 
 }  // namespace
 
+bool ClusterEmulation::needs_no_cluster(const Command& command) const {
+  constexpr uint32_t kFirstWithKeyslot = 901;
+  const ServerRelease release = server_.release(command.session);
+  switch (command.spec.id) {
+    case RedisCommand::kReadonly:
+    case RedisCommand::kReadwrite: return release.is_valkey();
+    case RedisCommand::kClusterKeyslot: return release.valkey >= kFirstWithKeyslot;
+    default: return false;
+  }
+}
+
 Progress ClusterEmulation::run(const Command& command) {
   Session& session = command.session;
+  if (!relay_.pools[session.pool].plan->emulates_cluster && !needs_no_cluster(command)) {
+    return replies_.refuse(session, "ERR This instance has cluster support disabled");
+  }
   const std::string& id = relay_.facts.run_id;
   const OwnAddress own = own_address(session);
   text_.clear();
@@ -113,6 +127,10 @@ Progress ClusterEmulation::run(const Command& command) {
     case RedisCommand::kClusterReplicas:
     case RedisCommand::kClusterSlaves: wire::append_array(text_, 0); break;
     default:
+      if (command.spec.name == "cluster|myshardid") {  // the only node names its shard
+        wire::append_bulk(text_, id);
+        break;
+      }
       return replies_.refuse(
           session, std::string("ERR '")
                        .append(command.spec.name)

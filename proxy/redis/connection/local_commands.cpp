@@ -51,9 +51,6 @@ Progress LocalCommands::run(const Command& command) {
           spec.id == RedisCommand::kCluster || spec.container == RedisCommand::kCluster ||
           spec.id == RedisCommand::kAsking || spec.id == RedisCommand::kReadonly ||
           spec.id == RedisCommand::kReadwrite;
-      if (is_cluster && !relay_.pools[session.pool].plan->emulates_cluster) {
-        return replies_.refuse(session, "ERR This instance has cluster support disabled");
-      }
       if (is_cluster) return cluster_.run(command);
       return replies_.refuse(session, std::string("ERR '").append(spec.name).append(
                                           "' is not answered by this version of quorate"));

@@ -32,6 +32,9 @@ Progress KeyedCommands::send(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
+  if (const auto error = sort_pattern_error(*pool.plan, command)) {
+    return replies_.refuse(session, *error);
+  }
   const wire::KeyWalk keys(command.spec, arguments);
   if (keys.error() == wire::KeyError::kAskServer) return send_by_getkeys(command);
   const bool is_script = command.spec.categories.has(wire::AclCategory::kScripting);
@@ -49,9 +52,6 @@ Progress KeyedCommands::send(const Command& command) {
         return replies_.refuse(session, kCrossSlot);
       }
     }
-  }
-  if (const auto error = sort_pattern_error(*pool.plan, command)) {
-    return replies_.refuse(session, *error);
   }
   return is_script ? scripts_.run(command, backend) : forwarder_.send(command, backend);
 }
