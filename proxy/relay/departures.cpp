@@ -92,16 +92,19 @@ void Departures::forget(Session& session) {
   if (session.side != nullptr) losses_.drop(*session.side, LinkLoss::kUnwanted);
   if (session.pin != nullptr) {
     // The end of a blocked command or a dump must not count as a failure of the backend.
-    if (session.wait == Wait::kBlocked || session.dump != nullptr) discard_replies(*session.pin);
+    if (session.wait == Wait::kBlocked || session.dump != nullptr) discard_replies(session);
     losses_.drop(*session.pin, LinkLoss::kUnwanted);
   }
   receivers_.notify(&Receiver::on_session_end, session);
   clients_.erase(session);
 }
 
-void Departures::discard_replies(Link& link) {
-  for (uint32_t i = 0; i < link.pendings().size(); ++i) {
-    link.pendings()[i].kind = PendingKind::kDiscard;
+void Departures::discard_replies(Session& session) {
+  auto& pendings = session.pin->pendings();
+  for (uint32_t i = 0; i < pendings.size(); ++i) {
+    // A tracking link also carries earlier commands, whose receivers must hear of their end.
+    if (session.tracking != nullptr && !pendings[i].is_blocking) continue;
+    pendings[i].kind = PendingKind::kDiscard;
   }
 }
 

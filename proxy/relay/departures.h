@@ -58,7 +58,7 @@ class Departures {
   /// commands do not count.
   bool has_work_left(const Session& session);
   void forget(Session& session);
-  static void discard_replies(link::Link& link);
+  static void discard_replies(Session& session);
 
   Dialects& dialects_;
   Receivers& receivers_;

@@ -166,6 +166,7 @@ class Load:
     def __init__(self, caches, keys, seed):
         self.caches = caches
         self.keys = keys
+        self.seed = seed
         self.random = random.Random(seed)
         self.written = 0
         self.compared = 0
@@ -197,7 +198,8 @@ class Load:
             for _ in some:
                 writer.read()
 
-    def judge(self, reader, what):
+    def judge(self, reader, what, also_missing=True):
+        """Without `also_missing`, a cache may still hold that a key is missing."""
         stale = {}
 
         def agree():
@@ -206,11 +208,12 @@ class Load:
             for cache in self.caches:
                 cache.listen()
                 stale.update({(type(cache).__name__, key): (value, values[key])
-                              for key, value in cache.kept.items() if value != values[key]})
+                              for key, value in cache.kept.items()
+                              if value != values[key] and (also_missing or value is not None)})
             return not stale
 
         try:
             wait_until(agree, f"the caches to agree with the pool after {what}")
         except AssertionError as problem:
-            raise AssertionError(f"{problem}; (cached, stored): {stale}") from None
+            raise AssertionError(f"seed {self.seed}: {problem}; (cached, stored): {stale}") from None
         self.compared += sum(len(cache.kept) for cache in self.caches)

@@ -102,7 +102,7 @@ class AnyPool:
         for cache in load.caches:
             cache.fill(KEYS)
         self.assertGreater(load.compared, 200)
-        print(f"seed {SEED}: {load.written} writes, {load.compared} cached values compared, "
+        print(f"{load.written} writes, {load.compared} cached values compared, "
               f"{sum(len(cache.told) for cache in load.caches)} invalidations")
 
 
@@ -203,8 +203,9 @@ class Replicated(AnyPool, QuorumTest):
                        all(self.serves(one) for one in members), "the pool to be whole", 60)
 
         def kill_connections():
-            with Resp(load.random.choice(servers).address) as direct:
-                direct.ask("CLIENT", "KILL", "TYPE", "normal")
+            for server in servers:
+                with Resp(server.address) as direct:
+                    direct.ask("CLIENT", "KILL", "TYPE", "normal")
 
         rounds("slow replicas", effort(15), slow_down)
         for _ in range(effort(1)):
@@ -227,6 +228,9 @@ class Replicated(AnyPool, QuorumTest):
             self.ok(members[1].cli("backend", "replace", servers.pop(0).address,
                                    servers[-1].address, "--yes"))
             rounds("a replaced server", 2, slow_down)
+            with Resp(servers[-1].address) as direct:
+                wait_until(lambda: b"tracking_total_prefixes:1" in direct.ask("INFO", "stats"),
+                           "BCAST to listen to the new server")
         self.check_that_values_are_kept(load)
 
 
@@ -269,6 +273,7 @@ class InFrontOfRedisCluster(AnyPool, RedisNodes):
                     self.clients[source].ask("MIGRATE", harness.HOST, self.nodes[target].port, key, 0,
                                              5000)
             load.race(writers)
+            load.judge(writers[0], "the keys have moved", also_missing=False)
             for key in keys:
                 self.end_move(slot_of(key), source, target)
             load.judge(writers[0], "a migration")
