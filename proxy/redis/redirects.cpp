@@ -94,14 +94,14 @@ bool Redirects::can_move(const link::Link& link, const link::Pending& pending,
                          std::string_view request) {
   // A plain blocking command can move to another server; a step of Rounds cannot.
   if (pending.is_blocking) return pending.kind != link::PendingKind::kReceiver;
-  if (is_exec(request)) return false;
   if (link.kind() != link::LinkKind::kPinned) return true;
   // A session with CLIENT TRACKING also sends its plain commands on pinned links.
   const Session* session = relay_.joins.session_of(pending);
   if (session == nullptr || session->tracking == nullptr) return false;
   const bool is_under_watch =
       &link == session->pin && session->transaction != nullptr && session->transaction->watching;
-  return !is_under_watch && !is_watch(pending) && pending.opcode != Transactions::kQueued;
+  return !is_under_watch && !is_watch(pending) && pending.opcode != Transactions::kQueued &&
+         !is_exec(request);
 }
 
 void Redirects::report_move(const link::Backend& backend) {

@@ -235,6 +235,11 @@ class Replicated(AnyPool, QuorumTest):
 
 
 class InFrontOfRedisCluster(AnyPool, RedisNodes):
+    server = "redis-server"
+
+    def redis(self, *options):
+        return super().redis(*options, program=self.server)
+
     def test_every_mode_and_rueidis_hear_of_writes_through_another_proxy(self):
         self.cluster()
         proxy, _ = self.proxied()
@@ -247,6 +252,20 @@ class InFrontOfRedisCluster(AnyPool, RedisNodes):
         self.assertEqual(self.mget_of_rueidis(cache, "{m}1", "{m}2"), [-2, -2, [None, None]])
         writer.ask("SET", "{m}2", "x")
         cache.wait_for(b"{m}2")
+
+    def test_the_reads_of_rueidis_follow_a_migration_of_valkey_which_redirects_exec(self):
+        self.server = harness.valkey()
+        self.cluster()
+        proxy, writer = self.proxied()
+        cache = Rueidis(self, proxy.address())
+        source = self.owner(slot_of(b"k"))
+        self.begin_move(slot_of(b"k"), source, (source + 1) % 3)
+        for value in (b"1", b"2"):
+            writer.ask("SET", "k", value)
+            cache.read([b"k"])
+            self.assertEqual((cache.kept, cache.failures), ({b"k": value}, []))
+            cache.wait_for(b"k")
+            cache.ask("PING")
 
     def test_no_cache_differs_from_the_pool_after_migrations_and_failovers(self):
         self.cluster(replicas=1)

@@ -1,12 +1,13 @@
-// ReadTransactions: the transactions of a tracking client in a Redis Cluster that only read. Some
-// clients send every cached read in this form (rueidis: MULTI, PTTL k, GET k, EXEC). So these
+// ReadTransactions: the transactions of a RESP3 tracking client in a Redis Cluster that only read.
+// Some clients send every cached read in this form (rueidis: MULTI, PTTL k, GET k, EXEC). So these
 // transactions follow MOVED and ASK like single commands; other transactions get -TRYAGAIN.
 //
 //   MULTI, reads   The proxy answers and holds them. Any other command makes the transaction an
 //                  ordinary one (transactions.h).
-//   EXEC           The node gets all commands at once. This class takes the replies before EXEC's.
-//   MOVED, ASK     The reply to EXEC is dropped, and the named node gets all commands on a shared
-//                  link. That link tracks nothing, so the keys are invalidated after the reply.
+//   EXEC           The node gets all commands at once. The client gets only the reply to EXEC.
+//   MOVED, ASK     Redis redirects a queued command, Valkey may redirect EXEC. The named node gets
+//                  all commands on a shared link. That link tracks nothing, so the keys are
+//                  invalidated after the reply.
 //   other errors   The client gets -EXECABORT with that error.
 #pragma once
 
@@ -40,26 +41,25 @@ class ReadTransactions final : public Receiver {
   Progress exec(Session& session, link::Backend& backend);
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
-  void on_no_reply(link::Backend&, const link::Pending& pending, RequestEnd) override;
+  void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;
 
  private:
-  /// A transaction whose commands the node has not all queued yet.
+  /// A transaction whose EXEC is not answered.
   struct Sent {
     explicit Sent(base::SlabId own_id) : id(own_id) {}
 
     const base::SlabId id;
+    link::Pending exec;  ///< names the client's reply slot
     std::vector<std::string> reads;
-    uint32_t replies_left = 0;  ///< before the reply to EXEC
+    uint32_t replies_left = 0;
     uint32_t redirections = 0;
+    std::string error;  ///< the first error of this attempt
   };
 
-  /// Queues all commands before EXEC.
-  void begin_on(link::Link& link, Sent& sent, bool asking);
-  /// Returns false if the error is no redirection that can be followed now. `exec` is the client's
-  /// request for EXEC's reply.
-  bool follow(Session& session, const link::Link& from, Sent& sent, link::Pending exec,
-              std::string_view error);
-  void abort(Session& session, const link::Pending& exec, std::string_view error);
+  void send(link::Link& link, Sent& sent, bool asking);
+  /// Returns false if the transaction's error is no redirection that can be followed now.
+  bool follow(Session& session, const link::Link& from, Sent& sent);
+  void abort(const Sent& sent);
 
   Core& relay_;
   Invalidations& invalidations_;

@@ -1,7 +1,6 @@
 // VersionedTransactions: MULTI, EXEC and WATCH in a versioned pool. A transaction has one key and
 // makes one new version of that key, unless it is a read (ReplicatedCommand::end_transaction()).
-// The proxy holds the queued commands until EXEC, and refuses a
-// second key before anything is sent.
+// The proxy holds the queued commands until EXEC, and refuses a second key before anything is sent.
 #pragma once
 
 #include "backends/redis/replicated_command.h"
