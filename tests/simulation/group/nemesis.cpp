@@ -156,7 +156,8 @@ void Town::change_members() {
     world_.counted.add(Count::kVotersAdded);
     add_voter(id, std::nullopt);
     voters_.at(id)->start();
-    return ask(raft::Change{raft::AddLearner{id, voters_.at(id)->address(), true}});
+    const bool joining = !setting_.releases || below(2) == 0;
+    return ask(raft::Change{raft::AddLearner{id, voters_.at(id)->address(), joining}});
   }
 }
 

@@ -1,5 +1,7 @@
 #include "tests/simulation/group/town.h"
 
+#include "consensus/group/messages.h"
+
 namespace quorate::group_simulation {
 namespace {
 
@@ -47,7 +49,9 @@ void Town::add_voter(MemberId id, std::optional<raft::Configuration> founds) {
   };
   outside.died = [this](MemberId at) {
     forget_requests_of("member-" + std::to_string(raft::number(at)));
-    const Duration wait = healed_ ? ms(10) : world_.between(ms(1), ms(900));
+    // A member that is down for long must hold the rules.
+    const Duration longest = setting_.releases && below(4) == 0 ? ms(3000) : ms(900);
+    const Duration wait = healed_ ? ms(10) : world_.between(ms(1), longest);
     world_.after(wait, [this, at] {
       if (!voters_.at(at)->running()) voters_.at(at)->start();
     });
@@ -66,6 +70,13 @@ void Town::send(MemberId from, MemberId to, const std::string& bytes) {
   const Voter& sender = *voters_.at(from);
   const cluster::Program& receiver = voters_.at(to)->program();
   if (!sender.accepts(to, receiver)) return;
+  if (sender.has_missed_change(to, receiver)) {
+    // These messages are meant for the program that has ended, and are lost with its connection.
+    const group::MemberMessage message = group::decode_member_message(bytes).value();
+    if (std::holds_alternative<group::Roster>(message) ||
+        std::holds_alternative<group::Forward>(message))
+      return;
+  }
   const auto number_of = [](const cluster::Program& program) {
     return static_cast<char>(std::ranges::find(programs(), program) - programs().begin());
   };

@@ -77,6 +77,7 @@ void Voter::stop(bool silently) {
   unsynced_.clear();
   being_written_ = 0;
   group_.reset();
+  heard_.clear();
   observers_.clear();
   backends_.forget(id_);
   lines_.close_all_of(address(), silently);
@@ -112,6 +113,7 @@ void Voter::receive(MemberId from, const cluster::Program& sender, const std::st
       return std::to_string(raft::number(from)) + " -> " + address() + ": " +
              std::to_string(bytes.size()) + " bytes";
     });
+    heard_[from] = sender;
     if (!group_->on_message(from, sender, bytes, local_now()))
       throw Violation{"a message is refused"};
     pump();

@@ -35,6 +35,11 @@ class Voter : public Process {
   bool has_stopped() const { return program().is_first() && group_->outdated(); }
   /// Returns false if the handshake with that peer would fail.
   bool accepts(MemberId peer, const cluster::Program& its_program) const;
+  /// Returns true if the last message from `peer` came from another program than `its_program`.
+  bool has_missed_change(MemberId peer, const cluster::Program& its_program) const {
+    const auto heard = heard_.find(peer);
+    return heard != heard_.end() && heard->second != its_program;
+  }
   /// Returns true if an observer without `rules` has been subscribed here since `since`.
   bool feeds_older_than(cluster::RulesVersion rules, Instant since) const;
 
@@ -81,6 +86,7 @@ class Voter : public Process {
   std::map<Index, raft::EntryRef> log_;  ///< the entries of all write orders
   Index proposed_ = 0;
   Index checked_ = 0;
+  std::map<MemberId, cluster::Program> heard_;  ///< the sender of each member's last message
   struct Fed {
     cluster::RulesVersion rules = 0;
     Instant subscribed = base::kNever;
