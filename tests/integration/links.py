@@ -79,6 +79,8 @@ class Links:
         `dialers` ({host: name}) is given, the source host identifies the dialer instead of a
         hello."""
         listener = socket.socket()
+        # A proxy may listen here later, while closed connections are still in TIME_WAIT.
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.bind((HOST, free_port()))
         listener.listen(128)
         listener.setblocking(False)
@@ -110,6 +112,8 @@ class Links:
         self.closing = True
         self._nudge()
         self.thread.join()
+        self.wake.close()
+        self.woken.close()
 
     # The relay's thread.
 
@@ -134,8 +138,6 @@ class Links:
         for listener in self.owners:
             listener.close()
         self.selector.close()
-        self.wake.close()
-        self.woken.close()
 
     def _drain_nudges(self):
         try:
