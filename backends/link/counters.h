@@ -50,15 +50,23 @@ struct BackendCounters {
 };
 
 /// Limits that a client can run into, and their keys in quorate.toml.
-enum class ClientLimit : uint8_t { kMaxClientOutput, kSideConnections, kPinnedConnections };
-inline constexpr std::array<std::string_view, 3> kClientLimitKeys = {
-    "max_client_output", "side_connections", "pinned_connections"};
+enum class ClientLimit : uint8_t {
+  kMaxClientOutput,
+  kSideConnections,
+  kPinnedConnections,
+  kMaxSplit,
+  kMaxMemory,
+  kUnfinishedTimeout,
+};
+inline constexpr std::array<std::string_view, 6> kClientLimitKeys = {
+    "max_client_output", "side_connections", "pinned_connections",
+    "max_split",         "max_memory",       "unfinished_timeout"};
 
 struct PoolCounters {
   uint64_t clients = 0;  ///< gauge: connected clients
   uint64_t blocked = 0;  ///< gauge: clients in a blocking command
   uint64_t clients_accepted = 0;
-  uint64_t clients_refused = 0;  ///< above max_clients
+  uint64_t clients_refused = 0;  ///< above max_clients, or without memory
   uint64_t clients_cut_off = 0;  ///< closed because too much was held for them
   uint64_t commands = 0;
   uint64_t own_errors = 0;  ///< error replies that this proxy made itself

@@ -10,6 +10,7 @@
 
 #include "backends/link/fence.h"
 #include "backends/wire/resp_reply.h"
+#include "consensus/base/reservation.h"
 #include "consensus/base/ring_buffer.h"
 #include "consensus/base/slab.h"
 #include "consensus/base/time.h"
@@ -45,6 +46,7 @@ class AnsweredClients {
 /// Bytes that wait for the first fence in flight.
 struct HeldReplies {
   std::string bytes;
+  base::Reservation reservation;  ///< for the copy that the client gets
   base::Instant since{};
   bool is_cut = false;  ///< the reply is no longer needed, and only its last bytes are kept
   /// Redis: a second fence that cannot be refused, sent if the first fence may have been refused.

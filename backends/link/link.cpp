@@ -16,6 +16,7 @@ void Link::close(base::ChunkPool& pool) {
   requests_.reset(pool);
   greeting_.clear(pool);
   pendings_.clear();
+  trim();
   popped_ = 0;
   fences = {};
   carry.release();

@@ -192,6 +192,13 @@ class Link : public Channel {
     if (pendings_.empty() || !wants_reading) return base::kNever;
     return std::max(pendings_.front().arrival, times.last_received);
   }
+  /// Returns the memory that the link holds for its requests and for unread replies.
+  size_t held_bytes() const {
+    return static_cast<size_t>(requests_.end() - requests_.kept()) + pendings_.capacity_bytes() +
+           carry.size();
+  }
+  /// Frees the room that one client's long pipeline has left in the queue of an idle link.
+  void trim() { pendings_.trim(kKeptPendings); }
   /// Returns true if a request was answered on this connection.
   bool has_answered() const { return answered_ != 0; }
 
@@ -202,6 +209,8 @@ class Link : public Channel {
   FenceState fences;
 
  private:
+  static constexpr uint32_t kKeptPendings = 128;
+
   std::string_view copy_front_request(base::ChunkPool& pool, std::string& room);
 
   const uint32_t backend_;

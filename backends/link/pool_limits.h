@@ -19,6 +19,7 @@ struct PoolLimits {
   base::Duration request_timeout{0};                    ///< zero turns it off
   base::Duration keepalive = std::chrono::seconds(60);  ///< whole seconds; zero turns it off
   base::Duration client_idle_timeout{0};                ///< zero turns it off
+  base::Duration unfinished_timeout = std::chrono::seconds(30);  ///< zero turns it off
 
   // Connections are counted from each worker to each backend.
   uint32_t connections = 1;            ///< shared by all clients

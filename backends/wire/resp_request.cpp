@@ -170,8 +170,9 @@ RequestStatus wait_for_rest(const char* begin, const char* p, const char* end, i
 
 }  // namespace
 
-void ArgumentList::grow() {
-  const uint32_t capacity = capacity_ == 0 ? 16 : capacity_ * 2;
+void ArgumentList::reserve(size_t count) {
+  if (count <= capacity_) return;
+  const auto capacity = static_cast<uint32_t>(count);
   auto items = std::make_unique<std::string_view[]>(capacity);
   std::copy(begin(), end(), items.get());
   items_ = std::move(items);

@@ -7,6 +7,7 @@
 // The code knows no command and does no I/O. Its callers are proxy/redis and the fuzzers.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -48,15 +49,15 @@ class ArgumentList {
   const std::string_view* data() const { return items_.get(); }
 
   void clear() { size_ = 0; }
+  /// Makes room for `count` arguments. Growing step by step takes up to three times the memory.
+  void reserve(size_t count);
   void add(const char* bytes, size_t count) {
     if (size_ == capacity_) [[unlikely]]
-      grow();
+      reserve(std::max<size_t>(2 * size_t{capacity_}, 16));
     items_[size_++] = {bytes, count};
   }
 
  private:
-  void grow();
-
   std::unique_ptr<std::string_view[]> items_;
   uint32_t size_ = 0;
   uint32_t capacity_ = 0;
@@ -97,6 +98,8 @@ class RequestScanner {
     std::string_view error;  ///< not empty: framing is lost; may point into the scanner
   };
   Progress feed(const char* begin, const char* end);
+  /// Returns the number of arguments that have not begun yet.
+  int64_t arguments_left() const { return left_; }
 
  private:
   RequestLimits limits_;

@@ -1,6 +1,5 @@
 #include "consensus/base/byte_chain.h"
 
-#include <cstdlib>
 #include <new>
 
 namespace quorate::base {
@@ -12,20 +11,16 @@ constexpr size_t kCopyBelow = 1024;
 
 }  // namespace
 
-ChunkPool::~ChunkPool() {
-  for (Chunk* chunk : free_) {
-    while (chunk != nullptr) {
-      Chunk* next = chunk->next;
-      release(chunk);
-      chunk = next;
-    }
+void ChunkPool::release_free() {
+  for (Chunk*& chunk : free_) {
+    while (chunk != nullptr) release(std::exchange(chunk, chunk->next));
   }
+  free_bytes_ = 0;
 }
 
 Chunk* ChunkPool::allocate(uint32_t size_class) {
   const uint32_t bytes = kChunkBytes[size_class];
-  void* memory = std::malloc(bytes);
-  if (memory == nullptr) throw std::bad_alloc();
+  void* memory = ::operator new(bytes);
   allocated_bytes_ += bytes;
   return new (memory) Chunk{.next = nullptr,
                             .begin = 0,
@@ -36,7 +31,7 @@ Chunk* ChunkPool::allocate(uint32_t size_class) {
 
 void ChunkPool::release(Chunk* chunk) {
   allocated_bytes_ -= kChunkBytes[chunk->size_class];
-  std::free(chunk);
+  ::operator delete(chunk);
 }
 
 void ByteChain::append_slowly(ChunkPool& pool, const char* bytes, size_t count) {

@@ -42,7 +42,7 @@ class ChunkPool {
   ChunkPool() = default;
   ChunkPool(const ChunkPool&) = delete;
   ChunkPool& operator=(const ChunkPool&) = delete;
-  ~ChunkPool();
+  ~ChunkPool() { release_free(); }
 
   Chunk* take(uint32_t size_class) {
     Chunk* chunk = free_[size_class];
@@ -64,6 +64,8 @@ class ChunkPool {
     free_bytes_ += bytes;
   }
 
+  /// Returns the chunks that were kept for the next burst to the allocator.
+  void release_free();
   /// Returns the total size of the chunks that belong to a chain.
   size_t bytes_in_use() const { return allocated_bytes_ - free_bytes_; }
 

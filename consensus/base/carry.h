@@ -4,7 +4,6 @@
 // read puts them back in front of the new bytes. An empty Carry owns no memory.
 #pragma once
 
-#include <cstdlib>
 #include <cstring>
 #include <new>
 #include <utility>
@@ -19,7 +18,7 @@ class Carry {
   Carry() = default;
   Carry(const Carry&) = delete;
   Carry& operator=(const Carry&) = delete;
-  ~Carry() { std::free(data_); }
+  ~Carry() { ::operator delete(data_); }
 
   const char* data() const { return data_; }
   size_t size() const { return size_; }
@@ -39,20 +38,21 @@ class Carry {
   /// Keeps a copy of [bytes, bytes + count). The range may lie inside this carry.
   void keep(const char* bytes, size_t count) {
     if (count == 0) return release();
-    if (count > capacity_) {
-      ASSERT(bytes < data_ || bytes >= data_ + capacity_);
-      std::free(data_);
+    // A large block is not kept for a small rest, so that size() tells what the carry holds.
+    if (count > capacity_ || capacity_ > 2 * count + limits::kKiB) {
+      char* block = static_cast<char*>(::operator new(count));
+      std::memcpy(block, bytes, count);
+      ::operator delete(std::exchange(data_, block));
       capacity_ = count;
-      data_ = static_cast<char*>(std::malloc(capacity_));
-      if (data_ == nullptr) throw std::bad_alloc();
+    } else {
+      std::memmove(data_, bytes, count);
     }
-    std::memmove(data_, bytes, count);
     size_ = count;
   }
 
   void release() {
     if (data_ == nullptr) return;
-    std::free(data_);
+    ::operator delete(data_);
     data_ = nullptr;
     size_ = capacity_ = 0;
   }

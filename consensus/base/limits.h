@@ -28,6 +28,11 @@ inline constexpr size_t kMemcachedLineBytes = 2048;  ///< a line that is not a m
 // --- the process ---
 /// Pools in the lifetime of a process, including pools that a reload has removed.
 inline constexpr size_t kPools = 1024;
+inline constexpr size_t kWorkers = 1024;
+/// The program itself, with one worker and a few thousand idle clients, needs most of this.
+inline constexpr size_t kSmallestMaxMemory = 48 * kMiB;
+/// The part of max_memory that one worker needs for its buffers and for one command's growth.
+inline constexpr size_t kMemoryPerWorker = 16 * kMiB;
 
 /// Redis Cluster nodes that one round of discovery asks for the slot table.
 inline constexpr size_t kAskedServers = 16;
@@ -59,6 +64,8 @@ inline constexpr size_t kRetiringLinks = 4;
 /// A client that reads nothing of a large reply for this long loses its side connection.
 /// request_timeout applies instead if it is longer.
 inline constexpr int kSlowReaderSeconds = 60;
+/// An unfinished command or transaction that grows by this much restarts its unfinished_timeout.
+inline constexpr size_t kUnfinishedProgress = 1 * kMiB;
 /// Nesting depth of a reply that is translated from RESP3 to RESP2.
 inline constexpr uint32_t kReplyDepth = 64;
 /// Command names learned from backends (modules, newer servers), per worker.
@@ -75,10 +82,15 @@ inline constexpr size_t kOwnInTransaction = 1024;
 inline constexpr size_t kSubscriberOutput = 32 * kMiB;
 inline constexpr size_t kSubscriberOutputForLong = 8 * kMiB;
 inline constexpr int kSubscriberLongSeconds = 60;
+/// The name of a channel or a pattern that a client subscribes to. Every backend gets a copy.
+inline constexpr size_t kTopicNameBytes = 64 * kKiB;
+/// Topics that a worker subscribes to, or unsubscribes from, before other clients get their turn.
+inline constexpr size_t kTopicsAtOnce = 1024;
 /// Total size of the prefixes that one client names in CLIENT TRACKING ON BCAST.
 inline constexpr size_t kPrefixBytes = 64 * kKiB;
 /// Memory for the keys that the clients of replicated pools have cached: for one client, and for
-/// the process, of which each worker has an equal share. Above a limit, old keys are invalidated.
+/// the process, of which each worker has an equal share; at most an eighth of max_memory. Above a
+/// limit, old keys are invalidated.
 inline constexpr size_t kTrackedBytesOfClient = 32 * kMiB;
 inline constexpr size_t kTrackedBytes = 256 * kMiB;
 /// In a replicated pool, a longer key is not tracked, but invalidated directly after each read.
@@ -88,8 +100,8 @@ inline constexpr size_t kLeavers = 1024;
 /// Pinned connections that one worker opens to one backend at the same time; further clients wait.
 /// A thousand connections at once would overflow the backend's listen queue.
 inline constexpr uint32_t kPinnedOpening = 32;
-/// Unfinished commands of replicated pools, per worker. The same limit applies separately to
-/// commands forwarded by other workers and proxies.
+/// Unfinished commands of replicated pools, per worker; a small max_memory allows fewer. The same
+/// limit applies separately to commands forwarded by other workers and proxies.
 inline constexpr size_t kReplicatedOperations = 16384;
 /// Arguments of a blocking command in a replicated pool. In other pools, a pop with more keys does
 /// not share the checks of its keys with other clients.

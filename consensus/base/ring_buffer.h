@@ -1,5 +1,6 @@
 // RingBuffer: a FIFO queue of trivially copyable entries, in one block whose size is a power of
-// two. The block grows by doubling and never shrinks; the owner must limit the queue's length.
+// two. The block grows by doubling and shrinks only on request; the owner must limit the queue's
+// length.
 #pragma once
 
 #include <bit>
@@ -41,6 +42,11 @@ class RingBuffer {
   void pop_front() { ++head_; }
 
   void clear() { head_ = tail_ = 0; }
+  /// Frees the block if the queue is empty and has room for more than `capacity` entries.
+  void trim(uint32_t capacity) {
+    if (empty() && capacity_ > capacity) *this = RingBuffer();
+  }
+  size_t capacity_bytes() const { return size_t{capacity_} * sizeof(T); }
 
  private:
   void grow() {

@@ -6,6 +6,7 @@
 #include <istream>
 #include <ostream>
 
+#include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/follow_moves.h"
 #include "proxy/cli/strays_command.h"
@@ -84,6 +85,28 @@ void write_rules_note(const Json& from_leader, std::ostream& err) {
     err << "note: the cluster stays at rules " << at(from_leader, "rules") << " because of "
         << shown(proxy) << "\n";
   }
+}
+
+/// Writes the proxy's memory, and the clients that hold most of it.
+void write_memory(const Json& memory, OutputForm form, std::ostream& out) {
+  const auto size = [](const Json& bytes) {
+    return fmt::format("{:.1f}MiB", bytes.get<double>() / limits::kMiB);
+  };
+  Table totals({"MEMORY", "RESERVED", "MAX-MEMORY"});
+  totals.add({size(memory.at("resident_bytes")), size(memory.at("reserved_bytes")),
+              size(memory.at("max_bytes"))});
+  out << "\n";
+  totals.write(form, out);
+  if (memory.at("largest_clients").empty()) return;
+  Table clients({"POOL", "CLIENT", "ID", "NAME", "USER", "HOLDS", "MOSTLY"});
+  for (const Json& client : memory.at("largest_clients")) {
+    const Json& kinds = client.at("by_kind");
+    clients.add({at(client, "pool"), at(client, "address"), at(client, "id"), at(client, "name"),
+                 at(client, "user"), size(client.at("bytes")),
+                 std::max_element(kinds.begin(), kinds.end()).key()});
+  }
+  out << "\n";
+  clients.write(form, out);
 }
 
 /// Prints the slot counts of the replicated pools, if there are any.
@@ -216,6 +239,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   out << "\n";
   backends.write(options.form, out);
   write_replication(status, options.form, out);
+  if (status.contains("memory")) write_memory(status.at("memory"), options.form, out);
   write_replica_warnings(status, err);
   write_rules_note(cluster, err);
   if (cluster.contains("differences")) {

@@ -80,8 +80,9 @@ constexpr KeyTraits restarted(Range range = {}) {
 }
 
 using S = Settings;
-constexpr std::array<Key<S>, 2> kTopKeys{{
-    {"workers", &S::workers, restarted({0, 1024})},
+constexpr std::array<Key<S>, 3> kTopKeys{{
+    {"workers", &S::workers, restarted({0, limits::kWorkers})},
+    {"max_memory", &S::max_memory, live({limits::kSmallestMaxMemory, kMebibyte* kMebibyte, true})},
     {"drain_timeout", &S::drain_timeout, live(between(0s, 24h))},
 }};
 
@@ -140,7 +141,7 @@ constexpr std::array<Key<C>, 20> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 46> kPoolKeys{{
+constexpr std::array<Key<P>, 47> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kRestart, .required = true}},
     {"consistency", &P::consistency, restarted()},
     {"replicas", &P::replicas, restarted({1, 5})},
@@ -179,6 +180,7 @@ constexpr std::array<Key<P>, 46> kPoolKeys{{
     {"busy_timeout", &PoolLimits::busy_timeout, live(between(1ms, 24h))},
     {"request_timeout", &PoolLimits::request_timeout, live(zero_or_between(1ms, 24h))},
     {"keepalive", &PoolLimits::keepalive, drained(zero_or_between(1s, 9h))},
+    {"unfinished_timeout", &PoolLimits::unfinished_timeout, live(zero_or_between(100ms, 24h))},
     {"client_idle_timeout", &PoolLimits::client_idle_timeout, live(zero_or_between(1ms, 8760h))},
 
     {"connections", &PoolLimits::connections, drained({1, 64})},

@@ -52,7 +52,7 @@ template <class Owner>
 struct Members;
 template <>
 struct Members<Settings> {
-  using Type = MemberOf<Settings, uint32_t, Duration>;
+  using Type = MemberOf<Settings, uint32_t, uint64_t, Duration>;
 };
 template <>
 struct Members<LogSettings> {

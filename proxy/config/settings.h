@@ -197,7 +197,8 @@ struct ClusterSettings {
 };
 
 struct Settings {
-  uint32_t workers = 0;  ///< zero starts one worker for each usable core
+  uint32_t workers = 0;     ///< zero starts one worker for each usable core
+  uint64_t max_memory = 0;  ///< bytes; zero takes a part of the machine (control/machine.h)
   Duration drain_timeout = 30s;
   LogSettings log{};
   AdminSettings admin{};

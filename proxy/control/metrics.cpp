@@ -29,7 +29,8 @@ constexpr Figure<PoolCounters> kPoolFigures[] = {
     {"quorate_clients_accepted_total", "counter", "Client connections accepted.",
      &PoolCounters::clients_accepted},
     {"quorate_clients_refused_total", "counter",
-     "Client connections refused because of max_clients.", &PoolCounters::clients_refused},
+     "Client connections refused because of max_clients or max_memory.",
+     &PoolCounters::clients_refused},
     {"quorate_clients_cut_off_total", "counter",
      "Client connections closed because their buffers exceeded a limit.",
      &PoolCounters::clients_cut_off},
@@ -101,6 +102,8 @@ struct PoolSum {
   std::string labels;
   PoolCounters counters;
   replicate::Counters replication;
+  session::Holdings holdings;
+  size_t largest_client = 0;
   uint64_t epoch = 0;
   uint32_t owned_slots = 0;
   uint32_t unowned_slots = 0;
@@ -179,6 +182,12 @@ void render_process(Page& page, const ProcessUsage& usage, std::string_view vers
   page.sample({}, usage.clock_skew_seconds);
   page.family("process_resident_memory_bytes", "gauge", "Resident memory size.");
   page.sample({}, usage.resident_bytes);
+  page.family("quorate_memory_limit_bytes", "gauge",
+              "max_memory: the bound of the resident memory.");
+  page.sample({}, usage.max_memory);
+  page.family("quorate_memory_reserved_bytes", "gauge",
+              "Memory that is set aside for large commands and replies that are not complete.");
+  page.sample({}, usage.reserved_bytes);
   page.family("process_open_fds", "gauge", "Open file descriptors.");
   page.sample({}, usage.open_descriptors);
   page.family("process_max_fds", "gauge", "File descriptors the process may open.");
@@ -233,6 +242,8 @@ std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
     for (const auto& pool : report.pools) {
       if (pool.id >= pools.size()) continue;
       add(pools[pool.id].counters, pool.counters);
+      pools[pool.id].holdings += pool.holdings;
+      pools[pool.id].largest_client = std::max(pools[pool.id].largest_client, pool.largest_client);
       pools[pool.id].owned_slots += pool.owned_slots;
       pools[pool.id].unowned_slots += pool.alarms.unowned_slots;
       pools[pool.id].slots_in_sync += pool.sweep.slots_in_sync;
@@ -300,6 +311,16 @@ void render_pools(Page& page, const std::vector<PoolSum>& pools) {
                   pool.counters.limits_reached[i]);
     }
   }
+  page.family("quorate_client_memory_bytes", "gauge",
+              "Memory that is held or reserved for the pool's clients, by its purpose.");
+  for (const PoolSum& pool : pools) {
+    for (const session::HoldingKind& kind : session::kHoldingKinds) {
+      page.sample(fmt::format("{},kind=\"{}\"", pool.labels, kind.name), pool.holdings.*kind.bytes);
+    }
+  }
+  page.family("quorate_largest_client_memory_bytes", "gauge",
+              "Memory of the client that holds most; `quorate status` names the client.");
+  for (const PoolSum& pool : pools) page.sample(pool.labels, pool.largest_client);
   page.family("quorate_ring_epoch", "gauge",
               "Version of the pool's ring; grows with every change.");
   for (const PoolSum& pool : pools) page.sample(pool.labels, pool.epoch);

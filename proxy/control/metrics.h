@@ -17,6 +17,8 @@ struct ProcessUsage {
   double start_time_seconds = 0;
   double clock_skew_seconds = 0;
   uint64_t resident_bytes = 0;
+  uint64_t reserved_bytes = 0;  ///< see relay/memory_budget.h
+  uint64_t max_memory = 0;
   uint64_t open_descriptors = 0;
   uint64_t max_descriptors = 0;
 };

@@ -15,6 +15,7 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   pool->name = from.name;
   pool->protocol = from.protocol;
   pool->consistency = from.consistency;
+  pool->replicas_per_key = from.replicas;
   pool->limits = from.limits;
   pool->password = from.password;
   pool->operator_commands = from.operator_commands;
@@ -106,6 +107,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   if (agreed.rules.versioned()) {
     // The map overrides the file. A proxy that used another mode would bypass the replicas.
     pool.consistency = agreed.rules.consistency;
+    pool.replicas_per_key = agreed.rules.replicas;
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
     // A replicated command needs a deadline, because replicas may never reply.
     pool.limits.request_timeout = pool.limits.wait_limit();

@@ -5,6 +5,7 @@
 
 #include "consensus/base/release.h"
 #include "proxy/io/clock.h"
+#include "proxy/io/heap.h"
 #include "proxy/redis/replication/replication.h"
 
 namespace quorate::io {
@@ -16,6 +17,8 @@ using relay::Session;
 namespace {
 
 constexpr unsigned kMostBuffers = 64;  // the most buffers in one write
+/// While memory is tight but not full, the heap is trimmed at most this often.
+constexpr base::Duration kTrimPause = std::chrono::milliseconds(10);
 
 uv_buf_t buffer_of(const char* bytes, size_t size) {
   return uv_buf_init(const_cast<char*>(bytes), static_cast<unsigned>(size));
@@ -139,7 +142,11 @@ void Worker::start(std::shared_ptr<const relay::ServingPlan> plan) {
   relay_.adopt(std::move(plan), monotonic_now());
   uv_prepare_start(&prepare_,
                    [](uv_prepare_t* handle) { static_cast<Worker*>(handle->data)->flush(); });
-  thread_ = std::thread([this] { run(); });
+  thread_ = std::thread([this] {
+    charge_allocations_to(&core_.memory.allowance());
+    run();
+    charge_allocations_to(nullptr);
+  });
 }
 
 void Worker::run() { uv_run(&loop_, UV_RUN_DEFAULT); }
@@ -244,6 +251,10 @@ void Worker::take_backend_news(cluster::BackendId backend, relay::BackendNews ne
   mailbox_.post([this, backend, news] { relay_.on_backend_news(backend, news, now()); });
 }
 
+void Worker::measure_memory() {
+  mailbox_.post([this] { core_.memory.measure_soon(); });
+}
+
 void Worker::report(std::function<void(control::WorkerReport)> answer) {
   mailbox_.post([this, answer = std::move(answer)] {
     control::WorkerReport report;
@@ -259,6 +270,7 @@ void Worker::report(std::function<void(control::WorkerReport)> answer) {
                               .owned_slots = redis_.replication().pools().owned_slots(id),
                               .sweep = redis_.replication().pools().sweep_progress(id)});
     }
+    core_.clients.for_each([&report](const Session& session) { report.add_client(session); });
     for (cluster::BackendId id = 0; id < plan.backends.size(); ++id) {
       const link::Backend* backend = core_.backends.find(id);
       if (plan.backends[id] == nullptr || backend == nullptr) continue;
@@ -288,10 +300,15 @@ void Worker::accept(ListenHandle& listener) {
   if (uv_accept(&listener.stream, stream->handle()) != 0) return stream->close();
   facts_.connections_received.fetch_add(1, std::memory_order_relaxed);
   const relay::PoolPlan& plan = *core_.pools[listener.pool].plan;
+  if (facts_.memory.is_exhausted()) {
+    return refuse(*stream, listener.pool, "-OOM the proxy is at max_memory\r\n",
+                  "SERVER_ERROR out of memory: the proxy is at max_memory\r\n");
+  }
   auto& clients = facts_.pool_clients[listener.pool];
   if (clients.fetch_add(1, std::memory_order_relaxed) >= plan.limits.max_clients) {
     clients.fetch_sub(1, std::memory_order_relaxed);
-    return refuse(*stream, listener.pool);
+    return refuse(*stream, listener.pool, "-ERR max number of clients reached\r\n",
+                  "ERROR Too many open connections\r\n");
   }
   const auto keepalive = std::chrono::duration_cast<std::chrono::seconds>(plan.limits.keepalive);
   stream->tune(static_cast<unsigned>(keepalive.count()));
@@ -304,12 +321,12 @@ void Worker::accept(ListenHandle& listener) {
   stream->want_reading(true);
 }
 
-void Worker::refuse(Stream& stream, cluster::PoolId pool) {
+void Worker::refuse(Stream& stream, cluster::PoolId pool, std::string_view redis_error,
+                    std::string_view memcached_error) {
   relay::PoolRuntime& runtime = core_.pools[pool];
   ++runtime.counters.clients_refused;
-  const std::string_view text = runtime.plan->protocol == cluster::Protocol::kRedis
-                                    ? "-ERR max number of clients reached\r\n"
-                                    : "ERROR Too many open connections\r\n";
+  const std::string_view text =
+      runtime.plan->protocol == cluster::Protocol::kRedis ? redis_error : memcached_error;
   const uv_buf_t buffer = buffer_of(text.data(), text.size());
   stream.try_write(&buffer, 1);
   stream.close();
@@ -334,6 +351,8 @@ void Worker::ClientSide::on_read(Stream& stream, const char* bytes, size_t count
   if (worker_.core_.turn.has_borrowed()) [[unlikely]] {
     worker_.write_borrowed(worker_.core_.turn.take_borrowed());
   }
+  if (worker_.core_.memory.must_measure()) [[unlikely]]
+    worker_.flush();
 }
 
 void Worker::ClientSide::on_end(Stream& stream, int status) {
@@ -396,6 +415,8 @@ void Worker::BackendSide::on_read(Stream& stream, const char* bytes, size_t coun
   if (worker_.core_.turn.has_borrowed()) [[unlikely]] {
     worker_.write_borrowed(worker_.core_.turn.take_borrowed());
   }
+  if (worker_.core_.memory.must_measure()) [[unlikely]]
+    worker_.flush();
 }
 
 void Worker::BackendSide::on_end(Stream& stream, int) {
@@ -424,8 +445,11 @@ void Worker::flush() {
       }
     }
     flush_sessions();
-  } while (!core_.turn.attention_links.empty() || !core_.turn.attention_sessions.empty() ||
-           !core_.turn.links_to_open.empty() || redis_.replication().has_output());
+    if (core_.memory.must_measure()) [[unlikely]]
+      keep_memory_bound();
+  } while (core_.memory.must_measure() || !core_.turn.attention_links.empty() ||
+           !core_.turn.attention_sessions.empty() || !core_.turn.links_to_open.empty() ||
+           redis_.replication().has_output());
   if (!core_.turn.events.empty()) [[unlikely]]
     upcalls_.on_link_events(number_, std::exchange(core_.turn.events, {}));
   for (auto& gathering : core_.turn.gatherings) {
@@ -544,6 +568,32 @@ void Worker::write_borrowed(BorrowedBytes borrowed) {
   if (borrowed.session != nullptr && written > 0) {
     relay_.on_client_sent(*borrowed.session, std::min(written, queued), now());
   }
+}
+
+void Worker::keep_memory_bound() {
+  relay::MemoryBudget& budget = facts_.memory;
+  const auto trim_and_measure = [&] {
+    core_.chunks.release_free();
+    trim_heap();
+    budget.resident = resident_bytes();
+    next_trim_ = monotonic_now() + kTrimPause;
+  };
+  read_clocks();
+  budget.resident = resident_bytes();
+  if (budget.is_tight()) {
+    // Free memory is resident too, and no client must be shed for that.
+    if (now() >= next_trim_ || budget.use() > budget.full_mark()) {
+      trim_and_measure();
+      if (relay_.on_memory_measured(now())) {
+        flush_sessions();
+        trim_and_measure();
+      }
+    } else {
+      core_.memory.measure_at(next_trim_);
+    }
+  }
+  if (std::exchange(core_.turn.wants_others_to_measure, false)) upcalls_.on_tight_memory(number_);
+  relay_.renew_memory(now());
 }
 
 void Worker::arm_timer() {

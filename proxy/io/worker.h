@@ -3,7 +3,7 @@
 //
 // In one turn of the loop, each readable socket is read into the worker's one buffer and passed to
 // the relay. At the end of the turn, flush() does the work that the relay has left in its Turn, and
-// writes each socket once.
+// writes each socket once. A turn ends early if the relay must measure the process' memory.
 //
 // Calls from other threads go through the worker's mailbox.
 #pragma once
@@ -45,6 +45,8 @@ class Worker {
     /// Delivers messages to other workers of this process.
     std::function<void(std::vector<relay::Notice>)> on_notices;
     std::function<void(std::vector<relay::PoolWish>)> on_wishes;
+    /// Calls measure_memory() of every other worker.
+    std::function<void(uint32_t worker)> on_tight_memory;
   };
 
   Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcalls upcalls);
@@ -71,6 +73,8 @@ class Worker {
   /// Stops forwarding to this proxy, because it is not connected.
   void avoid_peer(cluster::SessionId session);
   void take_backend_news(cluster::BackendId backend, relay::BackendNews news);
+  /// Makes the worker compare the process with max_memory, and shed its clients if necessary.
+  void measure_memory();
   void join();
 
  private:
@@ -122,10 +126,13 @@ class Worker {
   void flush_link(link::Link& link);
   void flush_session(relay::Session& session);
   void write_borrowed(relay::BorrowedBytes borrowed);
+  /// Measures the process, lets the relay shed clients, and renews its allowance (relay/memory.h).
+  void keep_memory_bound();
   void arm_timer();
 
   void accept(ListenHandle& listener);
-  void refuse(Stream& stream, cluster::PoolId pool);
+  void refuse(Stream& stream, cluster::PoolId pool, std::string_view redis_error,
+              std::string_view memcached_error);
   void close_session(relay::Session& session);
   void open_link(link::Link& link);
   void on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream);
@@ -158,6 +165,7 @@ class Worker {
   base::Instant now_{};
   bool now_is_known_ = false;
   base::Instant timer_due_ = base::kNever;
+  base::Instant next_trim_{};
   bool handing_over_ = false;
   bool draining_ = false;
   bool told_drained_ = false;

@@ -40,6 +40,8 @@ struct Upcalls {
   std::function<void(const std::string& why)> on_stopped;
   /// Outlives the membership; nullptr for a proxy that is alone.
   Timekeeper* timekeeper = nullptr;
+  /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
+  std::function<size_t()> max_memory = [] { return SIZE_MAX; };
 };
 
 /// The current state of this proxy in its group.

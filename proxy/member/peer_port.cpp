@@ -165,7 +165,7 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
 void PeerPort::keep_budget(const PeerLink& link) {
   budget_.set(link.id(), link.connection()->held_bytes(), link.connection()->peer_is_restricted());
   while (timer_ != nullptr) {
-    const auto id = budget_.to_close();
+    const auto id = budget_.to_close(upcalls_.max_memory());
     if (!id) return;
     expel(*links_.find(*id), "limit", "peers hold too much memory or too many connections");
   }

@@ -58,6 +58,7 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void()> after_forwards;
     std::function<void()> after;  ///< called after the other events
     Timekeeper* timekeeper = nullptr;
+    std::function<size_t()> max_memory = [] { return SIZE_MAX; };
   };
 
   PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, uint64_t seed,

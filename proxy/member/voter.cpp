@@ -257,6 +257,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
   };
   upcalls.after = [this] { pump(); };
   upcalls.timekeeper = upcalls_.timekeeper;
+  upcalls.max_memory = upcalls_.max_memory;
   return upcalls;
 }
 

@@ -89,7 +89,9 @@ void BinaryBroadcasts::render(const relay::Join& join, std::string& out) const {
                               failed->request_end());
   } else if (join.is_too_large()) {
     wire::append_binary_reply(opcode, join.opaque, BinaryStatusCode::kInternal,
-                              "reply is larger than max_split", out);
+                              join.lacks_memory ? "no room for the reply within max_memory"
+                                                : "reply is larger than max_split",
+                              out);
   } else if (error != replies.end()) {
     out = *error;
     wire::set_reply_opcode(out.data(), opcode);

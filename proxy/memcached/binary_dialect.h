@@ -22,7 +22,7 @@ class BinaryDialect final : public CommonDialect {
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session&) override { return kDone; }
-  void refuse_held(Session&) override {}
+  void refuse_held(Session&, link::ClientLimit) override {}
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   relay::RequestEnd end) override;

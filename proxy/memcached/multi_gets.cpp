@@ -1,6 +1,7 @@
 #include "proxy/memcached/multi_gets.h"
 
 #include "backends/wire/memcached_reply.h"
+#include "consensus/base/release.h"
 
 namespace quorate::memcached {
 
@@ -17,6 +18,16 @@ size_t longest_line(std::string_view head) {
 
 Progress MultiGets::send(Session& session, std::string_view head,
                          const std::vector<std::string_view>& keys) {
+  const Progress progress = split(session, head, keys);
+  if (part_count_ > part_of_.size()) [[unlikely]] {  // a backend had more than one full line
+    base::release(parts_);
+    base::release(part_of_key_);
+  }
+  return progress;
+}
+
+[[gnu::always_inline]] inline Progress MultiGets::split(Session& session, std::string_view head,
+                                                        const std::vector<std::string_view>& keys) {
   relay::PoolRuntime& pool = relay_.pools[session.pool];
   part_of_.resize(relay_.pools.plan().backends.size(), kNoPart);
   part_of_key_.clear();

@@ -30,6 +30,9 @@ class MultiGets {
   };
   static constexpr uint32_t kNoPart = UINT32_MAX;
 
+  Progress split(Session& session, std::string_view head,
+                 const std::vector<std::string_view>& keys);
+
   relay::Core& relay_;
   TextReplies& replies_;
   std::vector<Part> parts_;

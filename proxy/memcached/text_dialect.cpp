@@ -6,6 +6,7 @@
 
 #include "backends/wire/memcached_login.h"
 #include "backends/wire/memcached_reply.h"
+#include "consensus/base/release.h"
 #include "proxy/memcached/broadcast.h"
 #include "proxy/memcached/text_request.h"
 
@@ -70,6 +71,8 @@ Progress TextDialect::begin_large(Session& session) {
     session.large =
         std::make_unique<LargeInput>(wire::TextKeyScanner(request_), LargeInput::Sink::kHold);
     wire::append_retrieval(request_, session.large->head);
+    // The keys are copied to lines, to links and to the join. Each key has a view and a position.
+    session.large->cost = {.per_byte = 4, .per_argument = 48};
     for (const std::string_view key : request_.keys) {
       session.large->held.append(key);
       session.large->key_sizes.push_back(static_cast<uint8_t>(key.size()));
@@ -123,6 +126,7 @@ relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* 
     large.held.append(key);
     large.key_sizes.push_back(static_cast<uint8_t>(key.size()));
   }
+  large.arguments = large.key_sizes.size();
   if (progress.done && !progress.answer.empty()) {
     replies_.send(session, progress.answer);
     large.sink = LargeInput::Sink::kNowhere;
@@ -139,12 +143,23 @@ Progress TextDialect::step_held(Session& session) {
   }
   const auto large = std::move(session.large);
   const Progress progress = multi_gets_.send(session, large->head, keys_);
+  base::release(keys_);
   if (!progress.is_done()) session.large = std::make_unique<LargeInput>(std::move(*large));
   return progress;
 }
 
-void TextDialect::refuse_held(Session& session) {
-  replies_.send(session, "SERVER_ERROR line is larger than max_split");
+void TextDialect::refuse_held(Session& session, link::ClientLimit limit) {
+  replies_.send(
+      session,
+      limit == link::ClientLimit::kMaxMemory
+          ? "SERVER_ERROR out of memory: the proxy has no room for this line within max_memory"
+          : "SERVER_ERROR line is larger than max_split");
+}
+
+std::string_view TextDialect::last_words(link::ClientLimit limit) const {
+  return limit == link::ClientLimit::kMaxMemory
+             ? "SERVER_ERROR out of memory: the proxy closes the clients that hold most\r\n"
+             : "CLIENT_ERROR the command was not complete within unfinished_timeout\r\n";
 }
 
 // --- dispatch ---
@@ -237,6 +252,8 @@ void TextDialect::render_join(const Session&, const relay::Join& join, base::Byt
   if (failed != nullptr &&
       (is_get || replies_of(join).empty() || failed->end == relay::FragmentEnd::kUnknown)) {
     append_end(text_, relay_.backends[failed->backend], {}, failed->request_end());
+  } else if (join.lacks_memory) {
+    text_ = "SERVER_ERROR out of memory: the proxy has no room for the reply within max_memory\r\n";
   } else if (join.is_too_large()) {
     text_ = "SERVER_ERROR reply is larger than max_split\r\n";
   } else {
@@ -244,6 +261,7 @@ void TextDialect::render_join(const Session&, const relay::Join& join, base::Byt
     if (!fits) text_ = "SERVER_ERROR the backends' replies do not fit together\r\n";
   }
   out.append(relay_.chunks, text_);
+  if (text_.capacity() > limits::kMiB) base::release(text_);
 }
 
 }  // namespace quorate::memcached

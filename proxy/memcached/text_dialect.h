@@ -25,7 +25,8 @@ class TextDialect final : public CommonDialect {
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session& session) override;
-  void refuse_held(Session& session) override;
+  void refuse_held(Session& session, link::ClientLimit limit) override;
+  std::string_view last_words(link::ClientLimit limit) const override;
   void next_step(Session& session) override { dumps_.next_step(session); }
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,

@@ -23,7 +23,8 @@ class PeerBudget {
   void remove(uint64_t connection);
 
   /// Returns the connection that must be closed, or nullopt if no limit is exceeded.
-  std::optional<uint64_t> to_close() const;
+  /// The peers may hold a third of `max_memory`, and at most kMaxHeldBytes.
+  std::optional<uint64_t> to_close(size_t max_memory = SIZE_MAX) const;
 
  private:
   struct Holders {

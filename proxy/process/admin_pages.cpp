@@ -91,6 +91,8 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
       [this, answer = std::move(answer)](const std::vector<control::WorkerReport>& reports) {
         control::ProcessUsage usage = read_process_usage();
         usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
+        usage.reserved_bytes = from_.facts.memory.reserved;
+        usage.max_memory = from_.facts.memory.limit;
         if (timekeeper_ != nullptr) usage.clock_skew_seconds = timekeeper_->skew_seconds();
         const member::Standing now = standing();
         const control::GroupReport group{.role = now.role,

@@ -22,6 +22,27 @@ std::string text_of(const Json& json) {
   return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
+Json memory_json(const StatusPage& page) {
+  Json clients = Json::array();
+  for (const control::WorkerReport::Client& client : control::largest_clients(page.reports)) {
+    Json json = {{"pool", page.plan.pools[client.pool]->name},
+                 {"id", client.id},
+                 {"address", client.address},
+                 {"name", client.name},
+                 {"user", client.user},
+                 {"bytes", client.holdings.total()}};
+    for (const session::HoldingKind& kind : session::kHoldingKinds) {
+      json["by_kind"][kind.name] = client.holdings.*kind.bytes;
+    }
+    clients.push_back(std::move(json));
+  }
+  const relay::MemoryBudget& budget = page.facts.memory;
+  return {{"max_bytes", budget.limit.load()},
+          {"resident_bytes", budget.resident.load()},
+          {"reserved_bytes", budget.reserved.load()},
+          {"largest_clients", std::move(clients)}};
+}
+
 Json group_json(const StatusPage& page) {
   const member::Standing& standing = page.standing;
   Json group;
@@ -220,6 +241,7 @@ std::string StatusPage::json() const {
   body["workers"] = facts.workers;
   body["uptime_seconds"] = (io::wall_now() - facts.started).count() / 1'000'000;
   body["phase"] = phase;
+  body["memory"] = memory_json(*this);
   body["cluster"] = group_json(*this);
   body["pools"] = Json::array();
   for (const auto& pool : plan.pools) {

@@ -63,6 +63,10 @@ std::string os_name() {
   return std::string(name.sysname) + " " + name.release + " " + name.machine;
 }
 
+uint64_t max_memory_of(const config::Settings& settings) {
+  return settings.max_memory != 0 ? settings.max_memory : read_machine().default_max_memory();
+}
+
 void check_descriptor_limit(const config::Settings& settings, uint32_t workers) {
   const uint64_t limit = raise_descriptor_limit();
   const control::DescriptorNeed need = control::descriptors_needed(settings, workers);
@@ -94,9 +98,11 @@ uint64_t connected_clients(const relay::ProcessFacts& facts) {
 
 void log_limits_reached(const std::vector<relay::LimitReport>& reports) {
   for (const relay::LimitReport& one : reports) {
-    io::log_warn(
-        "client reached a limit",
-        {{"pool", one.pool}, {"client", one.client}, {"limit", one.limit}, {"effect", one.effect}});
+    io::log_warn("client reached a limit", {{"pool", one.pool},
+                                            {"client", one.client},
+                                            {"limit", one.limit},
+                                            {"effect", one.effect},
+                                            {"held_bytes", one.held_bytes}});
   }
 }
 
@@ -124,10 +130,9 @@ Process::Process(RunOptions options)
              queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
-  uv_timer_init(&loop_, &usage_timer_);
   uv_timer_init(&loop_, &facts_timer_);
   uv_timer_init(&loop_, &drain_timer_);
-  usage_timer_.data = facts_timer_.data = drain_timer_.data = this;
+  facts_timer_.data = drain_timer_.data = this;
 }
 
 Process::~Process() {
@@ -184,15 +189,16 @@ bool Process::load_configuration() {
     exit_code_ = kExitFailed;
     return false;
   }
-  worker_count_ = settings_.workers != 0 ? settings_.workers
-                                         : static_cast<uint32_t>(uv_available_parallelism());
+  const uint64_t max_memory = max_memory_of(settings_);
+  worker_count_ =
+      settings_.workers != 0 ? settings_.workers : read_machine().default_workers(max_memory);
   facts_.version = kVersion;
   facts_.run_id = random_hex(40);
   facts_.os = os_name();
   facts_.process_id = ::getpid();
   facts_.workers = worker_count_;
   facts_.started = io::wall_now();
-  facts_.resident_bytes = read_process_usage().resident_bytes;
+  memory_keeper_.set_limit(max_memory);
   check_descriptor_limit(settings_, worker_count_);
   return true;
 }
@@ -287,7 +293,8 @@ bool Process::start_membership() {
       .after_forwards = [this] { forwarding_.deliver_incoming(); },
       .on_member_lost = [this](raft::MemberId member) { forwarding_.on_member_lost(member); },
       .on_stopped = [this](const std::string&) { publish_facts(); },
-      .timekeeper = timekeeper_.get()};
+      .timekeeper = timekeeper_.get(),
+      .max_memory = [this] { return facts_.memory.limit.load(); }};
   discoverer_.set_pools(settings_);
   if (!settings_.cluster.data_dir.empty()) {
     last_map_.emplace(&loop_, settings_.cluster.data_dir);
@@ -354,6 +361,12 @@ bool Process::start_workers() {
             mailbox_.post([this, wishes = std::move(wishes)] {
               upkeep_.wishes().add(wishes, io::monotonic_now());
             });
+          },
+      .on_tight_memory =
+          [this](uint32_t caller) {
+            for (uint32_t number = 0; number < workers_.size(); ++number) {
+              if (number != caller) workers_[number]->measure_memory();
+            }
           }};
   for (uint32_t number = 0; number < worker_count_; ++number) {
     workers_.push_back(
@@ -367,14 +380,6 @@ bool Process::start_workers() {
   }
   evidence_.update_targets();
   for (auto& worker : workers_) worker->start(topology_.shared_plan());
-  uv_timer_start(
-      &usage_timer_,
-      [](uv_timer_t* timer) {
-        static_cast<Process*>(timer->data)
-            ->facts_.resident_bytes.store(read_process_usage().resident_bytes,
-                                          std::memory_order_relaxed);
-      },
-      1000, 1000);
   uv_timer_start(
       &facts_timer_, [](uv_timer_t* timer) { static_cast<Process*>(timer->data)->on_tick(); }, 100,
       100);
@@ -415,6 +420,7 @@ void Process::announce() {
   io::log_info("started",
                {{"version", kVersion},
                 {"workers", worker_count_},
+                {"max_memory", facts_.memory.limit.load()},
                 {"admin", admin_socket_ ? std::to_string(admin_socket_->port()) : "none"}});
 }
 
@@ -454,6 +460,9 @@ void Process::publish_plan() {
 }
 
 void Process::on_tick() {
+  if (memory_keeper_.on_tick(io::monotonic_now())) {
+    for (auto& worker : workers_) worker->measure_memory();
+  }
   publish_facts();
   for (const auto& report : facts_.login_failures.take_reports(io::monotonic_now())) {
     io::log_warn("authentication failed", {{"pool", report.pool},
@@ -552,6 +561,8 @@ admin::ReloadOutcome Process::reload() {
     io::log_error("cannot open log file", {{"file", settings_.log.file}});
     settings_.log = old_log;
   }
+  memory_keeper_.set_limit(max_memory_of(settings_));
+  for (auto& worker : workers_) worker->measure_memory();  // the allowances follow the limit
   discoverer_.set_pools(settings_);
   if (alone_ != nullptr) alone_->define(pool_seeds(settings_));
   if (alone_ != nullptr || topology_.map().cluster) {
@@ -629,7 +640,6 @@ void Process::stop(std::string_view why) {
   if (admin_) admin_->close();
   if (admin_socket_) admin::remove_token(admin_socket_->port());
   for (uv_signal_t& signal : signals_) uv_close(reinterpret_cast<uv_handle_t*>(&signal), nullptr);
-  uv_close(reinterpret_cast<uv_handle_t*>(&usage_timer_), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&facts_timer_), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&drain_timer_), nullptr);
   mailbox_.close();

@@ -31,6 +31,7 @@
 #include "proxy/process/discoverer.h"
 #include "proxy/process/evidence.h"
 #include "proxy/process/forwarding.h"
+#include "proxy/process/memory_keeper.h"
 #include "proxy/process/operator_steps.h"
 #include "proxy/process/replica_upkeep.h"
 #include "proxy/process/stray_job.h"
@@ -101,6 +102,7 @@ class Process final : private admin::Commands {
   const RunOptions options_;
   config::Settings settings_;
   relay::ProcessFacts facts_;
+  MemoryKeeper memory_keeper_{facts_};
   uint32_t worker_count_ = 1;
   Phase phase_ = Phase::kServing;
   int exit_code_ = 0;
@@ -109,7 +111,6 @@ class Process final : private admin::Commands {
   io::Mailbox mailbox_;
   io::ReadBuffer buffer_;
   std::vector<uv_signal_t> signals_;
-  uv_timer_t usage_timer_{};
   uv_timer_t facts_timer_{};
   uv_timer_t drain_timer_{};
 

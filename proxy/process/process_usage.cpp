@@ -2,13 +2,15 @@
 
 #include <dirent.h>
 #include <sys/resource.h>
-#include <unistd.h>
+#include <uv.h>
 
 #include <algorithm>
 #include <fstream>
 #include <memory>
 #include <sstream>
 #include <string>
+
+#include "proxy/io/heap.h"
 
 namespace quorate::process {
 
@@ -31,16 +33,22 @@ control::ProcessUsage read_process_usage() {
     return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
   };
   usage.cpu_seconds = seconds(resources.ru_utime) + seconds(resources.ru_stime);
-  std::ifstream statm("/proc/self/statm");
-  uint64_t total_pages = 0;
-  uint64_t resident_pages = 0;
-  statm >> total_pages >> resident_pages;
-  usage.resident_bytes = resident_pages * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+  usage.resident_bytes = io::resident_bytes();
   usage.open_descriptors = count_descriptors();
   rlimit limit{};
   ::getrlimit(RLIMIT_NOFILE, &limit);
   usage.max_descriptors = limit.rlim_cur;
   return usage;
+}
+
+control::Machine read_machine() {
+  control::Machine machine{.memory = uv_get_total_memory(), .cores = uv_available_parallelism()};
+  control::read_cgroup_limits(machine, [](const std::string& path) {
+    std::ostringstream text;
+    text << std::ifstream(path).rdbuf();
+    return text.str();
+  });
+  return machine;
 }
 
 uint64_t raise_descriptor_limit() {

@@ -1,11 +1,14 @@
 // Reads the resource usage of the process from the kernel. Called on the control thread.
 #pragma once
 
+#include "proxy/control/machine.h"
 #include "proxy/control/metrics.h"
 
 namespace quorate::process {
 
 control::ProcessUsage read_process_usage();
+/// Returns the memory and the cores that the machine and the cgroup allow this process.
+control::Machine read_machine();
 
 /// Returns the limit of open files, after raising it to the hard limit.
 uint64_t raise_descriptor_limit();

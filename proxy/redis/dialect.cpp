@@ -9,6 +9,8 @@
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_write.h"
 #include "backends/wire/route_class.h"
+#include "consensus/base/release.h"
+#include "proxy/redis/common/errors.h"
 #include "proxy/redis/replication/versioned_links.h"
 
 namespace quorate::redis {
@@ -18,8 +20,7 @@ using wire::CommandSpec;
 
 RedisDialect::RedisDialect(Core& relay)
     : relay_(relay),
-      tracked_keys_({.of_reader = limits::kTrackedBytesOfClient,
-                     .in_sum = limits::kTrackedBytes / relay.facts.workers},
+      tracked_keys_({.of_reader = limits::kTrackedBytesOfClient, .in_sum = limits::kTrackedBytes},
                     std::bind_front(&InvalidationQueue::add_read, &invalidation_queue_)),
       replication_(relay, key_waiters_, invalidation_queue_, tracked_keys_,
                    std::bind_front(&VersionedBlocking::on_tried, &versioned_blocking_),
@@ -90,7 +91,10 @@ relay::Consumed RedisDialect::step(Session& session, const char* begin, const ch
 
 relay::Dialect::LargePart RedisDialect::feed_large(Session& session, const char* begin,
                                                    const char* end) {
-  const auto progress = std::get<wire::RequestScanner>(session.large->scanner).feed(begin, end);
+  auto& scanner = std::get<wire::RequestScanner>(session.large->scanner);
+  const int64_t left = scanner.arguments_left();
+  const auto progress = scanner.feed(begin, end);
+  session.large->arguments += static_cast<size_t>(left - scanner.arguments_left());
   LargePart part{.consumed = progress.consumed,
                  .passed_on = progress.consumed,
                  .done = progress.done,
@@ -104,23 +108,34 @@ relay::Dialect::LargePart RedisDialect::feed_large(Session& session, const char*
 
 Progress RedisDialect::step_held(Session& session) {
   auto large = std::move(session.large);  // a finished command must not stay in the session
-  const std::string& bytes = large->held;
-  const wire::RequestLimits limits{.count = limits::kMultibulkCount,
-                                   .bulk = static_cast<int64_t>(limits::kBulkBytes)};
-  const auto status =
-      wire::frame_request(bytes.data(), bytes.data() + bytes.size(), limits, request_);
-  ASSERT(status == wire::RequestStatus::kComplete);
-  const Progress progress = dispatch(session, bytes);
-  if (!progress.is_done()) session.large = std::move(large);
-  return progress;
+  Stop progress = large_.try_to_split(session, *large);
+  if (!progress) {
+    request_.arguments.reserve(large->arguments);
+    const bool is_whole = frame_again(large->held, request_);
+    ASSERT(is_whole);
+    progress = dispatch(session, large->held);
+    base::release(request_.arguments);
+  }
+  if (!progress->is_done()) session.large = std::move(large);
+  return *progress;
 }
 
-void RedisDialect::refuse_held(Session& session) {
-  abort_transaction(session);
-  replies_.send_error(session, "ERR command is larger than max_split, and has to be held or split");
+void RedisDialect::refuse_held(Session& session, link::ClientLimit limit) {
+  redis::abort_transaction(session);
+  replies_.send_error(session,
+                      limit == link::ClientLimit::kMaxMemory
+                          ? kNoMemoryForCommand
+                          : "ERR command is larger than max_split, and has to be held or split");
+}
+
+std::string_view RedisDialect::last_words(link::ClientLimit limit) const {
+  return limit == link::ClientLimit::kMaxMemory
+             ? "-OOM the proxy is near its max_memory, and closes the clients that hold most\r\n"
+             : "-ERR the command was not complete within unfinished_timeout\r\n";
 }
 
 void RedisDialect::next_step(Session& session) {
+  if (session.has_topics_left()) return pubsub_.next_step(session);
   if (session.blocked->pops.empty()) return steps_.next(session);
   versioned_blocking_.try_to_pop(session);
 }

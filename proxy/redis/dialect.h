@@ -36,6 +36,7 @@
 #include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/pool_server.h"
+#include "proxy/redis/common/queued_commands.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/connection/client_commands.h"
 #include "proxy/redis/connection/client_modes.h"
@@ -89,8 +90,13 @@ class RedisDialect final : public relay::Dialect {
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session& session) override;
-  void refuse_held(Session& session) override;
   void next_step(Session& session) override;
+
+  void refuse_held(Session& session, link::ClientLimit limit) override;
+  void abort_transaction(Session& session, link::ClientLimit limit) override {
+    drop_queued_commands(relay_, session, limit);
+  }
+  std::string_view last_words(link::ClientLimit limit) const override;
 
   void begin(Session& session) override { users_.begin(session); }
   bool renew_user(Session& session) override { return users_.renew(session); }
@@ -219,7 +225,7 @@ class RedisDialect final : public relay::Dialect {
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, transactions_};
   JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
-  LargeCommands large_{relay_, replies_, databases_, users_};
+  LargeCommands large_{relay_, replies_, databases_, users_, split_};
   Router router_{relay_, replies_, forwarder_, scripts_,  keyed_,    split_, broadcasts_,
                  admin_, scans_,   pubsub_,    tracking_, blocking_, local_, transactions_};
   VersionedRouter versioned_router_{relay_,

@@ -34,6 +34,8 @@ using wire::RedisCommand;
     } else {
       append_no_reply(text_, relay_.backends[failed->backend], failed->request_end());
     }
+  } else if (join.lacks_memory) {
+    wire::append_error(text_, kNoMemoryForReply);
   } else if (join.is_too_large()) {
     wire::append_error(text_,
                        "ERR reply is larger than max_split, and comes from several backends");

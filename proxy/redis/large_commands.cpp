@@ -1,9 +1,11 @@
 #include "proxy/redis/large_commands.h"
 
+#include <algorithm>
 #include <memory>
 
 #include "backends/wire/learnt_call.h"
 #include "backends/wire/route_class.h"
+#include "proxy/redis/common/queued_commands.h"
 
 namespace quorate::redis {
 
@@ -13,19 +15,19 @@ using wire::RouteClass;
 
 Progress LargeCommands::begin(Session& session, const wire::Request& start, std::string_view raw) {
   const CommandSpec* spec = start.arguments.empty() ? nullptr : wire::find_command(start.name());
-  if (spec == nullptr) return collect(session, start, raw);
+  if (spec == nullptr) return collect(session, spec, start, raw);
   const Command command{session, *spec, start.arguments, raw};
-  if (must_collect(command)) return collect(session, start, raw);
+  if (must_collect(command)) return collect(session, spec, start, raw);
   if (const auto count = static_cast<size_t>(start.declared_count); !spec->accepts_count(count)) {
     if (wire::server_may_accept({spec, wire::CommandError::kWrongArity}, count)) {
-      return collect(session, start, raw);
+      return collect(session, spec, start, raw);
     }
     const Progress refused = replies_.refuse_arity(session, *spec);
     read_rest(session, start, Sink::kNowhere);
     return refused;
   }
   link::Backend* backend = target_of(command);
-  if (backend == nullptr) return collect(session, start, raw);
+  if (backend == nullptr) return collect(session, spec, start, raw);
   link::Link* link = nullptr;
   if (const Stop stop = databases_.pick(session, *backend, Use::kLarge, link)) {
     if (stop->is_done()) read_rest(session, start, Sink::kNowhere);
@@ -62,10 +64,48 @@ link::Backend* LargeCommands::target_of(const Command& command) {
   return any_key_will_do ? &relay_.backends[pool.plan->members.front()] : nullptr;
 }
 
-Progress LargeCommands::collect(Session& session, const wire::Request& start,
-                                std::string_view raw) {
+bool LargeCommands::splits_plainly(const Session& session, const CommandSpec& spec) const {
+  const RouteClass to = wire::route_of(spec.id).to;
+  const bool splits =
+      to == RouteClass::kSplitGet || to == RouteClass::kSplitSet || to == RouteClass::kSplitCount;
+  return splits && !session.restricted && session.tracking == nullptr && !relay_.pauses.any();
+}
+
+Stop LargeCommands::try_to_split(Session& session, const session::LargeInput& large) {
+  // The start of the command frames as an incomplete command, with its first arguments.
+  wire::Request start;
+  const std::string_view raw = large.held;
+  wire::frame_request(raw.data(), raw.data() + std::min(raw.size(), limits::kKiB), {}, start);
+  const CommandSpec* spec = start.arguments.empty() ? nullptr : wire::find_command(start.name());
+  if (spec == nullptr || !splits_plainly(session, *spec)) return std::nullopt;
+  const wire::Route route = wire::route_of(spec->id);
+  const uint32_t step = route.to == RouteClass::kSplitSet ? 2 : 1;
+  if (large.arguments <= step || (large.arguments - 1) % step != 0) return std::nullopt;
+  session.last_command = static_cast<uint16_t>(spec->id);
+  return split_.send_unframed({session, *spec, Arguments(start.arguments).first(1), raw}, route,
+                              step, large.arguments);
+}
+
+session::LargeInput::Cost LargeCommands::cost_of(const Session& session,
+                                                 const CommandSpec* spec) const {
+  const PoolPlan& pool = *relay_.pools[session.pool].plan;
+  // The view of an argument takes 16 bytes. Blocking commands and replicated pools copy each key.
+  if (pool.versioned()) return {static_cast<uint32_t>(copies_of_command(pool)), 128};
+  if (spec == nullptr) return {3, 48};
+  if (splits_plainly(session, *spec)) return {pool.by_slot ? 3u : 1u, 6};
+  if (spec->flags.has(wire::CommandFlag::kBlocking)) return {3, 128};
+  const RouteClass to = wire::route_of(spec->id).to;
+  const bool may_go_to_all = to == RouteClass::kAllBackends || to == RouteClass::kAdminDenied ||
+                             spec->subcommand_count != 0;
+  return {3 + (may_go_to_all ? static_cast<uint32_t>(pool.members.size()) : 0), 48};
+}
+
+Progress LargeCommands::collect(Session& session, const CommandSpec* spec,
+                                const wire::Request& start, std::string_view raw) {
   read_rest(session, start, Sink::kHold);
   session.large->held = raw;
+  session.large->arguments = start.arguments.size();
+  session.large->cost = cost_of(session, spec);
   return kDone;
 }
 

@@ -11,16 +11,21 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/connection/users.h"
 #include "proxy/redis/data/databases.h"
+#include "proxy/redis/data/split_commands.h"
 
 namespace quorate::redis {
 
 class LargeCommands {
  public:
-  LargeCommands(Core& relay, OwnReplies& replies, Databases& databases, Users& users)
-      : relay_(relay), replies_(replies), databases_(databases), users_(users) {}
+  LargeCommands(Core& relay, OwnReplies& replies, Databases& databases, Users& users,
+                SplitCommands& split)
+      : relay_(relay), replies_(replies), databases_(databases), users_(users), split_(split) {}
 
   /// `start` is the framed beginning of the command, and `raw` has the bytes of that beginning.
   Progress begin(Session& session, const wire::Request& start, std::string_view raw);
+  /// Returns nothing if the collected command must be dispatched as usual. Otherwise splits an
+  /// MSET, MGET or DEL without a list of its arguments, which would be larger than the command.
+  Stop try_to_split(Session& session, const session::LargeInput& large);
 
  private:
   using Sink = session::LargeInput::Sink;
@@ -29,7 +34,12 @@ class LargeCommands {
   bool must_collect(const Command& command) const;
   /// Returns nullptr if the first arguments do not determine the backend.
   link::Backend* target_of(const Command& command);
-  Progress collect(Session& session, const wire::Request& start, std::string_view raw);
+  /// Returns true if no check of the usual dispatch applies to the command, and it is to be split.
+  bool splits_plainly(const Session& session, const wire::CommandSpec& spec) const;
+  /// `spec` is nullptr for a command that is not in the table.
+  session::LargeInput::Cost cost_of(const Session& session, const wire::CommandSpec* spec) const;
+  Progress collect(Session& session, const wire::CommandSpec* spec, const wire::Request& start,
+                   std::string_view raw);
   /// Directs the command's remaining bytes to `sink`.
   void read_rest(Session& session, const wire::Request& start, Sink sink);
 
@@ -37,6 +47,7 @@ class LargeCommands {
   OwnReplies& replies_;
   Databases& databases_;
   Users& users_;
+  SplitCommands& split_;
 };
 
 }  // namespace quorate::redis

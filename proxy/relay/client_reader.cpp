@@ -24,8 +24,10 @@ void ClientReader::read(Session& session, const char* begin, const char* end) {
 void ClientReader::consume(Session& session, const char* begin, const char* end) {
   const char* rest = dispatch_all(session, begin, end);
   const size_t left = static_cast<size_t>(end - rest);
-  if (session.wait == Wait::kNone && !session.closing) [[likely]]
+  if (session.wait == Wait::kNone && !session.closing) [[likely]] {
+    if (left != 0 || session.large != nullptr) unfinished_.watch(session);
     return session.carry.keep(rest, left);
+  }
   if (session.closing) turn_.attend(session);
   // A waiting client may still be read, and the carry must fit in front of the next read.
   if (left > limits::kReadBytes) {
@@ -66,11 +68,14 @@ void ClientReader::consume_with_care(Session& session, const char* begin, const 
   }
   if (pauses_.holds_all(session.pool)) [[unlikely]]
     return Wait::kPaused;
+  if (memory_.must_measure()) [[unlikely]]
+    return Wait::kMemory;
   return Wait::kNone;
 }
 
 void ClientReader::begin_wait(Session& session, Wait wait) {
   if (wait == Wait::kPaused) return pauses_.hold(session);
+  if (wait == Wait::kMemory) return memory_.hold(session);
   if (wait != Wait::kNone) session.wait = wait;
 }
 
@@ -146,6 +151,7 @@ void ClientReader::resume(Session& session) {
   if (session.wait != Wait::kNone) return;
   if (session.backlog != nullptr) [[unlikely]] {
     dispatch_backlog(session);
+    unfinished_.watch(session);
   } else {
     consume(session, session.carry.data(), session.carry.data() + session.carry.size());
   }

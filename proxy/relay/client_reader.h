@@ -7,28 +7,30 @@
 #include "proxy/relay/delivery.h"
 #include "proxy/relay/departures.h"
 #include "proxy/relay/dialect.h"
+#include "proxy/relay/memory.h"
 #include "proxy/relay/output.h"
 #include "proxy/relay/pauses.h"
-#include "proxy/relay/pools.h"
 #include "proxy/relay/turn.h"
+#include "proxy/relay/unfinished.h"
 #include "proxy/relay/uploads.h"
 
 namespace quorate::relay {
 
 class ClientReader {
  public:
-  ClientReader(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools,
-               Clients& clients, Pauses& pauses, Output& output, Delivery& delivery,
-               Uploads& uploads, Departures& departures)
+  ClientReader(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Clients& clients,
+               Memory& memory, Pauses& pauses, Output& output, Delivery& delivery, Uploads& uploads,
+               Unfinished& unfinished, Departures& departures)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
-        pools_(pools),
         clients_(clients),
+        memory_(memory),
         pauses_(pauses),
         output_(output),
         delivery_(delivery),
         uploads_(uploads),
+        unfinished_(unfinished),
         departures_(departures) {}
 
   /// Dispatches new bytes. `begin` points to the session's carry, and the new bytes follow it.
@@ -53,12 +55,13 @@ class ClientReader {
   base::ChunkPool& chunks_;
   Dialects& dialects_;
   Turn& turn_;
-  Pools& pools_;
   Clients& clients_;
+  Memory& memory_;
   Pauses& pauses_;
   Output& output_;
   Delivery& delivery_;
   Uploads& uploads_;
+  Unfinished& unfinished_;
   Departures& departures_;
 };
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "proxy/session/holdings.h"
+
 namespace quorate::relay {
 
 using link::Link;
@@ -81,6 +83,7 @@ void Clients::resume_if_possible(Session& session) {
     case Wait::kBackend:
     case Wait::kPaused:
     case Wait::kLogin:
+    case Wait::kMemory:
     case Wait::kQuestion: break;
   }
   if (ready) resume(session);
@@ -163,7 +166,8 @@ void Clients::report_limit(const Session& session, link::ClientLimit limit,
   turn_.limit_reports.push_back({.pool = runtime.plan->name,
                                  .client = session.peer.text(session.local_address()),
                                  .limit = link::kClientLimitKeys[index],
-                                 .effect = effect});
+                                 .effect = effect,
+                                 .held_bytes = session::holdings_of(session).total()});
   turn_.wake_at(turn_.now());
 }
 

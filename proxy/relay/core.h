@@ -9,7 +9,9 @@
 
 #include "proxy/relay/delivery.h"
 #include "proxy/relay/logins.h"
+#include "proxy/relay/memory.h"
 #include "proxy/relay/pauses.h"
+#include "proxy/relay/unfinished.h"
 #include "proxy/relay/uploads.h"
 
 namespace quorate::relay {
@@ -33,6 +35,7 @@ struct Core {
   // The two sides.
   Backends backends{chunks, random, turn, pools};
   Clients clients{chunks, dialects, turn, pools};
+  Memory memory{facts, turn, clients};
   Pauses pauses{turn, clients};
   Logins logins{facts, turn, pools, clients};
   Output output{chunks, turn, pools, backends, clients};
@@ -40,10 +43,11 @@ struct Core {
   // The start of a request.
   Fences fences;
   Requests requests{chunks, turn, pools, backends, clients, fences};
-  Joins joins{chunks, dialects, turn, pools, backends, clients, output, requests, receivers};
-  Links links{chunks, dialects, turn, backends, clients, requests};
-  HeldRequests held{chunks, dialects, turn,     pools, backends, clients,
-                    output, fences,   requests, joins, links};
+  Joins joins{chunks,  dialects, turn,   pools,    backends,
+              clients, memory,   output, requests, receivers};
+  Links links{chunks, dialects, turn, backends, clients, memory, requests};
+  HeldRequests held{chunks, dialects, turn,   pools,    backends, clients,
+                    memory, output,   fences, requests, joins,    links};
 
   // The end of a request.
   Losses losses{chunks,  random, dialects, receivers, turn,  pools, backends,
@@ -51,7 +55,9 @@ struct Core {
   LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
   Delivery delivery{dialects, receivers, turn,  pools,  backends, clients,
                     output,   requests,  links, losses, lent};
-  Uploads uploads{chunks, dialects, turn, pools, backends, clients, output, requests, losses, lent};
+  Uploads uploads{chunks, dialects, turn,     pools,  backends, clients,
+                  memory, output,   requests, losses, lent};
+  Unfinished unfinished{dialects, turn, pools, clients, uploads};
 };
 
 }  // namespace quorate::relay

@@ -63,8 +63,17 @@ class Dialect {
   virtual LargePart feed_large(Session& session, const char* begin, const char* end) = 0;
   /// Dispatches a large command that was collected whole.
   virtual Progress step_held(Session& session) = 0;
-  /// Sends the error for a collected command that exceeds max_split.
-  virtual void refuse_held(Session& session) = 0;
+
+  // --- limits ---
+
+  /// Sends the error for a collected command that exceeds max_split or max_memory.
+  virtual void refuse_held(Session& session, link::ClientLimit limit) = 0;
+  /// Drops the commands of the session's open transaction, so that it will fail. `limit` is
+  /// max_memory or unfinished_timeout.
+  virtual void abort_transaction(Session&, link::ClientLimit /*limit*/) {}
+  /// Returns the error for a client that is closed because of max_memory or unfinished_timeout. The
+  /// result is empty if the protocol has no error that answers no request.
+  virtual std::string_view last_words(link::ClientLimit /*limit*/) const { return {}; }
 
   // --- replies ---
 

@@ -15,6 +15,8 @@ using link::Pending;
 namespace {
 
 constexpr std::string_view kAsking = "*1\r\n$6\r\nASKING\r\n";
+/// The held requests of all workers take at most max_memory divided by this.
+constexpr size_t kHeldDivisor = 16;
 /// The time between two attempts.
 constexpr std::chrono::milliseconds kPause{20};
 /// The start of a hold is stored in 16 bits, in this unit. kLongestHold fits into these bits.
@@ -49,8 +51,9 @@ void HeldRequests::hold(Session& session, HeldRequest held) {
   const uint16_t tick = tick_of(turn_.now());
   if (held.pending.opcode == 0) held.pending.opcode = tick;  // the first hold
   const base::Duration waited = kTick * static_cast<uint16_t>(tick - held.pending.opcode);
+  const size_t most_bytes = std::min(limits::kHeldRequestBytes, memory_.share(kHeldDivisor));
   if (waited >= std::min(limit, kLongestHold) || session.deferred == UINT16_MAX ||
-      queue_.size() >= limits::kHeldRequests || held_bytes_ + size > limits::kHeldRequestBytes) {
+      queue_.size() >= limits::kHeldRequests || held_bytes_ + size > most_bytes) {
     return give_up(held);
   }
   if (!held.key_slot) {

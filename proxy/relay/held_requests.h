@@ -18,6 +18,7 @@
 #include "proxy/relay/fences.h"
 #include "proxy/relay/joins.h"
 #include "proxy/relay/links.h"
+#include "proxy/relay/memory.h"
 #include "proxy/relay/output.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/requests.h"
@@ -38,7 +39,7 @@ struct HeldRequest {
 class HeldRequests {
  public:
   HeldRequests(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools,
-               Backends& backends, Clients& clients, Output& output, Fences& fences,
+               Backends& backends, Clients& clients, Memory& memory, Output& output, Fences& fences,
                Requests& requests, Joins& joins, Links& links)
       : chunks_(chunks),
         dialects_(dialects),
@@ -46,6 +47,7 @@ class HeldRequests {
         pools_(pools),
         backends_(backends),
         clients_(clients),
+        memory_(memory),
         output_(output),
         fences_(fences),
         requests_(requests),
@@ -99,6 +101,7 @@ class HeldRequests {
   Pools& pools_;
   Backends& backends_;
   Clients& clients_;
+  Memory& memory_;
   Output& output_;
   Fences& fences_;
   Requests& requests_;

@@ -1,7 +1,7 @@
 // Join: combines the replies to a command that was split over several backends.
 //
 // A join holds the replies of its fragments and renders the client's reply once all have arrived.
-// The pool's max_split limits its size; above the limit the command fails and further replies are
+// max_split and max_memory limit its size; above a limit the command fails and further replies are
 // dropped. A join does no I/O: the relay sends the fragments and delivers their replies.
 #pragma once
 
@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "consensus/base/byte_chain.h"
+#include "consensus/base/reservation.h"
 #include "consensus/base/slab.h"
 
 namespace quorate::relay {
@@ -76,10 +77,12 @@ struct Join {
   JoinKind kind{};
   bool is_write = false;
   bool is_silent = false;
-  uint16_t opcode = 0;  ///< memcached binary: the client's opcode
-  uint32_t opaque = 0;  ///< memcached binary: the client's opaque; kFirstNonNil: any number
+  bool lacks_memory = false;  ///< the replies were dropped because of max_memory
+  uint16_t opcode = 0;        ///< memcached binary: the client's opcode
+  uint32_t opaque = 0;        ///< memcached binary: the client's opaque; kFirstNonNil: any number
   uint32_t open_fragments = 0;
   size_t held_bytes = 0;
+  base::Reservation reservation;  ///< for rendering a large reply
   JoinMemory memory;
 
   std::vector<Fragment>& fragments() { return memory.fragments; }
@@ -93,6 +96,9 @@ struct Join {
   /// Returns the first fragment with an unknown outcome, or else the first fragment without a
   /// reply. Returns nullptr if all fragments were answered.
   const Fragment* first_without_reply() const;
+  /// Returns false for a split write: its replies are short, and tell its outcome.
+  bool may_drop_replies() const { return !is_write || kind == JoinKind::kExec; }
+  /// Returns true if replies were dropped, because of max_split or max_memory.
   bool is_too_large() const;
 };
 

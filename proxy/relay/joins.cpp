@@ -12,6 +12,13 @@ using link::Pending;
 using link::PendingKind;
 using link::ReplyPiece;
 
+namespace {
+
+/// A joined reply is copied up to this many times on its way to the client's output.
+constexpr size_t kCopiesOfJoinedReply = 2;
+
+}  // namespace
+
 Join& Joins::open(Session& session, JoinKind kind, uint32_t fragments, bool is_silent) {
   session.pacing.begin_carefully();
   Join& join = open_.emplace();
@@ -102,16 +109,44 @@ void Joins::on_reply(Link& link, Pending& pending, const ReplyPiece& piece) {
 }
 
 void Joins::hold(Session* session, Join& join, Fragment& fragment, std::string_view bytes) {
-  join.held_bytes += bytes.size();
-  if (session == nullptr || join.held_bytes > pools_[session->pool].plan->limits.max_split) {
+  const size_t size = join.held_bytes + bytes.size();
+  const bool is_wanted = session != nullptr && !join.lacks_memory &&
+                         size <= pools_[session->pool].plan->limits.max_split;
+  if (is_wanted && size > limits::kBulkReadBytes && join.may_drop_replies() &&
+      !memory_.reserve(join.reservation, size * kCopiesOfJoinedReply)) [[unlikely]] {
+    drop_replies(*session, join);
+  }
+  if (!is_wanted || join.lacks_memory) [[unlikely]] {
     base::release(fragment.reply);
     fragment.end = FragmentEnd::kTooLarge;
-  } else {
-    fragment.reply.append(bytes);
+    return;
   }
-  if (session == nullptr) return;
+  fragment.reply.append(bytes);
+  join.held_bytes = size;
   session->joined_bytes += bytes.size();
   output_.check_joined(*session, join.held_bytes);
+}
+
+void Joins::drop_replies(Session& session) {
+  if (session.joined_bytes == 0) return;
+  open_.for_each([&](Join& join) {
+    if (join.session == session.id && join.held_bytes != 0 && join.may_drop_replies())
+      drop_replies(session, join);
+  });
+}
+
+void Joins::drop_replies(Session& session, Join& join) {
+  if (!session.dead) {
+    clients_.report_limit(session, link::ClientLimit::kMaxMemory,
+                          "the reply to a split command was replaced by an error");
+  }
+  join.lacks_memory = true;
+  join.reservation.clear();
+  session.joined_bytes -= std::exchange(join.held_bytes, 0);
+  for (Fragment& fragment : join.fragments()) {
+    if (fragment.end == FragmentEnd::kAnswered) fragment.end = FragmentEnd::kTooLarge;
+    base::release(fragment.reply);
+  }
 }
 
 void Joins::finish(Join& join) {
@@ -127,23 +162,30 @@ void Joins::finish(Join& join) {
     base::ByteChain rendered;
     dialects_.of(*session).render_join(*session, join, rendered);
     if (join.is_silent) rendered.clear(chunks_);
+    if (join.held_bytes > limits::kReadBytes) output_.note_large_value(*session, join.held_bytes);
     output_.fill_joined(*session, join.slot, rendered, join.held_bytes);
   }
-  if (free_join_memory_.size() < kKeptJoinMemory) {
-    for (Fragment& fragment : join.fragments()) {
-      fragment.end = FragmentEnd::kOpen;
-      if (fragment.reply.capacity() > limits::kReadBytes) base::release(fragment.reply);
-      fragment.reply.clear();
-    }
-    join.memory.order.clear();
-    join.memory.keys.clear();
-    join.memory.key_sizes.clear();
-    const bool is_large = join.memory.fragments.capacity() > limits::kPartsAtOnce ||
-                          join.memory.order.capacity() > limits::kReadBytes ||
-                          join.memory.keys.capacity() > limits::kReadBytes;
-    if (!is_large) free_join_memory_.push_back(std::move(join.memory));
-  }
+  recycle(join.memory);
   open_.erase(join.id);
+}
+
+[[gnu::always_inline]] inline void Joins::recycle(JoinMemory& memory) {
+  const size_t kept = free_join_memory_.size();
+  const size_t most = kept < kKeptLargeJoins ? kKeptLargeBytes : kKeptSmallBytes;
+  if (kept >= kKeptJoinMemory || memory.fragments.capacity() * sizeof(Fragment) > most ||
+      memory.order.capacity() + memory.keys.capacity() > most / 2) {
+    return;
+  }
+  const size_t count = memory.fragments.size();
+  for (Fragment& fragment : memory.fragments) {
+    fragment.end = FragmentEnd::kOpen;
+    if (fragment.reply.capacity() * count > most) base::release(fragment.reply);
+    fragment.reply.clear();
+  }
+  memory.order.clear();
+  memory.keys.clear();
+  memory.key_sizes.clear();
+  free_join_memory_.push_back(std::move(memory));
 }
 
 void Joins::on_no_reply(Backend&, const Pending& pending, RequestEnd end) {

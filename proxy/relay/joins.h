@@ -13,6 +13,7 @@
 #include "proxy/relay/clients.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/join.h"
+#include "proxy/relay/memory.h"
 #include "proxy/relay/output.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/receiver.h"
@@ -24,7 +25,7 @@ namespace quorate::relay {
 class Joins final : public Receiver {
  public:
   Joins(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
-        Clients& clients, Output& output, Requests& requests, Receivers& receivers)
+        Clients& clients, Memory& memory, Output& output, Requests& requests, Receivers& receivers)
       : Receiver(receivers),
         chunks_(chunks),
         dialects_(dialects),
@@ -32,6 +33,7 @@ class Joins final : public Receiver {
         pools_(pools),
         backends_(backends),
         clients_(clients),
+        memory_(memory),
         output_(output),
         requests_(requests) {}
 
@@ -46,6 +48,9 @@ class Joins final : public Receiver {
   void end_fragment(const link::Pending& pending, std::string_view reply);
   /// Records that a fragment's request was sent again, to `backend`.
   void move_fragment(const link::Pending& pending, cluster::BackendId backend);
+  /// Frees the replies that the session's joins have collected, so that these commands get an
+  /// error.
+  void drop_replies(Session& session);
 
   /// Returns true if the request is a client's command, or a fragment of a command.
   bool is_command(const link::Pending& pending) const {
@@ -63,10 +68,17 @@ class Joins final : public Receiver {
 
  private:
   static constexpr size_t kKeptJoinMemory = 256;
+  /// The first few of the kept joins may keep large buffers. The sizes are per join.
+  static constexpr size_t kKeptLargeJoins = 16;
+  static constexpr size_t kKeptLargeBytes = 256 * limits::kKiB;
+  static constexpr size_t kKeptSmallBytes = 16 * limits::kKiB;
 
-  /// Adds bytes to a fragment, up to max_split for the join. Nothing is kept without a session.
+  /// Adds bytes to a fragment, within max_split and max_memory. Nothing is kept without a session.
   void hold(Session* session, Join& join, Fragment& fragment, std::string_view bytes);
+  void drop_replies(Session& session, Join& join);
   void finish(Join& join);
+  /// Keeps the join's buffers for a later join, unless they are large.
+  void recycle(JoinMemory& memory);
 
   base::ChunkPool& chunks_;
   Dialects& dialects_;
@@ -74,6 +86,7 @@ class Joins final : public Receiver {
   Pools& pools_;
   Backends& backends_;
   Clients& clients_;
+  Memory& memory_;
   Output& output_;
   Requests& requests_;
   base::Slab<Join> open_;

@@ -78,6 +78,7 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
     turn_.attend(lent);
     if (!lent.carry.empty()) backends_.resume_later(lent);
   }
+  lent.trim();
   fences_.on_given_back(lent);
   backend.give_back(lent);
   links_.serve_side_waiters(backend);

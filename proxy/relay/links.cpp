@@ -89,6 +89,8 @@ bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) 
       session.deferred == UINT16_MAX) {
     return false;
   }
+  // No client's holdings include the copy of the request, so shedding could not free it.
+  if (pending.end - link.front_begin() > limits::kKiB && memory_.is_tight()) return false;
   link::DeferredAsk ask;
   ask.pending = pending;
   ask.pending.is_retry = true;

@@ -16,6 +16,7 @@
 #include "proxy/relay/backends.h"
 #include "proxy/relay/clients.h"
 #include "proxy/relay/dialect.h"
+#include "proxy/relay/memory.h"
 #include "proxy/relay/pick.h"
 #include "proxy/relay/requests.h"
 #include "proxy/relay/turn.h"
@@ -25,12 +26,13 @@ namespace quorate::relay {
 class Links {
  public:
   Links(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Backends& backends,
-        Clients& clients, Requests& requests)
+        Clients& clients, Memory& memory, Requests& requests)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
         backends_(backends),
         clients_(clients),
+        memory_(memory),
         requests_(requests) {}
 
   /// Chooses the link for the session's next request to `backend`.
@@ -77,6 +79,7 @@ class Links {
   Turn& turn_;
   Backends& backends_;
   Clients& clients_;
+  Memory& memory_;
   Requests& requests_;
 };
 

@@ -12,6 +12,7 @@
 #include "consensus/base/limits.h"
 #include "consensus/base/time.h"
 #include "proxy/relay/login_failures.h"
+#include "proxy/relay/memory_budget.h"
 #include "proxy/relay/script_shelf.h"
 #include "proxy/relay/subscriber_counts.h"
 
@@ -57,7 +58,6 @@ struct ProcessFacts {
     std::atomic<uint64_t> bytes_out{0};
   };
   Before before;
-  std::atomic<uint64_t> resident_bytes{0};
   std::atomic<uint64_t> next_client_id{1};
   std::array<std::atomic<uint32_t>, limits::kPools> pool_clients{};   ///< connected now, by PoolId
   std::array<std::atomic<uint32_t>, limits::kPools> pool_blocked{};   ///< in a blocking command
@@ -65,7 +65,8 @@ struct ProcessFacts {
   std::array<std::atomic<uint32_t>, limits::kPools> pool_monitors{};  ///< running MONITOR
   mutable SubscriberCounts subscriber_counts;  ///< for all workers; has its own lock
 
-  ScriptShelf scripts;
+  MemoryBudget memory;
+  ScriptShelf scripts{memory};
   LoginFailures login_failures;
 
   /// Runs CONFIG RESETSTAT.

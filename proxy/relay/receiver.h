@@ -58,6 +58,8 @@ class Receiver {
   /// A timer event checks this backend. on_time() follows after the last backend.
   virtual void check_timeouts(link::Backend&) {}
   virtual void on_time() {}
+  /// The worker has a new allowance of memory (memory.h).
+  virtual void on_memory_renewed() {}
   /// Returns true to be called after the next event too. See Receivers::call_after_event().
   virtual bool after_event() { return false; }
 

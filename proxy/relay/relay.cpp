@@ -19,15 +19,16 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
     : core_(worker, seed, facts),
       departures_(core_.dialects, core_.receivers, core_.turn, core_.pools, core_.clients,
                   core_.pauses, core_.joins, core_.losses, core_.uploads),
-      client_reader_(core_.chunks, core_.dialects, core_.turn, core_.pools, core_.clients,
-                     core_.pauses, core_.output, core_.delivery, core_.uploads, departures_),
+      client_reader_(core_.chunks, core_.dialects, core_.turn, core_.clients, core_.memory,
+                     core_.pauses, core_.output, core_.delivery, core_.uploads, core_.unfinished,
+                     departures_),
       failover_(core_.turn, core_.backends, core_.clients, core_.losses),
       timeouts_(core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
                 core_.links, core_.losses, core_.lent),
       handshakes_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
                   core_.clients, core_.links, core_.losses),
-      guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.fences, core_.joins,
-             core_.links, core_.losses, core_.delivery),
+      guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
+             core_.joins, core_.links, core_.losses, core_.delivery),
       link_reader_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
                    core_.clients, core_.held, core_.losses, core_.delivery, failover_, handshakes_,
                    guard_) {}
@@ -165,12 +166,27 @@ void Relay::on_time(base::Instant now) {
   core_.backends.for_each([this](link::Backend& backend) { timeouts_.check(backend); });
   if (core_.fences.on_time()) guard_.free_released();
   core_.clients.on_time();
+  core_.memory.on_time();
+  core_.unfinished.on_time();
   departures_.on_time();
   core_.pauses.on_time();
   core_.logins.on_time();
   core_.receivers.notify(&Receiver::on_time);
   core_.held.retry(false);
   run_ready_work();
+}
+
+bool Relay::on_memory_measured(base::Instant now) {
+  bool has_shed = false;
+  handle(now, [&] { has_shed = shedding_.run(); });
+  return has_shed;
+}
+
+void Relay::renew_memory(base::Instant now) {
+  handle(now, [this] {
+    core_.memory.renew();
+    core_.receivers.notify(&Receiver::on_memory_renewed);
+  });
 }
 
 void Relay::drain(base::Instant now) {

@@ -17,6 +17,7 @@
 #include "proxy/relay/client_reader.h"
 #include "proxy/relay/core.h"
 #include "proxy/relay/link_reader.h"
+#include "proxy/relay/shedding.h"
 #include "proxy/relay/timeouts.h"
 
 namespace quorate::relay {
@@ -59,6 +60,10 @@ class Relay {
 
   /// Handles the timer that Turn::next_deadline() has requested.
   void on_time(base::Instant now);
+  /// Returns true if clients were shed. The process' resident memory has just been measured.
+  bool on_memory_measured(base::Instant now);
+  /// Continues the work that has waited for the measurement, once the shed clients are closed.
+  void renew_memory(base::Instant now);
   /// Begins the shutdown: each session is closed as soon as its commands are answered.
   void drain(base::Instant now);
   /// Runs `event()` as an event of the relay. Messages for a dialect or a receiver enter here.
@@ -88,6 +93,7 @@ class Relay {
   Handshakes handshakes_;
   ReplyGuard guard_;
   LinkReader link_reader_;
+  Shedding shedding_{core_};
   bool draining_ = false;
 };
 

@@ -27,6 +27,7 @@
 #include "proxy/relay/joins.h"
 #include "proxy/relay/links.h"
 #include "proxy/relay/losses.h"
+#include "proxy/relay/memory.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -34,11 +35,13 @@ namespace quorate::relay {
 class ReplyGuard {
  public:
   ReplyGuard(base::ChunkPool& chunks, Turn& turn, Backends& backends, Clients& clients,
-             Fences& fences, Joins& joins, Links& links, Losses& losses, Delivery& delivery)
+             Memory& memory, Fences& fences, Joins& joins, Links& links, Losses& losses,
+             Delivery& delivery)
       : chunks_(chunks),
         turn_(turn),
         backends_(backends),
         clients_(clients),
+        memory_(memory),
         fences_(fences),
         joins_(joins),
         links_(links),
@@ -78,12 +81,14 @@ class ReplyGuard {
   Outcome release_up_to_probe(link::Link& link, link::HeldReplies& held, const link::Fence& probe,
                               size_t size);
   void note_large_reply(const link::Link& link, size_t size);
+  bool may_hold_more(const link::Link& link, link::HeldReplies& held, const Session* session);
   Outcome limit_held(link::Link& link, link::HeldReplies& held);
 
   base::ChunkPool& chunks_;
   Turn& turn_;
   Backends& backends_;
   Clients& clients_;
+  Memory& memory_;
   Fences& fences_;
   Joins& joins_;
   Links& links_;

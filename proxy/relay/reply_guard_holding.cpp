@@ -20,7 +20,8 @@ using link::Link;
 namespace {
 
 constexpr size_t kNoFenceReply = std::string_view::npos;
-/// Above this size, a batch's replies are passed on at once, and the fence is checked later.
+/// Above this size, or without room in max_memory, a batch's replies are passed on at once, and the
+/// fence is checked later.
 constexpr size_t kHeldBatchBytes = 8 * limits::kMiB;
 /// The last bytes of a dropped reply are kept, because the fence's reply may begin in them.
 constexpr size_t kKeptTailBytes = 8 * limits::kKiB;
@@ -181,12 +182,24 @@ void ReplyGuard::note_large_reply(const Link& link, size_t size) {
   if (session != nullptr) delivery_.note_large_reply(*session, size);
 }
 
+bool ReplyGuard::may_hold_more(const Link& link, HeldReplies& held, const Session* session) {
+  if (held.bytes.size() > backends_.pool_of(link).plan->limits.max_client_output) return false;
+  if (memory_.reserve(held.reservation, held.bytes.size())) return true;
+  if (session != nullptr) {
+    clients_.report_limit(*session, link::ClientLimit::kMaxMemory,
+                          "the client was closed: there was no room for its reply");
+  }
+  return false;
+}
+
 /// Treats a large reply as on any shared link: a read is retried on a side link, and any other
-/// reply is held up to max_client_output.
+/// reply is held within max_client_output and max_memory.
 ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
   Fence& fence = link.fences.in_flight.front();
   if (fence.purpose == FencePurpose::kBatch) {
-    if (held.bytes.size() <= kHeldBatchBytes) return Outcome::kWait;
+    if (held.bytes.size() <= kHeldBatchBytes &&
+        memory_.reserve(held.reservation, held.bytes.size()))
+      return Outcome::kWait;
     fence.held = 0;
     read_held_again(link, held);
     return Outcome::kGoOn;
@@ -200,12 +213,13 @@ ReplyGuard::Outcome ReplyGuard::limit_held(Link& link, HeldReplies& held) {
     note_large_reply(link, held.bytes.size());
     if (may_go_aside && links_.retry_on_side(link, pending, *session)) {
       pending.kind = link::PendingKind::kDiscard;
-    } else if (held.bytes.size() <= backends_.pool_of(link).plan->limits.max_client_output) {
+    } else if (may_hold_more(link, held, session)) {
       return Outcome::kWait;
     } else if (session != nullptr) {
       clients_.cut_off(*session);
     }
     held.is_cut = true;
+    held.reservation.clear();
   }
   size_t dropped = held.bytes.size() - std::min(held.bytes.size(), kKeptTailBytes);
   if (link.speaks_resp() && !held.probe) {  // may_lack_fence() needs the unscanned bytes

@@ -2,6 +2,7 @@
 
 #include <openssl/evp.h>
 
+#include <algorithm>
 #include <array>
 
 #include "consensus/base/assert.h"
@@ -10,6 +11,9 @@ namespace quorate::relay {
 
 /// The approximate memory that a script needs besides its body.
 constexpr size_t kBytesBesides = 256;
+/// A pool's scripts take at most this size, and at most max_memory / kShelfDivisor.
+constexpr size_t kMostShelfBytes = 16 * limits::kMiB;
+constexpr size_t kShelfDivisor = 32;
 
 std::string script_name(std::string_view body) {
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
@@ -26,7 +30,8 @@ std::string script_name(std::string_view body) {
 }
 
 void ScriptShelf::put(uint32_t pool, std::string_view body) {
-  if (body.size() > kMaxBytes) return;
+  const size_t most = std::min(kMostShelfBytes, budget_.limit / kShelfDivisor);
+  if (body.size() > most) return;
   std::string name = script_name(body);
   const std::lock_guard lock(mutex_);
   PoolScripts& scripts = pools_[pool];
@@ -36,7 +41,7 @@ void ScriptShelf::put(uint32_t pool, std::string_view body) {
   scripts.by_age.push_back(std::move(name));
   scripts.bytes += body.size() + kBytesBesides;
   puts_.fetch_add(1, std::memory_order_release);
-  while (scripts.bytes > kMaxBytes) {
+  while (scripts.bytes > most) {
     const auto oldest = scripts.bodies.find(scripts.by_age.front());
     scripts.bytes -= oldest->second->size() + kBytesBesides;
     scripts.bodies.erase(oldest);

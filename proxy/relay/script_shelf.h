@@ -2,7 +2,7 @@
 // EVALSHA works on every backend of a pool, even after a backend has lost its scripts.
 //
 // The process has one shelf, behind a lock. A worker uses the shelf only when a script is new to
-// the worker or to a backend. Above kMaxBytes, a pool's oldest scripts are evicted. Otherwise only
+// the worker or to a backend. Above its bound, a pool's oldest scripts are evicted. Otherwise only
 // SCRIPT FLUSH removes a pool's scripts.
 #pragma once
 
@@ -16,6 +16,8 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "proxy/relay/memory_budget.h"
+
 namespace quorate::relay {
 
 inline constexpr size_t kScriptNameSize = 40;
@@ -24,7 +26,7 @@ std::string script_name(std::string_view body);
 
 class ScriptShelf {
  public:
-  static constexpr size_t kMaxBytes = size_t{16} << 20;  ///< per pool
+  explicit ScriptShelf(const MemoryBudget& budget) : budget_(budget) {}
 
   void put(uint32_t pool, std::string_view body);
   /// Returns nullptr if the script is unknown. `name` has 40 lower-case hexadecimal digits.
@@ -43,6 +45,7 @@ class ScriptShelf {
     size_t bytes = 0;
   };
 
+  const MemoryBudget& budget_;
   mutable std::mutex mutex_;
   std::map<uint32_t, PoolScripts> pools_;
   std::atomic<uint64_t> puts_{0};

@@ -47,6 +47,7 @@ struct PoolPlan {
   cluster::Protocol protocol{};
   uint64_t epoch{};  ///< grows with every change of the ring
   cluster::Consistency consistency{};
+  uint32_t replicas_per_key = 1;
   /// The replicas and the owner of each slot. Null unless the pool is versioned and in the map.
   std::shared_ptr<const cluster::ReplicaTable> replica_table;
   cluster::Placement placement;

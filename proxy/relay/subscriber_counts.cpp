@@ -55,19 +55,19 @@ uint64_t SubscriberCounts::unseen_receivers(uint32_t pool, std::string_view chan
   return unseen;
 }
 
-std::optional<std::vector<std::string>> SubscriberCounts::names(
-    uint32_t pool, Kind kind, const std::string_view* pattern) const {
+bool SubscriberCounts::visit_names(uint32_t pool, Kind kind, const std::string_view* pattern,
+                                   const std::function<bool(std::string_view)>& visit) const {
   const std::lock_guard lock(mutex_);
-  std::vector<std::string> names;
   const Topics* topics = find(pool, kind);
-  if (topics == nullptr) return names;
+  if (topics == nullptr) return true;
   wire::GlobBudget budget;
   for (const auto& [name, count] : *topics) {
     budget.grant_for(name);
-    if (pattern == nullptr || budget.matches(*pattern, name)) names.push_back(name);
-    if (budget.is_spent()) return std::nullopt;
+    const bool matches = pattern == nullptr || budget.matches(*pattern, name);
+    if (budget.is_spent()) return false;
+    if (matches && !visit(name)) break;
   }
-  return names;
+  return true;
 }
 
 uint64_t SubscriberCounts::clients(uint32_t pool, Kind kind, std::string_view topic) const {

@@ -10,13 +10,12 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
-#include <vector>
 
 #include "proxy/session/subscriber.h"
 
@@ -36,10 +35,11 @@ class SubscriberCounts {
   /// low if matching the patterns takes too many steps.
   uint64_t unseen_receivers(uint32_t pool, std::string_view channel, bool is_shard) const;
 
-  /// Returns the topics that match `pattern` (all for nullptr) in any order, for PUBSUB CHANNELS
-  /// and SHARDCHANNELS. Returns nothing if matching takes too many steps (wire::GlobBudget).
-  std::optional<std::vector<std::string>> names(uint32_t pool, Kind kind,
-                                                const std::string_view* pattern) const;
+  /// Returns false if matching takes too many steps (wire::GlobBudget). Visits the topics that
+  /// match `pattern` (all for nullptr) until `visit` returns false, for PUBSUB CHANNELS and
+  /// SHARDCHANNELS.
+  bool visit_names(uint32_t pool, Kind kind, const std::string_view* pattern,
+                   const std::function<bool(std::string_view)>& visit) const;
   /// Returns the number of subscribers, for PUBSUB NUMSUB and SHARDNUMSUB.
   uint64_t clients(uint32_t pool, Kind kind, std::string_view topic) const;
   /// Returns the number of topics, for PUBSUB NUMPAT.

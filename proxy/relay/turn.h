@@ -116,6 +116,7 @@ class Turn {
   std::vector<Notice> notices;             ///< for other workers
   std::vector<Forward> forwards;           ///< for other workers and proxies
   std::vector<PoolWish> wishes;            ///< for the Raft group
+  bool wants_others_to_measure = false;    ///< other workers may have clients to shed
 
  private:
   /// A smaller piece is cheaper to copy than to write by itself.

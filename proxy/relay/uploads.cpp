@@ -1,5 +1,6 @@
 #include "proxy/relay/uploads.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "consensus/base/release.h"
@@ -34,9 +35,10 @@ Consumed Uploads::consume(Session& session, const char* begin, const char* end) 
   }
   const auto part = dialects_.of(session).feed_large(session, begin, end);
   if (part.broken) {
-    lose_framing(session, part.error);
+    give_up(session, part.error);
     return static_cast<size_t>(end - begin);
   }
+  large.received += part.passed_on;
   switch (large.sink) {
     case Sink::kLink:
       send(session, begin, part.passed_on);
@@ -44,15 +46,7 @@ Consumed Uploads::consume(Session& session, const char* begin, const char* end) 
         requests_.append(*large.link, part.tail);
       }
       break;
-    case Sink::kHold:
-      large.held.append(begin, part.passed_on);
-      if (large.held_bytes() > pools_[session.pool].plan->limits.max_split) {
-        dialects_.of(session).refuse_held(session);
-        large.sink = Sink::kNowhere;
-        base::release(large.held);
-        base::release(large.key_sizes);
-      }
-      break;
+    case Sink::kHold: collect(session, {begin, part.passed_on}); break;
     case Sink::kNowhere: break;
   }
   if (part.done) finish(session);
@@ -71,7 +65,6 @@ void Uploads::send(Session& session, const char* bytes, size_t count) {
   if (count == 0) return;
   session::LargeInput& large = *session.large;
   Link& link = *large.link;
-  large.uploaded += count;
   session.last_input = turn_.now();  // the bytes may have waited for the backend, unread
   if (!large.answered)
     link.pendings().back().arrival = turn_.now();  // progress restarts the timeout
@@ -85,10 +78,39 @@ void Uploads::send(Session& session, const char* bytes, size_t count) {
   }
 }
 
+void Uploads::collect(Session& session, std::string_view bytes) {
+  session::LargeInput& large = *session.large;
+  if (large.held_bytes() + bytes.size() > pools_[session.pool].plan->limits.max_split) {
+    return refuse(session, link::ClientLimit::kMaxSplit);
+  }
+  const size_t cost = large.cost_bytes() + bytes.size() * large.cost.per_byte;
+  if (!memory_.reserve(large.reservation, cost)) {
+    return refuse(session, link::ClientLimit::kMaxMemory);
+  }
+  large.held.append(bytes);
+}
+
+bool Uploads::is_collecting(const Session& session) {
+  return session.large != nullptr && session.large->sink == session::LargeInput::Sink::kHold &&
+         !session.large->complete;
+}
+
+void Uploads::refuse(Session& session, link::ClientLimit limit) {
+  clients_.report_limit(session, limit, "a large command was refused");
+  dialects_.of(session).refuse_held(session, limit);
+  session::LargeInput& large = *session.large;
+  large.sink = session::LargeInput::Sink::kNowhere;
+  large.reservation.clear();
+  base::release(large.held);
+  base::release(large.key_sizes);
+}
+
 void Uploads::finish(Session& session) {
   session::LargeInput& large = *session.large;
   // The client may read this value next.
-  output_.note_large_value(session, large.uploaded + large.held.size());
+  if (large.sink != session::LargeInput::Sink::kNowhere) {
+    output_.note_large_value(session, std::max<uint64_t>(large.received, large.held.size()));
+  }
   switch (large.sink) {
     case session::LargeInput::Sink::kHold: large.complete = true; return;
     case session::LargeInput::Sink::kNowhere: break;
@@ -98,7 +120,7 @@ void Uploads::finish(Session& session) {
       if (!large.answered) {
         link.pendings().back().end = link.requests().end();
         link.pendings().back().arrival = turn_.now();
-        backends_.of(link).counters.request_bytes += large.uploaded;
+        backends_.of(link).counters.request_bytes += large.received;
       }
       session.large.reset();
       lent_.release_if_idle(session, link);
@@ -108,10 +130,10 @@ void Uploads::finish(Session& session) {
   session.large.reset();
 }
 
-void Uploads::lose_framing(Session& session, std::string_view error) {
-  session::LargeInput& large = *session.large;
-  if (large.sink == session::LargeInput::Sink::kLink && !large.answered) {
-    Pending& pending = large.link->pendings().back();
+void Uploads::give_up(Session& session, std::string_view error) {
+  const session::LargeInput* large = session.large.get();
+  if (large != nullptr && large->sink == session::LargeInput::Sink::kLink && !large->answered) {
+    Pending& pending = large->link->pendings().back();
     const bool silent =
         std::exchange(pending.kind, PendingKind::kDiscard) != PendingKind::kClient ||
         pending.shape == kSilent;
@@ -122,6 +144,7 @@ void Uploads::lose_framing(Session& session, std::string_view error) {
   }
   abandon(session);
   session.closing = true;
+  turn_.attend(session);
 }
 
 }  // namespace quorate::relay

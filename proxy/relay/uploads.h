@@ -1,5 +1,6 @@
 // Uploads: commands that are too large for one read buffer (session.large). Their bytes stream to a
-// lent link, are collected up to max_split, or are dropped, as the dialect has decided.
+// lent link, are collected within max_split and max_memory, or are dropped, as the dialect has
+// decided.
 #pragma once
 
 #include <string_view>
@@ -10,6 +11,7 @@
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/lent_links.h"
 #include "proxy/relay/losses.h"
+#include "proxy/relay/memory.h"
 #include "proxy/relay/output.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/requests.h"
@@ -20,13 +22,15 @@ namespace quorate::relay {
 class Uploads {
  public:
   Uploads(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
-          Clients& clients, Output& output, Requests& requests, Losses& losses, LentLinks& lent)
+          Clients& clients, Memory& memory, Output& output, Requests& requests, Losses& losses,
+          LentLinks& lent)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
         pools_(pools),
         backends_(backends),
         clients_(clients),
+        memory_(memory),
         output_(output),
         requests_(requests),
         losses_(losses),
@@ -38,12 +42,19 @@ class Uploads {
   Consumed consume(Session& session, const char* begin, const char* end);
   /// Drops an incomplete command. Its link is closed, so the server never executes the command.
   void abandon(Session& session);
+  /// Closes a client in the middle of a command of any size, which is not executed. The client gets
+  /// `error` as the reply to that command.
+  void give_up(Session& session, std::string_view error);
+
+  /// Returns true if the session has an incomplete command whose bytes are being collected.
+  static bool is_collecting(const Session& session);
+  /// Answers that command with an error, and drops its bytes. `limit` is max_split or max_memory.
+  void refuse(Session& session, link::ClientLimit limit);
 
  private:
   void send(Session& session, const char* bytes, size_t count);
+  void collect(Session& session, std::string_view bytes);
   void finish(Session& session);
-  /// Closes a client that broke the protocol inside a large command. The command is not executed.
-  void lose_framing(Session& session, std::string_view error);
 
   base::ChunkPool& chunks_;
   Dialects& dialects_;
@@ -51,6 +62,7 @@ class Uploads {
   Pools& pools_;
   Backends& backends_;
   Clients& clients_;
+  Memory& memory_;
   Output& output_;
   Requests& requests_;
   Losses& losses_;

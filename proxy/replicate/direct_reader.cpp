@@ -63,7 +63,7 @@ void DirectReader::start(Operation& operation) {
 void DirectReader::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer) {
   Vote& vote = operation.votes[place];
   vote.is_outstanding = false;
-  if (answer == nullptr) {
+  if (answer == nullptr || !operations_.take_value(operation, answer->reply.size())) {
     vote.kind = Vote::Kind::kUnsent;
   } else if (answer->kind == acceptor::AnswerKind::kOk) {
     record_read(operation, place, *answer);

@@ -6,6 +6,15 @@
 
 namespace quorate::replicate {
 
+namespace {
+
+/// A free key keeps the memory of a name up to this size.
+constexpr size_t kKeptNameBytes = 128;
+
+size_t bytes_of(const Key& key) { return sizeof(Key) + key.name.capacity(); }
+
+}  // namespace
+
 Key& KeyTable::use(std::string_view name, uint64_t hash, uint16_t slot) {
   for (Key* key = buckets_[hash & (buckets_.size() - 1)]; key != nullptr; key = key->chain) {
     if (key->hash != hash || key->name != name) continue;
@@ -45,10 +54,13 @@ void KeyTable::rest(Key& key) {
   if (newest_ != nullptr) newest_->newer = &key;
   newest_ = &key;
   if (oldest_ == nullptr) oldest_ = &key;
-  if (++idle_ <= remembered_) return;
-  Key& victim = *oldest_;
-  unlink_idle(victim);
-  remove(victim);
+  ++idle_;
+  idle_bytes_ += bytes_of(key);
+  while (idle_ > remembered_ || idle_bytes_ > most_bytes_) {
+    Key& victim = *oldest_;
+    unlink_idle(victim);
+    remove(victim);
+  }
 }
 
 void KeyTable::unlink_idle(Key& key) {
@@ -56,13 +68,14 @@ void KeyTable::unlink_idle(Key& key) {
   (key.newer != nullptr ? key.newer->older : newest_) = key.older;
   key.is_idle = false;
   --idle_;
+  idle_bytes_ -= bytes_of(key);
 }
 
 void KeyTable::remove(Key& key) {
   Key** link = &buckets_[key.hash & (buckets_.size() - 1)];
   while (*link != &key) link = &(*link)->chain;
   *link = key.chain;
-  if (key.name.capacity() > limits::kKnownKeyBytes) base::release(key.name);
+  if (key.name.capacity() > kKeptNameBytes) base::release(key.name);
   key.chain = free_;
   free_ = &key;
   --size_;

@@ -40,7 +40,9 @@ struct Key {
 
 class KeyTable {
  public:
-  explicit KeyTable(uint32_t remembered) : remembered_(remembered), buckets_(1024) {}
+  /// The table keeps at most `remembered` idle keys, which take at most `most_bytes`.
+  explicit KeyTable(uint32_t remembered, size_t most_bytes = SIZE_MAX)
+      : remembered_(remembered), most_bytes_(most_bytes), buckets_(1024) {}
 
   /// Returns the key, which is created or taken out of the LRU list if necessary.
   Key& use(std::string_view name, uint64_t hash, uint16_t slot);
@@ -55,12 +57,14 @@ class KeyTable {
   void grow();
 
   const uint32_t remembered_;
+  const size_t most_bytes_;
   std::vector<Key*> buckets_;
   std::vector<std::unique_ptr<Key>> memory_;
   Key* free_ = nullptr;
   Key* oldest_ = nullptr;
   Key* newest_ = nullptr;
   uint32_t idle_ = 0;
+  size_t idle_bytes_ = 0;
   uint32_t size_ = 0;
 };
 

@@ -17,6 +17,11 @@ inline constexpr uint32_t kKnownKeys = 131'072;
 inline constexpr size_t kKnownKeyBytes = 1024;  ///< a key with a longer name is not cached
 /// An operation frees buffers above this size when it ends.
 inline constexpr size_t kWarmBytes = size_t{64} * 1024;
+/// While the free operations keep kSpareBytes together, that size is kSmallBufferBytes instead.
+inline constexpr size_t kSpareBytes = size_t{4} << 20;
+inline constexpr size_t kSmallBufferBytes = 256;
+/// A value up to this size is always taken, because the number of operations is bounded.
+inline constexpr size_t kSmallValueBytes = size_t{8} * 1024;
 /// A direct read goes to the slot's owner after this many rounds without the value.
 inline constexpr uint32_t kDirectAttempts = 3;
 /// The pause between installs of a slot doubles at most this many times.

@@ -223,10 +223,12 @@ void Listing::on_part(const acceptor::Answer& answer) {
     if (!is_asked) continue;
     if (is_whole()) {
       const auto [known, is_new] = known_.try_emplace(std::string(key));
+      if (is_new) held_bytes_ += sizeof(std::string) + key.size();
       const bool is_newer = is_new || known->second.version < meta.version;
       if (is_newer) known->second = {meta.version, wants(key, meta)};
       continue;
     }
+    held_bytes_ += sizeof(std::string) + key.size();
     if (speaker == server_) {
       listed_.emplace_back(key);
       continue;
@@ -267,9 +269,10 @@ void Listing::go_on() {
 }
 
 void Listing::give_up() {
-  if (is_done_) return;
+  if (!error_.empty()) return;
   asked_.clear();
-  end("ERR too many keys to be listed: use SCAN");
+  end(is_whole() ? "ERR too many keys to be listed: use SCAN"
+                 : "ERR too many keys to be listed: use a lower COUNT");
 }
 
 void Listing::end(std::string_view error) {

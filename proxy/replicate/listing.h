@@ -71,6 +71,8 @@ class Listing {
 
   /// Returns the number of keys that the listing holds in memory.
   size_t remembered() const { return known_.size(); }
+  /// Returns the approximate size of these keys.
+  size_t held_bytes() const { return held_bytes_; }
   /// Ends the listing with an error, because the worker's listings hold too many keys.
   void give_up();
 
@@ -115,6 +117,7 @@ class Listing {
   size_t count_wanted() const;
 
   std::vector<std::string> listed_;  // kScan, kRandomKey
+  size_t held_bytes_ = 0;
   wire::GlobBudget glob_;
   // A tree, because clients can choose names that all have the same std::hash.
   std::map<std::string, Known> known_;  // kKeys, kSize

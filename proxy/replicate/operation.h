@@ -70,6 +70,9 @@ struct Operation {
   Key* key = nullptr;
   Operation* next = nullptr;  ///< in the key's queue
   bool is_executing = false;  ///< see Operations::set_executing()
+  size_t command_room = 0;    ///< the largest command since `command` was last freed
+  size_t value_bytes = 0;     ///< see Operations::take_value()
+  size_t spare_bytes = 0;     ///< the size of its buffers while the operation is free
 
   // enter() sets these fields.
   bool is_retry_armed = false;

@@ -1,6 +1,8 @@
 #include "proxy/replicate/operations.h"
 
+#include <algorithm>
 #include <string>
+#include <utility>
 
 #include "consensus/base/assert.h"
 #include "consensus/base/release.h"
@@ -25,6 +27,8 @@ Operation& Operations::add(Origin origin, uint64_t id, const redis::ReplicatedCo
   }
   Operation& operation = *pool_[free_.back()];
   free_.pop_back();
+  spare_bytes_ -= operation.spare_bytes;
+  operation.command_room = std::max(operation.command_room, command.size());
   if (++operation.generation == 0) operation.generation = 1;
   operation.begin(origin, id, command);
   ++counts_[static_cast<size_t>(origin)];
@@ -43,6 +47,18 @@ void Operations::set_executing(Operation& operation, bool is_executing) {
   operation.is_executing = is_executing;
   uint32_t& executing = executing_[operation.key->slot];
   executing = is_executing ? executing + 1 : executing - 1;
+}
+
+bool Operations::take_value(Operation& operation, size_t bytes) {
+  if (bytes <= limits::kSmallValueBytes) return true;
+  if (value_bytes_ - operation.value_bytes > context_.options().value_bytes) {
+    // A key's reads end in order. The first read must go on if the later reads keep values.
+    const Operation* later = operation.key->first == &operation ? operation.next : nullptr;
+    while (later != nullptr && later->value_bytes == 0) later = later->next;
+    if (later == nullptr) return false;
+  }
+  value_bytes_ += bytes - std::exchange(operation.value_bytes, bytes);
+  return true;
 }
 
 void Operations::answer(Operation& operation, End end) {
@@ -90,12 +106,21 @@ void Operations::finish(Operation& operation) {
 void Operations::recycle() {
   for (const uint32_t index : ended_) {
     Operation& operation = *pool_[index];
+    value_bytes_ -= std::exchange(operation.value_bytes, 0);
+    const size_t most_spare = std::min(limits::kSpareBytes, context_.options().cache_bytes);
+    const size_t most = spare_bytes_ < most_spare ? limits::kWarmBytes : limits::kSmallBufferBytes;
+    if (operation.command_room > most) {
+      base::release(operation.command);
+      operation.command_room = 0;
+    }
+    operation.spare_bytes = operation.command_room;
     for (std::string* text : {&operation.state.payload, &operation.read_reply, &operation.reply,
                               &operation.plan.payload, &operation.plan.arguments,
                               &operation.plan.reply, &operation.plan.messages}) {
-      if (text->capacity() > limits::kWarmBytes) base::release(*text);
+      if (text->capacity() > most) base::release(*text);
+      operation.spare_bytes += text->capacity();
     }
-    if (operation.command.size() > limits::kWarmBytes) base::release(operation.command);
+    spare_bytes_ += operation.spare_bytes;
     free_.push_back(index);
   }
   ended_.clear();

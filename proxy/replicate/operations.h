@@ -36,6 +36,10 @@ class Operations {
   Operation& add(Origin origin, uint64_t id, const redis::ReplicatedCommand& command);
   /// Returns nullptr if the operation has ended.
   Operation* find(OperationRef ref);
+  /// Returns false if an answer with a value of `bytes` must count as lost, so that the read is
+  /// repeated. Values pile up while one replica is ahead of the others; Options::value_bytes bounds
+  /// them. Otherwise counts the value until the operation has ended.
+  bool take_value(Operation& operation, size_t bytes);
   /// Returns nullptr if the index is out of range. The operation may be in any stage.
   Operation* at(uint32_t index) { return index < pool_.size() ? pool_[index].get() : nullptr; }
   /// Returns all operations, including the unused ones.
@@ -96,7 +100,9 @@ class Operations {
   std::vector<uint32_t> ended_;
   Counts counts_{};
   std::vector<uint32_t> executing_;  // the number of operations, by slot
-  KeyTable keys_{limits::kKnownKeys};
+  size_t value_bytes_ = 0;
+  size_t spare_bytes_ = 0;  // the buffers of the free operations
+  KeyTable keys_{limits::kKnownKeys, context_.options().cache_bytes};
   std::vector<Key*> woken_keys_;
 };
 

@@ -79,6 +79,8 @@ void OwnerReader::ask(Operation& operation, uint8_t place) {
 void OwnerReader::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer) {
   Vote& vote = operation.votes[place];
   vote.is_outstanding = false;
+  if (answer != nullptr && !operations_.take_value(operation, answer->reply.size()))
+    answer = nullptr;
   vote.kind = answer == nullptr ? Vote::Kind::kUnsent : Vote::Kind::kRefused;
   if (answer != nullptr) {
     switch (answer->kind) {

@@ -121,7 +121,10 @@ void Scanner::on_purge_answer(const acceptor::Answer* answer) {
 }
 
 void Scanner::note_checked(std::string_view key, const base::Version& version) {
-  if (checked_.size() < limits::kCheckedKeys) checked_.insert(mark_of(key, version));
+  constexpr size_t kBytesOfMark = 40;
+  const size_t most =
+      std::min<size_t>(limits::kCheckedKeys, context_.options().cache_bytes / kBytesOfMark);
+  if (checked_.size() < most) checked_.insert(mark_of(key, version));
 }
 
 void Scanner::postpone(Operation& operation) {

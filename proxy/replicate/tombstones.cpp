@@ -23,6 +23,7 @@ Tombstones::Tombstones(const Context& context, Counters& counters, Operations& o
 
 void Tombstones::begin_pass() {
   found_.clear();
+  found_bytes_ = 0;
   next_slot_ = next_tombstone_ = 0;
   under_way_ = 0;
 }
@@ -31,7 +32,9 @@ void Tombstones::add(const Key& key, const base::Version& version) {
   // A tombstone that was written during this pass is left to the next pass.
   if (version > ledger_[key.slot].floor) return schedule_.want_pass_soon();
   ledger_.note_tombstone(key.slot);
-  if (found_.size() >= limits::kTombstones) return ledger_.note_partial();
+  if (found_.size() >= limits::kTombstones || found_bytes_ > context_.options().cache_bytes)
+    return ledger_.note_partial();
+  found_bytes_ += sizeof(Tombstone) + key.name.size();
   found_.push_back({key.slot, key.name});
 }
 

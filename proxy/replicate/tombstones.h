@@ -56,6 +56,7 @@ class Tombstones {
   SweepLedger& ledger_;
 
   std::deque<Tombstone> found_;
+  size_t found_bytes_ = 0;
   size_t next_slot_ = 0;  // an index into the slots of the pass
   size_t next_tombstone_ = 0;
   uint32_t under_way_ = 0;  // requests

@@ -84,6 +84,7 @@ struct ClientQuestion {
 
 struct ClientAnswer {
   std::string lines;                 ///< kList
+  bool is_too_large = false;         ///< kList: max_memory has no room for the lines
   uint64_t count = 0;                ///< kKill, kUnblock
   std::optional<ClientPlace> place;  ///< kLocate
 };

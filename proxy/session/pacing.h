@@ -50,6 +50,9 @@ class Pacing {
     pieces_ = 0;
   }
 
+  /// Returns the size of the client's largest recent value, or 0.
+  size_t largest_value() const { return largest_; }
+
   /// Returns the number of unsent bytes above which no command starts and no lent link is read.
   size_t high_water() const { return credit_ + limits::kOutputHighWater; }
   /// Returns the number of unsent bytes at which commands and lent links resume. Above this mark

@@ -23,14 +23,20 @@ class PostponedReads {
   };
 
   bool empty() const { return by_slot_.empty(); }
+  size_t bytes() const { return bytes_; }
   void add(Read read) {
+    bytes_ += sizeof(Read) + read.request.size();
     const uint32_t slot = read.pending.slot;
     by_slot_.emplace(slot, std::move(read));
   }
   /// Returns the reply slot of the oldest read. REQUIRES: !empty().
   uint32_t first_slot() const { return by_slot_.begin()->first; }
   /// REQUIRES: !empty().
-  Read take_first() { return std::move(by_slot_.extract(by_slot_.begin()).mapped()); }
+  Read take_first() {
+    Read read = std::move(by_slot_.extract(by_slot_.begin()).mapped());
+    bytes_ -= sizeof(Read) + read.request.size();
+    return read;
+  }
 
  private:
   struct IsOlder {  // slot numbers wrap around
@@ -38,6 +44,7 @@ class PostponedReads {
   };
 
   std::map<uint32_t, Read, IsOlder> by_slot_;
+  size_t bytes_ = 0;
 };
 
 }  // namespace quorate::session

@@ -16,6 +16,8 @@ class ReplySlots {
  public:
   uint32_t in_flight() const { return tail_ - head_; }
   uint32_t head() const { return head_; }
+  /// Returns the slot that the next command will open.
+  uint32_t next() const { return tail_; }
   bool is_head(uint32_t slot) const { return slot == head_; }
   uint32_t open() { return tail_++; }
   bool is_open(uint32_t slot) const { return slot - head_ < in_flight(); }

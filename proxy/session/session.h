@@ -22,6 +22,7 @@
 #include "backends/wire/memcached_text.h"
 #include "backends/wire/resp_request.h"
 #include "consensus/base/byte_chain.h"
+#include "consensus/base/reservation.h"
 #include "consensus/base/slab.h"
 #include "consensus/base/time.h"
 #include "consensus/base/version.h"
@@ -50,6 +51,7 @@ enum class Wait : uint8_t {
   kPaused,    ///< until CLIENT PAUSE is over
   kLogin,     ///< until the delay for wrong passwords is over (relay/logins.h)
   kQuestion,  ///< until a backend answers a request that the proxy made for this command
+  kMemory,    ///< until the worker has measured the process' memory (relay/memory.h)
   kBlocked,   ///< until the previous, blocking command is answered; the client is still read
 };
 
@@ -89,6 +91,12 @@ struct Transaction {
   uint32_t first_watch = 0;         ///< the slot of the first WATCH
   uint32_t watches = 0;             ///< WATCH commands that have not been refused so far
   size_t watched_keys = 0;          ///< the keys that these commands have named
+  uint32_t first_slot = 0;          ///< the slot of MULTI
+  base::Reservation reservation;    ///< for the copies that EXEC makes of the queued commands
+  std::string_view abort_reason;    ///< a constant; set if the proxy has dropped the commands
+
+  /// Returns the size of the commands that are queued in the proxy.
+  size_t size() const { return held_bytes + (replicated != nullptr ? replicated->size() : 0); }
 };
 
 /// The values set by CLIENT SETNAME and similar commands.
@@ -123,14 +131,27 @@ struct LargeInput {
   Sink sink;
   link::Link* link = nullptr;      ///< kLink; cleared when the link is lost
   bool answered = false;           ///< kLink: the server replied before the upload ended
-  uint64_t uploaded = 0;           ///< kLink: bytes so far
+  uint64_t received = 0;           ///< bytes behind the command's first read
   bool complete = false;           ///< kHold: the command is complete and awaits dispatch
   bool echoes = false;             ///< kNowhere, memcached text: every line is answered ERROR
   std::string held;                ///< kHold
   std::vector<uint8_t> key_sizes;  ///< kHold, memcached text: the size of each key in `held`
   std::string head;                ///< kHold, memcached text: the line up to its keys
 
+  /// kHold: the memory that the dispatch will need, besides `held`.
+  struct Cost {
+    uint32_t per_byte = 0;
+    uint32_t per_argument = 0;
+  };
+  Cost cost;
+  size_t arguments = 0;           ///< kHold: arguments that have arrived
+  base::Reservation reservation;  ///< kHold: the cost so far
+
+  /// Returns true if the command was answered before its end.
+  bool has_reply() const { return answered || sink == Sink::kNowhere; }
+  /// Returns the size that max_split limits.
   size_t held_bytes() const { return held.size() + key_sizes.size() * kBytesOfKey; }
+  size_t cost_bytes() const { return held.size() * cost.per_byte + arguments * cost.per_argument; }
 
  private:
   /// The bookkeeping per key while a command is split and joined: position and backend.
@@ -188,7 +209,8 @@ struct Session : link::Channel, Detours {
   Pacing pacing;
   Traffic traffic;
   base::Instant side_deadline = base::kNever;  ///< end of the last wait for a side connection
-  size_t joined_bytes = 0;       ///< bytes held for incomplete replies to split commands
+  size_t joined_bytes = 0;    ///< bytes held for incomplete replies to split commands
+  size_t expected_reply = 0;  ///< replicated pools: the size of recent replies; 0 before the first
   uint32_t last_write_slot = 0;  ///< slot of the last command that may change data
   bool has_written = false;
   uint8_t failed_logins = 0;
@@ -221,7 +243,7 @@ struct Session : link::Channel, Detours {
   }
 
   Subscriber& own_subscriber() {
-    if (subscriber == nullptr) subscriber = std::make_unique<Subscriber>();
+    if (subscriber == nullptr) subscriber = std::make_unique<Subscriber>(id);
     return *subscriber;
   }
 
@@ -234,8 +256,9 @@ struct Session : link::Channel, Detours {
     return has_written && static_cast<int32_t>(last_write_slot - slot) > 0;
   }
 
-  /// Returns true if the current command visits several backends, one per step.
-  bool has_steps() const { return blocked != nullptr || dump != nullptr; }
+  /// Returns true if the current command visits several backends, or many topics, in steps.
+  bool has_steps() const { return blocked != nullptr || dump != nullptr || has_topics_left(); }
+  bool has_topics_left() const { return subscriber != nullptr && subscriber->rest != nullptr; }
   /// Returns true if the current command blocks or may still block, also by CLIENT PAUSE.
   bool is_blocked() const { return wait == Wait::kBlocked || wait == Wait::kPaused; }
   /// Returns true if the client has ended its input but can still read replies. Returns false if

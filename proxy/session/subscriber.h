@@ -5,11 +5,13 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <string>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "consensus/base/slab.h"
 #include "consensus/base/time.h"
 
 namespace quorate::session {
@@ -17,9 +19,24 @@ namespace quorate::session {
 enum class TopicKind : uint8_t { kChannel, kPattern, kShard };
 inline constexpr size_t kTopicKinds = 3;
 
+/// The rest of a SUBSCRIBE or UNSUBSCRIBE that has too many topics for one step.
+struct TopicsLeft {
+  TopicKind kind{};
+  bool unsubscribes = false;
+  std::string names;  ///< RESP bulks; empty means all of the session's topics of this kind
+  size_t done = 0;    ///< the bytes of `names` that earlier steps have handled
+};
+
 struct Subscriber {
+  explicit Subscriber(base::SlabId owner = {}) : session(owner) {}
+
+  /// No session if the client is gone, and the subscriptions are removed step by step.
+  base::SlabId session;
   /// For each kind: maps a topic's number to the session's index among the topic's subscribers.
   std::array<std::unordered_map<uint32_t, uint32_t>, kTopicKinds> topics;
+  /// The approximate memory of `topics` and `wanted`, as if no other client shared a topic.
+  size_t topic_bytes = 0;
+  std::unique_ptr<TopicsLeft> rest;
   /// The topics of a SUBSCRIBE that waits for the backends.
   std::deque<uint32_t> wanted;
   /// Messages for the `wanted` topics that arrived before SUBSCRIBE was answered.
@@ -44,6 +61,10 @@ struct Subscriber {
   /// Returns the count that replies to SUBSCRIBE and PSUBSCRIBE report.
   size_t count() const { return count(TopicKind::kChannel) + count(TopicKind::kPattern); }
   bool any() const { return count() + count(TopicKind::kShard) > 0; }
+  size_t held_bytes() const {
+    return sizeof(Subscriber) + topic_bytes + early_bytes + unsubscribe_reply.size() +
+           (rest != nullptr ? rest->names.size() : 0);
+  }
 };
 
 }  // namespace quorate::session

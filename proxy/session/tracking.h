@@ -79,6 +79,15 @@ struct Tracking {
   std::map<uint64_t, OwnWrite> own_writes;  ///< BCAST with NOLOOP: by the hash of the key
   std::string refusal;                      ///< the error for the current command, without its "-"
 
+  /// Returns the approximate memory of the tracking state.
+  size_t held_bytes() const {
+    size_t bytes = sizeof(Tracking) + waiting_bytes + waiting.size() * sizeof(Invalidation);
+    bytes += own_writes.size() * 128;  // a node and its vector
+    for (const Source& source : sources) bytes += sizeof(Source) + source.held.size();
+    for (const std::string& prefix : options.prefixes) bytes += sizeof(std::string) + prefix.size();
+    return bytes;
+  }
+
   /// Records that `link` has brought a reply, or a part of a reply, for `slot`.
   void note_reply(const link::Link& link, uint32_t slot) {
     if (Source* source = find(link)) source->last_slot = slot;

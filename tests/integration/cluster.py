@@ -30,7 +30,9 @@ class Member:
         self.write_config()
 
     def write_config(self):
-        text = f"workers = {self.test.workers}\n[admin]\nlisten = \"{self.admin}\"\n[cluster]\n"
+        top = {"workers": self.test.workers, **self.test.top}
+        text = "".join(f"{key} = {toml(value)}\n" for key, value in top.items())
+        text += f"[admin]\nlisten = \"{self.admin}\"\n[cluster]\n"
         text += "".join(f"{key} = {toml(value)}\n" for key, value in self.cluster.items()
                         if value is not None)
         for pool, settings in self.pools.items():
@@ -114,6 +116,7 @@ class ClusterTest(Test):
     other_pools = {}  # pools that every member has besides "p"
     workers = 1       # workers per member
     program = QUORATE  # the program that a new member runs
+    top = {}          # other keys at the top of each member's file
 
     def member(self, member_name, pool=None, **cluster):
         """Returns a member that is not started yet. `pool` has the settings of the pool "p"."""

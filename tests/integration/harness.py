@@ -186,10 +186,14 @@ class Child:
         with open(f"/proc/{self.pid}/stat") as file:
             return file.read().rsplit(") ", 1)[1].split()
 
-    def resident(self):
+    def resident(self, field="VmRSS"):
         """Returns the resident memory in bytes."""
         with open(f"/proc/{self.pid}/status") as file:
-            return int(re.search(r"VmRSS:\s+(\d+) kB", file.read()).group(1)) * 1024
+            return int(re.search(field + r":\s+(\d+) kB", file.read()).group(1)) * 1024
+
+    def peak(self):
+        """Returns the most resident memory that the process has ever had, in bytes."""
+        return self.resident("VmHWM")
 
     def descriptors(self):
         return len(os.listdir(f"/proc/{self.pid}/fd"))

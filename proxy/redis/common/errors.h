@@ -15,6 +15,10 @@ inline constexpr std::string_view kOkReply = "+OK\r\n";
 
 inline constexpr std::string_view kCrossSlot =
     "CROSSSLOT Keys in request don't hash to the same backend";
+inline constexpr std::string_view kNoMemoryForCommand =
+    "OOM the proxy has no room for this command within its max_memory; nothing was executed";
+inline constexpr std::string_view kNoMemoryForReply =
+    "OOM the proxy has no room for the reply within its max_memory";
 inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
 inline constexpr std::string_view kReservedKey =
     "ERR keys that begin with \"~q:\" are the proxy's own in a pool that keeps replicas";

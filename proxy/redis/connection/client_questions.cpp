@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "backends/wire/resp_write.h"
+#include "consensus/base/release.h"
+#include "proxy/redis/common/errors.h"
 #include "proxy/redis/connection/client_filters.h"
 #include "proxy/redis/connection/client_info.h"
 
@@ -12,6 +14,13 @@ namespace quorate::redis {
 using session::ClientAnswer;
 using session::ClientQuestion;
 using wire::RedisCommand;
+
+namespace {
+
+/// The lines of each worker, their sum, the reply, and the client's output.
+constexpr size_t kCopiesOfList = 4;
+
+}  // namespace
 
 Progress ClientQuestions::gather(Session& session, ClientQuestion question) {
   question.asker = session.client_id;
@@ -43,7 +52,7 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
   switch (question.kind) {
     case ClientQuestion::Kind::kList:
       relay_.clients.for_each([&](Session& session) {
-        if (!is_chosen(session)) return;
+        if (answer.is_too_large || !is_chosen(session)) return;
         const bool asks = session.client_id == question.asker;
         // The asking client's line shows CLIENT LIST, even if that client has sent more commands.
         const auto last = std::exchange(
@@ -52,7 +61,10 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
         append_client_info(session, question.release, asks ? question.asker_bytes : 0,
                            relay_.turn.now(), answer.lines);
         session.last_command = last;
+        answer.is_too_large =
+            !relay_.memory.fits(answer.lines.size() * kCopiesOfList * relay_.facts.workers);
       });
+      if (answer.is_too_large) base::release(answer.lines);
       break;
     case ClientQuestion::Kind::kKill: {
       std::vector<Session*> killed;
@@ -112,6 +124,7 @@ void ClientQuestions::append_gathered(std::string& out, const Session& session,
   for (const ClientAnswer& one : answers) {
     sum.lines.append(one.lines);
     sum.count += one.count;
+    if (one.is_too_large) return wire::append_error(out, kNoMemoryForReply);
   }
   switch (question.kind) {
     case ClientQuestion::Kind::kList:

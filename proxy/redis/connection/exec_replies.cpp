@@ -53,7 +53,10 @@ void ExecReplies::keep(const Session& session, const Join& join) {
   std::string& reply = execs_[session].reply;
   if (session.tracking != nullptr) session.tracking->keeps_exec = true;
   const relay::Fragment& fragment = join.memory.fragments[0];
-  if (join.is_too_large()) {
+  if (join.lacks_memory) {
+    wire::append_error(
+        reply, "ERR EXEC was executed, but the proxy has no room for its reply within max_memory");
+  } else if (join.is_too_large()) {
     wire::append_error(reply, "ERR EXEC was executed, but its reply is larger than max_split");
   } else if (fragment.end != relay::FragmentEnd::kAnswered) {
     append_no_reply(reply, relay_.backends[fragment.backend], fragment.request_end());

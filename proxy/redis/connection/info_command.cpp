@@ -105,7 +105,7 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
   if (texts.empty()) {
     const bool is_valkey = server_.release(session).is_valkey();
     info.set("redis_version", is_valkey ? kRedisVersionOfValkey : server_.version(session));
-    const uint64_t bytes = facts.resident_bytes.load(std::memory_order_relaxed);
+    const uint64_t bytes = facts.memory.resident.load(std::memory_order_relaxed);
     number("used_memory", bytes);
     number("used_memory_rss", bytes);
     info.set("used_memory_human", std::to_string(bytes >> 20) + "M");

@@ -1,11 +1,15 @@
 #include "proxy/redis/connection/pubsub.h"
 
+#include <algorithm>
+#include <memory>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "backends/wire/glob.h"
+#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
 
@@ -18,16 +22,87 @@ namespace {
 constexpr std::string_view kSubscribed[] = {"subscribe", "psubscribe", "ssubscribe"};
 constexpr std::string_view kUnsubscribed[] = {"unsubscribe", "punsubscribe", "sunsubscribe"};
 
+/// Returns true if the command has too many topics, or too long ones, for one step.
+bool needs_steps(const Command& command) {
+  return command.arguments.size() - 1 > limits::kTopicsAtOnce ||
+         command.raw.size() > limits::kTopicNameBytes;
+}
+
+/// Returns the names for the next step. `cursor` moves behind them.
+std::vector<std::string_view> next_names(wire::RespCursor& cursor) {
+  std::vector<std::string_view> names;
+  size_t bytes = 0;
+  wire::RespElement name;
+  while (names.size() < limits::kTopicsAtOnce && bytes < limits::kTopicNameBytes &&
+         cursor.read(name)) {
+    names.push_back(name.text);
+    bytes += name.text.size();
+  }
+  return names;
+}
+
 }  // namespace
 
 Progress PubSub::subscribe(const Command& command, TopicKind kind) {
+  const Arguments names = command.arguments.subspan(1);
+  if (std::ranges::any_of(names, [](auto name) { return name.size() > limits::kTopicNameBytes; })) {
+    return replies_.refuse(command.session, "ERR a channel or pattern is longer than 64 KiB");
+  }
+  if (needs_steps(command)) return begin_steps(command, kind, false);
+  return add_topics(command.session, kind, names).value_or(kDone);
+}
+
+Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
   Session& session = command.session;
+  const Arguments names = command.arguments.subspan(1);
+  const session::Subscriber* subscriber = session.subscriber.get();
+  const bool may_be_many = names.empty() && subscriber != nullptr && subscriber->count(kind) > 0 &&
+                           subscriber->topic_bytes > limits::kTopicNameBytes;
+  if (needs_steps(command) || may_be_many) return begin_steps(command, kind, true);
+  return remove_topics(session, kind, names);
+}
+
+Progress PubSub::begin_steps(const Command& command, TopicKind kind, bool unsubscribes) {
+  const std::string_view name = command.arguments.front();
+  const auto behind_name = static_cast<size_t>(name.data() + name.size() + 2 - command.raw.data());
+  command.session.own_subscriber().rest = std::make_unique<session::TopicsLeft>(
+      session::TopicsLeft{.kind = kind,
+                          .unsubscribes = unsubscribes,
+                          .names = std::string(command.raw.substr(behind_name))});
+  next_step(command.session);
+  return kDone;
+}
+
+void PubSub::next_step(Session& session) {
+  session::Subscriber& subscriber = *session.subscriber;
+  session::TopicsLeft& rest = *subscriber.rest;
+  if (session.wait != Wait::kNone) return;
+  do {
+    if (session.is_output_full()) return session.hold_later_commands(Wait::kOutput);
+    wire::RespCursor cursor(std::string_view(rest.names).substr(rest.done));
+    const std::vector<std::string_view> names = next_names(cursor);
+    if (rest.unsubscribes) {
+      const Progress progress = remove_topics(session, rest.kind, names);
+      if (!progress.is_done()) return session.hold_later_commands(progress.wait());
+    } else if (subscriber.wanted.empty() && !subscriptions_.has_received_all(session)) {
+      // Topics that other clients have already would not make this step wait.
+      return session.hold_later_commands(Wait::kQuestion);
+    } else if (const Stop stop = add_topics(session, rest.kind, names)) {
+      if (stop->is_done()) break;  // one error answers the rest of the command
+      return session.hold_later_commands(stop->wait());
+    }
+    rest.done = rest.names.size() - cursor.rest().size();
+  } while (!session.dead &&
+           (rest.names.empty() ? subscriber.count(rest.kind) > 0 : rest.done < rest.names.size()));
+  subscriber.rest.reset();
+}
+
+Stop PubSub::add_topics(Session& session, TopicKind kind, Arguments names) {
   if (session.input_ended) {  // the client would not read the messages
     session.closing = true;
     return kDone;
   }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
-  const std::span<const std::string_view> names = command.arguments.subspan(1);
   switch (subscriptions_.prepare(session, kind, names)) {
     case Subscriptions::Verdict::kWait: return Wait::kQuestion;
     case Subscriptions::Verdict::kRefused:
@@ -50,27 +125,28 @@ Progress PubSub::subscribe(const Command& command, TopicKind kind) {
   relay_.output.reply_always(session, text_);
   trim_scratch(text_);
   subscriptions_.send_early_messages(session);
-  return kDone;
+  return std::nullopt;
 }
 
-Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
-  Session& session = command.session;
+Progress PubSub::remove_topics(Session& session, TopicKind kind, Arguments names) {
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   const std::string_view what = kUnsubscribed[static_cast<size_t>(kind)];
   if (session.subscriber != nullptr && !session.subscriber->unsubscribe_reply.empty()) {
     return finish_unsubscribe(session);
   }
   if (!subscriptions_.has_received_all(session)) return Wait::kQuestion;
-  std::vector<std::string> names(command.arguments.begin() + 1, command.arguments.end());
-  if (names.empty()) {
-    const auto all = subscriptions_.names(session, kind);
-    names.assign(all.begin(), all.end());
-  }
   text_.clear();
-  if (names.empty()) append_subscription(session, what, nullptr, kind);
-  for (const std::string_view name : names) {
+  const auto remove = [&](std::string_view name) {
     subscriptions_.remove(session, kind, name);
     append_subscription(session, what, &name, kind);
+  };
+  std::ranges::for_each(names, remove);
+  if (names.empty()) {
+    for (const std::string_view name : subscriptions_.names(session, kind, limits::kTopicsAtOnce)) {
+      remove(std::string(name));  // the view ends with its topic
+      if (text_.size() > limits::kTopicNameBytes) break;
+    }
+    if (text_.empty()) append_subscription(session, what, nullptr, kind);
   }
   session.restrict_commands();
   if (session.subscriber == nullptr) {
@@ -111,15 +187,7 @@ Progress PubSub::describe(const Command& command) {
   text_.clear();
   switch (spec.id) {
     case RedisCommand::kPubsubChannels:
-    case RedisCommand::kPubsubShardchannels: {
-      if (arguments.size() > 3) return replies_.refuse_form(command, "PUBSUB");
-      const auto names =
-          counts.names(session.pool, kind, arguments.size() == 3 ? &arguments[2] : nullptr);
-      if (!names) return replies_.refuse(session, wire::GlobBudget::kError);
-      wire::append_array(text_, names->size());
-      for (const std::string& name : *names) wire::append_bulk(text_, name);
-      break;
-    }
+    case RedisCommand::kPubsubShardchannels: return list_topics(command, kind);
     case RedisCommand::kPubsubNumpat:
       wire::append_integer(text_,
                            static_cast<int64_t>(counts.topics(session.pool, TopicKind::kPattern)));
@@ -132,6 +200,28 @@ Progress PubSub::describe(const Command& command) {
             text_, static_cast<int64_t>(counts.clients(session.pool, kind, arguments[i])));
       }
   }
+  return replies_.send_scratch(session, text_);
+}
+
+Progress PubSub::list_topics(const Command& command, TopicKind kind) {
+  Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  if (arguments.size() > 3) return replies_.refuse_form(command, "PUBSUB");
+  constexpr size_t kCopies = 3;  // the growing list, the reply, the client's output
+  std::string names;
+  size_t count = 0;
+  bool fits = true;
+  const bool is_matched = relay_.facts.subscriber_counts.visit_names(
+      session.pool, kind, arguments.size() == 3 ? &arguments[2] : nullptr,
+      [&](std::string_view name) {
+        wire::append_bulk(names, name);
+        ++count;
+        return fits = relay_.memory.fits(kCopies * names.size());
+      });
+  if (!fits) return replies_.refuse(session, kNoMemoryForReply);
+  if (!is_matched) return replies_.refuse(session, wire::GlobBudget::kError);
+  wire::append_array(text_, count);
+  text_.append(std::exchange(names, {}));
   return replies_.send_scratch(session, text_);
 }
 

@@ -4,6 +4,9 @@
 // The replies to SUBSCRIBE and UNSUBSCRIBE are messages too: they are pushes in RESP3, ignore
 // CLIENT REPLY OFF, and keep their order among other messages. So these commands wait for all
 // earlier replies.
+//
+// A command with more than limits::kTopicsAtOnce topics runs in steps, like several commands. Each
+// step waits for the backends, so other clients get their turn.
 #pragma once
 
 #include <string>
@@ -30,6 +33,8 @@ class PubSub {
 
   Progress subscribe(const Command& command, session::TopicKind kind);
   Progress unsubscribe(const Command& command, session::TopicKind kind);
+  /// Continues a command that runs in steps. REQUIRES: session.has_topics_left().
+  void next_step(Session& session);
   /// Sends PUBLISH or SPUBLISH to the channel's backend. The reply also counts the subscribers that
   /// the backend cannot see (subscriber_counts.h); inside MULTI or a script it does not.
   Progress publish(const Command& command);
@@ -40,6 +45,12 @@ class PubSub {
   Stop check_subscriber_mode(const Command& command);
 
  private:
+  Progress begin_steps(const Command& command, session::TopicKind kind, bool unsubscribes);
+  /// Returns nothing if the topics were added and confirmed to the client.
+  Stop add_topics(Session& session, session::TopicKind kind, Arguments names);
+  /// Removes `names`, or without names as many of the session's topics as one step may take.
+  Progress remove_topics(Session& session, session::TopicKind kind, Arguments names);
+  Progress list_topics(const Command& command, session::TopicKind kind);
   /// Appends a confirmation: the word `what`, the topic, and the number of subscriptions.
   void append_subscription(const Session& session, std::string_view what,
                            const std::string_view* topic, session::TopicKind kind);

@@ -12,6 +12,7 @@
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/common/queued_commands.h"
 
 namespace quorate::redis {
 
@@ -22,8 +23,8 @@ using wire::RouteClass;
 
 namespace {
 
-constexpr std::string_view kAborted = "EXECABORT Transaction discarded because of previous errors.";
-constexpr std::string_view kTooLarge = "ERR transaction is larger than max_split";
+/// The memory of a queued command besides its bytes: its entry here, and later on the link.
+constexpr size_t kBytesOfQueued = 96;
 
 /// Returns true if the command changes the connection's state. On a lent link, that change would
 /// outlast the transaction. A server allows some of these commands inside MULTI.
@@ -58,7 +59,8 @@ Progress Transactions::run(const Command& command) {
     case RedisCommand::kMulti:
       if (open) return refuse_nested(command, "ERR MULTI calls can not be nested");
       session.begin_transaction().open = true;
-      session.begin_transaction().multi = command.raw;
+      session.transaction->multi = command.raw;
+      session.transaction->first_slot = session.slots.next();
       return replies_.ok(session);
     case RedisCommand::kExec:
       if (open) return exec(command);
@@ -202,8 +204,9 @@ Progress Transactions::exec(const Command& command) {
     if (!transaction.begun && relay_.facts.pool_monitors[session.pool] != 0) {
       show_as_empty(session, command.raw);
     }
+    const std::string error = abort_error(transaction);
     drop(session);
-    return replies_.refuse(session, kAborted);
+    return replies_.refuse(session, error);
   }
   if (transaction.watch_lost) {
     relay_.output.reply(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
@@ -308,10 +311,9 @@ Progress Transactions::hold(const Command& command) {
   Session& session = command.session;
   Transaction& transaction = *session.transaction;
   if (transaction.aborted || transaction.watch_lost) return replies_.send(session, "+QUEUED\r\n");
-  transaction.held_bytes += sizeof(std::string) + command.raw.size();
-  if (transaction.held_bytes > relay_.pools[session.pool].plan->limits.max_split) {
-    return replies_.refuse_and_abort(session, kTooLarge);
-  }
+  transaction.held_bytes += kBytesOfQueued + command.raw.size();
+  if (const auto error = admit_queued_commands(relay_, session))
+    return replies_.refuse(session, *error);
   if (ExecReplies::is_own(command)) {
     transaction.own.push_back(
         {transaction.queue_length, Transaction::Own::Kind::kCommand, std::string(command.raw)});
@@ -374,7 +376,10 @@ Stop Transactions::begin_on(Session& session, link::Backend& backend) {
     relay_.requests.forward_quietly(session, *session.pin, command, session.database);
   }
   if (!transaction.queued.empty()) session.pin->fences.ran_unknown = true;  // mostly scripts
-  transaction.queued.clear();
+  for (const std::string& command : std::exchange(transaction.queued, {})) {
+    transaction.held_bytes -= kBytesOfQueued + command.size();
+  }
+  if (transaction.own.empty()) transaction.reservation.clear();
   return std::nullopt;
 }
 

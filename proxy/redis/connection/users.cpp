@@ -137,6 +137,7 @@ Progress Users::acl(const Command& command) {
 
 bool Users::may_keep_subscriptions(const Session& session) const {
   if (session.subscriber != nullptr && !session.subscriber->wanted.empty()) return false;
+  if (session.has_topics_left() && !session.subscriber->rest->unsubscribes) return false;
   if (!session.is_subscribed()) return true;
   using Kind = session::TopicKind;
   return std::ranges::all_of(

@@ -59,6 +59,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   }
   link::Link* link = relay_.links.for_question(backend);
   if (link == nullptr) return std::nullopt;  // sending the command will report the failure
+  if (relay_.links.waits_for(session, *link)) return Wait::kBackend;
   std::string question;
   wire::append_command(question, {"SCRIPT", "LOAD", *body});
   loading_[session] = std::move(name);
@@ -94,7 +95,7 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
   const auto body = relay_.facts.scripts.find(session.pool, name);
   const bool is_alone = session.slots.in_flight() == 1;
   if (body == nullptr || (pending.is_retry && (was_loaded || !link.redis.follows_redirects)) ||
-      !is_alone || link.state() != link::LinkState::kReady) {
+      !is_alone || link.state() != link::LinkState::kReady || !link.has_room()) {
     return false;
   }
   std::string load;

@@ -27,6 +27,8 @@ class SplitCommands {
 
   /// `step` is the number of arguments for each key: 2 for MSET, otherwise 1.
   Progress send(const Command& command, wire::Route route, uint32_t step);
+  /// Like send(), for a command of `count` arguments of which only the name is framed.
+  Progress send_unframed(const Command& command, wire::Route route, uint32_t step, size_t count);
 
  private:
   struct Part {
@@ -36,12 +38,15 @@ class SplitCommands {
     uint32_t group;  // PoolPlan::group_of() of these keys
   };
 
+  // `Keys` reads the command's keys in order; split_commands.cpp has its two forms.
+  template <class Keys>
+  Progress split(const Command& command, wire::Route route, uint32_t step, const Keys& keys);
   /// Fills parts_ and owners_.
-  void group_keys(PoolRuntime& pool, Arguments arguments, uint32_t step);
-  /// Sends the parts to a Redis Cluster. Several parts may share a link, so each part is appended
-  /// whole.
-  Progress send_by_slot(const Command& command, wire::Route route, uint32_t step,
-                        std::string_view name_element);
+  template <class Keys>
+  void group_keys(PoolRuntime& pool, Keys keys);
+  /// Calls `append(part, bytes)` with the elements of all keys, in order.
+  template <class Keys, class Append>
+  void copy_keys(Keys keys, const char* first, Append&& append) const;
   Join& open_join(const Command& command, wire::ReplyJoin how);
 
   Core& relay_;
@@ -49,7 +54,7 @@ class SplitCommands {
   Databases& databases_;
   Forwarder& forwarder_;
   std::vector<Part> parts_;
-  std::vector<uint32_t> owners_;       // the part of each key
+  std::vector<uint16_t> owners_;       // the part of each key
   std::vector<uint32_t> fragment_of_;  // the part of each backend, or of each hash slot
   std::string text_;                   // scratch buffer
 };

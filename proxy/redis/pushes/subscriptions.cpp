@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
+#include <functional>
 
 #include "backends/wire/resp_write.h"
+#include "consensus/base/release.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/relay_names.h"
 
@@ -11,7 +14,6 @@ namespace quorate::redis {
 
 using link::Backend;
 using link::LinkState;
-using session::Subscriber;
 
 namespace {
 
@@ -19,6 +21,14 @@ constexpr std::array<std::string_view, session::kTopicKinds> kSubscribe = {
     "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"};
 constexpr std::array<std::string_view, session::kTopicKinds> kUnsubscribe = {
     "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"};
+
+/// A client with up to this many topics loses them at once when it is gone.
+constexpr size_t kFewTopics = 64;
+constexpr base::Duration kBetweenSteps = std::chrono::milliseconds(1);
+
+/// Returns the approximate memory of one subscription: its entries in the tables of the worker, the
+/// process and the session, of which two have a copy of the name.
+size_t subscription_bytes(std::string_view name) { return 256 + 2 * name.size(); }
 
 size_t index_of(session::TopicKind kind) { return static_cast<size_t>(kind); }
 
@@ -52,31 +62,50 @@ class BulkReader {
 
 // --- topics ---
 
-const std::string& Subscriptions::key_of(uint32_t pool, Kind kind, std::string_view name) {
-  key_.assign(reinterpret_cast<const char*>(&pool), sizeof pool);
-  key_.push_back(static_cast<char>('0' + index_of(kind)));
-  key_.append(name);
-  return key_;
+const Subscriptions::Topic* Subscriptions::find(uint32_t pool, Kind kind,
+                                                std::string_view name) const {
+  const auto found = topics_.find(TopicKey{pool, kind, name});
+  return found != topics_.end() ? &*found : nullptr;
 }
 
-Subscriptions::Topic* Subscriptions::find(uint32_t pool, Kind kind, std::string_view name) {
-  const auto found = by_name_.find(key_of(pool, kind, name));
-  return found != by_name_.end() ? topics_[found->second].get() : nullptr;
-}
-
-Subscriptions::Topic& Subscriptions::find_or_add(uint32_t pool, Kind kind, std::string_view name) {
-  if (Topic* topic = find(pool, kind, name)) return *topic;
-  uint32_t number = static_cast<uint32_t>(topics_.size());
+const Subscriptions::Topic& Subscriptions::find_or_add(uint32_t pool, Kind kind,
+                                                       std::string_view name) {
+  if (const Topic* topic = find(pool, kind, name)) return *topic;
+  auto number = static_cast<uint32_t>(by_number_.size());
   if (free_numbers_.empty()) {
-    topics_.emplace_back();
+    by_number_.emplace_back();
   } else {
+    std::ranges::pop_heap(free_numbers_, std::greater());
     number = free_numbers_.back();
     free_numbers_.pop_back();
   }
-  topics_[number] = std::make_unique<Topic>(Topic{
-      .number = number, .pool = pool, .kind = kind, .name = std::string(name), .subscribers = {}});
-  by_name_.emplace(key_of(pool, kind, name), number);
-  return *topics_[number];
+  by_number_[number] =
+      &*topics_.insert({number, static_cast<uint16_t>(pool), kind, std::string(name)}).first;
+  return *by_number_[number];
+}
+
+template <class Visit>
+void Subscriptions::for_each_topic(uint32_t pool, Visit&& visit) const {
+  auto topic = topics_.lower_bound(TopicKey{pool, Kind::kChannel, {}});
+  for (; topic != topics_.end() && topic->pool == pool; ++topic) visit(*topic);
+}
+
+void Subscriptions::shrink_tables() {
+  if (by_number_.size() < std::max(limits::kTopicsAtOnce, 4 * topics_.size())) return;
+  size_t size = by_number_.size();
+  while (size > 0 && by_number_[size - 1] == nullptr) --size;
+  if (size > by_number_.size() / 2) return;
+  const auto shrink = [size](auto& table) {
+    table.resize(std::min(table.size(), size));
+    table.shrink_to_fit();
+  };
+  std::erase_if(free_numbers_, [size](uint32_t number) { return number >= size; });
+  std::ranges::make_heap(free_numbers_, std::greater());
+  shrink(free_numbers_);
+  shrink(by_number_);
+  for (const auto& feed : feeds_) {
+    if (feed != nullptr) shrink(feed->subscribes);
+  }
 }
 
 /// Returns true if the message is a cluster's copy, which the channel's own node also sends.
@@ -108,44 +137,47 @@ bool Subscriptions::has_home(const Topic& topic, const Backend& backend) const {
 }
 
 bool Subscriptions::is_used(uint32_t pool) const {
-  return std::ranges::any_of(
-      topics_, [pool](const auto& topic) { return topic != nullptr && topic->pool == pool; });
+  const auto first = topics_.lower_bound(TopicKey{pool, Kind::kChannel, {}});
+  return first != topics_.end() && first->pool == pool;
 }
 
-void Subscriptions::drop_if_unused(Topic& topic, Subscriber& last) {
+void Subscriptions::drop_if_unused(const Topic& topic, Subscriber& last) {
   if (!topic.subscribers.empty() || !topic.candidates.empty()) return;
   for (uint32_t id = 0; id < feeds_.size(); ++id) {
-    if (feeds_[id] == nullptr || feeds_[id]->topics.erase(topic.number) == 0) continue;
+    if (feeds_[id] == nullptr || feeds_[id]->subscribe_of(topic.number) == 0) continue;
     Backend& backend = relay_.backends[id];
-    feeds_[id]->errors.erase(topic.number);
+    feeds_[id]->forget(topic.number);
     if (backend.feed().state() == LinkState::kClosed) continue;
     send(backend, *feeds_[id], {kUnsubscribe[index_of(topic.kind)], topic.name});
+    // A feed answers in order, so its last request stands for the earlier ones.
+    std::erase_if(last.unconfirmed, [id](const auto& request) { return request.first == id; });
     last.unconfirmed.emplace_back(id, feeds_[id]->asked);
   }
-  by_name_.erase(key_of(topic.pool, topic.kind, topic.name));
+  by_number_[topic.number] = nullptr;
   free_numbers_.push_back(topic.number);
-  topics_[topic.number].reset();
+  std::ranges::push_heap(free_numbers_, std::greater());
+  topics_.erase(topics_.find(topic.key()));
 }
 
 // --- subscribing and unsubscribing ---
 
 Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
                                               std::span<const std::string_view> names) {
-  if (session.subscriber == nullptr) session.subscriber = std::make_unique<Subscriber>();
-  Subscriber& subscriber = *session.subscriber;
+  Subscriber& subscriber = session.own_subscriber();
   PoolRuntime& pool = relay_.pools[session.pool];
   if (subscriber.wanted.empty()) {
     for (const std::string_view name : names) {
-      Topic& topic = find_or_add(session.pool, kind, name);
+      const Topic& topic = find_or_add(session.pool, kind, name);
       // The command may repeat a name.
-      if (!topic.candidates.empty() && topic.candidates.back() == session.id) continue;
-      topic.candidates.push_back(session.id);
+      if (!topic.candidates.empty() && &topic.candidates.back() == &subscriber) continue;
+      topic.candidates.push_back(subscriber);
+      subscriber.topic_bytes += subscription_bytes(name);
       subscriber.wanted.push_back(topic.number);
     }
   }
   const auto refuse = [&](std::string_view error) {
     refusal_ = error;
-    release_wanted(session);
+    release_wanted(subscriber);
     return Verdict::kRefused;
   };
   for (const cluster::BackendId member : pool.plan->members) {
@@ -153,21 +185,21 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
     const bool is_open = open_feed(backend);
     Feed& feed = feed_of(backend);
     for (const uint32_t number : subscriber.wanted) {
-      const Topic& topic = *topics_[number];
+      const Topic& topic = *by_number_[number];
       if (!is_open) {
         if (!has_home(topic, backend)) continue;
         refuse("ERR backend " + backend.label() + " unavailable");
         return Verdict::kLost;
       }
       if (!belongs(topic, backend)) continue;
-      if (!feed.topics.contains(number)) subscribe(backend, feed, topic);
+      if (feed.subscribe_of(number) == 0) subscribe(backend, feed, topic);
       const auto error = feed.errors.find(number);
       if (error != feed.errors.end()) return refuse(std::string(error->second));
     }
   }
   for (const cluster::BackendId member : pool.plan->members) {
     for (const uint32_t number : subscriber.wanted) {
-      if (await_confirmation(session, relay_.backends[member], *topics_[number])) {
+      if (await_confirmation(session, relay_.backends[member], *by_number_[number])) {
         return Verdict::kWait;
       }
     }
@@ -179,36 +211,38 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
 bool Subscriptions::await_confirmation(Session& session, const Backend& backend,
                                        const Topic& topic) {
   Feed& feed = feed_of(backend);
-  const auto asked = feed.topics.find(topic.number);
-  if (asked == feed.topics.end() || asked->second <= feed.answered) return false;
+  if (feed.subscribe_of(topic.number) <= feed.answered) return false;
   feed.waiters.emplace_back(feed.asked, session.id);
   return true;
 }
 
-void Subscriptions::release_wanted(Session& session) {
-  const auto wanted = std::exchange(session.subscriber->wanted, {});
-  for (const uint32_t number : wanted) {
-    std::erase(topics_[number]->candidates, session.id);
-    drop_if_unused(*topics_[number], *session.subscriber);
+void Subscriptions::release_wanted(Subscriber& subscriber) {
+  for (const uint32_t number : std::exchange(subscriber.wanted, {})) {
+    const Topic& topic = *by_number_[number];
+    topic.candidates.remove(subscriber);
+    subscriber.topic_bytes -= subscription_bytes(topic.name);
+    drop_if_unused(topic, subscriber);
   }
-  session.subscriber->early.clear();
-  session.subscriber->early_bytes = 0;
-  session.subscriber->unconfirmed.clear();  // the client never subscribed, so it need not wait
+  subscriber.early.clear();
+  subscriber.early_bytes = 0;
+  subscriber.unconfirmed.clear();  // the client never subscribed, so it need not wait
 }
 
 bool Subscriptions::add(Session& session, Kind kind, std::string_view name) {
-  Topic& topic = find_or_add(session.pool, kind, name);
-  const auto place = static_cast<uint32_t>(topic.subscribers.size());
-  auto& topics = session.subscriber->topics[index_of(kind)];
-  const bool is_new = topics.emplace(topic.number, place).second;
+  const Topic& topic = find_or_add(session.pool, kind, name);
+  Subscriber& subscriber = *session.subscriber;
+  const bool is_new =
+      subscriber.topics[index_of(kind)].try_emplace(topic.number, topic.subscribers.size()).second;
   if (is_new) {
     relay_.facts.subscriber_counts.add(topic.pool, kind, name, topic.subscribers.empty());
-    topic.subscribers.push_back(session.id);
+    topic.subscribers.push_back(subscriber);
+    subscriber.topic_bytes += subscription_bytes(name);
   }
-  auto& wanted = session.subscriber->wanted;  // in the order of the names
+  auto& wanted = subscriber.wanted;  // in the order of the names
   if (!wanted.empty() && wanted.front() == topic.number) {
     wanted.pop_front();
-    std::erase(topic.candidates, session.id);
+    topic.candidates.remove(subscriber);
+    subscriber.topic_bytes -= subscription_bytes(name);
   }
   return is_new;
 }
@@ -237,25 +271,39 @@ bool Subscriptions::has_received_all(Session& session) {
 }
 
 bool Subscriptions::remove(Session& session, Kind kind, std::string_view name) {
-  Topic* topic = find(session.pool, kind, name);
+  const Topic* topic = find(session.pool, kind, name);
   if (topic == nullptr || session.subscriber == nullptr) return false;
-  auto& topics = session.subscriber->topics[index_of(kind)];
-  const auto found = topics.find(topic->number);
-  if (found == topics.end()) return false;
-  // The last subscriber moves into the free place.
-  const uint32_t place = found->second;
-  const base::SlabId last = topic->subscribers.back();
-  topic->subscribers[place] = last;
-  topic->subscribers.pop_back();
-  if (last != session.id) {
-    Session* moved = relay_.clients.find(last);
-    ASSERT(moved != nullptr);
-    moved->subscriber->topics[index_of(kind)].find(topic->number)->second = place;
-  }
-  topics.erase(found);
-  relay_.facts.subscriber_counts.remove(topic->pool, kind, topic->name, topic->subscribers.empty());
-  drop_if_unused(*topic, *session.subscriber);
+  if (!session.subscriber->topics[index_of(kind)].contains(topic->number)) return false;
+  remove(*session.subscriber, *topic);
+  if (!session.is_subscribed()) shrink_tables();
   return true;
+}
+
+void Subscriptions::remove(Subscriber& subscriber, const Topic& topic) {
+  const size_t kind = index_of(topic.kind);
+  auto& topics = subscriber.topics[kind];
+  // The last subscriber moves into the free place.
+  const uint32_t place = topics.at(topic.number);
+  topic.subscribers.back().topics[kind].at(topic.number) = place;
+  topic.subscribers.remove_at(place);
+  topics.erase(topic.number);
+  if (topics.empty()) base::release(topics);
+  subscriber.topic_bytes -= subscription_bytes(topic.name);
+  relay_.facts.subscriber_counts.remove(topic.pool, topic.kind, topic.name,
+                                        topic.subscribers.empty());
+  drop_if_unused(topic, subscriber);
+}
+
+size_t Subscriptions::remove_some(Subscriber& subscriber, size_t most) {
+  size_t removed = 0;
+  for (const auto& topics : subscriber.topics) {
+    for (; removed < most && !topics.empty(); ++removed) {
+      const Topic& topic = *by_number_[topics.begin()->first];
+      removed += topic.name.size() / limits::kKiB;  // every feed gets a copy of a long name
+      remove(subscriber, topic);
+    }
+  }
+  return removed;
 }
 
 bool Subscriptions::await_removals(Session& session) {
@@ -273,11 +321,13 @@ bool Subscriptions::await_removals(Session& session) {
   return false;
 }
 
-std::vector<std::string_view> Subscriptions::names(const Session& session, Kind kind) const {
+std::vector<std::string_view> Subscriptions::names(const Session& session, Kind kind,
+                                                   size_t most) const {
   std::vector<std::string_view> names;
   if (session.subscriber == nullptr) return names;
   for (const auto& [number, place] : session.subscriber->topics[index_of(kind)]) {
-    names.push_back(topics_[number]->name);
+    if (names.size() == most) break;
+    names.push_back(by_number_[number]->name);
   }
   std::ranges::sort(names);
   return names;
@@ -285,15 +335,28 @@ std::vector<std::string_view> Subscriptions::names(const Session& session, Kind 
 
 void Subscriptions::forget(Session& session) {
   if (session.subscriber == nullptr) return;
-  release_wanted(session);
-  for (const Kind kind : {Kind::kChannel, Kind::kPattern, Kind::kShard}) {
-    auto& topics = session.subscriber->topics[index_of(kind)];
-    while (!topics.empty()) {
-      const std::string name = topics_[topics.begin()->first]->name;
-      remove(session, kind, name);
-    }
+  std::unique_ptr<Subscriber> subscriber = std::move(session.subscriber);
+  subscriber->session = {};
+  subscriber->rest.reset();
+  release_wanted(*subscriber);
+  remove_some(*subscriber, kFewTopics);
+  if (!subscriber->any()) return;
+  Orphan& orphan =
+      orphans_.emplace_back(Orphan{.subscriber = std::move(subscriber), .leaving = {}});
+  orphan.leaving.resize(relay_.facts.memory.leaving, orphan.subscriber->topic_bytes);
+  relay_.turn.wake_in(kBetweenSteps);
+}
+
+void Subscriptions::on_time() {
+  if (orphans_.empty()) return;
+  for (size_t done = 0; done < limits::kTopicsAtOnce && !orphans_.empty();) {
+    Orphan& orphan = orphans_.front();
+    done += remove_some(*orphan.subscriber, limits::kTopicsAtOnce - done);
+    orphan.leaving.resize(relay_.facts.memory.leaving, orphan.subscriber->topic_bytes);
+    if (!orphan.subscriber->any()) orphans_.pop_front();
   }
-  session.subscriber.reset();
+  if (orphans_.empty()) return shrink_tables();
+  relay_.turn.wake_in(kBetweenSteps);
 }
 
 // --- feeds ---
@@ -314,10 +377,9 @@ bool Subscriptions::open_feed(Backend& backend) {
   // Sessions that waited for the lost connection get an error and do not wait again.
   if (relay_.turn.now() < link.times.not_before || relay_.turn.now() == feed.lost_at) return false;
   relay_.backends.open(link);
-  for (const auto& topic : topics_) {
-    if (topic == nullptr || topic->pool != backend.pool() || !belongs(*topic, backend)) continue;
-    subscribe(backend, feed, *topic);
-  }
+  for_each_topic(backend.pool(), [&](const Topic& topic) {
+    if (belongs(topic, backend)) subscribe(backend, feed, topic);
+  });
   return true;
 }
 
@@ -328,13 +390,11 @@ void Subscriptions::revive(Backend& backend) {
   const bool was_open = backend.feed().state() != LinkState::kClosed;
   if (!open_feed(backend) || !was_open) return;
   Feed& feed = feed_of(backend);
-  for (const auto& topic : topics_) {
-    const bool is_shard = topic != nullptr && topic->kind == Kind::kShard;
-    if (!is_shard || topic->pool != backend.pool()) continue;
+  auto topic = topics_.lower_bound(TopicKey{backend.pool(), Kind::kShard, {}});
+  for (; topic != topics_.end() && topic->pool == backend.pool(); ++topic) {
     if (!belongs(*topic, backend)) {
-      feed.topics.erase(topic->number);  // the server drops the subscription with the slot
-      feed.errors.erase(topic->number);
-    } else if (!feed.topics.contains(topic->number) || feed.errors.contains(topic->number)) {
+      feed.forget(topic->number);  // the server drops the subscription with the slot
+    } else if (feed.subscribe_of(topic->number) == 0 || feed.errors.contains(topic->number)) {
       subscribe(backend, feed, *topic);
     }
   }
@@ -342,7 +402,8 @@ void Subscriptions::revive(Backend& backend) {
 
 void Subscriptions::subscribe(Backend& backend, Feed& feed, const Topic& topic) {
   send(backend, feed, {kSubscribe[index_of(topic.kind)], topic.name});
-  feed.topics[topic.number] = feed.asked;
+  if (feed.subscribes.size() <= topic.number) feed.subscribes.resize(topic.number + 1);
+  feed.subscribes[topic.number] = feed.asked;
   feed.subscribing.emplace_back(feed.asked, topic.number);
   feed.errors.erase(topic.number);
 }
@@ -367,7 +428,9 @@ bool Subscriptions::on_push(link::Link& link, const link::ReplyPiece& piece) {
 }
 
 void Subscriptions::on_backend_ready(Backend& backend, const link::Link& link) {
-  if (!link.is_feed()) revive(backend);
+  // An open feed needs no attention, and lent links may open many times a second.
+  if (!link.is_feed() && (!link.is_lent() || backend.feed().state() == LinkState::kClosed))
+    revive(backend);
 }
 
 void Subscriptions::on_plan() {
@@ -407,29 +470,35 @@ void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
 void Subscriptions::close_affected_subscribers(const Backend& backend) {
   const std::string error =
       "ERR backend " + backend.label() + " lost: messages may have been missed";
-  for (const auto& topic : topics_) {
-    if (topic == nullptr || topic->pool != backend.pool()) continue;
-    if (!topic->subscribers.empty() && has_home(*topic, backend)) end_subscribers(*topic, error);
-  }
+  for_each_topic(backend.pool(), [&](const Topic& topic) {
+    if (!topic.subscribers.empty() && has_home(topic, backend)) end_subscribers(topic, error);
+  });
 }
 
-void Subscriptions::end_subscribers(Topic& topic, std::string_view error) {
+void Subscriptions::end_subscribers(const Topic& topic, std::string_view error) {
   bytes_.clear();
   wire::append_error(bytes_, error);
-  for (const base::SlabId id : topic.subscribers) relay_.output.end_session(id, bytes_, true);
+  for (uint32_t place = 0; place < topic.subscribers.size(); ++place) {
+    relay_.output.end_session(topic.subscribers[place].session, bytes_, true);
+  }
 }
 
 // --- replies and messages on feeds ---
 
 void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
   Feed& feed = feed_of(relay_.backends[link.backend()]);
-  const Backend& backend = relay_.backends[link.backend()];
+  Backend& backend = relay_.backends[link.backend()];
   link.requests().release_sent(relay_.chunks);
   if (piece.whole()) return on_feed_reply(feed, backend, piece.view());
   // Hold no more than a subscriber's output limit. A longer message closes the subscriber anyway.
   if (!feed.is_too_long) feed.held.append(piece.bytes, piece.size);
-  if (feed.held.size() > limits::kSubscriberOutput) feed.is_too_long = true;
+  // The copies are one subscriber's output, and the rest of an interrupted fan-out.
+  if (feed.held.size() > limits::kSubscriberOutput ||
+      !relay_.memory.reserve(feed.reservation, 2 * feed.held.size())) {
+    feed.is_too_long = true;
+  }
   if (!piece.last) return;
+  const base::Reservation reservation = std::move(feed.reservation);
   const std::string whole = std::exchange(feed.held, {});
   if (!std::exchange(feed.is_too_long, false)) return on_feed_reply(feed, backend, whole);
   BulkReader reader(whole);
@@ -437,13 +506,16 @@ void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
   const Kind kind = what == "pmessage"   ? Kind::kPattern
                     : what == "smessage" ? Kind::kShard
                                          : Kind::kChannel;
-  if (Topic* topic = find(backend.pool(), kind, reader.next())) {
-    for (const base::SlabId id : topic->subscribers) relay_.output.cut_off_subscriber(id);
-    for (const base::SlabId id : topic->candidates) relay_.output.cut_off_subscriber(id);
+  const Topic* topic = find(backend.pool(), kind, reader.next());
+  if (topic == nullptr) return;
+  for (const auto* list : {&topic->subscribers, &topic->candidates}) {
+    for (uint32_t place = 0; place < list->size(); ++place) {
+      relay_.output.cut_off_subscriber((*list)[place].session);
+    }
   }
 }
 
-void Subscriptions::on_feed_reply(Feed& feed, const Backend& backend, std::string_view reply) {
+void Subscriptions::on_feed_reply(Feed& feed, Backend& backend, std::string_view reply) {
   if (reply.starts_with("-MOVED ")) {
     return on_answered(feed, "TRYAGAIN the channel's slot has moved to another node: try again");
   }
@@ -459,7 +531,7 @@ void Subscriptions::on_feed_reply(Feed& feed, const Backend& backend, std::strin
     const std::string_view channel = kind == Kind::kPattern ? reader.next() : name;
     if (is_broadcast(backend.pool(), channel, backend)) return;
   }
-  if (Topic* topic = find(backend.pool(), kind, name)) deliver(*topic, reply);
+  if (const Topic* topic = find(backend.pool(), kind, name)) deliver(backend.feed(), *topic, reply);
 }
 
 void Subscriptions::on_answered(Feed& feed, std::string_view error) {
@@ -467,10 +539,9 @@ void Subscriptions::on_answered(Feed& feed, std::string_view error) {
   ++feed.answered;
   feed.oldest = relay_.turn.now();
   if (!feed.subscribing.empty() && feed.subscribing.front().first == feed.answered) {
-    const auto topic = feed.topics.find(feed.subscribing.front().second);
+    const uint32_t topic = feed.subscribing.front().second;
     feed.subscribing.pop_front();
-    const bool is_current = topic != feed.topics.end() && topic->second == feed.answered;
-    if (is_current && !error.empty()) feed.errors[topic->first] = error;
+    if (feed.subscribe_of(topic) == feed.answered && !error.empty()) feed.errors[topic] = error;
   }
   while (!feed.waiters.empty() && feed.waiters.front().first <= feed.answered) {
     const base::SlabId id = feed.waiters.front().second;
@@ -479,16 +550,16 @@ void Subscriptions::on_answered(Feed& feed, std::string_view error) {
   }
 }
 
-void Subscriptions::deliver(Topic& topic, std::string_view message) {
-  for (const base::SlabId id : topic.subscribers) relay_.output.push(id, message);
-  for (const base::SlabId id : topic.candidates) {
-    Session* session = relay_.clients.find(id);
-    if (session == nullptr) continue;
-    Subscriber& subscriber = *session->subscriber;
+void Subscriptions::deliver(link::Link& feed, const Topic& topic, std::string_view message) {
+  fan_out_.send(feed, topic.subscribers, message);
+  for (uint32_t place = 0; place < topic.candidates.size(); ++place) {
+    Subscriber& subscriber = topic.candidates[place];
     if (subscriber.topics[index_of(topic.kind)].contains(topic.number)) continue;
-    subscriber.early_bytes += message.size();
-    if (subscriber.early_bytes > limits::kSubscriberOutput) {
-      relay_.output.cut_off_subscriber(id);
+    subscriber.early_bytes += sizeof(std::string) + message.size();
+    // These copies cannot wait for a measurement.
+    const bool fits = message.size() <= relay_.memory.room();
+    if (subscriber.early_bytes > limits::kSubscriberOutput || !fits) {
+      relay_.output.cut_off_subscriber(subscriber.session);
     } else {
       subscriber.early.emplace_back(message);
     }

@@ -18,18 +18,24 @@
 //
 // A Redis Cluster broadcasts each message to all nodes, so only the copy from the node with the
 // channel's slot is delivered. A shard channel is subscribed to on that node only.
+//
+// The subscriptions of a client that is gone are removed in steps of limits::kTopicsAtOnce, so that
+// a client with millions of them delays nobody. PUBSUB counts them until then.
 #pragma once
 
 #include <deque>
-#include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <unordered_map>
 #include <vector>
 
 #include "backends/link/backend.h"
+#include "consensus/base/short_list.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/pushes/fan_out.h"
 #include "proxy/relay/subscriber_counts.h"
 #include "proxy/session/session.h"
 
@@ -63,8 +69,10 @@ class Subscriptions final : public Receiver {
   /// Returns true if a backend has not confirmed a remove() yet. The command must then return
   /// Wait::kQuestion.
   bool await_removals(Session& session);
-  /// Returns the session's topics. The views are valid until the next call to this class.
-  std::vector<std::string_view> names(const Session& session, Kind kind) const;
+  /// Returns up to `most` of the session's topics, sorted. The views are valid until the next call
+  /// to this class.
+  std::vector<std::string_view> names(const Session& session, Kind kind,
+                                      size_t most = SIZE_MAX) const;
   /// Removes all subscriptions of a session that has closed or sent RESET.
   void forget(Session& session);
 
@@ -74,34 +82,66 @@ class Subscriptions final : public Receiver {
   void on_backend_ready(link::Backend& backend, const link::Link& link) override;
   void on_plan() override;
   void check_timeouts(link::Backend& backend) override;
+  void on_time() override;
+  void on_memory_renewed() override { fan_out_.resume(); }
 
  private:
+  using Subscriber = session::Subscriber;
+  using TopicKey = std::tuple<uint32_t, Kind, std::string_view>;  // pool, kind, name
+
   struct Topic {
     uint32_t number;
-    uint32_t pool;
+    uint16_t pool;
     Kind kind;
     std::string name;
-    std::vector<base::SlabId> subscribers;
-    std::vector<base::SlabId> candidates{};  // sessions whose SUBSCRIBE is not answered
+    // These lists are not part of the topic's key.
+    mutable base::ShortList<Subscriber> subscribers{};
+    mutable base::ShortList<Subscriber> candidates{};  // their SUBSCRIBE is not answered
+
+    TopicKey key() const { return {pool, kind, name}; }
+  };
+  struct ByKey {
+    using is_transparent = void;
+    bool operator()(const Topic& a, const Topic& b) const { return a.key() < b.key(); }
+    bool operator()(const Topic& a, const TopicKey& b) const { return a.key() < b; }
+    bool operator()(const TopicKey& a, const Topic& b) const { return a < b.key(); }
+  };
+  // The subscriptions of a client that is gone.
+  struct Orphan {
+    std::unique_ptr<Subscriber> subscriber;
+    base::Reservation leaving;
   };
   // One backend's feed. Requests are numbered in the order sent.
   struct Feed {
     uint64_t asked = 0;
     uint64_t answered = 0;
-    base::Instant oldest{};                            // start of the wait for the next reply
-    base::Instant lost_at = base::kNever;              // end of the previous connection
-    std::unordered_map<uint32_t, uint64_t> topics;     // topic -> number of its SUBSCRIBE
+    base::Instant oldest{};                // start of the wait for the next reply
+    base::Instant lost_at = base::kNever;  // end of the previous connection
+    std::vector<uint64_t> subscribes;      // by topic: the number of its SUBSCRIBE, or 0
     std::unordered_map<uint32_t, std::string> errors;  // topic -> error reply to its SUBSCRIBE
     // The request number and the topic of each unanswered SUBSCRIBE.
     std::deque<std::pair<uint64_t, uint32_t>> subscribing;
     std::deque<std::pair<uint64_t, base::SlabId>> waiters;
-    std::string held;          // a message that arrives in pieces
-    bool is_too_long = false;  // that message exceeds a subscriber's output limit
+    std::string held;               // a message that arrives in pieces
+    base::Reservation reservation;  // for the copies of `held`
+    bool is_too_long = false;  // that message exceeds a subscriber's output limit, or max_memory
+
+    uint64_t subscribe_of(uint32_t topic) const {
+      return topic < subscribes.size() ? subscribes[topic] : 0;
+    }
+    void forget(uint32_t topic) {
+      if (topic < subscribes.size()) subscribes[topic] = 0;
+      errors.erase(topic);
+    }
   };
 
-  Topic* find(uint32_t pool, Kind kind, std::string_view name);
-  Topic& find_or_add(uint32_t pool, Kind kind, std::string_view name);
-  const std::string& key_of(uint32_t pool, Kind kind, std::string_view name);
+  const Topic* find(uint32_t pool, Kind kind, std::string_view name) const;
+  const Topic& find_or_add(uint32_t pool, Kind kind, std::string_view name);
+  /// Visits the pool's topics. `visit` must not add or remove a topic.
+  template <class Visit>
+  void for_each_topic(uint32_t pool, Visit&& visit) const;
+  /// Frees the tables that are indexed by topic number, as far as their ends are unused.
+  void shrink_tables();
   bool is_broadcast(uint32_t pool, std::string_view channel, const link::Backend& from) const;
   bool belongs(const Topic& topic, const link::Backend& backend) const;
   bool comes_from_everywhere(const Topic& topic) const;
@@ -116,21 +156,26 @@ class Subscriptions final : public Receiver {
   void subscribe(link::Backend& backend, Feed& feed, const Topic& topic);
   void send(link::Backend& backend, Feed& feed, std::initializer_list<std::string_view> words);
   bool await_confirmation(Session& session, const link::Backend& backend, const Topic& topic);
-  void drop_if_unused(Topic& topic, session::Subscriber& last);
-  void release_wanted(Session& session);
+  void remove(Subscriber& subscriber, const Topic& topic);
+  /// Returns the work that was done, about `most` at most. Removes topics of the subscriber: each
+  /// counts 1, and 1 more for each KiB of its name.
+  size_t remove_some(Subscriber& subscriber, size_t most);
+  void drop_if_unused(const Topic& topic, Subscriber& last);
+  void release_wanted(Subscriber& subscriber);
   void on_answered(Feed& feed, std::string_view error);
-  void on_feed_reply(Feed& feed, const link::Backend& backend, std::string_view reply);
-  void deliver(Topic& topic, std::string_view message);
+  void on_feed_reply(Feed& feed, link::Backend& backend, std::string_view reply);
+  void deliver(link::Link& feed, const Topic& topic, std::string_view message);
   void close_affected_subscribers(const link::Backend& backend);
-  void end_subscribers(Topic& topic, std::string_view error);
+  void end_subscribers(const Topic& topic, std::string_view error);
 
   Core& relay_;
-  std::vector<std::unique_ptr<Topic>> topics_;  // by number; nullptr if the number is free
-  std::vector<uint32_t> free_numbers_;
   // A tree, because clients can choose names that all have the same std::hash.
-  std::map<std::string, uint32_t> by_name_;   // see key_of()
+  std::set<Topic, ByKey> topics_;
+  std::vector<const Topic*> by_number_;       // nullptr if the number is free
+  std::vector<uint32_t> free_numbers_;        // a heap with the lowest number on top
   std::vector<std::unique_ptr<Feed>> feeds_;  // by backend
-  std::string key_;
+  std::deque<Orphan> orphans_;
+  FanOut fan_out_{relay_};
   std::string bytes_;
   std::string refusal_;
 };

@@ -50,6 +50,8 @@ class TrackedKeys {
   TrackedKeys(Bounds bounds, Invalidate invalidate)
       : bounds_(bounds), invalidate_(std::move(invalidate)) {}
 
+  /// Replaces Bounds::in_sum. The next add() enforces the new bound.
+  void set_bound_in_sum(size_t bytes) { bounds_.in_sum = bytes; }
   /// Returns false if the key is tracked in this state already. Invalidates the readers of any
   /// other state. All keys of a session belong to one pool.
   bool add(uint32_t pool, std::string_view key, const State& state, Read read);
@@ -105,7 +107,7 @@ class TrackedKeys {
   void drop(Keys::iterator key, Serial reader);
   void set_bytes(Serial reader, size_t bytes);
 
-  const Bounds bounds_;
+  Bounds bounds_;
   const Invalidate invalidate_;
   Keys keys_;
   std::map<Serial, Reader> readers_;

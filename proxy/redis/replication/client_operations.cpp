@@ -1,6 +1,5 @@
 #include "proxy/redis/replication/client_operations.h"
 
-#include <algorithm>
 #include <optional>
 
 #include "consensus/base/release.h"
@@ -8,33 +7,28 @@
 
 namespace quorate::redis {
 
-bool ClientOperations::has_room(Session& session) {
-  if (operations_.size() < limits::kReplicatedOperations && !pools_.is_full(session.pool))
-      [[likely]]
+bool ClientOperations::has_room(Session& session, size_t weight) {
+  if (operations_.size() < room_.capacity() && room_.admits(weight) &&
+      !pools_.is_full(session.pool)) [[likely]]
     return true;
-  wait_for_room(session);
+  room_.wait(session, weight);
   return false;
 }
 
-void ClientOperations::wake_waiters() {
-  constexpr size_t kWokenAtOnce = 256;
-  // Without a running operation no further call is certain, so all sessions are resumed.
-  const size_t room = room_left(limits::kReplicatedOperations, operations_.size());
-  waiters_.wake(relay_.clients, operations_.size() == 0 ? SIZE_MAX : std::min(room, kWokenAtOnce));
-}
-
 [[gnu::always_inline]] inline ClientOperations::ClientOperation& ClientOperations::open(
-    Session& session, Kind kind) {
+    Session& session, Kind kind, size_t weight) {
   ClientOperation& operation = operations_.emplace(session.pool, kind);
-  operation.owner = session.id;
+  operation.owner = operation.client = session.id;
+  room_.add(operation.weight = weight);
   if (kind != Kind::kPop) operation.slot = relay_.output.open_slot(session, operation.is_silent);
   operation.resp3 = session.flavor == link::Flavor::kResp3;
   return operation;
 }
 
 Progress ClientOperations::submit(Session& session, const ReplicatedCommand& command) {
-  if (!has_room(session)) return Wait::kBackend;
-  ClientOperation& operation = open(session, Kind::kCommand);
+  const size_t weight = weight_of(session, command);
+  if (!has_room(session, weight)) return Wait::kBackend;
+  ClientOperation& operation = open(session, Kind::kCommand, weight);
   if (session.tracking != nullptr) [[unlikely]]
     track(session, operation, command);
   begin(operation, command);
@@ -42,8 +36,9 @@ Progress ClientOperations::submit(Session& session, const ReplicatedCommand& com
 }
 
 Progress ClientOperations::submit(Session& session, std::unique_ptr<LatchedScript> script) {
-  if (!has_room(session)) return Wait::kBackend;
-  ClientOperation& operation = open(session, Kind::kCommand);
+  const size_t weight = weight_of(session, script->command());
+  if (!has_room(session, weight)) return Wait::kBackend;
+  ClientOperation& operation = open(session, Kind::kCommand, weight);
   operation.latched = std::move(script);
   if (session.tracking != nullptr) track(session, operation, operation.latched->command());
   begin(operation, operation.latched->command());
@@ -52,24 +47,27 @@ Progress ClientOperations::submit(Session& session, std::unique_ptr<LatchedScrip
 }
 
 Progress ClientOperations::watch(Session& session, const ReplicatedCommand& command) {
-  if (!has_room(session)) return Wait::kBackend;
-  ClientOperation& operation = open(session, Kind::kWatch);
+  const size_t weight = weight_of(session, command);
+  if (!has_room(session, weight)) return Wait::kBackend;
+  ClientOperation& operation = open(session, Kind::kWatch, weight);
   session.transaction->watch = operation.id;
   begin(operation, command);
   return kDone;
 }
 
 bool ClientOperations::try_to_pop(Session& session, const ReplicatedCommand& command) {
-  if (pools_.is_full(session.pool) || operations_.size() >= limits::kReplicatedOperations)
+  const size_t weight = weight_of(session, command);
+  if (pools_.is_full(session.pool) || operations_.size() >= room_.capacity() ||
+      !room_.admits(weight))
     return false;
-  ClientOperation& operation = open(session, Kind::kPop);
+  ClientOperation& operation = open(session, Kind::kPop, weight);
   begin(operation, command);
   return true;
 }
 
 bool ClientOperations::check_key(cluster::PoolId pool, base::SlabId check,
                                  const ReplicatedCommand& read) {
-  if (pools_.is_full(pool) || operations_.size() >= limits::kReplicatedOperations / 2) return false;
+  if (pools_.is_full(pool) || operations_.size() >= room_.capacity() / 2) return false;
   ClientOperation& operation = operations_.emplace(pool, Kind::kCheck);
   operation.owner = check;
   operation.resp3 = true;
@@ -77,12 +75,14 @@ bool ClientOperations::check_key(cluster::PoolId pool, base::SlabId check,
   return true;
 }
 
-void ClientOperations::submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part,
-                                   bool resp3,
+void ClientOperations::submit_part(cluster::PoolId pool, base::SlabId client, size_t weight,
+                                   base::SlabId join, uint32_t part, bool resp3,
                                    const std::optional<TrackedCommands::Origin>& tracked,
                                    const ReplicatedCommand& command) {
   ClientOperation& operation = operations_.emplace(pool, Kind::kPart);
   operation.owner = join;
+  operation.client = client;
+  room_.add(operation.weight = weight);
   operation.slot = part;
   operation.resp3 = resp3;
   if (tracked) [[unlikely]]
@@ -133,9 +133,9 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
   if (operation->tracked != nullptr) [[unlikely]]
     tracked_.finish(*operation->tracked, reply, found);
   if (operation->kind == Kind::kWatch) reply = store_watched(*operation, reply);
+  if (Session* client = relay_.clients.find(operation->client)) room_.note_reply(*client, reply);
   const bool got_nothing = reply == "_\r\n";
   reply_.clear();
-  if (reply_.capacity() > replicate::limits::kWarmBytes) base::release(reply_);
   if (!operation->resp3) {
     wire::append_as_resp2(reply, operation->shape, operation->queued_shapes, reply_);
     reply = reply_;
@@ -145,6 +145,7 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
   const base::SlabId owner = operation->owner;
   const uint32_t slot = operation->slot;
   const Kind kind = operation->kind;
+  room_.remove(operation->weight);
   operations_.erase(id);
   if (kind == Kind::kCommand || kind == Kind::kWatch) {
     relay_.output.answer_slot(owner, slot, reply);
@@ -157,6 +158,7 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
   } else {
     on_checked_(owner, reply);
   }
+  if (reply_.capacity() > replicate::limits::kWarmBytes) base::release(reply_);
 }
 
 std::string_view ClientOperations::store_watched(const ClientOperation& operation,

@@ -2,7 +2,7 @@
 // coordinator until their reply.
 //
 // Invariants: a session's commands are submitted in order, and each operation delivers one reply.
-// limits::kReplicatedOperations bounds the number of operations.
+// OperationRoom bounds the number and the size of the operations.
 #pragma once
 
 #include <functional>
@@ -19,8 +19,8 @@
 #include "consensus/base/slab.h"
 #include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/replication/operation_room.h"
 #include "proxy/redis/replication/replicated_pools.h"
-#include "proxy/redis/replication/room_queue.h"
 #include "proxy/redis/replication/tracked_commands.h"
 
 namespace quorate::redis {
@@ -41,10 +41,12 @@ class ClientOperations {
         on_tried_(std::move(on_tried)),
         on_checked_(std::move(on_checked)) {}
 
-  /// Returns true if the session may submit an operation. Otherwise calls wait_for_room().
-  bool has_room(Session& session);
+  OperationRoom& room() { return room_; }
+  /// Returns true if the session may submit an operation of this weight (operation_room.h).
+  /// Otherwise queues the session for wake_waiters().
+  bool has_room(Session& session, size_t weight);
   /// Queues the session for wake_waiters().
-  void wait_for_room(Session& session) { waiters_.add(session); }
+  void wait_for_room(Session& session) { room_.wait(session, 0); }
   size_t size() const { return operations_.size(); }
   size_t running_parts() const { return running_parts_; }
 
@@ -59,8 +61,8 @@ class ClientOperations {
   /// Returns false if half of the room is in use. The reply to `read` goes to OnChecked.
   bool check_key(cluster::PoolId pool, base::SlabId check, const ReplicatedCommand& read);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.
-  void submit_part(cluster::PoolId pool, base::SlabId join, uint32_t part, bool resp3,
-                   const std::optional<TrackedCommands::Origin>& tracked,
+  void submit_part(cluster::PoolId pool, base::SlabId client, size_t weight, base::SlabId join,
+                   uint32_t part, bool resp3, const std::optional<TrackedCommands::Origin>& tracked,
                    const ReplicatedCommand& command);
 
   /// Delivers the coordinator's reply, which is in RESP3.
@@ -69,7 +71,7 @@ class ClientOperations {
   /// Submits the next command of each LatchedScript whose previous command has ended.
   void submit_next_steps();
   /// Resumes as many waiting sessions as there is room for.
-  void wake_waiters();
+  void wake_waiters() { room_.wake(operations_.size()); }
 
  private:
   /// The destination of an operation's reply.
@@ -89,8 +91,10 @@ class ClientOperations {
     const Kind kind;
     bool is_silent = false;
     bool resp3 = false;
-    base::SlabId owner{};  ///< the session; for kPart, the join; for kCheck, the check
-    uint32_t slot = 0;     ///< the reply slot; for kPart, the fragment's number
+    base::SlabId owner{};   ///< the session; for kPart, the join; for kCheck, the check
+    uint32_t slot = 0;      ///< the reply slot; for kPart, the fragment's number
+    base::SlabId client{};  ///< the session, if it has sent the command
+    size_t weight = 0;
     wire::ReplyShape shape{};
     std::vector<wire::ReplyShape> queued_shapes{};  ///< one per command of a transaction
     std::string wakes{};                            ///< the written key, if a session waits for it
@@ -98,7 +102,10 @@ class ClientOperations {
     std::unique_ptr<TrackedCommands::Running> tracked{};
   };
 
-  ClientOperation& open(Session& session, Kind kind);
+  size_t weight_of(const Session& session, const ReplicatedCommand& command) const {
+    return room_.weight_of(session, command.size(), command.is_read());
+  }
+  ClientOperation& open(Session& session, Kind kind, size_t weight);
   void track(const Session& session, ClientOperation& operation, const ReplicatedCommand& command);
   void begin(ClientOperation& operation, const ReplicatedCommand& command);
   /// Returns the client's reply. Stores the watched key's version in the session's transaction, if
@@ -113,7 +120,7 @@ class ClientOperations {
   const OnChecked on_checked_;
   base::Slab<ClientOperation> operations_;
   size_t running_parts_ = 0;
-  RoomQueue waiters_;
+  OperationRoom room_{relay_};
   std::vector<base::SlabId> next_steps_;  // operations whose LatchedScript has a next command
   std::string reply_;
 };

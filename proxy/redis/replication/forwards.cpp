@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "consensus/base/release.h"
+#include "proxy/redis/common/queued_commands.h"
 #include "proxy/replicate/limits.h"
 
 namespace quorate::redis {
@@ -10,6 +11,8 @@ namespace quorate::redis {
 using replicate::End;
 
 namespace {
+
+constexpr std::string_view kNoRoom = "no room";
 
 /// Returns one byte for `end`, followed by the reply.
 std::string encode_outcome(End end, std::string_view reply) {
@@ -21,7 +24,7 @@ std::string encode_outcome(End end, std::string_view reply) {
 
 std::string Forwards::not_delivered() { return encode_outcome(End::kNotDelivered, {}); }
 
-std::string Forwards::no_room() { return encode_outcome(End::kNotDelivered, "no room"); }
+std::string Forwards::no_room() { return encode_outcome(End::kNotDelivered, kNoRoom); }
 
 std::string Forwards::too_long() {
   return encode_outcome(End::kUnknown,
@@ -57,6 +60,10 @@ void Forwards::on_forward(const relay::Forward& forward) {
   }
   Guest& guest = guests_.emplace(forward);
   const base::SlabId id = guest.id;
+  // A local command has had its reservation. The sender repeats a refused command.
+  if (pool != nullptr && !forward.is_local && !has_room_for(*pool, forward.bytes.size())) {
+    return answer_guest(id, End::kNotDelivered, kNoRoom);
+  }
   if (pool == nullptr || guests_.size() > limits::kReplicatedOperations ||
       forward.header.to != relay_.pools.plan().session || !command_.decode(forward.bytes)) {
     return answer_guest(id, End::kNotOwner, "0:0");
@@ -67,6 +74,11 @@ void Forwards::on_forward(const relay::Forward& forward) {
   pools_.coordinator_of(*pool).on_forward(replicate::GuestId{number_of(id)}, command_,
                                           forward.header.seen, pools_.now());
   if (command_.size() > replicate::limits::kWarmBytes) base::release(command_);
+}
+
+bool Forwards::has_room_for(const ReplicatedPool& pool, size_t bytes) const {
+  return !relay_.facts.memory.is_full() &&
+         relay_.memory.fits(bytes * copies_of_command(*relay_.pools[pool.id].plan));
 }
 
 void Forwards::answer_guest(base::SlabId id, End end, std::string_view reply) {

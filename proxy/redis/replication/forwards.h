@@ -49,6 +49,9 @@ class Forwards {
     const bool is_local;
   };
 
+  /// Returns true if max_memory has room for a command of another proxy.
+  bool has_room_for(const ReplicatedPool& pool, size_t bytes) const;
+
   Core& relay_;
   ReplicatedPools& pools_;
   base::Slab<Guest> guests_;

@@ -45,7 +45,11 @@ void KeyListings::advance(RunningListing& listing) {
   size_t remembered = 0;
   listings_.for_each([&](const RunningListing& one) { remembered += one.keys->remembered(); });
   const bool is_abandoned = relay_.clients.find(listing.session) == nullptr;
-  if (is_abandoned || remembered > replicate::limits::kListedKeys) listing.keys->give_up();
+  constexpr size_t kCopies = 3;  // the reply, its RESP2 form, the client's output
+  if (is_abandoned || remembered > replicate::limits::kListedKeys ||
+      !relay_.memory.reserve(listing.reservation, kCopies * listing.keys->held_bytes())) {
+    listing.keys->give_up();
+  }
   ReplicatedPool& pool = pools_[listing.pool];
   for (const replicate::Listing::Asked& one : listing.keys->take_asked()) {
     requests_.add(pool, one.backend, one.request, {}, id, one.tag);

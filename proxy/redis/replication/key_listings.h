@@ -36,6 +36,7 @@ class KeyListings {
     uint32_t slot = 0;
     bool is_silent = false;
     bool resp3 = false;
+    base::Reservation reservation{};  ///< for the copies of the reply
   };
 
   /// Queues the listing's next requests, or replies to the client if the listing is done.

@@ -8,8 +8,10 @@
 
 namespace quorate::redis {
 
-bool MultiKeyOperations::has_room(Session& session, size_t keys) {
-  if (keys <= limits::kPartsAtOnce) return operations_.has_room(session);
+bool MultiKeyOperations::has_room(Session& session, size_t keys, size_t bytes) {
+  if (keys <= limits::kPartsAtOnce) {
+    return operations_.has_room(session, operations_.room().weight_of(session, bytes / keys, true));
+  }
   if (waiting_parts_.size() < limits::kLongCommands) return true;  // the parts wait for room
   waiters_.add(session);
   return false;
@@ -26,9 +28,11 @@ void MultiKeyOperations::submit_each(Session& session, const Join& join,
   if (session.tracking != nullptr) [[unlikely]]
     parts.tracked = TrackedCommands::origin_of(session, join.slot);
   // A long command leaves half of the room to other commands.
-  const size_t room = limits::kReplicatedOperations / (keys.size() > limits::kPartsAtOnce ? 2 : 1);
+  const size_t room = operations_.room().capacity() / (keys.size() > limits::kPartsAtOnce ? 2 : 1);
   while (parts.next < keys.size() && operations_.size() < room && !pools_.is_full(parts.pool)) {
-    submit_part(parts, keys[parts.next]);
+    const size_t weight = weight_of(parts, keys[parts.next]);
+    if (!operations_.room().admits(weight)) break;
+    submit_part(parts, keys[parts.next], weight);
   }
   if (parts.next == keys.size()) return;
   for (const std::string_view key : keys.subspan(parts.next)) parts.keys.emplace_back(key);
@@ -36,12 +40,19 @@ void MultiKeyOperations::submit_each(Session& session, const Join& join,
   session.hold_later_commands(Wait::kAnswered);  // later commands may use these keys
 }
 
-void MultiKeyOperations::submit_part(Parts& parts, std::string_view key) {
+size_t MultiKeyOperations::weight_of(const Parts& parts, std::string_view key) const {
+  const Session* session = relay_.clients.find(parts.session);
+  if (session == nullptr) return 0;
+  const bool is_read = parts.spec->flags.has(wire::CommandFlag::kReadonly);
+  return operations_.room().weight_of(*session, key.size(), is_read);
+}
+
+void MultiKeyOperations::submit_part(Parts& parts, std::string_view key, size_t weight) {
   const std::array<std::string_view, 2> one{parts.spec->name, key};
   const auto refusal = command_.assign(*parts.spec, one, {});
   ASSERT(!refusal);
-  operations_.submit_part(parts.pool, parts.join, parts.next++, parts.resp3, parts.tracked,
-                          command_);
+  operations_.submit_part(parts.pool, parts.session, weight, parts.join, parts.next++, parts.resp3,
+                          parts.tracked, command_);
 }
 
 bool MultiKeyOperations::submit_some_parts(size_t count) {
@@ -53,10 +64,12 @@ bool MultiKeyOperations::submit_some_parts(size_t count) {
   while (!parts.keys.empty() && parts.next < before + count) {
     if (is_abandoned) {
       relay_.joins.answer_fragment(parts.join, parts.next++, {});
-    } else if (!pools_.is_full(parts.pool)) {
-      submit_part(parts, parts.keys.front());
     } else {
-      break;
+      const size_t weight = weight_of(parts, parts.keys.front());
+      const bool is_admitted =
+          operations_.room().admits_part(weight) || operations_.running_parts() == 0;
+      if (pools_.is_full(parts.pool) || !is_admitted) break;
+      submit_part(parts, parts.keys.front(), weight);
     }
     parts.keys.pop_front();
   }
@@ -68,8 +81,8 @@ bool MultiKeyOperations::submit_some_parts(size_t count) {
 size_t MultiKeyOperations::room_for_parts() const {
   const size_t taken = operations_.size();
   const size_t few = std::min(room_left(limits::kPartsWhenCrowded, operations_.running_parts()),
-                              room_left(limits::kReplicatedOperations, taken));
-  return std::max(room_left(limits::kReplicatedOperations / 2, taken), few);
+                              room_left(operations_.room().capacity(), taken));
+  return std::max(room_left(operations_.room().capacity() / 2, taken), few);
 }
 
 void MultiKeyOperations::submit_waiting_parts() {

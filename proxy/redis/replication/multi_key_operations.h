@@ -21,8 +21,9 @@ class MultiKeyOperations {
   MultiKeyOperations(Core& relay, ReplicatedPools& pools, ClientOperations& operations)
       : relay_(relay), pools_(pools), operations_(operations) {}
 
-  /// Returns true if a command with this many keys may start. Otherwise queues the session.
-  bool has_room(Session& session, size_t keys);
+  /// Returns true if a command with this many keys and bytes may start. Otherwise queues the
+  /// session.
+  bool has_room(Session& session, size_t keys, size_t bytes);
   /// Runs the one-key command `spec` for each key; the replies go to `join`. If some parts have to
   /// wait for room, the session waits for the command's reply.
   void submit_each(Session& session, const Join& join, const wire::CommandSpec& spec,
@@ -45,9 +46,10 @@ class MultiKeyOperations {
     std::optional<TrackedCommands::Origin> tracked{};
   };
 
-  void submit_part(Parts& parts, std::string_view key);
-  /// Returns false if the pool of the first waiting command is full. Submits up to `count` parts of
-  /// that command, or skips them if the command is a read whose client is gone.
+  size_t weight_of(const Parts& parts, std::string_view key) const;
+  void submit_part(Parts& parts, std::string_view key, size_t weight);
+  /// Returns false if there is no room for the first waiting command. Submits up to `count` parts
+  /// of that command, or skips them if the command is a read whose client is gone.
   bool submit_some_parts(size_t count);
   /// Returns how many waiting parts may be submitted now. A few parts may run even if other
   /// commands use more than half of the room.

@@ -15,6 +15,8 @@ namespace {
 
 /// Replies are held until the next fence. This limit keeps that delay short on a slow server.
 constexpr size_t kRequestsPerFence = 64;
+/// A value is copied to its operation, to the reply, to its RESP2 form and to the client's output.
+constexpr size_t kCopiesOfReply = 4;
 
 /// Returns true if the request passes a client's command of an unknown form to the server. Only
 /// reads can do that, because writes run inside the acceptor's scripts.
@@ -149,11 +151,19 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
     return;
   }
   const bool is_only_piece = open->replies_left == 1 && open->replies.empty() && piece.whole();
+  const size_t size = open->replies.size() + piece.size;
+  if (size > limits::kReadBytes && !relay_.memory.reserve(open->reservation, size * kCopiesOfReply))
+      [[unlikely]] {
+    // max_memory has no room for the reply, which then counts as lost.
+    pending.kind = link::PendingKind::kDiscard;
+    return on_lost(open->id, false);
+  }
   if (!is_only_piece) {
     open->replies.append(piece.bytes, piece.size);
     if (!piece.last || --open->replies_left != 0) return;
   }
   const std::string kept = std::move(open->replies);
+  const base::Reservation reservation = std::move(open->reservation);
   const std::string_view replies = is_only_piece ? piece.view() : std::string_view(kept);
   ReplicatedPool& pool = pools_[open->pool];
   if (!open->puts.empty()) return on_puts_answered(link, *open, replies);

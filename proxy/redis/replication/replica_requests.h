@@ -62,6 +62,7 @@ class ReplicaRequests final : public Receiver {
     acceptor::Expected expected;
     uint8_t replies_left = 1;
     std::string replies;  ///< the bytes so far; unused for a single, whole reply
+    base::Reservation reservation{};
   };
   struct BatchedRequest {
     base::SlabId id{};  ///< the AcceptorRequest

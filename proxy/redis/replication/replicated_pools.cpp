@@ -7,6 +7,15 @@
 
 namespace quorate::redis {
 
+namespace {
+
+/// Each cache of a pool's coordinators takes at most max_memory divided by this.
+constexpr size_t kCacheDivisor = 64;
+/// The same for the unconfirmed values of its reads.
+constexpr size_t kValuesDivisor = 16;
+
+}  // namespace
+
 void ReplicatedPools::adopt() {
   const relay::ServingPlan& plan = relay_.pools.plan();
   for (const auto& pool : plan.pools) {
@@ -21,7 +30,9 @@ void ReplicatedPools::adopt() {
                              .request_timeout = pool->limits.request_timeout,
                              .seed = relay_.random.next(),
                              .pool = pool->replica_table->pool(),
-                             .sweep_rate = pool->limits.sweep_rate});
+                             .sweep_rate = pool->limits.sweep_rate,
+                             .cache_bytes = relay_.memory.share(kCacheDivisor),
+                             .value_bytes = relay_.memory.share(kValuesDivisor)});
     }
     replicate::Coordinator& coordinator = coordinator_of(*replicas);
     replicas->backends.clear();

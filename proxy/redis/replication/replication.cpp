@@ -19,6 +19,7 @@ Replication::Replication(Core& relay, KeyWaiters& key_waiters, InvalidationQueue
                   std::move(on_checked)) {}
 
 void Replication::on_plan() {
+  operations_.room().adopt_memory_limit();
   pools_.adopt();
   pools_.for_each([this](const ReplicatedPool& pool) { requests_.adopt(pool); });
 }

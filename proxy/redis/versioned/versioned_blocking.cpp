@@ -53,6 +53,7 @@ Progress VersionedBlocking::block(const Command& command) {
     if (bytes > relay_.pools[session.pool].plan->limits.max_split) {
       return replies_.refuse(session, kWaitsWithTooMuch);
     }
+    if (!relay_.memory.fits(bytes)) return replies_.refuse(session, kNoMemoryForCommand);
     auto refusal = replicated_.assign(spec, pop, pool);
     if (!refusal && spec.id == RedisCommand::kXread && reads_from_now(pop)) {
       refusal = ask_for_last_id(replicated_.key(), pool);

@@ -42,7 +42,8 @@ Progress VersionedCommands::split(const Command& command) {
     return replies_.refuse(session,
                            "ERR more keys than max_split has room for: say it in several commands");
   }
-  if (!replication_.multi_key().has_room(session, keys.size())) return Wait::kBackend;
+  if (!replication_.multi_key().has_room(session, keys.size(), command.raw.size()))
+    return Wait::kBackend;
   Join& join = relay_.joins.open(session, elements ? JoinKind::kValues : JoinKind::kParts,
                                  static_cast<uint32_t>(keys.size()), false);
   join.is_write = !elements && spec.id != RedisCommand::kExists && spec.id != RedisCommand::kTouch;
@@ -65,6 +66,7 @@ Progress VersionedCommands::list(const Command& command) {
 }
 
 void VersionedCommands::render(const Session& session, const Join& join, std::string& out) {
+  if (join.lacks_memory) return wire::append_error(out, kNoMemoryForReply);
   if (join.is_too_large()) return wire::append_error(out, "ERR reply is larger than max_split");
   const auto& parts = join.memory.fragments;
   int64_t sum = 0;

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/common/queued_commands.h"
 #include "proxy/redis/versioned/versioned_commands.h"
 
 namespace quorate::redis {
@@ -37,6 +38,7 @@ Stop VersionedTransactions::intercept(const Command& command) {
       if (open) return replies_.refuse(session, "ERR MULTI calls can not be nested");
       if (session.transaction == nullptr) session.transaction = std::make_unique<Transaction>();
       session.transaction->open = true;
+      session.transaction->first_slot = session.slots.next();
       session.transaction->replicated = std::make_unique<ReplicatedCommand>();
       session.transaction->replicated->begin_transaction();
       return replies_.ok(session);
@@ -77,15 +79,18 @@ Progress VersionedTransactions::watch(const Command& command) {
   const std::array<std::string_view, 2> one{arguments[0], key};
   const auto refusal = replicated_.assign(command.spec, one, relay_.pools[session.pool].plan->name);
   if (refusal) return replies_.refuse(session, *refusal);
-  if (!replication_.operations().has_room(session)) return Wait::kBackend;
+  ClientOperations& operations = replication_.operations();
+  if (!operations.has_room(session, operations.room().weight_of(session, replicated_.size(), true)))
+    return Wait::kBackend;
   if (transaction == nullptr) session.transaction = std::make_unique<Transaction>();
   session.transaction->watched_key = key;
-  return replication_.operations().watch(session, replicated_);
+  return operations.watch(session, replicated_);
 }
 
 Progress VersionedTransactions::enqueue(const Command& command) {
   Session& session = command.session;
   PoolRuntime& pool = relay_.pools[session.pool];
+  if (!session.transaction->abort_reason.empty()) return replies_.send(session, "+QUEUED\r\n");
   ReplicatedCommand& queued = *session.transaction->replicated;
   if (VersionedCommands::names_reserved_key(command)) {
     return replies_.refuse_and_abort(session, kReservedKey);
@@ -96,9 +101,8 @@ Progress VersionedTransactions::enqueue(const Command& command) {
   if (watched && !queued.touches_no_key() && queued.key() != *watched) {
     return replies_.refuse_and_abort(session, another_key(*pool.plan));
   }
-  if (queued.size() > pool.plan->limits.max_split) {
-    return replies_.refuse_and_abort(session, "ERR transaction is larger than max_split");
-  }
+  if (const auto error = admit_queued_commands(relay_, session))
+    return replies_.refuse(session, *error);
   session.transaction->writes =
       session.transaction->writes || paused_writes_.may_replicate(command);
   return replies_.send(session, "+QUEUED\r\n");
@@ -107,8 +111,9 @@ Progress VersionedTransactions::enqueue(const Command& command) {
 Progress VersionedTransactions::exec(Session& session) {
   Transaction& transaction = *session.transaction;
   if (transaction.aborted) {
+    const std::string error = abort_error(transaction);
     session.transaction.reset();
-    return replies_.refuse(session, "EXECABORT Transaction discarded because of previous errors.");
+    return replies_.refuse(session, error);
   }
   if (transaction.replicated->empty() && !transaction.watched_key) {
     session.transaction.reset();

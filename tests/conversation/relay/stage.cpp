@@ -97,6 +97,10 @@ bool Stage::understand(std::string_view line) {
     loop_->flush();
   } else if (who == "drain") {
     loop_->drain();
+  } else if (who == "max_memory") {
+    loop_->core().facts.memory.limit = size_of(line);
+  } else if (who == "resident") {
+    loop_->measure(size_of(line));
   } else if (who == "news") {
     return tell_news(line);
   } else if (who == "show") {
@@ -129,6 +133,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.limits.reconnect_backoff_max = duration_of(value);
   else if (name == "idle")
     settings_.limits.client_idle_timeout = duration_of(value);
+  else if (name == "unfinished_timeout")
+    settings_.limits.unfinished_timeout = duration_of(value);
   else if (name == "preconnect")
     settings_.limits.preconnect = value == "yes";
   else if (name == "close_on_failure")

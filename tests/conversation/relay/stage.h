@@ -17,6 +17,7 @@
 //   time 500ms
 //   together … apart              the events between them happen in one turn of the loop
 //   drain
+//   max_memory 1000000 · resident 900000      the limit; one measurement of the process, in bytes
 //   show                          counters that are not zero
 //
 // Connection names: A is the main connection to backend A, and A:2 the second main connection. A3

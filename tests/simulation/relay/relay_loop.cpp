@@ -252,8 +252,10 @@ void RelayLoop::flush() {
       dials_.push_back({link->backend(), link->opening(), link});
     }
     flush_sessions();
-  } while (!core_.turn.attention_links.empty() || !core_.turn.attention_sessions.empty() ||
-           !core_.turn.links_to_open.empty() || redis_.replication().has_output());
+    if (core_.memory.must_measure()) keep_memory_bound();
+  } while (core_.memory.must_measure() || !core_.turn.attention_links.empty() ||
+           !core_.turn.attention_sessions.empty() || !core_.turn.links_to_open.empty() ||
+           redis_.replication().has_output());
   for (const relay::LinkEvent& event : core_.turn.events) events.push_back(event);
   core_.turn.events.clear();
   // The only worker's answer is the complete answer.
@@ -265,6 +267,18 @@ void RelayLoop::flush() {
     relay_.handle(now_, [&] { redis_.client_questions().on_gathered(gathering, {answer}); });
   }
   if (!gatherings.empty()) flush();
+}
+
+void RelayLoop::keep_memory_bound() {
+  facts_.memory.resident = std::exchange(next_resident_, 0);
+  if (facts_.memory.is_tight() && relay_.on_memory_measured(now_)) flush_sessions();
+  facts_.memory.resident = 0;
+  relay_.renew_memory(now_);
+}
+
+void RelayLoop::measure(size_t resident) {
+  next_resident_ = resident;
+  core_.memory.measure_soon();
 }
 
 void RelayLoop::flush_links() {

@@ -96,6 +96,8 @@ class RelayLoop {
   void make_room(Socket& socket, size_t bytes);
   void adopt(std::shared_ptr<const relay::ServingPlan> plan);
   void drain();
+  /// Makes the next flush measure `resident` bytes. All other measurements find none.
+  void measure(size_t resident);
   /// Ends a turn and carries out the relay's output.
   void flush();
 
@@ -118,6 +120,7 @@ class RelayLoop {
   static constexpr size_t kMostBuffers = 64;
 
   void on_read(Socket& socket, std::string bytes);
+  void keep_memory_bound();
   void flush_links();
   void flush_link(link::Link& link);
   void flush_sessions();
@@ -139,6 +142,7 @@ class RelayLoop {
   redis::RedisDialect redis_{core_};
   memcached::TextDialect memcached_text_{core_};
   memcached::BinaryDialect memcached_binary_{core_};
+  size_t next_resident_ = 0;
   uint64_t last_number_ = 0;
   uint64_t last_client_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Socket>> sockets_;

@@ -36,6 +36,7 @@ TEST_CASE("a small file gives a pool with every default") {
 TEST_CASE("every key arrives in its own member") {
   const Settings settings = settings_of(R"(
 workers = 3
+max_memory = "700MiB"
 drain_timeout = "7s"
 [log]
 level = "debug"
@@ -62,6 +63,7 @@ busy_timeout = "12ms"
 request_timeout = "14ms"
 keepalive = "15s"
 client_idle_timeout = "16s"
+unfinished_timeout = "17s"
 connections = 17
 side_connections = 18
 pinned_connections = 118
@@ -87,6 +89,7 @@ password = "client"
 )");
   Settings expected;
   expected.workers = 3;
+  expected.max_memory = 700 * kMebibyte;
   expected.drain_timeout = 7s;
   expected.log = {LogLevel::kDebug, LogFormat::kJson, "/var/log/q.log", {}};
   expected.admin.listen = Address{"::1", 9999, ""};
@@ -112,6 +115,7 @@ password = "client"
   b.limits.request_timeout = 14ms;
   b.limits.keepalive = 15s;
   b.limits.client_idle_timeout = 16s;
+  b.limits.unfinished_timeout = 17s;
   b.limits.connections = 17;
   b.limits.side_connections = 18;
   b.limits.pinned_connections = 118;

@@ -55,7 +55,7 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     if constexpr (std::is_same_v<T, Duration>) CHECK(range.most <= INT64_MAX);
     ++ranged;
   });
-  CHECK(ranged == 38);
+  CHECK(ranged == 40);
 }
 
 TEST_CASE("every text has a rule, and its default obeys it") {
@@ -72,11 +72,11 @@ TEST_CASE("every text has a rule, and its default obeys it") {
 
 TEST_CASE("every member of the settings is some key's, and no two keys share one") {
   // The counts reveal a key that was dropped by mistake.
-  CHECK(keys_of<Settings>().size() == 2);
+  CHECK(keys_of<Settings>().size() == 3);
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 2);
   CHECK(keys_of<ClusterSettings>().size() == 20);
-  CHECK(keys_of<PoolSettings>().size() == 46);
+  CHECK(keys_of<PoolSettings>().size() == 47);
   CHECK(keys_of<BackendSettings>().size() == 8);
   const auto all_differ = [](auto keys) {
     for (size_t i = 0; i < keys.size(); ++i) {

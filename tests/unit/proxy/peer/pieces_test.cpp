@@ -108,6 +108,12 @@ TEST_CASE("the messages in all lanes together are no longer than one may be") {
 }
 
 TEST_CASE("beyond the budget the largest holder is closed, a restricted one before a member") {
+  PeerBudget small;
+  small.set(1, 10'000, false);
+  small.set(2, 25'000, false);
+  CHECK(small.to_close(120'000) == std::nullopt);
+  CHECK(small.to_close(100'000) == 2);
+
   PeerBudget budget;
   budget.set(1, kMaxMessageBytes, false);
   budget.set(2, 1000, true);

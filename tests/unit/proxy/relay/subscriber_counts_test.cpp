@@ -43,8 +43,16 @@ TEST_CASE("shard channels are channels of their own") {
   counts.add(0, Kind::kPattern, "*", false);
   CHECK(counts.unseen_receivers(0, "a", true) == 1);
   CHECK(counts.unseen_receivers(0, "a", false) == 1);
-  CHECK(counts.names(0, Kind::kShard, nullptr) == std::vector<std::string>{"a"});
+  const auto names = [&counts](uint32_t pool, Kind kind, const std::string_view* pattern) {
+    std::vector<std::string> found;
+    CHECK(counts.visit_names(pool, kind, pattern, [&found](std::string_view name) {
+      found.emplace_back(name);
+      return true;
+    }));
+    return found;
+  };
+  CHECK(names(0, Kind::kShard, nullptr) == std::vector<std::string>{"a"});
   const std::string_view pattern = "b*";
-  CHECK(counts.names(0, Kind::kShard, &pattern) == std::vector<std::string>{});
-  CHECK(counts.names(7, Kind::kChannel, nullptr) == std::vector<std::string>{});
+  CHECK(names(0, Kind::kShard, &pattern) == std::vector<std::string>{});
+  CHECK(names(7, Kind::kChannel, nullptr) == std::vector<std::string>{});
 }

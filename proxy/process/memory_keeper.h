@@ -1,0 +1,30 @@
+// MemoryKeeper: the control thread's part of max_memory (relay/memory_budget.h). It sets the limit,
+// notices growth that no worker has caused, and returns free memory to the kernel after a burst.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "consensus/base/time.h"
+#include "proxy/relay/process_facts.h"
+
+namespace quorate::process {
+
+class MemoryKeeper {
+ public:
+  explicit MemoryKeeper(relay::ProcessFacts& facts) : facts_(facts), budget_(facts.memory) {}
+
+  /// Applies max_memory, at the start and after a reload. REQUIRES: facts.workers is set.
+  void set_limit(uint64_t bytes);
+  /// Returns true if the budget is tight, so that the workers must measure. Measures the process.
+  bool on_tick(base::Instant now);
+
+ private:
+  const relay::ProcessFacts& facts_;
+  relay::MemoryBudget& budget_;
+  size_t smallest_ = SIZE_MAX;  // the resident size without any burst
+  size_t after_trim_ = 0;
+  base::Instant last_trim_{};
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,43 @@
+#include "proxy/redis/replication/operation_room.h"
+
+#include <algorithm>
+
+namespace quorate::redis {
+
+namespace {
+
+/// A small operation takes about this much, with the copies of its command.
+constexpr size_t kBytesOfSmallOperation = 4 * limits::kKiB;
+/// The small operations of all workers take at most max_memory divided by this.
+constexpr size_t kSmallOperationsDivisor = 16;
+/// The same for one share of weights. An operation takes up to ten times its weight.
+constexpr size_t kWeightsDivisor = 128;
+
+}  // namespace
+
+void OperationRoom::adopt_memory_limit() {
+  capacity_ = std::clamp(relay_.memory.share(kSmallOperationsDivisor) / kBytesOfSmallOperation,
+                         size_t{2} * limits::kPartsWhenCrowded, limits::kReplicatedOperations);
+  share_ = std::max(relay_.memory.share(kWeightsDivisor), 2 * kLight);
+}
+
+void OperationRoom::wait(const Session& session, size_t weight) {
+  if (weight <= kLight) return waiters_.add(session);
+  heavy_waiters_.push_back({session.id, weight});
+}
+
+void OperationRoom::wake(size_t running) {
+  // Each attempt copies the command, so only those are woken that will be admitted. Without a
+  // running operation no further call is certain, so all sessions are resumed then.
+  size_t weights = weights_;
+  for (; !heavy_waiters_.empty() && (weights < share_ || running == 0);
+       heavy_waiters_.pop_front()) {
+    weights += heavy_waiters_.front().weight;
+    relay_.clients.on_room(heavy_waiters_.front().session);
+  }
+  constexpr size_t kWokenAtOnce = 256;
+  const size_t room = std::min(room_left(capacity_, running), kWokenAtOnce);
+  waiters_.wake(relay_.clients, running == 0 ? SIZE_MAX : room);
+}
+
+}  // namespace quorate::redis

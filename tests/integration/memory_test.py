@@ -1,0 +1,279 @@
+"""Tests max_memory and unfinished_timeout. A thousand clients attack at once: the kernel's own record
+of the peak stays below the bound, a neighbour gets every reply, and the memory is given back."""
+
+import resource
+
+import harness
+from cluster import ClusterTest
+from harness import Test, connect, wait_until
+from hoarders import MIB, Hoarder, Neighbour, attack
+from resp import Error, Resp, encode
+
+LIMIT = 128 * MIB
+TOP = {"max_memory": f"{LIMIT // MIB}MiB"}
+CROWD = 1000
+# The backends may be slow beside a thousand clients on two cores. That is not the subject here.
+PATIENT = {"busy_timeout": "60s", "connect_timeout": "10s"}
+
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+
+def beginning(name, arguments):
+    """Returns the first bytes of a command with so many arguments."""
+    return b"*%d\r\n$%d\r\n%s\r\n" % (arguments + 1, len(name), name)
+
+
+def bulks(*words):
+    return encode(*words).split(b"\r\n", 1)[1]
+
+
+class Attacks:
+    """Mixed into a Test."""
+
+    def works_with(self, client, value=b"x" * 100):
+        def work(number):
+            mine = b"%d %s" % (number, value)
+            self.assertEqual(client.ask("SET", f"n{number % 7}", mine), b"OK")
+            self.assertTrue(client.ask("MGET", f"n{number % 7}", "absent") == [mine, None])
+        return work
+
+    def withstands(self, proxy, make_hoarder, work=None, shed=CROWD // 4, is_over=None):
+        """Attacks until `shed` clients have run into max_memory, or until is_over()."""
+        before = proxy.resident()
+        limited = lambda: proxy.metric("quorate_client_limits_reached_total", limit="max_memory")
+        with Neighbour(work or self.works_with(Resp(proxy.address(), 60))) as neighbour:
+            attack([make_hoarder(number) for number in range(CROWD)],
+                   is_over or (lambda: limited() >= shed))
+        print(f"      peak {proxy.peak() / MIB:.0f} MiB, {limited():.0f} shed, "
+              f"{neighbour.rounds} rounds of the neighbour, the slowest {neighbour.longest:.2f} s")
+        self.assertLess(proxy.peak(), LIMIT)
+        return before
+
+    def gives_back(self, proxy, before):
+        wait_until(lambda: proxy.resident() < before + 32 * MIB, "the memory to be given back")
+        wait_until(lambda: proxy.metric("quorate_memory_reserved_bytes") == 0, "no reservation")
+
+
+class RedisAttacks(Attacks, Test):
+    def setUp(self):
+        super().setUp()
+        servers = [self.redis("--client-output-buffer-limit", "pubsub 0 0 0") for _ in range(3)]
+        self.proxy = self.quorate({"p": {"backends": [one.address for one in servers], **PATIENT}},
+                                  top=TOP)
+        self.client = Resp(self.proxy.address(), 60)
+
+    def crowd(self, head, body=b"", reads=False):
+        return lambda _: Hoarder(self.proxy.address(), head, body, reads)
+
+    def test_transactions_that_never_end(self):
+        crowd = self.crowd(encode("MULTI"), encode("PING", b"x" * 1000) * 16, reads=True)
+        self.gives_back(self.proxy, self.withstands(self.proxy, crowd))
+
+    def test_commands_that_never_end_beside_a_neighbour_with_larger_values(self):
+        crowd = self.crowd(beginning(b"MSET", 2_000_000), bulks("k", b"x" * 1000) * 16)
+        work = self.works_with(self.client, b"x" * 500_000)
+        self.gives_back(self.proxy, self.withstands(self.proxy, crowd, work))
+
+    def test_clients_that_never_read(self):
+        self.client.ask("MSET", "a", b"x" * 50_000, "b", b"x" * 50_000, "c", b"x" * 50_000)
+        bodies = [encode("GET", "a") * 50, encode("MGET", "a", "b", "c", "d") * 20,
+                  encode("ECHO", b"x" * 30_000), encode("EVAL", "return redis.call('GET', KEYS[1])", 1, "a") * 20]
+        self.withstands(self.proxy, lambda n: Hoarder(self.proxy.address(), b"", bodies[n % 4]))
+
+    def test_subscriptions_without_end(self):
+        def hoarder(number):
+            return Hoarder(self.proxy.address(), b"", reads=True, body=lambda count: encode(
+                "SUBSCRIBE", *(b"%d.%d.%d" % (number, count, i) + b"x" * 200 for i in range(20))))
+        self.gives_back(self.proxy, self.withstands(self.proxy, hoarder))
+
+    def test_large_messages_for_subscribers_that_never_read(self):
+        listener = Resp(self.proxy.address(), 60)
+        listener.ask("SUBSCRIBE", "news")
+
+        def work(number):
+            message = b"%d" % number + b"x" * 200_000
+            self.client.ask("PUBLISH", "news", message)
+            self.assertTrue(listener.read() == [b"message", b"news", message])
+        self.withstands(self.proxy, self.crowd(encode("SUBSCRIBE", "news")), work)
+
+    def test_blocked_clients_that_go_on_sending_and_clients_with_long_names(self):
+        heads = [(encode("BLPOP", *range(3000), 0), encode("PING") * 2000),
+                 (encode("CLIENT", "SETNAME", b"x" * 60_000), encode("CLIENT", "LIST"))]
+        self.withstands(self.proxy, lambda n: Hoarder(self.proxy.address(), *heads[n % 2]))
+
+
+class OtherPools(Attacks, ClusterTest):
+    top = TOP
+    workers = 2
+
+    def test_memcached_lines_that_never_end_and_replies_that_are_never_read(self):
+        servers = [self.memcached() for _ in range(3)]
+        proxy = self.quorate({"p": {"protocol": "memcached", **PATIENT,
+                                    "backends": [one.address for one in servers]}}, top=TOP)
+        client = connect(proxy.address(), 60).makefile("rwb")
+
+        def store(key, value):
+            client.write(b"set %s 0 0 %d\r\n%s\r\n" % (key, len(value), value))
+            client.flush()
+            self.assertEqual(client.readline(), b"STORED\r\n")
+        for key in b"a", b"b", b"c":
+            store(key, b"x" * 50_000)
+        heads = [(b"get", b" key" * 4000), (b"", b"get a b c\r\n" * 20)]
+        before = self.withstands(proxy, lambda n: Hoarder(proxy.address(), *heads[n % 2]),
+                                 lambda _: store(b"n", b"x"))
+        self.gives_back(proxy, before)
+
+    def test_large_writes_transactions_and_unread_values_in_a_quorum_pool(self):
+        servers = [self.redis() for _ in range(3)]
+        members = self.found("abc", {"backends": [one.address for one in servers],
+                                     "consistency": "quorum", **PATIENT})
+        proxy = members[0].proxy
+        client = Resp(proxy.address(), 60)
+        wait_until(lambda: client.ask_all([("SET", i, b"x" * 50_000) for i in range(30)]) == [b"OK"] * 30,
+                   "the pool to serve", 30)
+
+        def hoarder(number):
+            return Hoarder(proxy.address(), *[
+                (b"", encode("SET", number % 50 + 100, b"x" * 300_000)),
+                (encode("MULTI"), encode("APPEND", "k", b"x" * 20_000)),
+                (b"", encode("GET", number % 30) * 50)][number % 3])
+        self.withstands(proxy, hoarder, self.works_with(client))
+        for member in members:
+            self.assertLess(member.proxy.peak(), LIMIT)
+
+
+class OneClient(Test):
+    def pool(self, max_memory, workers=2, **settings):
+        servers = [self.redis() for _ in range(3)]
+        return self.quorate({"p": {"backends": [one.address for one in servers], **PATIENT, **settings}},
+                            workers, top={"max_memory": max_memory})
+
+    def test_an_mset_of_63_mb_takes_less_than_three_times_its_size_and_gives_it_back(self):
+        proxy = self.pool("256MiB")
+        before = proxy.resident()
+        pairs = b"".join(bulks(key, "v") for key in "abcdefghij")
+        with Resp(proxy.address(), 120) as client:
+            client.send_raw(beginning(b"MSET", 20 * 450_000) + pairs * 450_000)
+            self.assertEqual(client.read(), b"OK")
+            self.assertEqual(client.ask("MGET", *"abcdefghij"), [b"v"] * 10)
+            print(f"      grew by {(proxy.peak() - before) / MIB:.0f} MiB")
+            self.assertLess(proxy.peak() - before, 170 * MIB)
+            wait_until(lambda: proxy.resident() < before + 16 * MIB, "the memory to be given back")
+
+    def test_a_command_or_reply_that_cannot_fit_gets_an_error_and_the_connection_goes_on(self):
+        proxy = self.pool("64MiB")
+        with Resp(proxy.address()) as client:
+            refused = client.ask("MSET", "a", b"x" * 20 * MIB, "b", b"x" * 20 * MIB)
+            self.assertRegex(refused, b"^OOM .* max_memory; nothing was executed")
+            self.assertEqual(client.ask("EXISTS", "a", "b"), 0)
+            for key in "abcdef":  # a value of one key streams, whatever its size
+                self.assertEqual(client.ask("SET", key, b"x" * 8 * MIB), b"OK")
+            self.assertRegex(client.ask("MGET", *"abcdef"), b"^OOM .* reply")
+            self.assertEqual(len(client.ask("GET", "a")), 8 * MIB)
+        self.assertLess(proxy.peak(), 64 * MIB)
+        self.assertIn("limit=max_memory", proxy.events("client reached a limit")[0])
+
+    def test_the_client_that_holds_most_is_named_and_is_refused_first_on_any_worker(self):
+        proxy = self.pool("128MiB", workers=4)
+        piece = encode("PING", b"x" * 60_000)
+
+        def holder(name, megabytes):
+            client = Resp(proxy.address())
+            client.ask_all([("CLIENT", "SETNAME", name), ("MULTI",)])
+            for _ in range(megabytes * MIB // len(piece)):
+                client.send_raw(piece)
+                self.assertEqual(client.read(), b"QUEUED")
+            return client
+        largest = holder("largest", 20)
+        self.assertGreater(proxy.metric("quorate_client_memory_bytes", kind="transaction"), 20 * MIB)
+        self.assertGreater(proxy.metric("quorate_largest_client_memory_bytes"), 20 * MIB)
+        self.assertEqual(proxy.metric("quorate_memory_limit_bytes"), 128 * MIB)
+        self.assertRegex(harness.run(harness.QUORATE, "status", "--admin", proxy.admin).stdout,
+                         r"largest\s+default\s+\d+\.\dMiB\s+transaction")
+        others = []
+        while not proxy.events("client reached a limit"):
+            others.append(holder("other", 3))
+        self.assertRegex(largest.ask("EXEC"), b"^EXECABORT .* because of: OOM .* max_memory")
+        for client in others:
+            self.assertEqual(len(client.ask("EXEC")), 3 * MIB // len(piece))
+
+    def test_a_reload_applies_a_lower_max_memory(self):
+        proxy = self.pool("1GiB")
+        client = Resp(proxy.address())
+        client.send_raw(beginning(b"MSET", 4) + bulks("a", b"x" * 50 * MIB))
+        wait_until(lambda: proxy.metric("quorate_memory_reserved_bytes") >= 50 * MIB, "the upload")
+        with open(proxy.config) as file:
+            self.write("quorate-0.toml", file.read().replace("1GiB", "64MiB"))
+        self.assertIn("max_memory: 1GiB -> 64MiB", proxy.reload().stdout)
+        self.assertRegex(client.read(), b"^OOM ")
+
+    def test_many_subscriptions_of_one_command_are_made_and_ended_in_steps(self):
+        proxy = self.pool("256MiB", workers=1)
+        before = proxy.resident()
+        count = 200_000
+        other = Resp(proxy.address())
+        samples = range(0, count, 2000)
+        topics = lambda: sum(other.ask("PUBSUB", "NUMSUB", *samples)[1::2])
+        with Resp(proxy.address(), 60) as client:
+            client.send("SUBSCRIBE", *range(count))
+            # The worker serves the other client in between. It also waits for this client to read.
+            self.assertLess(wait_until(topics, "the first step"), len(samples))
+            for number in range(count):
+                self.assertEqual(client.read(), [b"subscribe", b"%d" % number, number + 1])
+            print(f"      {(proxy.resident() - before) / count:.0f} bytes for each")
+            self.assertLess(proxy.resident() - before, count * 320)
+        seen = set()
+        wait_until(lambda: seen.add(topics()) or 0 in seen, "the end of the subscriptions")
+        self.assertTrue(seen - {0, len(samples)}, "the other client was served only before and after")
+        wait_until(lambda: proxy.resident() < before + 16 * MIB, "the memory to be given back")
+
+    def test_a_message_reaches_more_subscribers_than_max_memory_has_room_for_at_once(self):
+        proxy = self.pool("64MiB")
+        subscribers = [Resp(proxy.address()) for _ in range(CROWD)]
+        for subscriber in subscribers:
+            subscriber.ask("SUBSCRIBE", "news")
+        messages = [b"%d" % number * 30_000 for number in range(3)]
+        Resp(proxy.address()).ask_all([("PUBLISH", "news", message) for message in messages])
+        for subscriber in subscribers:
+            self.assertTrue([subscriber.read()[2] for _ in messages] == messages)
+        self.assertLess(proxy.peak(), 64 * MIB)
+
+    def test_unsubscribe_confirms_each_of_many_channels_once(self):
+        client = Resp(self.pool("256MiB").address())
+        names = [b"%d" % number for number in range(5000)]
+        for removal in names, []:
+            client.send("SUBSCRIBE", *names)
+            client.send("UNSUBSCRIBE", *removal)
+            client.send("PING")
+            self.assertEqual([client.read()[1] for _ in names], names)
+            confirmed = [client.read() for _ in names]
+            self.assertCountEqual([one[1] for one in confirmed], names)
+            self.assertEqual([one[2] for one in confirmed], list(reversed(range(len(names)))))
+            self.assertEqual(client.read(), b"PONG")
+
+    def test_a_client_that_trickles_a_command_is_closed_after_unfinished_timeout(self):
+        proxy = self.pool("128MiB", unfinished_timeout="300ms")
+        idle = Resp(proxy.address())
+        self.assertEqual(idle.ask("MULTI"), b"OK")
+        client = Resp(proxy.address())
+        client.send_raw(beginning(b"MSET", 100_000))
+        timeouts = lambda: proxy.metric("quorate_client_limits_reached_total", limit="unfinished_timeout")
+
+        def trickle():
+            if timeouts() == 0:
+                client.send_raw(bulks("k"))
+            return timeouts() == 1
+        wait_until(trickle, "the timeout")
+        self.assertEqual(client.read(), Error(b"ERR the command was not complete within unfinished_timeout"))
+        self.assertEqual(idle.ask("EXEC"), [])
+
+    def test_the_defaults_come_from_the_machine(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address]}}, workers=0)
+        with open("/proc/meminfo") as file:
+            memory = int(file.readline().split()[1]) * 1024
+        self.assertTrue(48 * MIB <= proxy.status()["memory"]["max_bytes"] <= memory * 3 // 4)
+        self.assertRegex(proxy.events("started")[0], r"workers=[1-9]\d* max_memory=[1-9]")
+
+
+if __name__ == "__main__":
+    harness.main()
