@@ -12,7 +12,7 @@ make format         format the sources
 make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, replicate-sim (MIX=name)
 make mutations      plant bugs in Raft, storage and replication, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
-                    through quorate (50 min)
+                    through quorate (70 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
 make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 min;
                     BENCH=check: only check that the instructions per request did not grow)

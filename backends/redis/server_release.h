@@ -23,7 +23,7 @@ struct ServerRelease {
   static ServerRelease of(std::string_view name, std::string_view version);
 
   bool is_valkey() const { return valkey != 0; }
-  auto operator<=>(const ServerRelease&) const = default;
+  auto operator<=>(const ServerRelease&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
 }  // namespace quorate::redis

@@ -1,17 +1,22 @@
-"""Runs redis-py's own tests against redis-server, and against quorate with one and with three
-backends. Prints a table of the files, and each test whose result differs through quorate. Fails if
-a difference is not in redis_py_suite_expected.txt.
+"""Runs redis-py's own tests against a server, and against quorate in front of such servers. Prints a
+table of the files for each run, and each test whose result differs through quorate. Fails if a
+difference is not in redis_py_suite_expected.txt.
 
-    redis_py_suite.py --sources FOLDER [--file NAME …] [--target direct one three]
+    redis_py_suite.py --sources FOLDER [--run NAME …] [--file NAME …] [--target direct one three]
 
-Tests of Redis Cluster, modules, TLS and replicas are skipped, as are tests that use no server.
+Tests of Redis Cluster, Sentinel, Redis Stack, TLS and replicas are skipped, as are files that use
+no server or need Azure's library. The newest tests in Debian are those of 6.4.0. conda-forge has a
+newer library without its tests, so the runs in RESP3 use that library with the tests of 6.4.0.
 """
 
 import argparse
+import concurrent.futures
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
+import unittest
 import xml.etree.ElementTree
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../integration"))
@@ -19,14 +24,25 @@ import expectations  # noqa: E402
 import harness  # noqa: E402
 import sources  # noqa: E402
 
-FILES = """commands pipeline pubsub lock scripting function encoding connection connection_pool monitor
-multiprocessing asyncio/test_commands asyncio/test_pipeline asyncio/test_pubsub asyncio/test_lock
-asyncio/test_scripting asyncio/test_connection asyncio/test_connection_pool""".split()
+FILES = """commands hash vsets pipeline pubsub lock scripting function encoding connection connection_pool
+monitor multiprocessing cache command_parser retry asyncio/test_commands asyncio/test_hash
+asyncio/test_vsets asyncio/test_pipeline asyncio/test_pubsub asyncio/test_lock asyncio/test_scripting
+asyncio/test_encoding asyncio/test_connection asyncio/test_connection_pool asyncio/test_monitor
+asyncio/test_retry asyncio/test_cwe_404""".split()
+HAS_FIXED_PORT = {"asyncio/test_cwe_404"}  # the other files run against all targets at once
 BACKENDS = {"direct": 0, "one": 1, "three": 3}
+# By name: a function that returns the server's program, the version of RESP, and the targets.
+RUNS = {
+    "redis-7.0": (lambda: "redis-server", 2, ["direct", "one", "three"]),
+    "redis-8.8": (lambda: harness.newer_redis("8.8"), 2, ["direct", "one"]),
+    "redis-8.8-resp3": (lambda: harness.newer_redis("8.8"), 3, ["direct", "one"]),
+    "valkey-9.1": (harness.valkey, 2, ["direct", "one"]),
+    "valkey-9.1-resp3": (harness.valkey, 3, ["direct", "one"]),
+}
 MARKS = "not onlycluster and not redismod and not ssl and not cp_integration and not replica"
-SETTINGS = """[pytest]
+SETTINGS = f"""[pytest]
 asyncio_mode = auto
-timeout = 30
+timeout = {30 * harness.PATIENCE}
 markers = redismod
     pipeline
     onlycluster
@@ -44,12 +60,12 @@ class Stage(harness.Test):
         pass
 
 
-def run_file(tree, name, target, folder, log):
+def run_file(tests, library, name, program, protocol, target, log):
     """Returns {test: (result, message)}. Writes the transcript to `log`."""
     stage = Stage()
     stage.setUp()
     try:
-        servers = [stage.redis("--enable-debug-command", "yes")
+        servers = [stage.redis("--enable-debug-command", "yes", program=program)
                    for _ in range(max(1, BACKENDS[target]))]
         address = servers[0].address
         if BACKENDS[target]:
@@ -58,21 +74,26 @@ def run_file(tree, name, target, folder, log):
             backends = [{"address": one.address, "name": str(n)} for n, one in enumerate(servers)]
             address = stage.quorate({"p": {"backends": backends, "users": users}},
                                     workers=2).address()
-        found = os.path.join(folder, "found.xml")
-        settings = os.path.join(folder, "pytest.ini")
-        with open(settings, "w") as file:
-            file.write(SETTINGS)
+        found = stage.path("found.xml")
+        tree = stage.path("tree")  # has no library beside the tests
+        shutil.copytree(tests, os.path.join(tree, "tests"))
+        settings = stage.write("pytest.ini", SETTINGS)
         path = name.replace("asyncio/", "tests/test_asyncio/") if "/" in name else f"tests/test_{name}"
         with open(log, "w") as transcript:
             subprocess.run([sys.executable, "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "-c",
                             settings, "--rootdir", tree, "--junitxml", found, "-m", MARKS,
-                            "--redis-url", f"redis://{address}/0", f"{path}.py"], cwd=tree,
+                            "--redis-url", f"redis://{address}/0", "--redis-mod-url",
+                            f"redis://{address}/0", f"--protocol={protocol}", f"{path}.py"], cwd=tree,
+                           env=dict(os.environ, PYTHONPATH=library),
                            stdout=transcript, stderr=subprocess.STDOUT, check=False,
-                           timeout=1800, preexec_fn=harness.die_with_parent)
+                           timeout=1800 * harness.PATIENCE, preexec_fn=harness.die_with_parent)
+        cases = list(xml.etree.ElementTree.parse(found).iter("testcase"))
+        for proxy in stage.proxies:
+            proxy.check()
     finally:
         stage.doCleanups()
     ends = {}
-    for case in xml.etree.ElementTree.parse(found).iter("testcase"):
+    for case in cases:
         words = {child.tag: child.get("message", "").splitlines()[:1] for child in case}
         how = "failed" if words.keys() & {"failure", "error"} else \
             "skipped" if "skipped" in words else "passed"
@@ -80,10 +101,43 @@ def run_file(tree, name, target, folder, log):
     return ends
 
 
+def compare(tree, run, files, chosen, logs):
+    """Returns {difference: message} for one of RUNS. Prints its table."""
+    find_program, protocol, targets = RUNS[run]
+    targets = [target for target in targets if target in chosen]
+    try:
+        program = find_program()
+        library = harness.newest_redis_py() if protocol == 3 else tree
+    except unittest.SkipTest as missing:
+        print(f"{run} did not run: {missing}\n")
+        return {}
+    print(f"| {run} | {' | '.join(targets)} |\n|---{'|---' * len(targets)}|", flush=True)
+    sums = dict.fromkeys(targets, 0)
+    differing = {}
+    for name in files:
+        with concurrent.futures.ProcessPoolExecutor(1 if name in HAS_FIXED_PORT else len(targets)) as pool:
+            running = {target: pool.submit(
+                run_file, os.path.join(tree, "tests"), library, name, program, protocol, target,
+                os.path.join(logs, f"{run}-{name.replace('/', '_')}-{target}.log")) for target in targets}
+        ends = {target: one.result() for target, one in running.items()}
+        passed = {target: sum(how == "passed" for how, _ in ends[target].values()) for target in targets}
+        print(f"| {name} | {' | '.join(str(passed[one]) for one in targets)} |", flush=True)
+        for target in targets:
+            sums[target] += passed[target]
+            for test, (without, _) in ends[targets[0]].items():
+                how, why = ends[target].get(test, ("missing", ""))
+                if without == "passed" and how != "passed":
+                    differing[f"{run} {target}: {test}: {how}"] = why
+    print(f"| all | {' | '.join(str(sums[one]) for one in targets)} |\n")
+    print("".join(f"{test}: {why}\n" for test, why in differing.items()), flush=True)
+    return differing
+
+
 def main():
     arguments = argparse.ArgumentParser(description=__doc__,
                                         formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--sources", required=True)
+    arguments.add_argument("--run", nargs="+", default=list(RUNS), choices=list(RUNS))
     arguments.add_argument("--file", nargs="+", default=FILES)
     arguments.add_argument("--target", nargs="+", default=list(BACKENDS), choices=list(BACKENDS))
     arguments.add_argument("--logs", help="a folder for the transcripts")
@@ -94,26 +148,10 @@ def main():
         return 1
     logs = given.logs or tempfile.mkdtemp(prefix="quorate-suite-")
     os.makedirs(logs, exist_ok=True)
-    print(f"transcripts: {logs}\n")
-    print(f"| file | {' | '.join(given.target)} |\n|---{'|---' * len(given.target)}|", flush=True)
-    sums = dict.fromkeys(given.target, 0)
+    print(f"{os.path.basename(tree)}; transcripts: {logs}\n")
     differing = {}
-    with tempfile.TemporaryDirectory() as folder:
-        for name in given.file:
-            ends = {target: run_file(tree, name, target, folder,
-                                     os.path.join(logs, f"{name.replace('/', '_')}-{target}.log"))
-                    for target in given.target}
-            passed = {target: sum(how == "passed" for how, _ in ends[target].values())
-                      for target in given.target}
-            print(f"| {name} | {' | '.join(str(passed[one]) for one in given.target)} |", flush=True)
-            for target in given.target:
-                sums[target] += passed[target]
-                without = ends[given.target[0]]
-                for test, (how, why) in ends[target].items():
-                    if how != without.get(test, ("",))[0]:
-                        differing[f"{target}: {test}: {how}"] = why
-    print(f"| all | {' | '.join(str(sums[one]) for one in given.target)} |\n")
-    print("\n".join(f"{test}: {why}" for test, why in differing.items()))
+    for run in given.run:
+        differing |= compare(tree, run, given.file, given.target, logs)
     return expectations.judge(__file__, differing)
 
 
