@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <cstdlib>
 #include <new>
 
@@ -17,8 +16,12 @@ namespace {
 thread_local int64_t* thread_allowance = nullptr;
 
 void* charged(void* memory, size_t size) {
-  if (memory == nullptr) throw std::bad_alloc();
   if (thread_allowance != nullptr) *thread_allowance -= static_cast<int64_t>(size);
+  return memory;
+}
+
+void* or_throw(void* memory) {
+  if (memory == nullptr) throw std::bad_alloc();
   return memory;
 }
 
@@ -45,15 +48,24 @@ void trim_heap() { ::malloc_trim(0); }
 
 }  // namespace quorate::io
 
-// The standard library's forms for arrays and without exceptions call these operators.
-[[gnu::noinline]] void* operator new(size_t size) {
+// The standard library's other forms call these operators. A sanitizer's forms do not, so memory
+// must never come from one of its forms and end in one of these: std::stable_sort pairs the
+// nothrow new with the plain delete.
+[[gnu::noinline]] void* operator new(size_t size, const std::nothrow_t&) noexcept {
   return quorate::io::charged(std::malloc(size), size);
 }
+[[gnu::noinline]] void* operator new(size_t size) {
+  return quorate::io::or_throw(quorate::io::charged(std::malloc(size), size));
+}
 [[gnu::noinline]] void* operator new(size_t size, std::align_val_t alignment) {
-  return quorate::io::charged(::memalign(static_cast<size_t>(alignment), size), size);
+  void* memory = ::memalign(static_cast<size_t>(alignment), size);
+  return quorate::io::or_throw(quorate::io::charged(memory, size));
 }
 [[gnu::noinline]] void operator delete(void* memory) noexcept { std::free(memory); }
 [[gnu::noinline]] void operator delete(void* memory, size_t) noexcept { std::free(memory); }
 [[gnu::noinline]] void operator delete(void* memory, std::align_val_t) noexcept {
+  std::free(memory);
+}
+[[gnu::noinline]] void operator delete(void* memory, size_t, std::align_val_t) noexcept {
   std::free(memory);
 }
