@@ -113,7 +113,9 @@ void KeyWaiters::set_alarm(Session& session, Waiter& waiter, base::Instant at) {
 }
 
 void KeyWaiters::end_round(Waiter& waiter, bool ends_command) {
-  if (waiter.woken_by) waiter.keys->end_round(*waiter.woken_by, ends_command, relay_.turn.now());
+  // Only a check takes a key from the list of keys to repeat, and streams are never checked.
+  const bool has_popped = ends_command && waiter.is_checked;
+  if (waiter.woken_by) waiter.keys->end_round(*waiter.woken_by, has_popped, relay_.turn.now());
   waiter.woken_by.reset();
 }
 

@@ -53,10 +53,10 @@ void WaitedKeys::wake(std::string_view key, size_t most, base::Instant now, cons
   waited.sessions.splice(waited.sessions.end(), woken);
 }
 
-void WaitedKeys::end_round(const Place& place, bool ends_command, base::Instant now) {
+void WaitedKeys::end_round(const Place& place, bool has_popped, base::Instant now) {
   Key& waited = place.key->second;
   --waited.awake;
-  if (!ends_command) {
+  if (!has_popped) {
     waited.to_wake = 1;
     return;
   }

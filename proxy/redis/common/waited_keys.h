@@ -48,8 +48,8 @@ class WaitedKeys {
 
   /// Wakes up to `most` sessions that wait for `key`, and moves them to the end of its queue.
   void wake(std::string_view key, size_t most, base::Instant now, const Wake& wake_one);
-  /// Notes that the round of a woken session has ended: with its command, or with nothing.
-  void end_round(const Place& place, bool ends_command, base::Instant now);
+  /// Notes that the round of a woken session has ended. `has_popped` makes the key due again.
+  void end_round(const Place& place, bool has_popped, base::Instant now);
 
   /// Returns the time at which take_due() has keys again. REQUIRES: !empty().
   base::Instant next_check() const;
