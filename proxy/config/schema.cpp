@@ -82,7 +82,7 @@ constexpr KeyTraits restarted(Range range = {}) {
 using S = Settings;
 constexpr std::array<Key<S>, 3> kTopKeys{{
     {"workers", &S::workers, restarted({0, limits::kWorkers})},
-    {"max_memory", &S::max_memory, live({limits::kSmallestMaxMemory, kMebibyte* kMebibyte, true})},
+    {"max_memory", &S::max_memory, live({limits::kSmallestMaxMemory, uint64_t{1} << 40, true})},
     {"drain_timeout", &S::drain_timeout, live(between(0s, 24h))},
 }};
 

@@ -186,7 +186,7 @@ struct ClusterSettings {
   Duration probe_timeout = 250ms;
   uint32_t probe_failures = 2;  ///< failures in a row; zero turns ejection off
   uint32_t moving_slots = 512;  ///< slots that move at once in each replicated pool
-  uint32_t max_rules = 0;       ///< the newest rules that this proxy admits to; zero for no limit
+  uint32_t max_rules = 0;       ///< this proxy acts as if it knew no newer rules; 0: no limit
 
   SecretKeys secrets{};
   bool operator==(const ClusterSettings&) const = default;

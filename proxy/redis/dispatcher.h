@@ -60,7 +60,7 @@ class Dispatcher {
                              std::string_view raw);
 
  private:
-  /// Returns nothing unless the proxy itself handles this name, which no server has.
+  /// Returns nothing unless the name is QUORATE or begins a line of HTTP. No server is asked.
   Stop dispatch_own_name(Session& session, Arguments arguments, std::string_view raw);
   Progress dispatch_learned(Session& session, const wire::CommandLookup& lookup,
                             Arguments arguments, std::string_view raw);

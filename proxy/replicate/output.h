@@ -38,8 +38,8 @@ enum class End : uint8_t {
 
 /// The state of a key on which a majority of its replicas agreed in a direct read.
 struct FoundState {
-  base::Version
-      version;  ///< for an absent key: its tombstone, or the floor of forgotten tombstones
+  /// For an absent key: its tombstone, or the floor of forgotten tombstones.
+  base::Version version;
   int64_t expires_at_ms = 0;
   bool is_present = false;
 };

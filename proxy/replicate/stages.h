@@ -12,7 +12,6 @@
 #include <variant>
 
 #include "consensus/base/time.h"
-#include "consensus/base/version.h"
 #include "consensus/cluster/replica_table.h"
 #include "proxy/replicate/output.h"
 #include "proxy/replicate/replica_set.h"

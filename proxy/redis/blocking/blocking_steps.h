@@ -4,8 +4,8 @@
 //
 //   1. KeySearch names the first key that may have an element.
 //   2. A poll tries that key and its neighbours on the same backend, with MULTI, BLPOP, EXEC.
-//   Inside
-//      MULTI the pop does not block, and its reply keeps its shape. If it gets nothing: step 1.
+//      Inside MULTI the pop does not block, and its reply keeps its shape. If the poll gets
+//      nothing, the round goes on with step 1.
 //   3. After the last key, the command sleeps in KeyWaiters, without a link, until one of its keys
 //      exists. Then the next round begins.
 //
@@ -17,7 +17,6 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 
 #include "proxy/redis/blocking/key_search.h"
 #include "proxy/redis/blocking/rounds.h"

@@ -11,7 +11,7 @@ using Sight = BlockedCommand::Sight;
 
 namespace {
 
-/// So many tries take no longer than a check and the try after it.
+/// Up to this many tries need no check, because a check and its try take as long.
 constexpr size_t kTriesWithoutCheck = 2;
 // The keys that are checked in one step. Where each key needs a request of its own, the steps begin
 // small and grow, because an early key makes the later keys needless.

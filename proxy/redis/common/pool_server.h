@@ -5,7 +5,6 @@
 // has the release of its oldest backend, and the modules and the zone that all backends share.
 #pragma once
 
-#include <string>
 #include <string_view>
 #include <vector>
 

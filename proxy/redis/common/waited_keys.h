@@ -53,8 +53,8 @@ class WaitedKeys {
 
   /// Returns the time at which take_due() has keys again. REQUIRES: !empty().
   base::Instant next_check() const;
-  /// Returns the keys to check now. on_checked() must follow for each key. A check of one key
-  /// causes work that is worth a pause of `cost`.
+  /// Returns the keys to check now. on_checked() must follow for each key. The next checks
+  /// wait `cost` for each of these keys.
   std::vector<std::string> take_due(base::Instant now, base::Duration cost);
   void on_checked(std::string_view key, bool may_exist, base::Instant now, const Wake& wake_one);
   /// Returns true if the last pop is so recent that it still shortens the pauses.

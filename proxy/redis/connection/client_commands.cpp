@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "backends/wire/newer_client_commands.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"

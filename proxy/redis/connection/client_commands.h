@@ -4,7 +4,6 @@
 
 #include <string>
 
-#include "backends/wire/newer_client_commands.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/pool_server.h"

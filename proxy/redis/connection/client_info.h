@@ -17,8 +17,9 @@ namespace quorate::redis {
 std::optional<std::string> name_error(std::string_view subject, std::string_view name);
 /// Returns the session's details, or the defaults if it has none.
 const session::ClientDetails& details_of(const Session& session);
-/// Return the letters of the fields "flags" and "capa".
+/// Returns the letters of the field "flags".
 std::string client_flags_of(const Session& session);
+/// Returns the letters of the field "capa".
 std::string_view capabilities_of(const Session& session);
 int64_t whole_seconds(base::Duration duration);
 /// Sets Session::last_command to a subcommand that the built-in table lacks. The number of any

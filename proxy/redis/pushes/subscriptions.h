@@ -69,8 +69,8 @@ class Subscriptions final : public Receiver {
   /// Returns true if a backend has not confirmed a remove() yet. The command must then return
   /// Wait::kQuestion.
   bool await_removals(Session& session);
-  /// Returns up to `most` of the session's topics, sorted. The views are valid until the next call
-  /// to this class.
+  /// Returns up to `most` of the session's topics, sorted. A view is valid until the session loses
+  /// that topic.
   std::vector<std::string_view> names(const Session& session, Kind kind,
                                       size_t most = SIZE_MAX) const;
   /// Removes all subscriptions of a session that has closed or sent RESET.
@@ -157,8 +157,8 @@ class Subscriptions final : public Receiver {
   void send(link::Backend& backend, Feed& feed, std::initializer_list<std::string_view> words);
   bool await_confirmation(Session& session, const link::Backend& backend, const Topic& topic);
   void remove(Subscriber& subscriber, const Topic& topic);
-  /// Returns the work that was done, about `most` at most. Removes topics of the subscriber: each
-  /// counts 1, and 1 more for each KiB of its name.
+  /// Returns the work that was done. Removes topics of the subscriber until the work reaches
+  /// `most`. A topic counts 1, and 1 more for each KiB of its name.
   size_t remove_some(Subscriber& subscriber, size_t most);
   void drop_if_unused(const Topic& topic, Subscriber& last);
   void release_wanted(Subscriber& subscriber);

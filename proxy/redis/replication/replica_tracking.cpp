@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <vector>
 
 #include "backends/redis/acceptor.h"
 #include "backends/wire/resp_cursor.h"

@@ -2,9 +2,8 @@
 //
 //   a direct read     The key is tracked (replica_tracking.h).
 //   any other read    The reply does not say which version it shows, so the key is invalidated
-//   after
-//                     the reply. These are reads that the owner answers, scripts, and transactions
-//                     that are writes.
+//                     after the reply. These are reads that the owner answers, scripts, and
+//                     transactions that are writes.
 //   a write           The client's own copy is invalidated with the reply, because the replicas'
 //                     reports may come later. With NOLOOP, the copy is only forgotten, if the reply
 //                     shows that the key has changed.
