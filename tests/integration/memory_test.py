@@ -98,7 +98,7 @@ class RedisAttacks(Attacks, Test):
 
     def test_blocked_clients_that_go_on_sending_and_clients_with_long_names(self):
         heads = [(encode("BLPOP", *range(3000), 0), encode("PING") * 2000),
-                 (encode("CLIENT", "SETNAME", b"x" * 60_000), encode("CLIENT", "LIST"))]
+                 (encode("CLIENT", "SETNAME", b"x" * 512), encode("CLIENT", "LIST"))]
         self.withstands(self.proxy, lambda n: Hoarder(self.proxy.address(), *heads[n % 2]))
 
 

@@ -175,7 +175,8 @@ TEST_CASE("the numbers of the released values of enums never change") {
   }
   {
     using enum cluster::Distribution;
-    CHECK(count_from_zero(kRing, kKetama, kModula, kRandom, kLibmemcachedKetama));
+    CHECK(count_from_zero(kRing, kKetama, kModula, kRandom, kLibmemcachedKetama,
+                          kLibmemcachedConsistent));
   }
   {
     using enum cluster::HashKind;
