@@ -59,7 +59,7 @@ struct BlockedCommand {
   /// Returns the approximate memory of the command.
   size_t held_bytes() const {
     size_t bytes = sizeof(BlockedCommand);
-    for (const std::string& word : words) bytes += sizeof(word) + word.size();
+    for (const std::string& word : words) bytes += sizeof(std::string) + word.size();
     // A key has a second copy, and its place, among the keys that the worker checks.
     for (const std::string& key : keys) bytes += 256 + 2 * key.size();
     for (const redis::ReplicatedCommand& pop : pops) bytes += sizeof(pop) + pop.size();

@@ -33,7 +33,7 @@ class KeyWaiters final : public Receiver {
     uint16_t database = 0;
     uint8_t size_class = 0;
 
-    auto operator<=>(const Circle&) const = default;
+    auto operator<=>(const Circle&) const = default;  // NOLINT(modernize-use-nullptr)
   };
 
   explicit KeyWaiters(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
