@@ -139,8 +139,8 @@ inline int64_t read_short_line(const char*& p) {
 
 /// Returns false unless the command is complete and has only short length lines. This is the fast
 /// path of frame_request().
-inline bool frame_plainly(const char* begin, const char* end, const RequestLimits& limits,
-                          Request& request) {
+[[gnu::always_inline]] inline bool frame_plainly(const char* begin, const char* end,
+                                                 const RequestLimits& limits, Request& request) {
   const char* p = begin;
   if (end - p < kShortLine || *p != '*') return false;
   int64_t left = read_short_line(p);
@@ -161,8 +161,9 @@ inline bool frame_plainly(const char* begin, const char* end, const RequestLimit
 
 }  // namespace frame_detail
 
-inline RequestStatus frame_request(const char* begin, const char* end, const RequestLimits& limits,
-                                   Request& request) {
+[[gnu::always_inline]] inline RequestStatus frame_request(const char* begin, const char* end,
+                                                          const RequestLimits& limits,
+                                                          Request& request) {
   request.arguments.clear();
   request.is_inline = false;
   if (frame_detail::frame_plainly(begin, end, limits, request)) [[likely]]
