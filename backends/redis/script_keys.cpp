@@ -54,6 +54,24 @@ class LuaArguments {
     return ScriptKey::Term{.literal = std::string(*text)};
   }
 
+  /// Returns false at the end of the call. Otherwise skips to the start of the next argument.
+  bool skip_argument() {
+    size_t depth = 0;
+    while (!rest_.empty()) {
+      if (depth == 0 && take(",")) return true;
+      if (take("(")) {
+        ++depth;
+      } else if (take(")")) {
+        if (depth-- == 0) return false;
+      } else if (rest_.starts_with('\'') || rest_.starts_with('"')) {
+        if (!literal()) return false;
+      } else if (!rest_.empty()) {
+        rest_.remove_prefix(1);
+      }
+    }
+    return false;
+  }
+
  private:
   std::optional<std::string_view> until(std::string_view end) {
     const size_t size = rest_.substr(0, kLongestKeyLiteral + 1).find(end);
@@ -76,11 +94,8 @@ bool begins_with_key(std::string_view name) {
          !first.flags.has(wire::KeyFlag::kNotKey);
 }
 
-/// `call` is the text behind the name of the called function.
-std::optional<ScriptKey> key_of_call(std::string_view call) {
-  LuaArguments arguments(call.substr(0, kLongestCallStart));
-  const auto name = arguments.take("(") ? arguments.literal() : std::nullopt;
-  if (!name || !begins_with_key(*name) || !arguments.take(",")) return std::nullopt;
+/// Returns nothing unless the next argument begins with terms. Reads the comma behind it, too.
+std::optional<ScriptKey> read_key(LuaArguments& arguments) {
   ScriptKey key;
   while (key.terms.size() < kMostKeyTerms) {
     auto term = arguments.term();
@@ -92,9 +107,41 @@ std::optional<ScriptKey> key_of_call(std::string_view call) {
     break;
   }
   if (key.terms.empty()) return std::nullopt;
-  const bool is_declared =
-      key.is_whole && key.terms.size() == 1 && key.terms[0].kind == ScriptKey::Term::Kind::kKeys;
-  return is_declared ? std::nullopt : std::optional(std::move(key));
+  return key;
+}
+
+bool is_declared(const ScriptKey& key) {
+  return key.is_whole && key.terms.size() == 1 && key.terms[0].kind == ScriptKey::Term::Kind::kKeys;
+}
+
+void add_key(std::vector<ScriptKey>& keys, ScriptKey key) {
+  if (keys.size() < kMostScriptKeys && std::ranges::find(keys, key) == keys.end()) {
+    keys.push_back(std::move(key));
+  }
+}
+
+void add_sort_patterns(LuaArguments& arguments, std::vector<ScriptKey>& keys) {
+  while (arguments.skip_argument()) {
+    LuaArguments option = arguments;
+    const std::string word = base::lower(option.literal().value_or(""));
+    if ((word != "by" && word != "get") || !option.take(",")) continue;
+    if (auto pattern = read_key(option)) {
+      pattern->is_pattern = true;
+      add_key(keys, *std::move(pattern));
+    }
+  }
+}
+
+/// `call` is the text behind the name of the called function.
+void add_keys_of_call(std::string_view call, std::vector<ScriptKey>& keys) {
+  LuaArguments arguments(call.substr(0, kLongestCallStart));
+  const auto name = arguments.take("(") ? arguments.literal() : std::nullopt;
+  if (!name || !begins_with_key(*name) || !arguments.take(",")) return;
+  LuaArguments first = arguments;
+  if (auto key = read_key(first); key && !is_declared(*key)) add_key(keys, *std::move(key));
+  if (base::equal_ignoring_case(*name, "sort") || base::equal_ignoring_case(*name, "sort_ro")) {
+    add_sort_patterns(arguments, keys);
+  }
 }
 
 }  // namespace
@@ -121,8 +168,7 @@ std::vector<ScriptKey> keys_in_script(std::string_view script) {
        at = script.find(kCall, at + kCall.size())) {
     const std::string_view before = script.substr(0, at);
     if (!before.ends_with('.') && !before.ends_with(".p")) continue;
-    auto key = key_of_call(script.substr(at + kCall.size()));
-    if (key && std::ranges::find(keys, *key) == keys.end()) keys.push_back(*std::move(key));
+    add_keys_of_call(script.substr(at + kCall.size()), keys);
   }
   return keys;
 }

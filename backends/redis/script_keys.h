@@ -2,7 +2,8 @@
 //
 // The search is no parser. It sees the first key of each redis.call() and redis.pcall() whose
 // command is a literal, as far as the key consists of literals, KEYS[n] and ARGV[n], joined by
-// "..". It does not follow variables, and it also sees calls that never run.
+// "..". Of SORT it also sees the patterns of BY and GET. It does not follow variables, and it also
+// sees calls that never run.
 #pragma once
 
 #include <cstddef>
@@ -26,6 +27,7 @@ struct ScriptKey {
 
   std::vector<Term> terms;  ///< never empty
   bool is_whole = false;    ///< false if an unknown rest follows the terms
+  bool is_pattern = false;  ///< a pattern of SORT, which forms keys only if it has a star
 
   /// Returns false if the call lacks a term, or if the key is too long to be examined. Otherwise
   /// stores the joined terms in `out`.

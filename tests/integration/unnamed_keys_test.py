@@ -75,7 +75,12 @@ class Scripts(harness.Test):
         proxy, _ = self.redis_pool()
         client = self.enterContext(Resp(proxy.address()))
         get = "return redis.call('GET', %s)".__mod__
+        sort = "return redis.call('SORT_RO', KEYS[1], %s)".__mod__
         for want, script, *words in (
+                ([0, 1], sort("'BY', 'w_*', 'GET', 'w_*'"), 1, "k"),
+                ([0, 1], sort("'LIMIT', 0, 1, 'GET', ARGV[1]"), 1, "{k}", "*{k}"),
+                ([0, 0], sort("'BY', 'nosort', 'GET', '#'"), 1, "k"),
+                ([0, 0], sort("'BY', KEYS[1] .. ':w_*->f'"), 1, "{k}"),
                 ([1, 0], "return 1", 0),
                 ([1, 1], get("'other'"), 0),
                 ([0, 0], get("KEYS[1]"), 1, "k"),

@@ -25,8 +25,13 @@ void UndeclaredKeys::count(const Command& command) {
   if (declared.empty()) ++pool.counters.scripts_without_keys;
   const auto is_undeclared = [&](const ScriptKey& key) {
     if (!key.spell(declared, words.subspan(*key_count), key_)) return false;
+    const size_t star = key.is_pattern ? key_.find('*') : std::string::npos;
+    if (key.is_pattern && key.is_whole && star == std::string::npos) return false;  // "nosort", "#"
     if (declared.empty()) return true;
     const cluster::Placement& placement = pool.plan->placement;
+    if (star != std::string::npos) {
+      return !placement.keeps_with(std::string_view(key_).substr(0, star), declared.front());
+    }
     if (placement.keeps_with(key_, declared.front())) return false;
     if (key.is_whole) return std::ranges::find(declared, key_) == declared.end();
     // The unknown rest of the key may hold the hash tag, if the declared key has one.

@@ -39,6 +39,15 @@ TEST_CASE("declared keys, variables and other arguments are not shown") {
   }
 }
 
+TEST_CASE("a call of SORT shows its patterns") {
+  CHECK(keys_shown_by("redis.call('SORT', KEYS[1], 'BY', 'w_*', 'get', ARGV[1])") == "w_* a ");
+  CHECK(keys_shown_by("redis.call('sort_ro', f(k, ')'), 'limit', 0, n, 'get', 'o_' .. x)") ==
+        "o_… ");
+  CHECK(keys_shown_by("redis.call('sort', KEYS[1]) f(1, 'by', 'x*')").empty());
+  CHECK(keys_shown_by("redis.call('rpush', KEYS[1], 'by', 'x*')").empty());
+  CHECK(keys_shown_by("redis.call('sort', KEYS[1], 'by', ").empty());
+}
+
 TEST_CASE("a script of many calls shows only its first keys") {
   std::string script;
   for (int i = 0; i < 1000; ++i) script += "redis.call('get', '" + std::to_string(i) + "') ";
