@@ -50,6 +50,20 @@ class OneBackend(harness.Test):
             for direct, through in zip(*replies):
                 self.assertEqual(direct, through)
 
+    def test_a_client_stays_blocked_when_one_of_its_keys_gets_another_type(self):
+        keys = ["{a}1", "{a}2", "{a}3", *(f"k{n}" for n in range(20))]
+        for count in (1, 3):
+            proxy, _ = self.redis_pool(count)
+            with Resp(proxy.address()) as client, Resp(proxy.address()) as other:
+                for pushed in ("{a}3", "k19"):
+                    client.send("BLPOP", *keys, 0)
+                    wait_until(lambda: b"blocked_clients:1" in other.ask("INFO", "clients"), "the pop")
+                    other.ask("SET", "{a}2", "text")
+                    other.ask("RPUSH", pushed, "job")
+                    self.assertEqual(client.read(), [pushed.encode(), b"job"])
+                    self.assertTrue(client.ask("BLPOP", *keys, 0).startswith(b"WRONGTYPE"))
+                    other.ask("DEL", "{a}2")
+
     def test_wait_counts_for_the_writes_of_the_client(self):
         proxy, (server,) = self.redis_pool(1)
         replica = self.redis()

@@ -110,6 +110,12 @@ RoundPart BlockingSteps::on_reply(Session& session, const link::Pending& pending
         return {};
       }
       if (reply.starts_with('-')) return {.is_reply = true};
+      // As on a server, the client stays blocked if another client stores a value of another type.
+      // That key or an empty key comes first in the poll, and the later keys may have elements.
+      if (blocked.rounds > 0 && reply.starts_with("*1\r\n-WRONGTYPE")) {
+        ++blocked.next;
+        break;
+      }
       if (reply.starts_with(kOneReply) && !is_nothing(reply.substr(kOneReply.size()))) {
         return {.is_reply = true, .without = kOneReply.size()};
       }
