@@ -66,6 +66,16 @@ std::vector<std::string> withheld_passwords(const config::Settings& settings,
   return warnings;
 }
 
+std::string wait_for_rules(const config::Settings& settings, std::string_view name,
+                           const cluster::ClusterMap& map) {
+  const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
+  if (pool == settings.pools.end() || !map.cluster) return {};
+  const cluster::RulesVersion needed = cluster::rules_of_change(seed_of(*pool, settings.cluster));
+  if (needed <= map.rules) return {};
+  return "not served, because its settings need rules " + std::to_string(needed) +
+         " and the cluster uses rules " + std::to_string(map.rules) + "; see quorate member list";
+}
+
 std::vector<std::string> differences(const config::Settings& settings,
                                      const cluster::ClusterMap& map) {
   std::vector<std::string> found = withheld_passwords(settings, map);
@@ -75,12 +85,14 @@ std::vector<std::string> differences(const config::Settings& settings,
     if (pool.discovery != config::Discovery::kNone && agreed == nullptr)
       continue;  // a pool with discovery does not belong in the map
     if (agreed == nullptr) {
-      found.push_back(where + "the configuration file has this pool, but the cluster does not");
+      std::string why = wait_for_rules(settings, pool.name, map);
+      if (why.empty()) why = "the configuration file has this pool, but the cluster does not";
+      found.push_back(where + why);
       continue;
     }
     const cluster::DefinePool seed = seed_of(pool, settings.cluster);
     if (agreed->rules != seed.rules) {
-      found.push_back(where + "the cluster's rules differ from the configuration file");
+      found.push_back(where + "the cluster's settings differ from the configuration file");
     }
     for (const cluster::BackendRules& rules : seed.backends) {
       const cluster::Backend* backend = map.find_backend(agreed->serial, rules.name);

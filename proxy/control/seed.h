@@ -11,6 +11,10 @@ namespace quorate::control {
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster);
 
+/// Returns why the cluster cannot adopt the file's pool `name` under its rules, or an empty text.
+std::string wait_for_rules(const config::Settings& settings, std::string_view name,
+                           const cluster::ClusterMap& map);
+
 /// Returns one warning for each difference between the file's pools and the map.
 std::vector<std::string> differences(const config::Settings& settings,
                                      const cluster::ClusterMap& map);

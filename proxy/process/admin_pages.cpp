@@ -47,9 +47,11 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
   }
   const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
   if (!pool.follows_servers && agreed == nullptr) {
-    lines.push_back("[-]pool " + pool.name +
-                    (standing().in_touch ? ": not defined in the cluster yet"
-                                         : ": not served until the cluster is reachable"));
+    std::string why = standing().in_touch
+                          ? control::wait_for_rules(from_.settings, pool.name, from_.topology.map())
+                          : "not served until the cluster is reachable";
+    if (why.empty()) why = "not defined in the cluster yet";
+    lines.push_back("[-]pool " + pool.name + ": " + why);
     return false;
   }
   size_t count = 0;

@@ -167,7 +167,7 @@ class Commands(ClusterTest):
         other.proxy.wait_until_ready()
         said = other.cli("status")
         self.assertEqual(said.returncode, 0)
-        self.assertIn("pool p: the cluster's rules differ from the configuration file", said.stderr)
+        self.assertIn("pool p: the cluster's settings differ from the configuration file", said.stderr)
         self.assertEqual(self.observer.cli("status").stderr, "")
 
 

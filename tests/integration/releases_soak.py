@@ -62,6 +62,8 @@ class Soak(Faults):
         everybody = [*self.all, self.observer]
         wait_until(lambda: all(self.serves(one) for one in everybody), "the pool to serve", 30)
         self.old_rules = self.all[0].standing().get("known_rules", 1)
+        if release_of(BEFORE) == "0.1.0":
+            self.assertIn("runs release 0.1.0", self.all[0].cli("member", "raise-rules", "--yes").stderr)
         self.load = self.record(everybody, clients=CLIENTS)
 
         # max_rules keeps the way back open, even when all proxies happen to be new.

@@ -143,6 +143,20 @@ class Rules(QuorumTest):
         self.restart(observer, None)
         wait_until(lambda: self.serves(observer), "the upgraded observer to serve", 30)
 
+    def test_a_pool_with_a_new_setting_says_that_it_waits_for_the_rules(self):
+        a, b = self.found("ab", {"backends": [self.redis().address]}, max_rules=1)
+        a.pools["p2"] = {**a.pools["p"], "listen": f"{harness.HOST}:{harness.free_port()}",
+                         "distribution": "libmemcached-consistent"}
+        self.restart(a, None)
+        why = "pool p2: not served, because its settings need rules 2 and the cluster uses rules 1"
+        wait_until(lambda: "[-]" + why in a.get("/readyz?verbose")[1], "the reason")
+        self.assertIn(why, a.cli("status").stderr)
+        self.restart(b, None)
+        wait_until(lambda: a.cli("member", "raise-rules", "--yes").returncode == 0, "the raise")
+        a.proxy.wait_until_ready()
+        with Resp(a.pools["p2"]["listen"]) as client:
+            self.assertEqual(client.ask("SET", "k", "v"), b"OK")
+
     def test_a_voter_that_is_downgraded_too_late_still_votes(self):
         members, _ = self.quorum()
         a, b, c = members

@@ -230,7 +230,7 @@ TEST_CASE("differences between the file and the map are said, and only they") {
             "delete that line, or run quorate backend add",
             "pool p: backend d is in the cluster, but not in the configuration file"});
   CHECK(differences(file("keep"), map).at(1) ==
-        "pool p: the cluster's rules differ from the configuration file");
+        "pool p: the cluster's settings differ from the configuration file");
   CHECK(differences(settings, cluster::ClusterMap()) ==
         std::vector<std::string>{
             "pool p: the configuration file has this pool, but the cluster does not"});
