@@ -223,7 +223,7 @@ class RedisDialect final : public relay::Dialect {
                                         rounds_, key_search_,  replies_};
 
   // Entry points for replies and commands.
-  Redirects redirects_{relay_, read_transactions_, transactions_};
+  Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};
   JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
   LargeCommands large_{relay_, replies_, databases_, users_, split_};
   Router router_{relay_, replies_, forwarder_, scripts_,  keyed_,    split_, broadcasts_,

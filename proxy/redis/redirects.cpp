@@ -61,7 +61,7 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
     report_move(backend);
   }
   if (!is_kept) return false;  // requests stream only in pools without hash slots
-  if (reads_.receives(pending)) return false;
+  if (reads_.receives(pending) || rounds_.receives(pending)) return false;
   const bool names_server = to.kind == Kind::kMoved || to.kind == Kind::kAsk;
   if (!can_move(link, pending, bytes)) {
     if (names_server) {
@@ -92,8 +92,7 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
 
 bool Redirects::can_move(const link::Link& link, const link::Pending& pending,
                          std::string_view request) {
-  // A plain blocking command can move to another server; a step of Rounds cannot.
-  if (pending.is_blocking) return pending.kind != link::PendingKind::kReceiver;
+  if (pending.is_blocking) return true;
   if (link.kind() != link::LinkKind::kPinned) return true;
   // A session with CLIENT TRACKING also sends its plain commands on pinned links.
   const Session* session = relay_.joins.session_of(pending);

@@ -10,9 +10,11 @@
 // look like a redirection; such an error is passed on, because the script may have written.
 //
 // State on a pinned link cannot move. A transaction there is refused with -TRYAGAIN, and begins on
-// the right server when the client tries again. ReadTransactions follows redirections itself.
+// the right server when the client tries again. ReadTransactions and the polls of BlockingSteps
+// follow redirections themselves.
 #pragma once
 
+#include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/connection/transactions.h"
 
@@ -20,8 +22,9 @@ namespace quorate::redis {
 
 class Redirects {
  public:
-  Redirects(Core& relay, const ReadTransactions& reads, Transactions& transactions)
-      : relay_(relay), reads_(reads), transactions_(transactions) {}
+  Redirects(Core& relay, const ReadTransactions& reads, const Rounds& rounds,
+            Transactions& transactions)
+      : relay_(relay), reads_(reads), rounds_(rounds), transactions_(transactions) {}
 
   /// Returns true if `error` was a redirection and the link's oldest request is finished.
   bool follow(link::Link& link, const link::ReplyPiece& error);
@@ -34,6 +37,7 @@ class Redirects {
 
   Core& relay_;
   const ReadTransactions& reads_;
+  const Rounds& rounds_;
   Transactions& transactions_;
   base::Instant last_report_{};
 };

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,13 +19,25 @@ struct BlockedCommand {
   enum class Unblock : uint8_t { kNo, kTimeout, kError };
   /// What the current round knows about a key.
   enum class Sight : uint8_t { kUnknown, kAsked, kMissing, kMayExist };
+  /// The way of a key whose poll was redirected by a node of a Redis Cluster.
+  struct Detour {
+    size_t key = 0;  ///< an index of `keys`
+    uint32_t backend = 0;
+    bool is_asking = false;  ///< the poll must follow ASKING
+    uint8_t redirections = 0;
+  };
 
+  /// Returns nullptr unless the poll of keys[next] was redirected in this round.
+  const Detour* detour_of_next() const {
+    return detour && detour->key == next ? &*detour : nullptr;
+  }
   /// Forgets what the round has seen, so that the next round begins with the first key.
   void end_round() {
     next = 0;
     ++rounds;
     sights.clear();
     search = 0;
+    detour.reset();
   }
 
   /// WAIT, and XREAD with "$": the command. A pop on several backends: its name and its options.
@@ -51,6 +64,7 @@ struct BlockedCommand {
   // Pools without replicas only.
   size_t polled_end = 0;  ///< the poll in flight covers the keys from `next` up to this index
   std::string refusal;    ///< the backend's error when the poll was queued there
+  std::optional<Detour> detour;
 
   // Replicated pools only.
   std::vector<redis::ReplicatedCommand> pops;  ///< one per key

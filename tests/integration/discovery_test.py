@@ -193,6 +193,24 @@ class Cluster(RedisNodes):
         wait_until(lambda: self.served_by(client, keys[1]) == self.nodes[target].address,
                    "the plan to have the slot")
 
+    def test_a_pop_on_several_slots_follows_a_slot_that_moves(self):
+        self.cluster()
+        _, client = self.proxied()
+        slot = slot_of(b"t")
+        source = self.owner(slot)
+        target = (source + 1) % 3
+        keys = [b"{t}empty", b"{t}moved", b"{t}stays", *(b"q%d" % i for i in range(30))]
+        client.ask_all([["RPUSH", key, "x"] for key in keys[1:4]])
+        self.begin_move(slot, source, target)
+        self.move_keys(keys[1:2], source, target)
+        for key in keys[1:4]:
+            self.assertEqual(client.ask("BLPOP", *keys, 5), [key, b"x"])
+        self.assertIsNone(client.ask("BLPOP", *keys, "0.1"))
+        client.send("BLPOP", *keys, 0)
+        self.end_move(slot, source, target)
+        self.clients[target].ask("RPUSH", keys[0], "y")
+        self.assertEqual(client.read(), [keys[0], b"y"])
+
     def test_a_new_node_is_asked_for_the_first_slot_that_moves_there(self):
         self.cluster()
         _, client = self.proxied(discovery_interval="200ms")

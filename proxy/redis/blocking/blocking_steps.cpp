@@ -6,10 +6,12 @@
 #include <vector>
 
 #include "backends/redis/handshake.h"
+#include "backends/redis/redirection.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/errors.h"
 
@@ -21,6 +23,8 @@ namespace {
 
 /// The timeout of a poll, in seconds. The pop would block if the server refused MULTI.
 constexpr std::string_view kPollTimeout = "0.100";
+/// Enough for MOVED, TRYAGAIN and ASK in a row.
+constexpr uint8_t kMostPollRedirections = 3;
 
 /// Returns true if the pop got no element.
 bool is_nothing(std::string_view reply) {
@@ -104,12 +108,13 @@ RoundPart BlockingSteps::on_reply(Session& session, const link::Pending& pending
       if (reply.starts_with('-')) blocked.refusal = reply;
       return {.is_reply = !reply.starts_with('-') && !reply.starts_with('+') && !is_nothing(reply)};
     case kExecuted:
-      if (reply.starts_with('-') && !blocked.refusal.empty()) {
-        const std::string refusal = std::move(blocked.refusal);
+      if (reply.starts_with('-')) {
+        const std::string refusal = std::exchange(blocked.refusal, {});
+        if (follow(session, refusal.empty() ? reply : refusal)) break;
+        if (refusal.empty()) return {.is_reply = true};
         rounds_.end(session, refusal);
         return {};
       }
-      if (reply.starts_with('-')) return {.is_reply = true};
       // As on a server, the client stays blocked if another client stores a value of another type.
       // That key or an empty key comes first in the poll, and the later keys may have elements.
       if (blocked.rounds > 0 && reply.starts_with("*1\r\n-WRONGTYPE")) {
@@ -132,12 +137,17 @@ RoundPart BlockingSteps::on_reply(Session& session, const link::Pending& pending
 
 void BlockingSteps::send_poll(Session& session) {
   BlockedCommand& blocked = *session.blocked;
-  link::Backend& backend =
-      relay_.backends.for_key(relay_.pools[session.pool], blocked.keys[blocked.next]);
+  const BlockedCommand::Detour* detour = blocked.detour_of_next();
+  link::Backend& backend = detour != nullptr ? relay_.backends[detour->backend]
+                                             : relay_.backends.for_key(relay_.pools[session.pool],
+                                                                       blocked.keys[blocked.next]);
   if (!pin(session, backend)) return;
   if (!backend.databases.contains(session.database)) return try_database(session);
   relay_.requests.select_database(*session.pin, session.database);
-  blocked.polled_end = search_.end_of_run(session, blocked.next);
+  // A migrating slot serves several keys at once only if they are all on one node.
+  blocked.polled_end =
+      detour != nullptr ? blocked.next + 1 : search_.end_of_run(session, blocked.next);
+  if (detour != nullptr && detour->is_asking) forwarder_.send_quietly(session, "ASKING");
   forwarder_.send_quietly(session, "MULTI");
   text_.clear();
   append_part(blocked, text_);
@@ -145,6 +155,28 @@ void BlockingSteps::send_poll(Session& session) {
   text_.clear();
   wire::append_command(text_, {"EXEC"});
   rounds_.send(session, text_, {.is_write = true, .opcode = kExecuted, .detail = session.database});
+}
+
+bool BlockingSteps::follow(Session& session, std::string_view error) {
+  using Kind = Redirection::Kind;
+  BlockedCommand& blocked = *session.blocked;
+  const Redirection to = redirection_of(error);
+  const bool is_torn = error.starts_with("-TRYAGAIN");
+  const bool is_redirected = is_torn || to.kind == Kind::kMoved || to.kind == Kind::kAsk;
+  if (!is_redirected || !relay_.pools[session.pool].plan->follows_servers) return false;
+  const link::Backend* target =
+      is_torn ? &relay_.backends.of(*session.pin) : named_backend(relay_, *session.pin, to);
+  const BlockedCommand::Detour* earlier = blocked.detour_of_next();
+  const uint8_t redirections = earlier != nullptr ? earlier->redirections : 0;
+  if (target == nullptr || redirections == kMostPollRedirections) {
+    ++blocked.next;  // the nodes or the plan need time, and the next round tries the key again
+    return true;
+  }
+  blocked.detour = {.key = blocked.next,
+                    .backend = target->number(),
+                    .is_asking = to.kind == Kind::kAsk,
+                    .redirections = static_cast<uint8_t>(redirections + 1)};
+  return true;
 }
 
 void BlockingSteps::try_database(Session& session) {

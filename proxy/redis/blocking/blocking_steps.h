@@ -12,6 +12,9 @@
 // Only one poll is in flight, so the command never pops two elements, and an earlier key wins. No
 // round begins after the client has left. Clients are served in no fixed order.
 //
+// A poll that a node of a Redis Cluster redirects has popped nothing. Its first key is then polled
+// alone on the named node.
+//
 // WAIT and WAITAOF ask the backends one after another, with the remaining time. The lowest count is
 // the reply, because any backend may hold a write of the client.
 #pragma once
@@ -52,6 +55,8 @@ class BlockingSteps {
   bool pin(Session& session, link::Backend& backend);
   void refuse(Session& session, const link::Backend& backend, PinResult result);
   void send_poll(Session& session);
+  /// Returns false if the error of a poll is no redirection. Otherwise the round goes on.
+  bool follow(Session& session, std::string_view error);
   /// Asks whether the backend has the session's database. While the command slept, the backend may
   /// have restarted, or a key may have got a new owner.
   void try_database(Session& session);
