@@ -1,5 +1,6 @@
 // Checks a command that an untrusted proxy has forwarded. The sender states the command's id, class
 // and key. The arguments are classified again, like a client's, and must give the same values.
+#include "backends/redis/newer_forms.h"
 #include "backends/redis/replicated_command.h"
 #include "backends/redis/script_effects.h"
 
@@ -23,7 +24,7 @@ bool ReplicatedCommand::is_allowed_command() const {
   using enum wire::RedisCommand;
   std::vector<std::string_view> words(parts_.size());
   for (size_t i = 0; i < words.size(); ++i) words[i] = part(i);
-  const wire::CommandLookup known = wire::look_up_command(words);
+  const wire::CommandLookup known = look_up_replicated(words);
   ReplicatedCommand again;
   if (known.error != wire::CommandError::kNone || again.assign(*known.spec, words, {})) {
     return false;
@@ -45,7 +46,7 @@ bool ReplicatedCommand::is_allowed_transaction() const {
     const bool publishes =
         queued.id == wire::RedisCommand::kPublish || queued.id == wire::RedisCommand::kSpublish;
     if (head != (publishes ? 'P' : how) + std::to_string(queued.arguments.size())) return false;
-    const wire::CommandSpec& spec = *wire::look_up_command(queued.arguments).spec;
+    const wire::CommandSpec& spec = *look_up_replicated(queued.arguments).spec;
     if (again.add_to_transaction(spec, queued.arguments, {})) return false;
   }
   if (watched_ && touches_no_key()) again.set_watched(key(), *watched_);

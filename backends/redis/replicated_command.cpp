@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/redis/newer_forms.h"
 #include "backends/redis/script_effects.h"
 #include "backends/redis/waiting_command.h"
 #include "backends/wire/key_walk.h"
@@ -453,8 +454,8 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
   if (kind_ == Kind::kTransaction) end_transaction();
   if (kind_ != Kind::kCommand) return true;
   const auto& spec = wire::redis_command_table()[static_cast<size_t>(id_)];
-  const bool fits = parts_.size() > key_part_ && spec.accepts_count(parts_.size());
-  return fits || fail();
+  return spec.accepts_count(parts_.size()) || find_newer_form(id_, parts_.size()) != nullptr ||
+         fail();
 }
 
 // ---- Reads.
@@ -537,7 +538,7 @@ ReplicatedCommand::Queued ReplicatedCommand::next_queued(size_t& at) const {
     queued.arguments.push_back(part(at++));
   }
   if (queued.arguments.empty()) return queued;
-  const wire::CommandLookup known = wire::look_up_command(queued.arguments);
+  const wire::CommandLookup known = look_up_replicated(queued.arguments);
   if (known.error == wire::CommandError::kNone) queued.id = known.spec->id;
   queued.reply_from = reply_from(queued.id);
   queued.names_its_key = head.front() == kNamesItsKey;

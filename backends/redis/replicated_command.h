@@ -93,7 +93,8 @@ class ReplicatedCommand {
   enum class Kind : uint8_t { kCommand, kTransaction, kScript };
 
   /// Returns the client's error, without '-', if the command is refused; the object is then empty.
-  /// Otherwise stores the command. REQUIRES: look_up_command(args) found `spec` without an error.
+  /// Otherwise stores the command. REQUIRES: look_up_replicated(args) found `spec` without an
+  /// error.
   std::optional<std::string> assign(const wire::CommandSpec& spec,
                                     std::span<const std::string_view> args, std::string_view pool);
   /// Starts MULTI … EXEC on one key. The caller then calls add_to_transaction() for each command,

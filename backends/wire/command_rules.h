@@ -130,6 +130,7 @@ enum class CommandTrait : uint8_t {
   // Replicated pools: the reply in RESP2, where it does not follow from the RESP3 bytes.
   kNilArray,         ///< a nil reply is "*-1"
   kNilArrayIfCount,  ///< a nil reply is "*-1" if a count follows the key
+  kNilArrayIfScore,  ///< a nil reply is "*-1" if WITHSCORE follows the member
   kInnerNilArray,    ///< a nil inside the reply is "*-1"
   kLastNilArray,     ///< XPENDING's summary: a nil as the last element is "*-1"
   kMapAsPairs,       ///< a map becomes an array of pairs

@@ -115,14 +115,15 @@ ReplyShape reply_shape_of(RedisCommand command, std::span<const std::string_view
   using enum CommandTrait;
   const FlagSet<CommandTrait> traits = rule_of(command).traits;
   if (traits == FlagSet<CommandTrait>{}) return {};
-  return {
-      .nil_is_array = traits.has(kNilArray) || (traits.has(kNilArrayIfCount) && args.size() > 2),
-      .inner_nil_is_array = traits.has(kInnerNilArray),
-      .last_nil_is_array = traits.has(kLastNilArray) && args.size() == 3,
-      .pairs_are_flat = traits.has(kFlatPairs) ||
-                        (traits.has(kFlatIfScores) && has_word(args, 2, "WITHSCORES")) ||
-                        (traits.has(kFlatIfValues) && has_word(args, 2, "WITHVALUES")),
-      .map_is_pairs = traits.has(kMapAsPairs)};
+  return {.nil_is_array = traits.has(kNilArray) ||
+                          (traits.has(kNilArrayIfCount) && args.size() > 2) ||
+                          (traits.has(kNilArrayIfScore) && args.size() > 3),
+          .inner_nil_is_array = traits.has(kInnerNilArray),
+          .last_nil_is_array = traits.has(kLastNilArray) && args.size() == 3,
+          .pairs_are_flat = traits.has(kFlatPairs) ||
+                            (traits.has(kFlatIfScores) && has_word(args, 2, "WITHSCORES")) ||
+                            (traits.has(kFlatIfValues) && has_word(args, 2, "WITHVALUES")),
+          .map_is_pairs = traits.has(kMapAsPairs)};
 }
 
 void append_as_resp2(std::string_view resp3, ReplyShape shape, std::string& out) {

@@ -4,7 +4,8 @@
 //
 //   rules   release   what is new
 //   1       0.1.0
-//   2       0.2.0     NoteRelease, Member::release, Distribution::kLibmemcachedConsistent
+//   2       0.2.0     NoteRelease, Member::release, Distribution::kLibmemcachedConsistent,
+//                     forwarded ZRANK and ZREVRANK with WITHSCORE (backends/redis/newer_forms.h)
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.

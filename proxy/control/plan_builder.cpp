@@ -241,6 +241,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const std::map<std::string, FoundServers>& found, cluster::SessionId session) {
   auto plan = std::make_shared<relay::ServingPlan>();
   plan->session = session;
+  plan->rules = map.rules;
   plan->epoch = ++version_;
   for (const config::PoolSettings& from : settings.pools) {
     auto pool = local_part(from);

@@ -1,6 +1,10 @@
 #include "proxy/redis/dispatcher.h"
 
+#include <algorithm>
+
+#include "backends/redis/newer_forms.h"
 #include "backends/redis/replicated_command.h"
+#include "backends/redis/server_release.h"
 #include "backends/wire/command_error.h"
 #include "backends/wire/learnt_call.h"
 #include "backends/wire/route_class.h"
@@ -78,14 +82,32 @@ Progress Dispatcher::dispatch_learned(Session& session, const wire::CommandLooku
   }
   CommandSpec spec;
   if (const Stop stop = learned_.resolve(session, lookup, arguments, spec)) return *stop;
-  // Replicas may have different versions, and other proxies accept only the table's forms.
   if (session.versioned() && spec.container != RedisCommand::kCommand) {
-    const std::string_view why =
-        spec.id != RedisCommand::kUnknown ? ": this form is newer than Redis 7.0" : "";
-    return replies_.refuse_and_abort(
-        session, refusal_text(spec, ReplicationClass::kUnsupported, pool).append(why));
+    if (const auto why = objection_to_newer(session, spec, arguments.size())) {
+      return replies_.refuse_and_abort(
+          session, refusal_text(spec, ReplicationClass::kUnsupported, pool).append(*why));
+    }
   }
   return dispatch({session, spec, arguments, raw});
+}
+
+std::optional<std::string_view> Dispatcher::objection_to_newer(const Session& session,
+                                                               const CommandSpec& spec,
+                                                               size_t words) const {
+  if (spec.id == RedisCommand::kUnknown) return "";
+  const NewerForm* form = find_newer_form(spec.id, words);
+  if (form == nullptr) return ": this form is newer than Redis 7.0";
+  if (relay_.pools.plan().rules < form->rules)
+    return ": the cluster's rules are too old for this form";
+  // Any replica may be asked for the value.
+  const auto is_too_old = [&](cluster::BackendId member) {
+    const std::string& version = relay_.backends[member].server_version;
+    return !version.empty() && release_in(version) < form->release;
+  };
+  if (std::ranges::any_of(relay_.pools[session.pool].plan->members, is_too_old)) {
+    return ": one of its servers is too old for this form";
+  }
+  return std::nullopt;
 }
 
 Stop Dispatcher::check_user(const Command& command) {

@@ -64,6 +64,11 @@ class Dispatcher {
   Stop dispatch_own_name(Session& session, Arguments arguments, std::string_view raw);
   Progress dispatch_learned(Session& session, const wire::CommandLookup& lookup,
                             Arguments arguments, std::string_view raw);
+  /// Returns nothing if the session's replicated pool serves this learned call. Otherwise returns
+  /// the end of the error.
+  std::optional<std::string_view> objection_to_newer(const Session& session,
+                                                     const wire::CommandSpec& spec,
+                                                     size_t words) const;
   /// Returns nothing if the rules of the session's user allow the command. Otherwise refuses the
   /// command.
   Stop check_user(const Command& command);

@@ -18,6 +18,7 @@
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/placement.h"
 #include "consensus/cluster/replica_table.h"
+#include "consensus/cluster/rules.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::relay {
@@ -86,6 +87,7 @@ struct PoolPlan {
 
 struct ServingPlan {
   uint64_t epoch{};
+  cluster::RulesVersion rules = cluster::kFirstRules;  ///< the rules that the cluster uses
   /// this process's session in the group, or 0
   cluster::SessionId session{};
   std::vector<std::shared_ptr<const PoolPlan>> pools;        ///< by PoolId

@@ -345,6 +345,25 @@ class Discovered(NewerTest):
 
 
 class Quorum(QuorumTest):
+    def test_zrank_withscore_replies_like_a_server_through_every_proxy(self):
+        servers = [self.redis(program=program) for program in (newer_redis("7.4"), newer_redis("8.8"), valkey())]
+        members = self.found("abc", {"backends": [one.address for one in servers],
+                                     "consistency": "quorum", "replicas": 3})
+        wait_until(lambda: all(self.serves(one) and one.standing()["rules"] >= 2 for one in members),
+                   "the pool to serve", 30)
+        plain = self.redis(program=newer_redis("8.8"))
+        ranks = [("ZRANK", "z", "m", "WITHSCORE"), ("ZREVRANK", "z", "m", "withscore"),
+                 ("ZRANK", "z", "none", "WITHSCORE"), ("ZRANK", "z", "m", "WRONG")]
+        calls = [("DEL", "z"), *ranks, ("ZADD", "z", 1.5, "m", 2, "n"), *ranks,
+                 ("MULTI",), ranks[0], ("EXEC",), ("MULTI",), ("ZADD", "z", 0, "a"), *ranks, ("EXEC",)]
+        for member in members:  # two of them forward the transaction that writes
+            for protocol in 2, 3:
+                with Resp(member.proxy.address()) as ours, Resp(plain.address) as theirs:
+                    ours.ask("HELLO", protocol)
+                    theirs.ask("HELLO", protocol)
+                    for call in calls:
+                        self.assertEqual(ours.ask_raw(*call), theirs.ask_raw(*call), call)
+
     def test_a_quorum_pool_names_the_reason_for_which_it_refuses_a_newer_call(self):
         servers = [self.redis(program=program) for program in ("redis-server", newer_redis("8.8"), valkey())]
         member, = self.found("a", {"backends": [one.address for one in servers],
