@@ -42,6 +42,8 @@ struct Upcalls {
   Timekeeper* timekeeper = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
   std::function<size_t()> max_memory = [] { return SIZE_MAX; };
+  /// Gets the size of each read from a peer. These bytes may stay in memory.
+  std::function<void(size_t bytes)> on_received = [](size_t) {};
 };
 
 /// The current state of this proxy in its group.

@@ -64,6 +64,7 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   port.after = [this] { pump(); };
   port.timekeeper = upcalls_.timekeeper;
   port.max_memory = upcalls_.max_memory;
+  port.on_received = upcalls_.on_received;
   port_.emplace(loop, buffer, std::move(local), random_number(), std::move(port));
   uv_timer_init(loop_, timer_);
   timer_->data = this;

@@ -143,6 +143,7 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
   auto& link = *static_cast<PeerLink*>(stream.owner);
   const uint64_t id = link.id();
   const bool is_new = link.receive({bytes, count});
+  upcalls_.on_received(count);
   if (is_new) {
     link.ask_time(io::monotonic_now());  // first: the time must be known before a slot is owned
     on_established(link);
@@ -157,7 +158,12 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
       still = nullptr;
     }
   }
-  if (still != nullptr && still->was_established()) keep_budget(*still);
+  if (still != nullptr && still->was_established()) {
+    // The peer is expected to have the same max_memory.
+    constexpr size_t kLanesDivisor = 32;
+    still->connection()->limit_lanes(upcalls_.max_memory() / kLanesDivisor);
+    keep_budget(*still);
+  }
   if (is_new || taken.others || still == nullptr) finish_event();
 }
 

@@ -59,6 +59,7 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void()> after;  ///< called after the other events
     Timekeeper* timekeeper = nullptr;
     std::function<size_t()> max_memory = [] { return SIZE_MAX; };
+    std::function<void(size_t bytes)> on_received = [](size_t) {};
   };
 
   PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, uint64_t seed,

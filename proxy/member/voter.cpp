@@ -258,6 +258,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
   upcalls.after = [this] { pump(); };
   upcalls.timekeeper = upcalls_.timekeeper;
   upcalls.max_memory = upcalls_.max_memory;
+  upcalls.on_received = upcalls_.on_received;
   return upcalls;
 }
 

@@ -104,6 +104,8 @@ class Connection {
                     base::Instant now);
   /// Returns the bytes of forwards and replies that have not entered the send queue yet.
   size_t waiting_bytes() const { return waiting_.bytes(); }
+  /// See PieceQueue::limit_lanes().
+  void limit_lanes(size_t bytes) { waiting_.limit_lanes(bytes); }
   size_t queued_bytes() const { return queued_bytes_; }
   /// Returns the memory used by incomplete input, plus the unsent output for a restricted peer.
   size_t held_bytes() const;

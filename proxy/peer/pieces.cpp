@@ -23,6 +23,8 @@ void PieceQueue::add(FrameKind kind, std::vector<std::string> pieces) {
 void PieceQueue::fill_lanes() {
   for (Message& lane : lanes_) {
     if (waiting_.empty() || in_lanes_ + waiting_.front().size > kMaxMessageBytes) return;
+    const size_t size = waiting_.front().size;
+    if (in_lanes_ != 0 && in_lanes_ + size > room_ && size > room_ / kLanes) return;
     if (!lane.pieces.empty()) continue;
     lane = std::move(waiting_.front());
     waiting_.pop_front();

@@ -35,6 +35,9 @@ class PieceQueue {
   /// Queues the message that consists of `pieces`. A single piece is sent as an ordinary frame.
   /// REQUIRES: each piece is non-empty and fits a frame; the total is at most kMaxMessageBytes.
   void add(FrameKind kind, std::vector<std::string> pieces);
+  /// Lets long messages share the lanes only up to `bytes`, because the receiver has to keep all
+  /// incomplete messages. A longer message travels beside short ones only.
+  void limit_lanes(size_t bytes) { room_ = bytes; }
   bool empty() const { return bytes_ == 0; }
   size_t bytes() const { return bytes_; }
 
@@ -60,6 +63,7 @@ class PieceQueue {
   std::array<Message, kLanes> lanes_;
   std::deque<Message> waiting_;  ///< messages that wait for a lane, or for room in the lanes
   size_t in_lanes_ = 0;          ///< the total size of the messages in the lanes
+  size_t room_ = kMaxMessageBytes;
   size_t turn_ = 0;
   size_t bytes_ = 0;
 };

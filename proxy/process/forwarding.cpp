@@ -12,6 +12,10 @@ namespace quorate::process {
 namespace {
 
 constexpr size_t kKeptBytes = size_t{1} << 20;
+/// The bound on the number of operations covers replies up to this size.
+constexpr size_t kSmallReplyBytes = 4 * limits::kKiB;
+/// A reply is joined, and copied to its operation, to its RESP2 form and to the client's output.
+constexpr size_t kCopiesOfReply = 4;
 
 }  // namespace
 
@@ -24,6 +28,7 @@ void Forwarding::deliver(std::vector<relay::Forward> forwards) {
       others.push_back(std::move(forward));
       continue;
     }
+    if (forward.is_reply) admit_reply(forward);
     const auto workers = static_cast<uint32_t>(workers_.size());
     const uint32_t target =
         forward.is_reply ? forward.header.worker : relay::worker_of(forward.header.slot, workers);
@@ -122,7 +127,25 @@ bool Forwarding::on_reply(std::string_view bytes, member::Pieces more) {
   if (!forward) return false;
   forward->more = std::move(more);
   forward->is_reply = true;
+  admit_reply(*forward);
   return put(forward->header.worker, std::move(*forward));
+}
+
+void Forwarding::admit_reply(relay::Forward& forward) {
+  size_t size = forward.bytes.size();
+  for (const std::string& piece : forward.more) size += piece.size();
+  if (size <= kSmallReplyBytes) return;
+  auto room = std::make_shared<base::Reservation>();
+  room->resize(budget_.reserved, size * kCopiesOfReply);
+  // A busy worker's mailbox can collect many modest replies before that worker sheds a client.
+  const size_t most = budget_.is_modest(room->bytes()) ? budget_.limit.load() : budget_.full_mark();
+  if (budget_.use() <= most) {
+    forward.room = std::move(room);
+    return;
+  }
+  base::release(forward.bytes);
+  base::release(forward.more);
+  forward.bytes = redis::Forwards::too_long();
 }
 
 bool Forwarding::put(uint32_t worker, relay::Forward forward) {

@@ -22,8 +22,9 @@ class Forwarding {
  public:
   using Workers = std::vector<std::unique_ptr<io::Worker>>;
 
-  /// `mailbox` belongs to the control loop. Both arguments must outlive this object.
-  Forwarding(const Workers& workers, io::Mailbox& mailbox) : workers_(workers), mailbox_(mailbox) {}
+  /// `mailbox` belongs to the control loop. All arguments must outlive this object.
+  Forwarding(const Workers& workers, io::Mailbox& mailbox, relay::MemoryBudget& budget)
+      : workers_(workers), mailbox_(mailbox), budget_(budget) {}
   /// The membership is used on the control loop only.
   void set_membership(member::Membership* membership) { membership_ = membership; }
 
@@ -43,9 +44,12 @@ class Forwarding {
   void reply(const relay::ForwardHeader& to, uint64_t way_back, std::string how);
   void give_back(const relay::Forward& forward, std::string why);
   bool put(uint32_t worker, relay::Forward forward);
+  /// Reserves room for a reply to a worker of this process, or replaces the reply by an error.
+  void admit_reply(relay::Forward& forward);
 
   const Workers& workers_;
   io::Mailbox& mailbox_;
+  relay::MemoryBudget& budget_;
   member::Membership* membership_ = nullptr;
   std::vector<std::vector<relay::Forward>> incoming_;  ///< by worker
   std::string encoded_;                                ///< scratch buffer

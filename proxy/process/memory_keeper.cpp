@@ -18,6 +18,8 @@ constexpr size_t kWorthTrimming = 8 * limits::kMiB;
 constexpr base::Duration kTrimPause = std::chrono::seconds(1);
 /// Freeing does not show in the resident size, so a process whose size is steady is trimmed too.
 constexpr base::Duration kSteadyTrimPause = std::chrono::seconds(3);
+/// Peers may send max_memory divided by this between two measurements.
+constexpr size_t kUnmeasuredDivisor = 64;
 
 }  // namespace
 
@@ -31,6 +33,14 @@ void MemoryKeeper::set_limit(uint64_t bytes) {
                   {"workers", facts_.workers},
                   {"needed", facts_.workers * limits::kMemoryPerWorker}});
   }
+}
+
+bool MemoryKeeper::on_received(size_t bytes) {
+  unmeasured_ += bytes;
+  if (unmeasured_ < budget_.limit / kUnmeasuredDivisor) return false;
+  unmeasured_ = 0;
+  budget_.resident = io::resident_bytes();
+  return budget_.is_tight();
 }
 
 bool MemoryKeeper::on_tick(base::Instant now) {

@@ -18,12 +18,15 @@ class MemoryKeeper {
   void set_limit(uint64_t bytes);
   /// Returns true if the budget is tight, so that the workers must measure. Measures the process.
   bool on_tick(base::Instant now);
+  /// Like on_tick(), after a read from a peer. Measures only after many bytes.
+  bool on_received(size_t bytes);
 
  private:
   const relay::ProcessFacts& facts_;
   relay::MemoryBudget& budget_;
   size_t smallest_ = SIZE_MAX;  // the resident size without any burst
   size_t after_trim_ = 0;
+  size_t unmeasured_ = 0;  // bytes from peers
   base::Instant last_trim_{};
 };
 

@@ -294,7 +294,12 @@ bool Process::start_membership() {
       .on_member_lost = [this](raft::MemberId member) { forwarding_.on_member_lost(member); },
       .on_stopped = [this](const std::string&) { publish_facts(); },
       .timekeeper = timekeeper_.get(),
-      .max_memory = [this] { return facts_.memory.limit.load(); }};
+      .max_memory = [this] { return facts_.memory.limit.load(); },
+      .on_received =
+          [this](size_t bytes) {
+            if (!memory_keeper_.on_received(bytes)) return;
+            for (auto& worker : workers_) worker->measure_memory();
+          }};
   discoverer_.set_pools(settings_);
   if (!settings_.cluster.data_dir.empty()) {
     last_map_.emplace(&loop_, settings_.cluster.data_dir);

@@ -129,7 +129,7 @@ class Process final : private admin::Commands {
   bool workers_drain_ = false;
 
   WorkerQueries queries_{workers_, mailbox_};
-  Forwarding forwarding_{workers_, mailbox_};
+  Forwarding forwarding_{workers_, mailbox_, facts_.memory};
   // These parts are constructed before loop_ is initialized and before settings_ is loaded.
   Discoverer discoverer_;
   Evidence evidence_;

@@ -12,11 +12,13 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "consensus/base/reservation.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/cluster_map.h"
 
@@ -40,6 +42,8 @@ struct Forward {
   std::string bytes;                ///< the command or its outcome
   std::vector<std::string> more{};  ///< the remaining pieces, after cut()
   uint64_t way_back = 0;  ///< the connection on which a forward from another process arrived
+  /// A large reply: the room for the copies that its worker will make.
+  std::shared_ptr<const base::Reservation> room{};
   bool is_reply = false;
   bool is_local = false;       ///< addressed to a worker of this process
   bool is_restricted = false;  ///< the sender has only observer_secret

@@ -6,7 +6,7 @@
 //
 //   0 ------------------------- 3/4 ----------------- 7/8 ------------------- max_memory
 //                                tight                 full
-//                                the clients that      a worker does not wait for other workers;
+//                                the clients that      a worker stands still while others shed;
 //                                hold most are shed    large commands and replies are refused
 //
 // The room above these marks is for the growth between two measurements. memory.h says when a
@@ -41,6 +41,8 @@ struct MemoryBudget {
   size_t use() const { return resident + reserved; }
   size_t tight_mark() const { return limit / 4 * 3; }
   size_t full_mark() const { return limit / 8 * 7; }
+  /// Returns true for a reservation that shedding is expected to make room for.
+  bool is_modest(size_t bytes) const { return bytes <= limit / 32; }
   bool is_tight() const { return use() > tight_mark(); }
   /// Reservations do not count here, because they may stand for copies that exist already.
   bool is_full() const { return resident > full_mark(); }

@@ -54,9 +54,11 @@ void Forwards::on_forward(const relay::Forward& forward) {
     if (pool == nullptr || forward.bytes.empty()) return;
     const auto end = static_cast<End>(forward.bytes[0]);
     if (end > End::kNotDelivered) return;
-    return pools_.coordinator_of(*pool).on_forward_reply(
-        replicate::ForwardId{forward.header.id}, end, std::string_view(forward.bytes).substr(1),
-        pools_.now());
+    pools_.coordinator_of(*pool).on_forward_reply(replicate::ForwardId{forward.header.id}, end,
+                                                  std::string_view(forward.bytes).substr(1),
+                                                  pools_.now());
+    if (forward.room != nullptr) pools_.carry_out(*pool);  // while the copies have their room
+    return;
   }
   Guest& guest = guests_.emplace(forward);
   const base::SlabId id = guest.id;
@@ -77,8 +79,10 @@ void Forwards::on_forward(const relay::Forward& forward) {
 }
 
 bool Forwards::has_room_for(const ReplicatedPool& pool, size_t bytes) const {
-  return !relay_.facts.memory.is_full() &&
-         relay_.memory.fits(bytes * copies_of_command(*relay_.pools[pool.id].plan));
+  // The pieces and the joined command are resident already. If they counted twice, the owner would
+  // refuse for ever a command that the sender has room for.
+  const size_t copies = copies_of_command(*relay_.pools[pool.id].plan) - 2;
+  return !relay_.facts.memory.is_full() && relay_.memory.fits(bytes * copies);
 }
 
 void Forwards::answer_guest(base::SlabId id, End end, std::string_view reply) {

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
+#include "consensus/base/release.h"
+#include "proxy/replicate/limits.h"
 
 namespace quorate::redis {
 
@@ -53,6 +55,7 @@ void MultiKeyOperations::submit_part(Parts& parts, std::string_view key, size_t 
   ASSERT(!refusal);
   operations_.submit_part(parts.pool, parts.session, weight, parts.join, parts.next++, parts.resp3,
                           parts.tracked, command_);
+  if (key.size() > replicate::limits::kWarmBytes) base::release(command_);
 }
 
 bool MultiKeyOperations::submit_some_parts(size_t count) {

@@ -27,17 +27,19 @@ void OperationRoom::wait(const Session& session, size_t weight) {
 }
 
 void OperationRoom::wake(size_t running) {
+  constexpr size_t kWokenAtOnce = 256;
+  const size_t room = std::min(room_left(capacity_, running), kWokenAtOnce);
+  if (room == 0) return;
+  // The session that is resumed last runs first, so the many light ones cannot take all places.
+  waiters_.wake(relay_.clients, running == 0 ? SIZE_MAX : room);
   // Each attempt copies the command, so only those are woken that will be admitted. Without a
   // running operation no further call is certain, so all sessions are resumed then.
-  size_t weights = weights_;
+  size_t weights = heavy_weights_;
   for (; !heavy_waiters_.empty() && (weights < share_ || running == 0);
        heavy_waiters_.pop_front()) {
     weights += heavy_waiters_.front().weight;
     relay_.clients.on_room(heavy_waiters_.front().session);
   }
-  constexpr size_t kWokenAtOnce = 256;
-  const size_t room = std::min(room_left(capacity_, running), kWokenAtOnce);
-  waiters_.wake(relay_.clients, running == 0 ? SIZE_MAX : room);
 }
 
 }  // namespace quorate::redis

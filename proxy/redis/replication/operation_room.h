@@ -4,8 +4,8 @@
 //
 // The number of operations is bounded, which suffices for small ones. Every other operation has a
 // *weight*: the size of its command, and of the reply that its client's last replies suggest. Heavy
-// operations start while the running weights are within one share. Light ones may use three shares,
-// so they do not queue behind heavy ones. One operation counts for a share at most.
+// operations start while their running weights are within one share. Light ones have two shares of
+// their own, so neither kind queues behind the other. One operation counts for a share at most.
 #pragma once
 
 #include <algorithm>
@@ -43,12 +43,15 @@ class OperationRoom {
   }
 
   bool admits(size_t weight) const {
-    return weight == 0 || weights_ < share_ * (weight <= kLight ? kSharesOfLight : 1);
+    if (weight == 0) return true;
+    return weight <= kLight ? light_weights_ < share_ * kSharesOfLight : heavy_weights_ < share_;
   }
   /// Like admits(), for one of a command's many keys. Such commands leave room for others.
-  bool admits_part(size_t weight) const { return weight == 0 || weights_ < share_ / 2; }
-  void add(size_t weight) { weights_ += weight; }
-  void remove(size_t weight) { weights_ -= weight; }
+  bool admits_part(size_t weight) const {
+    return weight == 0 || light_weights_ + heavy_weights_ < share_ / 2;
+  }
+  void add(size_t weight) { (weight <= kLight ? light_weights_ : heavy_weights_) += weight; }
+  void remove(size_t weight) { (weight <= kLight ? light_weights_ : heavy_weights_) -= weight; }
 
   /// Queues a session that was not admitted. Its command must return Wait::kBackend.
   void wait(const Session& session, size_t weight);
@@ -58,7 +61,7 @@ class OperationRoom {
  private:
   static constexpr size_t kSmall = 512;
   static constexpr size_t kLight = 16 * limits::kKiB;
-  static constexpr size_t kSharesOfLight = 3;
+  static constexpr size_t kSharesOfLight = 2;
 
   struct HeavyWaiter {
     base::SlabId session;
@@ -68,7 +71,8 @@ class OperationRoom {
   Core& relay_;
   size_t capacity_ = limits::kReplicatedOperations;
   size_t share_ = 0;
-  size_t weights_ = 0;
+  size_t light_weights_ = 0;
+  size_t heavy_weights_ = 0;
   size_t first_reply_ = kLight;  // the size that a client without a history is expected to read
   RoomQueue waiters_;
   std::deque<HeavyWaiter> heavy_waiters_;

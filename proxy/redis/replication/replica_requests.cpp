@@ -175,6 +175,7 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
   if (must_be_renewed(answer)) broken_.emplace_back(link.backend(), link.opening());
   if (listing != base::SlabId{}) return on_listed_(listing, tag, &answer);
   pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
+  if (reservation.bytes() != 0) pools_.carry_out(pool);  // while the copies have their room
 }
 
 void ReplicaRequests::on_puts_answered(link::Link& link, AcceptorRequest& open,

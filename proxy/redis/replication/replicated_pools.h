@@ -76,9 +76,13 @@ class ReplicatedPools {
 
   /// Returns the pool's coordinator, ready for one event.
   replicate::Coordinator& coordinator_of(ReplicatedPool& pool) {
-    if (!pool.coordinator.output().empty()) carry_out_(pool);
+    carry_out(pool);
     touch(pool);
     return pool.coordinator;
+  }
+  /// Has the coordinator's pending output carried out now.
+  void carry_out(ReplicatedPool& pool) {
+    if (!pool.coordinator.output().empty()) carry_out_(pool);
   }
   /// Marks the pool as having work for Replication::pump().
   void touch(ReplicatedPool& pool) { pool.touched = is_any_touched_ = true; }

@@ -60,7 +60,7 @@ Progress VersionedBlocking::block(const Command& command) {
       if (blocked->words.empty()) blocked->words = {arguments.begin(), arguments.end()};
     }
     if (refusal) return replies_.refuse(session, *refusal);
-    blocked->pops.push_back(replicated_);
+    blocked->pops.push_back(std::exchange(replicated_, {}));
     blocked->keys.emplace_back(arguments[key.index]);
   }
   if (blocked->pops.empty()) {

@@ -77,14 +77,15 @@ Progress VersionedTransactions::watch(const Command& command) {
   }
   if (watches) return replies_.ok(session);
   const std::array<std::string_view, 2> one{arguments[0], key};
-  const auto refusal = replicated_.assign(command.spec, one, relay_.pools[session.pool].plan->name);
+  ReplicatedCommand read;
+  const auto refusal = read.assign(command.spec, one, relay_.pools[session.pool].plan->name);
   if (refusal) return replies_.refuse(session, *refusal);
   ClientOperations& operations = replication_.operations();
-  if (!operations.has_room(session, operations.room().weight_of(session, replicated_.size(), true)))
+  if (!operations.has_room(session, operations.room().weight_of(session, read.size(), true)))
     return Wait::kBackend;
   if (transaction == nullptr) session.transaction = std::make_unique<Transaction>();
   session.transaction->watched_key = key;
-  return operations.watch(session, replicated_);
+  return operations.watch(session, read);
 }
 
 Progress VersionedTransactions::enqueue(const Command& command) {

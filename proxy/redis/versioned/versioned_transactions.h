@@ -34,7 +34,6 @@ class VersionedTransactions {
   Replication& replication_;
   OwnReplies& replies_;
   PausedWrites& paused_writes_;
-  ReplicatedCommand replicated_;  // reused for each command
 };
 
 }  // namespace quorate::redis

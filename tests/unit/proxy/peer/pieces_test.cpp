@@ -85,6 +85,21 @@ TEST_CASE("more long messages than there are lanes wait for one, and none is los
   CHECK(received == sent);
 }
 
+TEST_CASE("long messages beyond the room of the lanes travel one by one, beside short ones") {
+  Pair pair(member(1), member(2));
+  pair.settle();
+  pair.dialer.limit_lanes(size_t{2} << 20);
+  const auto first = cut(size_t{4} << 20, 'f');
+  const auto modest = cut(kPieceBytes * 3, 'm');
+  const auto second = cut(size_t{1} << 20, 's');
+  for (const auto& message : {first, modest, second})
+    send(pair.dialer, FrameKind::kForward, message);
+  pair.settle();
+  CHECK(pair.at_listener == std::vector<Received>{{FrameKind::kForward, joined(modest)},
+                                                  {FrameKind::kForward, joined(first)},
+                                                  {FrameKind::kForward, joined(second)}});
+}
+
 TEST_CASE("a reply for which the queue has no room waits, and the connection goes on") {
   Pair pair(member(1), member(2), {.queue_bytes = 1000});
   pair.settle();

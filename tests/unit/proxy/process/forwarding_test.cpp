@@ -29,7 +29,8 @@ TEST_CASE("what is forwarded to a process without workers is told to be certainl
   const Forwarding::Workers nobody;
   io::Mailbox mailbox;
   OtherMembers others;
-  Forwarding forwarding(nobody, mailbox);
+  relay::MemoryBudget budget;
+  Forwarding forwarding(nobody, mailbox, budget);
   forwarding.set_membership(&others);
 
   relay::Forward forward;
