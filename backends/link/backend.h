@@ -43,7 +43,7 @@ struct DeferredAsk {
 struct Waiters {
   std::deque<base::SlabId> for_side;    ///< sessions that need a free side link
   std::deque<DeferredAsk> deferred;     ///< reads that need a free side link
-  std::vector<base::SlabId> for_queue;  ///< sessions that need room in a link's request queue
+  std::vector<base::SlabId> for_queue;  ///< sessions that need room in a lent link's queue
   std::deque<base::SlabId> for_pin;     ///< sessions that wait until `pinned_opening` has dropped
   uint32_t pinned_opening = 0;          ///< pinned links that are connecting
 };

@@ -11,6 +11,15 @@ void Link::on_connected(base::ChunkPool& pool, std::string_view greeting, uint32
   partly_delivered_ = false;
 }
 
+void Link::limit_queue(size_t bytes) {
+  constexpr size_t kBytesOfCommand = 128;  // its Pending, and its part of a split command
+  constexpr size_t kFewestCommands = 1024;
+  most_bytes_ = std::max(bytes, limits::kReadBytes);
+  surely_fitting_bytes_ = std::min(most_bytes_, limits::kRequestHighWater);
+  most_commands_ = static_cast<uint32_t>(
+      std::clamp<size_t>(bytes / kBytesOfCommand, kFewestCommands, limits::kPendingPerLink));
+}
+
 void Link::close(base::ChunkPool& pool) {
   state_ = LinkState::kClosed;
   requests_.reset(pool);

@@ -104,6 +104,22 @@ class Link : public Channel {
            pendings_.size() < limits::kPendingPerLink;
   }
 
+  /// Like has_room(), for a client's new command, which must also respect limit_queue().
+  bool takes_commands() const {
+    if (state_ == LinkState::kClosed || pendings_.size() >= most_commands_) return false;
+    if (requests_.size() <= surely_fitting_bytes_) [[likely]]
+      return true;
+    // A main link may keep the rest of a request that was answered early, until the next reply.
+    return has_room() && (is_within(1) || (kind_ == LinkKind::kMain && pendings_.empty()));
+  }
+  /// Bounds the unanswered requests of a shared link to about `bytes` of memory.
+  void limit_queue(size_t bytes);
+  /// Returns true if the unanswered requests fill no more than this multiple of their bound.
+  bool is_within(double multiple) const {
+    return static_cast<double>(requests_.size()) <= multiple * static_cast<double>(most_bytes_) &&
+           pendings_.size() < multiple * most_commands_;
+  }
+
   RequestQueue& requests() { return requests_; }
   const RequestQueue& requests() const { return requests_; }
   base::RingBuffer<Pending>& pendings() { return pendings_; }
@@ -207,6 +223,7 @@ class Link : public Channel {
   LinkTimes times;
   RedisLinkState redis;
   FenceState fences;
+  base::RingBuffer<base::SlabId> waiters;  ///< a shared link: the sessions that wait for room
 
  private:
   static constexpr uint32_t kKeptPendings = 128;
@@ -220,6 +237,9 @@ class Link : public Channel {
   bool partly_delivered_ = false;
   uint32_t greeting_replies_left_ = 0;
   uint32_t popped_ = 0;
+  uint32_t most_commands_ = limits::kPendingPerLink;
+  size_t most_bytes_ = SIZE_MAX;
+  size_t surely_fitting_bytes_ = limits::kRequestHighWater;
   uint64_t opening_ = 0;
 
   RequestQueue requests_;

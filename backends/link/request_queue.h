@@ -21,6 +21,8 @@ class RequestQueue {
   uint64_t end() const { return kept_ + chain_.size(); }
   uint64_t sent() const { return sent_; }
   uint64_t kept() const { return kept_; }
+  /// Returns the bytes that are kept, sent or not.
+  size_t size() const { return chain_.size(); }
   size_t unsent() const { return static_cast<size_t>(end() - sent_); }
 
   [[gnu::always_inline]] void append(base::ChunkPool& pool, const char* bytes, size_t count) {

@@ -49,6 +49,8 @@ inline constexpr size_t kAdminRequestBytes = 64 * kKiB;
 inline constexpr size_t kReadBytes = 64 * kKiB;
 /// Size of one read while a large value streams. Reads of 64 KiB take half of the system time.
 inline constexpr size_t kBulkReadBytes = 1 * kMiB;
+/// A command up to this size takes a shared connection if all side connections are in use.
+inline constexpr size_t kModerateCommandBytes = 1 * kMiB + 4 * kKiB;
 /// Unsent reply bytes at which reading from a client pauses, until half of them have been sent.
 inline constexpr size_t kOutputHighWater = 256 * kKiB;
 /// A backend connection whose unsent requests exceed this takes no further command.

@@ -222,6 +222,7 @@ void Worker::take_forwards(std::vector<relay::Forward> forwards) {
         relay::join(forward);
         redis_.replication().forwards().on_forward(forward);
         base::release(forward.bytes);
+        forward.room.reset();
       }
     });
   });
@@ -593,6 +594,9 @@ void Worker::keep_memory_bound() {
     }
   }
   if (std::exchange(core_.turn.wants_others_to_measure, false)) upcalls_.on_tight_memory(number_);
+  // A worker that stands still does not grow, and leaves its core to the worker that has to shed.
+  const base::Instant until = std::exchange(core_.turn.stands_still_until, {});
+  if (until > now()) return std::this_thread::sleep_for(until - now());
   relay_.renew_memory(now());
 }
 

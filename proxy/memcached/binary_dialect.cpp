@@ -47,7 +47,8 @@ Progress BinaryDialect::begin_large(Session& session) {
   }
   link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key);
   link::Link* link = nullptr;
-  const auto pick = relay_.links.pick(session, backend, relay::Use::kLarge, link);
+  const auto use = relay::use_for_large(static_cast<size_t>(request_.value_size));
+  const auto pick = relay_.links.pick(session, backend, use, link);
   switch (pick.result) {
     case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: {
@@ -108,7 +109,8 @@ Progress BinaryDialect::dispatch(Session& session, const char* frame) {
 
 Progress BinaryDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
-  const auto use = request_.size > limits::kReadBytes ? relay::Use::kLarge : relay::Use::kAny;
+  const auto use =
+      request_.size > limits::kReadBytes ? relay::use_for_large(request_.size) : relay::Use::kAny;
   const auto pick = relay_.links.pick(session, backend, use, link);
   switch (pick.result) {
     case relay::Pick::kWait: return pick.wait;

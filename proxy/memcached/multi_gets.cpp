@@ -72,6 +72,8 @@ Progress MultiGets::send(Session& session, std::string_view head,
     join.memory.keys.append(key);
     join.memory.key_sizes.push_back(static_cast<uint8_t>(key.size()));
   }
+  if (join.memory.keys.size() > relay::Joins::kShortCommandBytes) [[unlikely]]
+    relay::Joins::count_keys(session, join);
   for (uint32_t i = 0; i < part_count_; ++i) {
     relay_.requests.append(*parts_[i].link, parts_[i].line);
     relay_.joins.forward_fragment(session, *parts_[i].link, join, i, false);

@@ -82,7 +82,10 @@ Progress TextDialect::begin_large(Session& session) {
   const wire::TextDataScanner scanner(request_.value_size);
   link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key());
   link::Link* link = nullptr;
-  const auto pick = relay_.links.pick(session, backend, relay::Use::kLarge, link);
+  const auto use = request_.has_foreign_flag
+                       ? relay::Use::kLarge
+                       : relay::use_for_large(static_cast<size_t>(request_.value_size));
+  const auto pick = relay_.links.pick(session, backend, use, link);
   switch (pick.result) {
     case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: {
@@ -109,7 +112,7 @@ relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* 
         replies_.send(session, "ERROR");
       }
     }
-    const bool lost = progress.broken && large.sink == LargeInput::Sink::kLink;
+    const bool lost = progress.broken && large.sink != LargeInput::Sink::kNowhere;
     return {.consumed = progress.consumed,
             .passed_on = progress.value,
             .tail = progress.done ? "\r\n" : "",
@@ -118,7 +121,10 @@ relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* 
             .error = lost ? "CLIENT_ERROR bad data chunk\r\n" : ""};
   }
   keys_.clear();
-  const auto progress = std::get<wire::TextKeyScanner>(large.scanner).feed(begin, end, keys_);
+  // The views of a bulk read's keys could take eight times its size, before anything is reserved.
+  const char* step_end =
+      begin + std::min<size_t>(limits::kReadBytes, static_cast<size_t>(end - begin));
+  const auto progress = std::get<wire::TextKeyScanner>(large.scanner).feed(begin, step_end, keys_);
   if (large.sink == LargeInput::Sink::kNowhere) {
     return {.consumed = progress.consumed, .done = progress.done};
   }
@@ -136,6 +142,7 @@ relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* 
 
 Progress TextDialect::step_held(Session& session) {
   keys_.clear();
+  keys_.reserve(session.large->key_sizes.size());
   const char* key = session.large->held.data();
   for (const uint8_t size : session.large->key_sizes) {
     keys_.emplace_back(key, size);
@@ -216,7 +223,8 @@ Progress TextDialect::to_all(Session& session, const char* frame) {
 
 Progress TextDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
-  const auto use = request_.size > limits::kReadBytes ? relay::Use::kLarge : relay::Use::kAny;
+  const auto use =
+      request_.size > limits::kReadBytes ? relay::use_for_large(request_.size) : relay::Use::kAny;
   const auto pick = relay_.links.pick(session, backend, use, link);
   switch (pick.result) {
     case relay::Pick::kWait: return pick.wait;

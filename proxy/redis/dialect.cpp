@@ -40,7 +40,7 @@ RedisDialect::RedisDialect(Core& relay)
       link::Backend& backend =
           relay_.backends.for_only_key(relay_.pools[session.pool], request_.arguments[key]);
       link::Link* link = backend.plain_link(session.flavor, session.id.place);
-      if (link != nullptr && link->has_room() && link->redis.database == session.database)
+      if (link != nullptr && link->takes_commands() && link->redis.database == session.database)
           [[likely]] {
         session.last_command = static_cast<uint16_t>(spec.id);
         relay_.requests.forward(session, *link, raw.data(), raw.size(),
@@ -83,7 +83,8 @@ relay::Consumed RedisDialect::step(Session& session, const char* begin, const ch
           static_cast<size_t>(end - begin) <= limits::kLearnedNameBytes) {
         return 0;
       }
-      return {large_.begin(session, request_, {begin, request_.size}), request_.size};
+      return {large_.begin(session, request_, {begin, request_.size}, {begin + request_.size, end}),
+              request_.size};
     case wire::RequestStatus::kError: refuse_framing(session, request_.error); break;
   }
   return static_cast<size_t>(end - begin);
@@ -122,6 +123,7 @@ Progress RedisDialect::step_held(Session& session) {
 
 void RedisDialect::refuse_held(Session& session, link::ClientLimit limit) {
   redis::abort_transaction(session);
+  drop_answers(session);
   replies_.send_error(session,
                       limit == link::ClientLimit::kMaxMemory
                           ? kNoMemoryForCommand

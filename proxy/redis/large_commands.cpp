@@ -5,6 +5,7 @@
 
 #include "backends/wire/learnt_call.h"
 #include "backends/wire/route_class.h"
+#include "consensus/base/text.h"
 #include "proxy/redis/common/queued_commands.h"
 
 namespace quorate::redis {
@@ -13,7 +14,25 @@ using wire::CommandSpec;
 using wire::RedisCommand;
 using wire::RouteClass;
 
-Progress LargeCommands::begin(Session& session, const wire::Request& start, std::string_view raw) {
+namespace {
+
+/// Returns true if the command will probably end within limits::kModerateCommandBytes.
+bool seems_moderate(const wire::Request& start, std::string_view rest) {
+  constexpr size_t kShortOptions = 4;  // as in SET key value EX 10 NX
+  const size_t left = static_cast<size_t>(start.declared_count) - start.arguments.size();
+  const size_t average = start.size / start.arguments.size() + 1;
+  size_t next = average;
+  if (const size_t end = rest.find('\r'); rest.starts_with('$') && end != rest.npos) {
+    next = base::parse_integer<size_t>(rest.substr(1, end - 1)).value_or(average);
+  }
+  const size_t like_next = left - std::min(left - 1, kShortOptions);
+  return start.size + like_next * std::max(next, average) <= limits::kModerateCommandBytes;
+}
+
+}  // namespace
+
+Progress LargeCommands::begin(Session& session, const wire::Request& start, std::string_view raw,
+                              std::string_view rest) {
   const CommandSpec* spec = start.arguments.empty() ? nullptr : wire::find_command(start.name());
   if (spec == nullptr) return collect(session, spec, start, raw);
   const Command command{session, *spec, start.arguments, raw};
@@ -28,6 +47,10 @@ Progress LargeCommands::begin(Session& session, const wire::Request& start, std:
   }
   link::Backend* backend = target_of(command);
   if (backend == nullptr) return collect(session, spec, start, raw);
+  // A complete command can take a main link.
+  if (!backend->has_free(link::LinkKind::kSide, session.flavor) && seems_moderate(start, rest)) {
+    return collect(session, spec, start, raw);
+  }
   link::Link* link = nullptr;
   if (const Stop stop = databases_.pick(session, *backend, Use::kLarge, link)) {
     if (stop->is_done()) read_rest(session, start, Sink::kNowhere);

@@ -22,7 +22,9 @@ class LargeCommands {
       : relay_(relay), replies_(replies), databases_(databases), users_(users), split_(split) {}
 
   /// `start` is the framed beginning of the command, and `raw` has the bytes of that beginning.
-  Progress begin(Session& session, const wire::Request& start, std::string_view raw);
+  /// `rest` has the bytes that have arrived behind `raw`.
+  Progress begin(Session& session, const wire::Request& start, std::string_view raw,
+                 std::string_view rest);
   /// Returns nothing if the collected command must be dispatched as usual. Otherwise splits an
   /// MSET, MGET or DEL without a list of its arguments, which would be larger than the command.
   Stop try_to_split(Session& session, const session::LargeInput& large);

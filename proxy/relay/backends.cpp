@@ -38,6 +38,17 @@ bool Backends::adopt(const std::shared_ptr<const BackendPlan>& plan) {
   return backend->ejected() && !was_ejected;
 }
 
+void Backends::limit_queues(size_t bytes) {
+  size_t count = 0;
+  for_each([&count](const Backend& backend) { count += backend.removed() ? 0 : 1; });
+  queue_bytes_ = bytes / std::max<size_t>(count, 1);
+  for_each([this](Backend& backend) {
+    backend.for_each_link([this](Link& link) {
+      if (!link.is_lent()) link.limit_queue(queue_bytes_);
+    });
+  });
+}
+
 Backend& Backends::any(PoolRuntime& pool, const Session& session) {
   const auto& members = pool.plan->members;
   const size_t count = members.size();
@@ -74,6 +85,7 @@ bool Backends::is_replica(const Backend& backend) const {
 
 void Backends::open(Link& link) {
   link.open(turn_.now(), ++openings_);
+  if (!link.is_lent()) link.limit_queue(queue_bytes_);
   link.redis.follows_redirects = pool_of(link).plan->follows_servers;
   turn_.links_to_open.push_back(&link);
   if (link.kind() == link::LinkKind::kPinned) ++of(link).waiters.pinned_opening;

@@ -47,6 +47,9 @@ class Backends {
   /// Returns true if this plan ejects the backend. Adds the backend, or updates it from the plan.
   bool adopt(const std::shared_ptr<const BackendPlan>& plan);
 
+  /// Divides `bytes` among the backends, as the bound for the queue of each shared link.
+  void limit_queues(size_t bytes);
+
   /// Returns the backend that owns `key`.
   [[gnu::always_inline]] link::Backend& for_key(PoolRuntime& pool, std::string_view key) {
     const PoolPlan& plan = *pool.plan;
@@ -102,6 +105,7 @@ class Backends {
   std::vector<std::shared_ptr<const BackendPlan>> plans_;  // by BackendId
   std::vector<link::Link*> resumable_;
   uint64_t openings_ = 0;
+  size_t queue_bytes_ = SIZE_MAX;
 };
 
 }  // namespace quorate::relay

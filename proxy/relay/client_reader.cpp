@@ -96,7 +96,8 @@ const char* ClientReader::dispatch_all(Session& session, const char* begin, cons
     Wait wait = backpressure(session);
     if (wait == Wait::kNone) [[likely]] {
       if (session.large != nullptr && session.large->complete) [[unlikely]] {
-        wait = dialect.step_held(session).wait();
+        const bool is_gathered = session.large->sink == session::LargeInput::Sink::kGather;
+        wait = is_gathered ? uploads_.send_gathered(session) : dialect.step_held(session).wait();
         if (wait == Wait::kNone) continue;
       } else {
         const Consumed used = session.large != nullptr ? uploads_.consume(session, p, end)
@@ -146,7 +147,11 @@ void ClientReader::dispatch_backlog(Session& session) {
 }
 
 void ClientReader::resume(Session& session) {
-  if (session.has_steps() && !session.dead) dialects_.of(session).next_step(session);
+  if (session.has_steps() && !session.dead) {
+    // One reply can resume a thousand sessions, and each step may allocate a megabyte.
+    if (memory_.must_measure()) return memory_.hold(session);
+    dialects_.of(session).next_step(session);
+  }
   if (session.postponed != nullptr && !session.dead) delivery_.retry_postponed(session);
   if (session.wait != Wait::kNone) return;
   if (session.backlog != nullptr) [[unlikely]] {

@@ -55,8 +55,8 @@ struct Core {
   LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
   Delivery delivery{dialects, receivers, turn,  pools,  backends, clients,
                     output,   requests,  links, losses, lent};
-  Uploads uploads{chunks, dialects, turn,     pools,  backends, clients,
-                  memory, output,   requests, losses, lent};
+  Uploads uploads{chunks, dialects, turn,     pools, backends, clients, memory,
+                  output, fences,   requests, links, losses,   lent};
   Unfinished unfinished{dialects, turn, pools, clients, uploads};
 };
 

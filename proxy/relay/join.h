@@ -82,6 +82,7 @@ struct Join {
   uint32_t opaque = 0;        ///< memcached binary: the client's opaque; kFirstNonNil: any number
   uint32_t open_fragments = 0;
   size_t held_bytes = 0;
+  size_t key_bytes = 0;  ///< the part of `memory` that counts for the session: Joins::count_keys()
   base::Reservation reservation;  ///< for rendering a large reply
   JoinMemory memory;
 

@@ -37,6 +37,13 @@ Join& Joins::open(Session& session, JoinKind kind, uint32_t fragments, bool is_s
   return join;
 }
 
+void Joins::count_keys(Session& session, Join& join) {
+  const JoinMemory& memory = join.memory;
+  join.key_bytes =
+      memory.order.size() * sizeof(uint16_t) + memory.keys.size() + memory.key_sizes.size();
+  session.joined_bytes += join.key_bytes;
+}
+
 void Joins::forward_fragment(Session& session, Link& link, Join& join, uint32_t fragment,
                              bool is_write, wire::ReplyTypes wrong_types) {
   if (is_write) {  // a lost fragment may have been executed
@@ -124,13 +131,14 @@ void Joins::hold(Session* session, Join& join, Fragment& fragment, std::string_v
   fragment.reply.append(bytes);
   join.held_bytes = size;
   session->joined_bytes += bytes.size();
-  output_.check_joined(*session, join.held_bytes);
+  output_.check_joined(*session, join.held_bytes + join.key_bytes);
 }
 
 void Joins::drop_replies(Session& session) {
   if (session.joined_bytes == 0) return;
   open_.for_each([&](Join& join) {
-    if (join.session == session.id && join.held_bytes != 0 && join.may_drop_replies())
+    const bool holds_any = join.held_bytes + join.key_bytes != 0;
+    if (join.session == session.id && holds_any && join.may_drop_replies())
       drop_replies(session, join);
   });
 }
@@ -142,7 +150,10 @@ void Joins::drop_replies(Session& session, Join& join) {
   }
   join.lacks_memory = true;
   join.reservation.clear();
-  session.joined_bytes -= std::exchange(join.held_bytes, 0);
+  session.joined_bytes -= std::exchange(join.held_bytes, 0) + std::exchange(join.key_bytes, 0);
+  base::release(join.memory.order);
+  base::release(join.memory.keys);
+  base::release(join.memory.key_sizes);
   for (Fragment& fragment : join.fragments()) {
     if (fragment.end == FragmentEnd::kAnswered) fragment.end = FragmentEnd::kTooLarge;
     base::release(fragment.reply);
@@ -151,7 +162,7 @@ void Joins::drop_replies(Session& session, Join& join) {
 
 void Joins::finish(Join& join) {
   Session* session = clients_.find_live(join.session);
-  if (session != nullptr) session->joined_bytes -= join.held_bytes;
+  if (session != nullptr) session->joined_bytes -= join.held_bytes + join.key_bytes;
   // INFO tolerates missing backends, and the dialect reports a failed EXEC itself.
   const bool may_hang_up = session != nullptr && pools_[session->pool].plan->closes_on_failure &&
                            !join.is_silent && join.kind != JoinKind::kInfo &&

@@ -24,6 +24,9 @@ namespace quorate::relay {
 
 class Joins final : public Receiver {
  public:
+  /// A command up to this size needs no count_keys().
+  static constexpr size_t kShortCommandBytes = 512;
+
   Joins(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
         Clients& clients, Memory& memory, Output& output, Requests& requests, Receivers& receivers)
       : Receiver(receivers),
@@ -39,6 +42,9 @@ class Joins final : public Receiver {
 
   /// Opens a join and the reply slot that it will fill.
   Join& open(Session& session, JoinKind kind, uint32_t fragments, bool is_silent);
+  /// Adds the keys of a long command to the session's holdings. One silent backend can keep them in
+  /// memory, with a request of a few bytes.
+  static void count_keys(Session& session, Join& join);
   /// Completes the bytes that were appended to `link` as the request for one fragment.
   void forward_fragment(Session& session, link::Link& link, Join& join, uint32_t fragment,
                         bool is_write, wire::ReplyTypes wrong_types = 0);
@@ -48,8 +54,7 @@ class Joins final : public Receiver {
   void end_fragment(const link::Pending& pending, std::string_view reply);
   /// Records that a fragment's request was sent again, to `backend`.
   void move_fragment(const link::Pending& pending, cluster::BackendId backend);
-  /// Frees the replies that the session's joins have collected, so that these commands get an
-  /// error.
+  /// Frees the keys and replies that the session's joins hold, so that these commands get an error.
   void drop_replies(Session& session);
 
   /// Returns true if the request is a client's command, or a fragment of a command.
@@ -65,6 +70,7 @@ class Joins final : public Receiver {
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;
+  void on_session_end(Session& session) override { drop_replies(session); }
 
  private:
   static constexpr size_t kKeptJoinMemory = 256;

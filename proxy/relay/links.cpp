@@ -107,10 +107,39 @@ bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) 
 }
 
 bool Links::waits_for(Session& session, Link& link) {
-  if (link.has_room()) [[likely]]
+  if (link.takes_commands()) [[likely]]
     return false;
-  backends_.of(link).waiters.for_queue.push_back(session.id);
+  if (link.is_lent()) {
+    backends_.of(link).waiters.for_queue.push_back(session.id);
+    return true;
+  }
+  if (session.id == resumed_waiter_ && link.has_room() && link.is_within(2)) return false;
+  link.waiters.push_back(session.id);
   return true;
+}
+
+bool Links::resume_next_waiter() {
+  resumed_waiter_ = {};
+  for (; !offering_.empty() && !memory_.must_measure(); offering_.pop_back()) {
+    Link& link = *offering_.back();
+    while (!link.waiters.empty() && link.takes_commands()) {
+      Session* session = clients_.find(link.waiters.front());
+      link.waiters.pop_front();
+      if (session == nullptr || session->wait != Wait::kBackend) continue;
+      resumed_waiter_ = session->id;
+      clients_.resume(*session);
+      return true;
+    }
+    link.waiters.trim(0);
+  }
+  return false;
+}
+
+void Links::dismiss_waiters(Link& link) {
+  std::erase(offering_, &link);
+  // The session that is scheduled last runs first.
+  for (uint32_t place = link.waiters.size(); place-- > 0;) clients_.on_room(link.waiters[place]);
+  link.waiters = {};
 }
 
 Wait Links::wait_to_open(const Session& session, Backend& backend) {
@@ -191,7 +220,7 @@ std::string Links::all_lent_error(const Backend& backend) {
 }
 
 OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& link) {
-  const bool large = use == Use::kLarge || use == Use::kUrgent;
+  const bool large = use == Use::kModerate || use == Use::kLarge || use == Use::kUrgent;
   const auto refuse = [&backend] {
     ++backend.counters.unavailable;
     return Pick::kUnavailable;
@@ -228,7 +257,7 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
       if (chosen != nullptr) {
         chosen->owner = session.id;
         session.set_side(chosen);
-      } else if (large) {
+      } else if (large && use != Use::kModerate) {
         if (queue_for_side(session, backend)) return Wait::kSideLink;
         return Pick::kUnavailable;
       }

@@ -7,10 +7,15 @@
 // Invariant: a request never overtakes an earlier request of its session to the same backend. A
 // session that has to change links first waits for its replies. LentLinks (lent_links.h) takes lent
 // links back.
+//
+// The sessions that wait for room on a shared link are resumed one at a time, in order of arrival.
+// The resumed session may fill links up to twice their bound. Otherwise a command for several busy
+// links would never find room on all of them.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends.h"
@@ -57,8 +62,19 @@ class Links {
   bool waits_for(Session& session, link::Link& link);
   /// Returns Wait::kBackend. The session is resumed when fewer pinned links are connecting.
   static Wait wait_to_open(const Session& session, link::Backend& backend);
-  /// Resumes the sessions that wait for room in a queue of the backend.
+  /// Resumes the sessions that wait for room on a lent link of the backend.
   void wake_queue_waiters(link::Backend& backend);
+  /// Lists the link for resume_next_waiter(), because its queue may have shrunk.
+  void offer_room(link::Link& link) {
+    if (link.waiters.empty()) [[likely]]
+      return;
+    offering_.push_back(&link);
+    turn_.set_ready_work(true);
+  }
+  /// Returns false if no listed link has room for a waiting session. Otherwise resumes one session.
+  bool resume_next_waiter();
+  /// Resumes all sessions that wait for the link, which has been closed.
+  void dismiss_waiters(link::Link& link);
   /// Resumes as many sessions as may open a pinned link now.
   void wake_pin_waiters(link::Backend& backend);
   /// Gives free side links to the reads and sessions that wait for them.
@@ -81,13 +97,15 @@ class Links {
   Clients& clients_;
   Memory& memory_;
   Requests& requests_;
+  std::vector<link::Link*> offering_;
+  base::SlabId resumed_waiter_{};
 };
 
 [[gnu::always_inline]] inline OrWait<Pick> Links::pick(Session& session, link::Backend& backend,
                                                        Use use, link::Link*& link) {
   if ((use == Use::kAny || use == Use::kShared) && !session.any_detour()) [[likely]] {
     link::Link* plain = backend.plain_link(session.flavor, session.id.place);
-    if (plain != nullptr && plain->has_room()) [[likely]] {
+    if (plain != nullptr && plain->takes_commands()) [[likely]] {
       link = plain;
       return Pick::kLink;
     }

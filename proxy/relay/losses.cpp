@@ -53,6 +53,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
   if (backend.down()) turn_.wake_at(backend.retry_at());
   links_.serve_side_waiters(backend);
   links_.wake_queue_waiters(backend);
+  links_.dismiss_waiters(link);
   if (!backend.waiters.for_pin.empty()) links_.wake_pin_waiters(backend);
 }
 

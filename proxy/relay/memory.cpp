@@ -10,13 +10,11 @@ namespace {
 /// All workers together may allocate max_memory divided by this between two measurements.
 constexpr size_t kAllowanceDivisor = 16;
 constexpr size_t kAllowanceDivisorWhenTight = 64;
-/// A reservation up to max_memory divided by this is modest.
-constexpr size_t kModestDivisor = 32;
 
 }  // namespace
 
 void Memory::hold(Session& session) {
-  session.wait = Wait::kMemory;
+  if (session.wait == Wait::kNone) session.wait = Wait::kMemory;
   waiters_.push_back(session.id);
 }
 
@@ -26,7 +24,9 @@ void Memory::renew() {
   // The session that is scheduled last runs first. That must be the one that has waited longest.
   for (; !waiters_.empty(); waiters_.pop_back()) {
     Session* session = clients_.find(waiters_.back());
-    if (session != nullptr && session->wait == Wait::kMemory) clients_.resume(*session);
+    if (session == nullptr) continue;
+    if (session->wait == Wait::kMemory) session->wait = Wait::kNone;
+    clients_.schedule(*session);
   }
 }
 
@@ -52,7 +52,7 @@ bool Memory::reserve(base::Reservation& reservation, size_t bytes) {
   // The bytes are added first, so that two workers cannot both take the last room.
   reservation.resize(budget_.reserved, bytes);
   if (bytes <= before) return true;
-  if (bytes > budget_.limit / kModestDivisor && budget_.use() > budget_.full_mark()) {
+  if (!budget_.is_modest(bytes) && budget_.use() > budget_.full_mark()) {
     reservation.resize(budget_.reserved, before);
     measure_soon();
     return false;

@@ -2,7 +2,8 @@
 //
 // Measuring is a system call, so a worker measures only when it has used up its *allowance*. The io
 // layer subtracts every allocation of the worker's thread from the allowance. A warm relay
-// allocates nothing, and so never measures. While the allowance is used up, no command starts.
+// allocates nothing, and so never measures. While the allowance is used up, no command starts, and
+// no command takes a further step.
 //
 //   allowance used up --> io: write, measure --> Shedding --> io: close, measure --> renew()
 #pragma once
@@ -27,7 +28,7 @@ class Memory {
   int64_t& allowance() { return allowance_; }
   bool must_measure() const { return allowance_ <= 0; }
   void measure_soon() { allowance_ = 0; }
-  /// Makes the session wait for renew().
+  /// Makes the session's next command, or the next step of its command, wait for renew().
   void hold(Session& session);
   /// Grants a new allowance after a measurement, and resumes the sessions that waited for it.
   void renew();

@@ -8,6 +8,10 @@ namespace quorate::relay {
 
 namespace {
 
+/// Shedding cannot free the requests on shared links, so these take a share of max_memory. The
+/// bookkeeping of split commands can triple that share.
+constexpr size_t kSharedQueuesDivisor = 16;
+
 std::string_view users_text(const PoolPlan* plan) {
   if (plan == nullptr || plan->users == nullptr) return {};
   return plan->users->text;
@@ -49,6 +53,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
       failover_.on_removed(*known);
     }
   }
+  core_.backends.limit_queues(core_.memory.share(kSharedQueuesDivisor));
   for (cluster::PoolId id = 0; id < plan->pools.size(); ++id) {
     if (plan->pools[id] != nullptr) adopt_pool(id);
   }
@@ -135,6 +140,7 @@ void Relay::on_link_connected(link::Link& link, base::Instant now) {
 void Relay::on_link_bytes(link::Link& link, const char* begin, const char* end, base::Instant now) {
   core_.turn.set_now(now);
   link_reader_.read(link, begin, end);
+  core_.links.offer_room(link);
   run_ready_work_if_any();
 }
 
@@ -146,8 +152,9 @@ void Relay::on_link_sent(link::Link& link, size_t count, base::Instant now) {
   if (!backend.waiters.for_queue.empty() &&
       link.requests().unsent() <= limits::kOutputHighWater / 2) [[unlikely]] {
     core_.links.wake_queue_waiters(backend);
-    run_ready_work();
   }
+  core_.links.offer_room(link);
+  run_ready_work_if_any();
 }
 
 void Relay::on_link_closed(link::Link& link, LinkLoss loss, base::Instant now) {
@@ -203,9 +210,10 @@ void Relay::run_ready_work() {
   while (true) {
     if (link::Link* link = core_.backends.take_resumable()) {
       link_reader_.resume(*link);
+      core_.links.offer_room(*link);
     } else if (Session* session = core_.clients.take_scheduled()) {
       client_reader_.resume(*session);
-    } else {
+    } else if (!core_.links.resume_next_waiter()) {
       break;
     }
   }

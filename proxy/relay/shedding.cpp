@@ -18,10 +18,14 @@ constexpr size_t kUsualDiscount = 16;
 constexpr size_t kLargestUsualDivisor = 32;
 /// A command or reply holds up to this many times its size, with its reservation.
 constexpr size_t kUsualCopies = 10;
+/// Clients of a low rank may together hold max_memory divided by this, beyond the fair shares.
+constexpr size_t kSparedDivisor = 16;
+constexpr size_t kLowRankDivisor = kLargestUsualDivisor * kUsualDiscount;
 
 constexpr base::Duration kSurveyLifetime = std::chrono::milliseconds(100);
 /// The time that other workers get to shed, before this worker measures again.
 constexpr base::Duration kTimeForOthers = std::chrono::milliseconds(2);
+constexpr base::Duration kLongestWaitForOthers = std::chrono::milliseconds(500);
 
 }  // namespace
 
@@ -30,16 +34,28 @@ bool Shedding::run() {
   const size_t target = budget_.tight_mark() - budget_.limit / kReliefDivisor;
   const bool is_full = budget_.is_full();
   const size_t bearable = target + (is_full ? 0 : budget_.leaving.load());
+  if (!is_full) waiting_since_ = base::kNever;
   if (use <= std::max(budget_.tight_mark(), bearable)) return false;
 
   const Others others = read_other_surveys();
   const size_t clients = std::max<size_t>(others.clients + core_.clients.count(), 1);
   auto candidates = find_candidates(budget_.limit / kFairSharesDivisor / clients);
+  size_t held = 0;
+  for (const Candidate& candidate : candidates) held += candidate.bytes;
   size_t freed = 0;
   while (use > bearable + freed && !candidates.empty()) {
-    const bool is_next = others.are_recent && candidates.front().rank >= others.highest_rank / 2;
-    if (!is_next && !is_full) break;
+    const size_t rank = candidates.front().rank;
+    if (held <= core_.memory.share(kSparedDivisor) && rank <= budget_.limit / kLowRankDivisor) {
+      candidates.clear();
+      break;
+    }
+    if (others.are_recent && rank >= others.highest_rank / 2) {
+      waiting_since_ = base::kNever;
+    } else if (!is_full || waits_for_others()) {
+      break;
+    }
     std::pop_heap(candidates.begin(), candidates.end());
+    held -= candidates.back().bytes;
     freed += shed(*candidates.back().session);
     candidates.pop_back();
   }
@@ -75,7 +91,7 @@ std::vector<Shedding::Candidate> Shedding::find_candidates(size_t fair_share) {
     if (session.dead && session.wants_close) return;
     const session::Holdings holdings = session::holdings_of(session);
     if (holdings.total() <= fair_share + sizeof(Session)) return;
-    candidates.push_back({rank_of(session, holdings), &session});
+    candidates.push_back({rank_of(session, holdings), holdings.total(), &session});
   });
   std::make_heap(candidates.begin(), candidates.end());
   return candidates;
@@ -89,6 +105,16 @@ size_t Shedding::rank_of(const Session& session, const session::Holdings& holdin
   return holdings.total() - passing + (is_usual ? passing / kUsualDiscount : passing);
 }
 
+bool Shedding::waits_for_others() {
+  const base::Instant now = core_.turn.now();
+  // A pause since the last look means that an earlier wait has ended.
+  const bool has_paused = budget_.surveys[core_.worker].time.load() + kLongestWaitForOthers < now;
+  if (waiting_since_ == base::kNever || has_paused) waiting_since_ = now;
+  if (now >= waiting_since_ + kLongestWaitForOthers) return false;
+  core_.turn.stands_still_until = now + kTimeForOthers;
+  return true;
+}
+
 void Shedding::publish_survey(const std::vector<Candidate>& candidates) {
   MemoryBudget::Survey& survey = budget_.surveys[core_.worker];
   survey.highest_rank = candidates.empty() ? 0 : candidates.front().rank;
@@ -100,7 +126,7 @@ size_t Shedding::shed(Session& session) {
   const session::Holdings before = session::holdings_of(session);
   const size_t half = before.total() / 2;
   if (!session.dead && !session.closing) {
-    if (before.commands >= half && core_.uploads.is_collecting(session)) {
+    if (before.commands >= half && core_.uploads.can_refuse(session)) {
       core_.uploads.refuse(session, link::ClientLimit::kMaxMemory);
     } else if (before.transaction >= half) {
       core_.dialects.of(session).abort_transaction(session, link::ClientLimit::kMaxMemory);

@@ -5,8 +5,11 @@
 // Invariants:
 // - A client that holds no more than its fair share is never shed. All fair shares together are an
 //   eighth of max_memory.
-// - A client is not shed while any worker has a client of more than twice its rank, unless the
-//   budget is full. Workers compare their highest ranks through MemoryBudget::surveys.
+// - A client is not shed while any worker has a client of more than twice its rank. Workers compare
+//   their highest ranks through MemoryBudget::surveys. If the budget is full, a worker stands still
+//   while the other worker sheds. It goes ahead only if that takes too long.
+// - Clients of a low rank are not shed if they hold little even together. The memory is elsewhere
+//   then, and closing them would not help.
 //
 // The *rank* is what a client holds (session/holdings.h). An ordinary client with large values may
 // hold more for a moment than each of a thousand hoarders. So commands and replies of a size that
@@ -33,6 +36,7 @@ class Shedding {
  private:
   struct Candidate {
     size_t rank;
+    size_t bytes;
     Session* session;
 
     bool operator<(const Candidate& other) const { return rank < other.rank; }
@@ -48,6 +52,8 @@ class Shedding {
   /// Returns the sessions that hold more than `fair_share` bytes, as a heap.
   std::vector<Candidate> find_candidates(size_t fair_share);
   size_t rank_of(const Session& session, const session::Holdings& holdings) const;
+  /// Returns false if the other workers have had their time. Otherwise makes this worker wait.
+  bool waits_for_others();
   void publish_survey(const std::vector<Candidate>& candidates);
   /// Returns the bytes that were freed, or will be when the client's socket is closed.
   size_t shed(Session& session);
@@ -56,6 +62,7 @@ class Shedding {
   Core& core_;
   MemoryBudget& budget_;
   base::Instant next_call_to_others_{};
+  base::Instant waiting_since_ = base::kNever;
 };
 
 }  // namespace quorate::relay

@@ -117,6 +117,7 @@ class Turn {
   std::vector<Forward> forwards;           ///< for other workers and proxies
   std::vector<PoolWish> wishes;            ///< for the Raft group
   bool wants_others_to_measure = false;    ///< other workers may have clients to shed
+  base::Instant stands_still_until{};      ///< the worker must do nothing while the others shed
 
  private:
   /// A smaller piece is cheaper to copy than to write by itself.

@@ -13,6 +13,19 @@ using link::Pending;
 using link::PendingKind;
 
 void Uploads::begin(Session& session, Link& link, std::string_view bytes, RequestTraits traits) {
+  if (!link.is_lent()) {
+    session::LargeInput& large = *session.large;
+    large.sink = session::LargeInput::Sink::kGather;
+    large.held = bytes;
+    large.backend = link.backend();
+    large.request = {.owner = session.id,
+                     .detail = traits.detail,
+                     .kind = PendingKind::kClient,
+                     .shape = traits.shape,
+                     .opcode = traits.opcode,
+                     .is_write = traits.is_write};
+    return;
+  }
   // An upload keeps no sent bytes, so the link's earlier requests cannot be retried either.
   link.requests().release_sent(chunks_);
   requests_.append(link, bytes);
@@ -24,6 +37,28 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
   session.large->link = &link;
   session.last_input = turn_.now();
   clients_.check_stalls_soon();
+}
+
+Wait Uploads::send_gathered(Session& session) {
+  link::Backend& backend = backends_[session.large->backend];
+  Link* link = nullptr;
+  const auto pick = links_.pick(session, backend, Use::kShared, link);
+  if (pick.result == Pick::kWait) return pick.wait;
+  const auto large = std::move(session.large);
+  Pending& request = large->request;
+  if (pick.result == Pick::kUnavailable) {
+    bool is_silent = false;
+    request.slot = output_.open_slot(session, is_silent);
+    losses_.end_request(backend, request, RequestEnd::kNotExecuted);
+    return Wait::kNone;
+  }
+  const Fenced fenced(fences_, *link, true);  // as for an upload, nobody has checked the form
+  requests_.forward(session, *link, large->held.data(), large->held.size(),
+                    {.is_write = request.is_write,
+                     .shape = request.shape,
+                     .opcode = request.opcode,
+                     .detail = request.detail});
+  return Wait::kNone;
 }
 
 Consumed Uploads::consume(Session& session, const char* begin, const char* end) {
@@ -47,6 +82,7 @@ Consumed Uploads::consume(Session& session, const char* begin, const char* end) 
       }
       break;
     case Sink::kHold: collect(session, {begin, part.passed_on}); break;
+    case Sink::kGather: large.held.append(begin, part.passed_on).append(part.tail); break;
     case Sink::kNowhere: break;
   }
   if (part.done) finish(session);
@@ -90,15 +126,17 @@ void Uploads::collect(Session& session, std::string_view bytes) {
   large.held.append(bytes);
 }
 
-bool Uploads::is_collecting(const Session& session) {
+bool Uploads::can_refuse(const Session& session) {
+  // The answer to a question would be taken for the next command's.
   return session.large != nullptr && session.large->sink == session::LargeInput::Sink::kHold &&
-         !session.large->complete;
+         session.wait != Wait::kQuestion;
 }
 
 void Uploads::refuse(Session& session, link::ClientLimit limit) {
   clients_.report_limit(session, limit, "a large command was refused");
   dialects_.of(session).refuse_held(session, limit);
   session::LargeInput& large = *session.large;
+  if (large.complete) return session.large.reset();
   large.sink = session::LargeInput::Sink::kNowhere;
   large.reservation.clear();
   base::release(large.held);
@@ -112,6 +150,7 @@ void Uploads::finish(Session& session) {
     output_.note_large_value(session, std::max<uint64_t>(large.received, large.held.size()));
   }
   switch (large.sink) {
+    case session::LargeInput::Sink::kGather:
     case session::LargeInput::Sink::kHold: large.complete = true; return;
     case session::LargeInput::Sink::kNowhere: break;
     case session::LargeInput::Sink::kLink: {

@@ -22,8 +22,8 @@ namespace quorate::relay {
 class Uploads {
  public:
   Uploads(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
-          Clients& clients, Memory& memory, Output& output, Requests& requests, Losses& losses,
-          LentLinks& lent)
+          Clients& clients, Memory& memory, Output& output, Fences& fences, Requests& requests,
+          Links& links, Losses& losses, LentLinks& lent)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -32,12 +32,17 @@ class Uploads {
         clients_(clients),
         memory_(memory),
         output_(output),
+        fences_(fences),
         requests_(requests),
+        links_(links),
         losses_(losses),
         lent_(lent) {}
 
-  /// Sends the beginning of a large command on a lent link. consume() sends the rest.
+  /// Sends the beginning of a large command on a lent link. consume() sends the rest. A main link
+  /// cannot wait for one client, so a memcached command for such a link is gathered first.
   void begin(Session& session, link::Link& link, std::string_view bytes, RequestTraits traits);
+  /// Returns Wait::kNone if the gathered command was sent or refused. REQUIRES: it is complete.
+  Wait send_gathered(Session& session);
   /// Consumes the bytes that belong to the large command, or waits for room on its link.
   Consumed consume(Session& session, const char* begin, const char* end);
   /// Drops an incomplete command. Its link is closed, so the server never executes the command.
@@ -46,8 +51,8 @@ class Uploads {
   /// `error` as the reply to that command.
   void give_up(Session& session, std::string_view error);
 
-  /// Returns true if the session has an incomplete command whose bytes are being collected.
-  static bool is_collecting(const Session& session);
+  /// Returns true if the session has a collected command, complete or not, that has not started.
+  static bool can_refuse(const Session& session);
   /// Answers that command with an error, and drops its bytes. `limit` is max_split or max_memory.
   void refuse(Session& session, link::ClientLimit limit);
 
@@ -64,7 +69,9 @@ class Uploads {
   Clients& clients_;
   Memory& memory_;
   Output& output_;
+  Fences& fences_;
   Requests& requests_;
+  Links& links_;
   Losses& losses_;
   LentLinks& lent_;
 };

@@ -13,6 +13,7 @@ size_t command_bytes(const Session& session) {
     bytes += session.large->held.size() + session.large->reservation.bytes();
   }
   if (session.postponed != nullptr) bytes += session.postponed->bytes();
+  if (session.details != nullptr) bytes += session.details->question_bytes;
   if (session.blocked != nullptr) bytes += session.blocked->held_bytes();
   session.for_each_lent([&](const link::Link& lent) { bytes += lent.held_bytes(); });
   return bytes;

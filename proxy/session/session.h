@@ -106,6 +106,7 @@ struct ClientDetails {
   std::string library_version;
   std::string user = "default";
   link::Selection confirmed_modes = 0;  ///< the modes that a backend has accepted for this client
+  size_t question_bytes = 0;            ///< its CLIENT LIST or KILL, while others come first
   bool no_evict = false;                ///< CLIENT NO-EVICT, which only CLIENT LIST shows
   bool follows_redirects = false;       ///< CLIENT CAPA redirect, which only CLIENT LIST shows
 };
@@ -120,6 +121,7 @@ struct LargeInput {
   enum class Sink : uint8_t {
     kLink,     ///< the bytes stream to a backend connection
     kHold,     ///< the bytes collect in `held`: the command is split, or has its keys at the end
+    kGather,   ///< the bytes collect in `held`, and then go to a main link as they are
     kNowhere,  ///< the command was refused, and its remaining bytes are dropped
   };
   using Scanner =
@@ -132,11 +134,14 @@ struct LargeInput {
   link::Link* link = nullptr;      ///< kLink; cleared when the link is lost
   bool answered = false;           ///< kLink: the server replied before the upload ended
   uint64_t received = 0;           ///< bytes behind the command's first read
-  bool complete = false;           ///< kHold: the command is complete and awaits dispatch
+  bool complete = false;           ///< kHold, kGather: the command is complete and awaits dispatch
   bool echoes = false;             ///< kNowhere, memcached text: every line is answered ERROR
-  std::string held;                ///< kHold
+  std::string held;                ///< kHold, kGather
   std::vector<uint8_t> key_sizes;  ///< kHold, memcached text: the size of each key in `held`
   std::string head;                ///< kHold, memcached text: the line up to its keys
+
+  uint32_t backend = 0;     ///< kGather
+  link::Pending request{};  ///< kGather: the traits of the request
 
   /// kHold: the memory that the dispatch will need, besides `held`.
   struct Cost {

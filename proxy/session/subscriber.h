@@ -23,8 +23,9 @@ inline constexpr size_t kTopicKinds = 3;
 struct TopicsLeft {
   TopicKind kind{};
   bool unsubscribes = false;
-  std::string names;  ///< RESP bulks; empty means all of the session's topics of this kind
-  size_t done = 0;    ///< the bytes of `names` that earlier steps have handled
+  std::string names;         ///< RESP bulks; empty means all of the session's topics of this kind
+  size_t done = 0;           ///< the bytes of `names` that earlier steps have handled
+  bool has_yielded = false;  ///< other clients have had their turn before the current step
 };
 
 struct Subscriber {

@@ -1,7 +1,9 @@
 """Tests max_memory and unfinished_timeout. A thousand clients attack at once: the kernel's own record
 of the peak stays below the bound, a neighbour gets every reply, and the memory is given back."""
 
+import re
 import resource
+import struct
 
 import harness
 from cluster import ClusterTest
@@ -142,6 +144,57 @@ class OtherPools(Attacks, ClusterTest):
             self.assertLess(member.proxy.peak(), LIMIT)
 
 
+class SlowBackends(Attacks, Test):
+    """Shedding cannot free what is on its way to a backend, and the closed clients come back."""
+
+    def frozen_attack(self, protocol, make_bytes):
+        start = self.memcached if protocol == "memcached" else self.redis
+        servers = [start() for _ in range(3)]
+        proxy = self.quorate({"p": {"protocol": protocol, **PATIENT,
+                                    "backends": [one.address for one in servers]}},
+                             workers=4, top={"max_memory": "64MiB"})
+        servers[0].freeze()
+        try:
+            for wave in range(4):
+                hoarders = [Hoarder(proxy.address(), make_bytes(wave * CROWD + number), reads=True)
+                            for number in range(CROWD // 2)]
+                attack(hoarders, lambda: not any(one.unsent for one in hoarders))
+        finally:
+            servers[0].thaw()
+        print(f"      peak {proxy.peak() / MIB:.0f} MiB")
+        self.assertLess(proxy.peak(), 64 * MIB)
+
+    def test_subscriptions_that_a_frozen_backend_never_confirms(self):
+        self.frozen_attack("redis", lambda n: encode("SUBSCRIBE", b"%d" % n + b"x" * 60_000))
+
+    def test_memcached_keys_that_wait_for_one_frozen_backend(self):
+        line = b"get" + (b" " + b"k" * 250) * 200 + b"".join(b" %d" % key for key in range(20))
+        self.frozen_attack("memcached", lambda _: line + b"\r\n")
+
+    def test_moderate_values_pass_while_stalled_uploads_hold_all_side_connections(self):
+        pools = {"p": {"backends": [self.redis().address]},
+                 "m": {"protocol": "memcached", "backends": [self.memcached().address]}}
+        proxy = self.quorate({name: {**pool, "side_connections": 1, "busy_timeout": "1s"}
+                              for name, pool in pools.items()}, workers=1)
+        value = b"v" * 500_000
+        binary_set = lambda size: struct.pack(">BBHBxxxIIQ", 0x80, 1, 1, 8, size + 9, 7, 0) + bytes(8) + b"b"
+        stalled = [Hoarder(proxy.address(pool), b"") for pool in "pmm"]
+        for one, head in zip(stalled, [encode("SET", "k", value)[:100], b"set k 0 0 500000\r\n",
+                                       binary_set(len(value))]):
+            self.addCleanup(one.socket.close)
+            one.socket.send(head)
+        wait_until(lambda: proxy.metric("quorate_backend_requests_total") == 3, "the uploads")
+        with Resp(proxy.address()) as client:
+            self.assertEqual(client.ask("SET", "a", value, "EX", 100), b"OK")
+            self.assertTrue(client.ask("GET", "a") == value)
+        with Resp(proxy.address("m")) as binary, Resp(proxy.address("m")) as text:
+            binary.send_raw(binary_set(len(value)) + value)
+            self.assertEqual(binary.file.read(24)[:16], struct.pack(">BB10xI", 0x81, 1, 7))
+            text.send_raw(b"set a 0 0 500000 noreply\r\n%s\r\nms c 500000\r\n%s\r\nget a b\r\n" % (value, value))
+            expected = b"HD\r\nVALUE a 0 500000\r\n%s\r\nVALUE b 0 500000\r\n%s\r\nEND\r\n" % (value, value)
+            self.assertTrue(text.file.read(len(expected)) == expected)
+
+
 class OneClient(Test):
     def pool(self, max_memory, workers=2, **settings):
         servers = [self.redis() for _ in range(3)]
@@ -196,6 +249,24 @@ class OneClient(Test):
         self.assertRegex(largest.ask("EXEC"), b"^EXECABORT .* because of: OOM .* max_memory")
         for client in others:
             self.assertEqual(len(client.ask("EXEC")), 3 * MIB // len(piece))
+
+    def test_no_buffer_keeps_the_size_of_a_long_key(self):
+        proxy = self.pool("512MiB", workers=1)
+        before = proxy.resident()
+        with Resp(proxy.address()) as client:
+            self.assertIsNone(client.ask("BLPOP", "a", b"x" * 30 * MIB, "b", "c", "d", "e", 0.01))
+        wait_until(lambda: proxy.resident() < before + 16 * MIB, "the memory to be given back")
+
+    def test_filters_that_wait_for_their_turn_count_for_their_client(self):
+        proxy = self.pool("256MiB", workers=1)
+        with Resp(proxy.address()) as client:
+            ids = range(10**6, 10**6 + 10_000)
+            replies = client.ask_all([("MULTI",), *[("CLIENT", "LIST", "ID", *ids)] * 15,
+                                      ("CLIENT", "INFO"), ("EXEC",)])
+            self.assertEqual(replies[-1][:-1], [b""] * 15)
+            held = lambda line: int(re.search(rb"tot-mem=(\d+)", line).group(1))
+            self.assertGreater(held(replies[-1][-1]), 14 * 8 * len(ids))
+            self.assertLess(held(client.ask("CLIENT", "INFO")), 8 * len(ids))
 
     def test_a_reload_applies_a_lower_max_memory(self):
         proxy = self.pool("1GiB")

@@ -152,6 +152,7 @@ void BlockingSteps::send_poll(Session& session) {
   text_.clear();
   append_part(blocked, text_);
   rounds_.send(session, text_, {.is_write = true, .opcode = kQueued, .detail = session.database});
+  trim_scratch(text_);
   text_.clear();
   wire::append_command(text_, {"EXEC"});
   rounds_.send(session, text_, {.is_write = true, .opcode = kExecuted, .detail = session.database});

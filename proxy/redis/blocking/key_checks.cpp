@@ -82,7 +82,7 @@ bool KeyChecks::send_to_backend(const Check& check) {
   link::Link* link = relay_.links.for_question(backend);
   // Checks leave half of the link's queue to the commands of clients.
   if (link == nullptr || link->requests().unsent() > limits::kRequestHighWater / 2 ||
-      link->pendings().size() > limits::kPendingPerLink / 2) {
+      !link->is_within(0.5)) {
     return false;
   }
   std::vector<std::string_view> words = {"EXISTS"};

@@ -20,6 +20,15 @@ namespace {
 /// The lines of each worker, their sum, the reply, and the client's output.
 constexpr size_t kCopiesOfList = 4;
 
+size_t bytes_of(const ClientQuestion& question) {
+  const session::ClientFilter& filter = question.filter;
+  size_t bytes = sizeof(relay::Gathering) +
+                 (filter.ids.capacity() + filter.other_ids.capacity()) * sizeof(uint64_t);
+  for (const auto& condition : filter.conditions)
+    bytes += sizeof(condition) + condition.value.size();
+  return bytes;
+}
+
 }  // namespace
 
 Progress ClientQuestions::gather(Session& session, ClientQuestion question) {
@@ -28,20 +37,31 @@ Progress ClientQuestions::gather(Session& session, ClientQuestion question) {
                          matches(question.filter, session, relay_.turn.now());
   if (question.kills_asker) session.closing = true;  // its later commands are dropped
   const uint32_t slot = relay_.output.open_slot(session, question.is_silent);
-  waiting_.push_back({session.id, slot, std::move(question)});
-  start_next();
+  relay::Gathering gathering{session.id, slot, std::move(question)};
+  if (std::exchange(is_gathering_, true)) {
+    session.own_details().question_bytes += bytes_of(gathering.question);
+    waiting_.push_back(std::move(gathering));
+    // A session that waits outlives its connection, so that its CLIENT KILL is not lost.
+    if (session.wait == Wait::kNone) session.hold_later_commands(Wait::kAnswered);
+  } else {
+    relay_.turn.gatherings.push_back(std::move(gathering));
+  }
   relay_.turn.attend(session);
   return kDone;
 }
 
 void ClientQuestions::start_next() {
-  for (; !is_gathering_ && !waiting_.empty(); waiting_.pop_front()) {
-    relay::Gathering& next = waiting_.front();
-    const bool is_list = next.question.kind == ClientQuestion::Kind::kList;
-    if (is_list && relay_.clients.find_live(next.session) == nullptr) continue;
-    is_gathering_ = true;
-    relay_.turn.gatherings.push_back(std::move(next));
-  }
+  is_gathering_ = !waiting_.empty();
+  if (!is_gathering_) return;
+  relay::Gathering& next = waiting_.front();
+  relay_.clients.find(next.session)->details->question_bytes -= bytes_of(next.question);
+  relay_.turn.gatherings.push_back(std::move(next));
+  waiting_.pop_front();
+}
+
+void ClientQuestions::on_session_end(Session& session) {
+  if (session.details == nullptr || session.details->question_bytes == 0) return;
+  std::erase_if(waiting_, [&](const relay::Gathering& one) { return one.session == session.id; });
 }
 
 ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
@@ -101,10 +121,7 @@ ClientAnswer ClientQuestions::answer(const ClientQuestion& question) {
 void ClientQuestions::on_gathered(const relay::Gathering& gathering,
                                   const std::vector<session::ClientAnswer>& answers) {
   // TrackingCommands sends its searches itself.
-  if (gathering.question.kind != ClientQuestion::Kind::kLocate) {
-    is_gathering_ = false;
-    start_next();
-  }
+  if (gathering.question.kind != ClientQuestion::Kind::kLocate) start_next();
   Session* session = relay_.clients.find_live(gathering.session);
   if (session == nullptr) return;
   if (gathering.question.kind == ClientQuestion::Kind::kLocate) {

@@ -4,7 +4,8 @@
 //   gather() --> Turn::gatherings --> answer() in every worker --> on_gathered() --> reply
 //
 // A worker has one question under way at a time, and the others wait in order. So the lists that
-// are being built do not grow with the number of clients that ask.
+// are being built do not grow with the number of clients that ask. A waiting question counts for
+// its client, and ends with that client's session.
 #pragma once
 
 #include <deque>
@@ -18,10 +19,10 @@
 
 namespace quorate::redis {
 
-class ClientQuestions {
+class ClientQuestions final : public Receiver {
  public:
   ClientQuestions(Core& relay, TrackingCommands& tracking, Unblocker& unblocker)
-      : relay_(relay), tracking_(tracking), unblocker_(unblocker) {}
+      : Receiver(relay.receivers), relay_(relay), tracking_(tracking), unblocker_(unblocker) {}
 
   /// Opens the command's reply slot, and queues the question for all workers.
   Progress gather(Session& session, session::ClientQuestion question);
@@ -31,8 +32,10 @@ class ClientQuestions {
   void on_gathered(const relay::Gathering& gathering,
                    const std::vector<session::ClientAnswer>& answers);
 
+  void on_session_end(Session& session) override;
+
  private:
-  /// Passes the first waiting question to the workers, unless a question is under way.
+  /// Passes the first waiting question to the workers, after the previous one was answered.
   void start_next();
   static void append_gathered(std::string& out, const Session& session,
                               const session::ClientQuestion& question,

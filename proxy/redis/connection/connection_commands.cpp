@@ -119,6 +119,7 @@ Progress ConnectionCommands::reset(Session& session) {
   if (session.details != nullptr) {  // the client's library stays the same
     *session.details = {.library_name = session.details->library_name,
                         .library_version = session.details->library_version,
+                        .question_bytes = session.details->question_bytes,
                         .follows_redirects = session.details->follows_redirects};
   }
   invalidations_.turn_off(session);

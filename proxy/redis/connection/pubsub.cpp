@@ -27,6 +27,11 @@ bool needs_steps(const Command& command) {
          command.raw.size() > limits::kTopicNameBytes;
 }
 
+/// Returns true if the session has many topics, or long ones.
+bool has_much(const Session& session) {
+  return session.subscriber != nullptr && session.subscriber->topic_bytes > limits::kTopicNameBytes;
+}
+
 /// Returns the names for the next step. `cursor` moves behind them.
 std::vector<std::string_view> next_names(wire::RespCursor& cursor) {
   std::vector<std::string_view> names;
@@ -54,9 +59,8 @@ Progress PubSub::subscribe(const Command& command, TopicKind kind) {
 Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
   Session& session = command.session;
   const Arguments names = command.arguments.subspan(1);
-  const session::Subscriber* subscriber = session.subscriber.get();
-  const bool may_be_many = names.empty() && subscriber != nullptr && subscriber->count(kind) > 0 &&
-                           subscriber->topic_bytes > limits::kTopicNameBytes;
+  const bool may_be_many =
+      names.empty() && has_much(session) && session.subscriber->count(kind) > 0;
   if (needs_steps(command) || may_be_many) return begin_steps(command, kind, true);
   return remove_topics(session, kind, names);
 }
@@ -80,17 +84,21 @@ void PubSub::next_step(Session& session) {
     if (session.is_output_full()) return session.hold_later_commands(Wait::kOutput);
     wire::RespCursor cursor(std::string_view(rest.names).substr(rest.done));
     const std::vector<std::string_view> names = next_names(cursor);
+    if (!rest.unsubscribes && !rest.has_yielded) {
+      // Topics that other clients have already would not make this step wait.
+      if (!subscriptions_.has_received_all(session))
+        return session.hold_later_commands(Wait::kQuestion);
+      rest.has_yielded = true;
+    }
     if (rest.unsubscribes) {
       const Progress progress = remove_topics(session, rest.kind, names);
       if (!progress.is_done()) return session.hold_later_commands(progress.wait());
-    } else if (subscriber.wanted.empty() && !subscriptions_.has_received_all(session)) {
-      // Topics that other clients have already would not make this step wait.
-      return session.hold_later_commands(Wait::kQuestion);
     } else if (const Stop stop = add_topics(session, rest.kind, names)) {
       if (stop->is_done()) break;  // one error answers the rest of the command
       return session.hold_later_commands(stop->wait());
     }
     rest.done = rest.names.size() - cursor.rest().size();
+    rest.has_yielded = false;
   } while (!session.dead &&
            (rest.names.empty() ? subscriber.count(rest.kind) > 0 : rest.done < rest.names.size()));
   subscriber.rest.reset();
@@ -104,6 +112,7 @@ Stop PubSub::add_topics(Session& session, TopicKind kind, Arguments names) {
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   switch (subscriptions_.prepare(session, kind, names)) {
     case Subscriptions::Verdict::kWait: return Wait::kQuestion;
+    case Subscriptions::Verdict::kFull: return Wait::kBackend;
     case Subscriptions::Verdict::kRefused:
       return replies_.refuse(session, subscriptions_.refusal());
     case Subscriptions::Verdict::kLost:
@@ -134,6 +143,7 @@ Progress PubSub::remove_topics(Session& session, TopicKind kind, Arguments names
     return finish_unsubscribe(session);
   }
   if (!subscriptions_.has_received_all(session)) return Wait::kQuestion;
+  if (has_much(session) && subscriptions_.await_room(session)) return Wait::kBackend;
   text_.clear();
   const auto remove = [&](std::string_view name) {
     subscriptions_.remove(session, kind, name);
@@ -164,7 +174,8 @@ Progress PubSub::publish(const Command& command) {
   link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], channel);
   if (!relay_.facts.subscriber_counts.any_unseen()) return forwarder_.send(command, backend);
   link::Link* link = nullptr;
-  const auto use = command.raw.size() > limits::kReadBytes ? Use::kLarge : Use::kShared;
+  const size_t size = command.raw.size();
+  const auto use = size > limits::kReadBytes ? relay::use_for_large(size) : Use::kShared;
   if (const Stop stop = databases_.pick(session, backend, use, link)) return *stop;
   Join& join = relay_.joins.open(session, JoinKind::kReceivers, 1, false);
   join.is_write = true;

@@ -10,8 +10,9 @@ using wire::CommandSpec;
 using wire::RedisCommand;
 
 Progress Forwarder::send(const Command& command, link::Backend& backend) {
+  const size_t size = command.raw.size();
   return send_on(command, backend,
-                 command.raw.size() > limits::kReadBytes ? Use::kLarge : Use::kAny);
+                 size > limits::kReadBytes ? relay::use_for_large(size) : Use::kAny);
 }
 
 Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use use) {

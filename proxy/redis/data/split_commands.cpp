@@ -85,7 +85,10 @@ template <class Keys, class Append>
   Join& join = relay_.joins.open(command.session, join_kind(how),
                                  static_cast<uint32_t>(parts_.size()), false);
   join.is_write = may_write(command.spec);
-  if (join.kind == JoinKind::kElements) join.memory.order = owners_;
+  if (join.kind != JoinKind::kElements) return join;
+  join.memory.order = owners_;
+  if (command.raw.size() > relay::Joins::kShortCommandBytes) [[unlikely]]
+    relay::Joins::count_keys(command.session, join);
   return join;
 }
 

@@ -25,6 +25,10 @@ constexpr std::array<std::string_view, session::kTopicKinds> kUnsubscribe = {
 /// A client with up to this many topics loses them at once when it is gone.
 constexpr size_t kFewTopics = 64;
 constexpr base::Duration kBetweenSteps = std::chrono::milliseconds(1);
+constexpr base::Duration kWhileFeedIsFull = std::chrono::milliseconds(10);
+
+/// Returns the work of adding or removing a topic. Every feed gets a copy of a long name.
+size_t work_of(std::string_view name) { return 1 + name.size() / limits::kKiB; }
 
 /// Returns the approximate memory of one subscription: its entries in the tables of the worker, the
 /// process and the session, of which two have a copy of the name.
@@ -166,6 +170,10 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
   Subscriber& subscriber = session.own_subscriber();
   PoolRuntime& pool = relay_.pools[session.pool];
   if (subscriber.wanted.empty()) {
+    if (await_room(session)) return Verdict::kFull;
+    size_t work = 0;
+    for (const std::string_view name : names) work += work_of(name);
+    remove_orphans(2 * work);
     for (const std::string_view name : names) {
       const Topic& topic = find_or_add(session.pool, kind, name);
       // The command may repeat a name.
@@ -205,6 +213,13 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
     }
   }
   return Verdict::kReady;
+}
+
+bool Subscriptions::await_room(Session& session) {
+  return std::ranges::any_of(relay_.pools[session.pool].plan->members, [&](auto member) {
+    link::Link& feed = relay_.backends[member].feed();
+    return feed.state() != LinkState::kClosed && relay_.links.waits_for(session, feed);
+  });
 }
 
 /// Returns true if the session must wait for the backend to confirm the topic.
@@ -297,9 +312,9 @@ void Subscriptions::remove(Subscriber& subscriber, const Topic& topic) {
 size_t Subscriptions::remove_some(Subscriber& subscriber, size_t most) {
   size_t removed = 0;
   for (const auto& topics : subscriber.topics) {
-    for (; removed < most && !topics.empty(); ++removed) {
+    while (removed < most && !topics.empty()) {
       const Topic& topic = *by_number_[topics.begin()->first];
-      removed += topic.name.size() / limits::kKiB;  // every feed gets a copy of a long name
+      removed += work_of(topic.name);
       remove(subscriber, topic);
     }
   }
@@ -339,24 +354,41 @@ void Subscriptions::forget(Session& session) {
   subscriber->session = {};
   subscriber->rest.reset();
   release_wanted(*subscriber);
-  remove_some(*subscriber, kFewTopics);
+  if (have_room_for_removals(session.pool)) remove_some(*subscriber, kFewTopics);
   if (!subscriber->any()) return;
-  Orphan& orphan =
-      orphans_.emplace_back(Orphan{.subscriber = std::move(subscriber), .leaving = {}});
+  Orphan& orphan = orphans_.emplace_back(
+      Orphan{.pool = session.pool, .subscriber = std::move(subscriber), .leaving = {}});
   orphan.leaving.resize(relay_.facts.memory.leaving, orphan.subscriber->topic_bytes);
   relay_.turn.wake_in(kBetweenSteps);
 }
 
-void Subscriptions::on_time() {
-  if (orphans_.empty()) return;
-  for (size_t done = 0; done < limits::kTopicsAtOnce && !orphans_.empty();) {
+bool Subscriptions::have_room_for_removals(uint32_t pool) const {
+  // Removals have room of their own, so that new subscriptions cannot keep them from their turn.
+  return std::ranges::all_of(relay_.pools[pool].plan->members, [this](auto member) {
+    return relay_.backends[member].feed().is_within(3);
+  });
+}
+
+bool Subscriptions::remove_orphans(size_t most) {
+  for (size_t done = 0; done < most && !orphans_.empty();) {
     Orphan& orphan = orphans_.front();
-    done += remove_some(*orphan.subscriber, limits::kTopicsAtOnce - done);
+    if (!have_room_for_removals(orphan.pool)) {
+      orphans_.push_back(std::move(orphan));  // another pool's feeds may have room
+      orphans_.pop_front();
+      return false;
+    }
+    done += remove_some(*orphan.subscriber, std::min(most - done, kFewTopics));
     orphan.leaving.resize(relay_.facts.memory.leaving, orphan.subscriber->topic_bytes);
-    if (!orphan.subscriber->any()) orphans_.pop_front();
+    if (orphan.subscriber->any()) continue;
+    orphans_.pop_front();
+    if (orphans_.empty()) shrink_tables();
   }
-  if (orphans_.empty()) return shrink_tables();
-  relay_.turn.wake_in(kBetweenSteps);
+  return true;
+}
+
+void Subscriptions::on_time() {
+  const bool had_room = remove_orphans(limits::kTopicsAtOnce);
+  if (!orphans_.empty()) relay_.turn.wake_in(had_room ? kBetweenSteps : kWhileFeedIsFull);
 }
 
 // --- feeds ---
@@ -377,9 +409,8 @@ bool Subscriptions::open_feed(Backend& backend) {
   // Sessions that waited for the lost connection get an error and do not wait again.
   if (relay_.turn.now() < link.times.not_before || relay_.turn.now() == feed.lost_at) return false;
   relay_.backends.open(link);
-  for_each_topic(backend.pool(), [&](const Topic& topic) {
-    if (belongs(topic, backend)) subscribe(backend, feed, topic);
-  });
+  feed.behind.emplace(Kind::kChannel, "");
+  catch_up(backend, feed);
   return true;
 }
 
@@ -390,8 +421,20 @@ void Subscriptions::revive(Backend& backend) {
   const bool was_open = backend.feed().state() != LinkState::kClosed;
   if (!open_feed(backend) || !was_open) return;
   Feed& feed = feed_of(backend);
-  auto topic = topics_.lower_bound(TopicKey{backend.pool(), Kind::kShard, {}});
+  if (!feed.behind || feed.behind->first == Kind::kShard) feed.behind.emplace(Kind::kShard, "");
+  catch_up(backend, feed);
+}
+
+void Subscriptions::catch_up(Backend& backend, Feed& feed) {
+  if (!backend.feed().takes_commands()) return;
+  auto topic =
+      topics_.lower_bound(TopicKey{backend.pool(), feed.behind->first, feed.behind->second});
+  feed.behind.reset();
   for (; topic != topics_.end() && topic->pool == backend.pool(); ++topic) {
+    if (!backend.feed().takes_commands()) {
+      feed.behind.emplace(topic->kind, topic->name);
+      return;
+    }
     if (!belongs(*topic, backend)) {
       feed.forget(topic->number);  // the server drops the subscription with the slot
     } else if (feed.subscribe_of(topic->number) == 0 || feed.errors.contains(topic->number)) {
@@ -489,6 +532,7 @@ void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
   Feed& feed = feed_of(relay_.backends[link.backend()]);
   Backend& backend = relay_.backends[link.backend()];
   link.requests().release_sent(relay_.chunks);
+  if (feed.behind) catch_up(backend, feed);
   if (piece.whole()) return on_feed_reply(feed, backend, piece.view());
   // Hold no more than a subscriber's output limit. A longer message closes the subscriber anyway.
   if (!feed.is_too_long) feed.held.append(piece.bytes, piece.size);
@@ -510,7 +554,13 @@ void Subscriptions::on_piece(link::Link& link, const link::ReplyPiece& piece) {
   if (topic == nullptr) return;
   for (const auto* list : {&topic->subscribers, &topic->candidates}) {
     for (uint32_t place = 0; place < list->size(); ++place) {
-      relay_.output.cut_off_subscriber((*list)[place].session);
+      Session* session = relay_.clients.find_live((*list)[place].session);
+      if (session == nullptr) continue;
+      if (whole.size() <= limits::kSubscriberOutput) {
+        relay_.clients.report_limit(*session, link::ClientLimit::kMaxMemory,
+                                    "the subscriber was closed: there was no room for a message");
+      }
+      relay_.clients.cut_off(*session);
     }
   }
 }

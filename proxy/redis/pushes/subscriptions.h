@@ -20,11 +20,15 @@
 // channel's slot is delivered. A shard channel is subscribed to on that node only.
 //
 // The subscriptions of a client that is gone are removed in steps of limits::kTopicsAtOnce, so that
-// a client with millions of them delays nobody. PUBSUB counts them until then.
+// a client with millions of them delays nobody. PUBSUB counts them until then. Each new
+// subscription removes two of them, so that clients cannot add them faster than they go.
+//
+// Every backend gets a copy of each name, so all larger work waits for room in the feeds' queues.
 #pragma once
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -50,12 +54,16 @@ class Subscriptions final : public Receiver {
   enum class Verdict : uint8_t {
     kReady,    ///< the backends send messages of all topics
     kWait,     ///< the command must return Wait::kQuestion
+    kFull,     ///< the command must return Wait::kBackend
     kRefused,  ///< refusal() has the error, without its "-"
     kLost,     ///< a backend is unavailable; refusal() has the error
   };
   /// Subscribes the feeds to `names`. Must return kReady before add() is called for these names.
   Verdict prepare(Session& session, Kind kind, std::span<const std::string_view> names);
   const std::string& refusal() const { return refusal_; }
+
+  /// Returns true if the queue of a feed is full. The command must then return Wait::kBackend.
+  bool await_room(Session& session);
 
   /// Returns false if the session was subscribed already.
   bool add(Session& session, Kind kind, std::string_view name);
@@ -108,6 +116,7 @@ class Subscriptions final : public Receiver {
   };
   // The subscriptions of a client that is gone.
   struct Orphan {
+    uint32_t pool;
     std::unique_ptr<Subscriber> subscriber;
     base::Reservation leaving;
   };
@@ -122,6 +131,8 @@ class Subscriptions final : public Receiver {
     // The request number and the topic of each unanswered SUBSCRIBE.
     std::deque<std::pair<uint64_t, uint32_t>> subscribing;
     std::deque<std::pair<uint64_t, base::SlabId>> waiters;
+    // The topics from this kind and name on may lack their SUBSCRIBE: see catch_up().
+    std::optional<std::pair<Kind, std::string>> behind;
     std::string held;               // a message that arrives in pieces
     base::Reservation reservation;  // for the copies of `held`
     bool is_too_long = false;  // that message exceeds a subscriber's output limit, or max_memory
@@ -151,6 +162,8 @@ class Subscriptions final : public Receiver {
   void on_piece(link::Link& feed, const link::ReplyPiece& piece);
   /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
   void revive(link::Backend& backend);
+  /// Subscribes to the topics that the feed lacks, as far as its queue has room.
+  void catch_up(link::Backend& backend, Feed& feed);
   Feed& feed_of(const link::Backend& backend);
   bool open_feed(link::Backend& backend);
   void subscribe(link::Backend& backend, Feed& feed, const Topic& topic);
@@ -160,6 +173,9 @@ class Subscriptions final : public Receiver {
   /// Returns the work that was done. Removes topics of the subscriber until the work reaches
   /// `most`. A topic counts 1, and 1 more for each KiB of its name.
   size_t remove_some(Subscriber& subscriber, size_t most);
+  /// Returns false if a feed had no room. Does about `most` work, counted as in remove_some().
+  bool remove_orphans(size_t most);
+  bool have_room_for_removals(uint32_t pool) const;
   void drop_if_unused(const Topic& topic, Subscriber& last);
   void release_wanted(Subscriber& subscriber);
   void on_answered(Feed& feed, std::string_view error);
