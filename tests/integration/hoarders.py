@@ -47,8 +47,9 @@ class Hoarder:
         return True
 
 
-def attack(hoarders, is_over, seconds=120):
-    """Runs the hoarders until is_over(), and closes them."""
+def attack(hoarders, is_over, seconds=120, replace=None):
+    """Runs the hoarders until is_over(), and closes them. `replace` makes a new hoarder for each one
+    that the proxy has closed."""
     deadline = time.monotonic() + seconds * PATIENCE
     with selectors.DefaultSelector() as selector:
         try:
@@ -61,7 +62,14 @@ def attack(hoarders, is_over, seconds=120):
                 if time.monotonic() > deadline:
                     raise AssertionError("waited in vain: the end of the attack")
                 for key, events in selector.select(0.05):
-                    if not key.data.step(events) or not key.data.events():
+                    is_open = key.data.step(events)
+                    if not is_open and replace:
+                        selector.unregister(key.fileobj)
+                        key.fileobj.close()
+                        hoarders.remove(key.data)
+                        hoarders.append(new := replace())
+                        selector.register(new.socket, new.events(), new)
+                    elif not is_open or not key.data.events():
                         selector.unregister(key.fileobj)
                     elif key.data.events() != key.events:
                         selector.modify(key.fileobj, key.data.events(), key.data)
