@@ -46,7 +46,7 @@ bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   log_map_changes(*before, *map_);
   // The plan does not depend on members. Sessions matter only as owners of slots.
   return before->pools != map_->pools || before->backends != map_->backends ||
-         (before->sessions != map_->sessions && has_replicas());
+         before->rules != map_->rules || (before->sessions != map_->sessions && has_replicas());
 }
 
 void Topology::build_plan(const config::Settings& settings,
