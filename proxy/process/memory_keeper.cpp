@@ -26,6 +26,7 @@ constexpr size_t kUnmeasuredDivisor = 64;
 void MemoryKeeper::set_limit(uint64_t bytes) {
   budget_.limit = bytes;
   budget_.resident = io::resident_bytes();
+  smallest_ = std::min(smallest_, budget_.resident.load());  // a burst may precede the first tick
   io::keep_free_at_most(std::clamp(bytes / 32 / facts_.workers, 128 * limits::kKiB, kMostKeptFree));
   if (bytes < facts_.workers * limits::kMemoryPerWorker) {
     io::log_warn("max_memory is too small for so many workers, and may be exceeded",
