@@ -7,6 +7,7 @@ if(QUORATE_SANITIZE)
   list(APPEND environment "TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/tsan.supp")
   set(time_limit 1200)
 endif()
+list(APPEND environment "QUORATE_TIME_LIMIT=${time_limit}")
 
 file(GLOB programs CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_test.py)
 foreach(program ${programs})

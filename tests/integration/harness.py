@@ -10,6 +10,7 @@ quorate prints a failed assertion or a sanitizer report, or does not exit with 0
 """
 
 import ctypes
+import faulthandler
 import json
 import os
 import random
@@ -503,6 +504,8 @@ def main():
     """Runs the tests of the main module. Command-line words select tests by name."""
     suite = unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])
     words = sys.argv[1:]
+    if limit := os.environ.get("QUORATE_TIME_LIMIT"):  # shows where a test hangs, before ctest ends it
+        faulthandler.dump_traceback_later(int(limit) - 5)
 
     def chosen(tests):
         for one in tests:

@@ -240,6 +240,11 @@ class InFrontOfRedisCluster(AnyPool, RedisNodes):
     def redis(self, *options):
         return super().redis(*options, program=self.server)
 
+    def roles(self, client):
+        """Returns the id, the primary and the epoch of each node, as the client's node knows them."""
+        lines = [line.split() for line in client.ask("CLUSTER", "NODES").splitlines()]
+        return frozenset((words[0], words[3], words[6]) for words in lines)
+
     def test_every_mode_and_rueidis_hear_of_writes_through_another_proxy(self):
         self.cluster()
         proxy, _ = self.proxied()
@@ -302,9 +307,12 @@ class InFrontOfRedisCluster(AnyPool, RedisNodes):
         round_with("closed connections")
         writers[0].ask("FLUSHALL")
         load.judge(writers[0], "FLUSHALL")
-        self.clients[3].ask("CLUSTER", "FAILOVER")
-        while self.clients[3].ask("ROLE")[0] != b"master":
-            load.race(writers)
+        # A node ignores the failover of a replica that it does not know yet, or of an old epoch.
+        wait_until(lambda: len({self.roles(one) for one in self.clients}) == 1,
+                   "the nodes to agree on their roles", 40)
+        self.assertEqual(self.clients[3].ask("CLUSTER", "FAILOVER"), b"OK")
+        wait_until(lambda: load.race(writers) or self.clients[3].ask("ROLE")[0] == b"master",
+                   "the planned failover")
         round_with("a planned failover")
         self.nodes[1].kill()
         self.assertEqual(self.clients[4].ask("CLUSTER", "FAILOVER", "TAKEOVER"), b"OK")
