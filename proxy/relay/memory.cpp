@@ -1,7 +1,6 @@
 #include "proxy/relay/memory.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace quorate::relay {
 

@@ -293,9 +293,12 @@ class OneClient(Test):
                 self.assertEqual(client.read(), [b"subscribe", b"%d" % number, number + 1])
             print(f"      {(proxy.resident() - before) / count:.0f} bytes for each")
             self.assertLess(proxy.resident() - before, count * 320)
-        seen = set()
-        wait_until(lambda: seen.add(topics()) or 0 in seen, "the end of the subscriptions")
+            # One pipeline has all questions, so the speed of this process does not matter.
+            replies = other.ask_all([("CLIENT", "KILL", "TYPE", "pubsub"),
+                                     *[("CLIENT", "LIST"), ("PUBSUB", "NUMSUB", *samples)] * 10])
+        seen = {sum(reply[1::2]) for reply in replies[2::2]}
         self.assertTrue(seen - {0, len(samples)}, "the other client was served only before and after")
+        wait_until(lambda: topics() == 0, "the end of the subscriptions")
         wait_until(lambda: proxy.resident() < before + 16 * MIB, "the memory to be given back")
 
     def test_a_message_reaches_more_subscribers_than_max_memory_has_room_for_at_once(self):
