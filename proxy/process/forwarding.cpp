@@ -143,9 +143,9 @@ void Forwarding::admit_reply(relay::Forward& forward) {
     forward.room = std::move(room);
     return;
   }
-  base::release(forward.bytes);
+  std::string outcome = redis::Forwards::without_reply(forward.bytes);
+  forward.bytes.swap(outcome);
   base::release(forward.more);
-  forward.bytes = redis::Forwards::too_long();
 }
 
 bool Forwarding::put(uint32_t worker, relay::Forward forward) {

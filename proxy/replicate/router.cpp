@@ -157,6 +157,10 @@ void Router::on_forward_reply(ForwardId id, End end, std::string_view reply) {
       return timers_.retry_later(operation);
     case End::kUnknown:
       if (mutated(Mutation::kForwardAgain)) return route(operation);
+      if (operation.command.is_read()) {  // a read applies nothing
+        operations_.fail(operation, "TRYAGAIN there was no room for the reply of the slot's owner");
+        return operations_.finish(operation);
+      }
       [[fallthrough]];
     case End::kSucceeded:
     case End::kFailed:

@@ -31,6 +31,14 @@ std::string Forwards::too_long() {
                         "-INDETERMINATE executed, but the reply is too long to be passed on\r\n");
 }
 
+std::string Forwards::without_reply(std::string_view outcome) {
+  if (!outcome.empty() && static_cast<End>(outcome[0]) == End::kFailed) {
+    return encode_outcome(End::kFailed, "-OOM nothing was applied, and the error has no room\r\n");
+  }
+  return encode_outcome(End::kUnknown,
+                        "-INDETERMINATE executed, but the reply has no room within max_memory\r\n");
+}
+
 void Forwards::send(const ReplicatedPool& pool, const replicate::Output::Forwarded& forwarded) {
   relay::Forward forward;
   forward.header = {.from = relay_.pools.plan().session,

@@ -35,6 +35,8 @@ class Forwards {
   static std::string no_room();
   /// Returns the encoded outcome of a command that ran, but whose reply is too long to send back.
   static std::string too_long();
+  /// Returns what replaces an `outcome` for whose reply max_memory has no room.
+  static std::string without_reply(std::string_view outcome);
 
  private:
   struct Guest {

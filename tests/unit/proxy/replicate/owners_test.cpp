@@ -208,6 +208,20 @@ TEST_CASE("replicate: an owner to whom there is no room on the way keeps its slo
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
+TEST_CASE(
+    "replicate: a forwarded read whose reply is dropped has failed, and only a write is unknown") {
+  Scene scene;
+  scene.drop_replies(1);
+  CHECK(scene.call(1, {"set", "{k}", "v"}).starts_with("unknown -INDETERMINATE"));
+  scene.cut(0, 2);
+  REQUIRE(scene.call(0, {"set", "{k}", "w"}) == "ok +OK");
+  scene.cut(1, 0);  // the other two replicas differ, so the read needs the owner
+  const uint64_t id = scene.submit(1, {"get", "{k}"});
+  scene.pass(100ms);
+  CHECK(scene.counters(1).forwards == 2);
+  CHECK(scene.end_of(id).starts_with("failed -TRYAGAIN there was no room"));
+}
+
 TEST_CASE("replicate: a member without its memory does not count") {
   Scene scene(1);
   scene.cut(0, 2);

@@ -271,7 +271,9 @@ void Scene::carry_out(uint32_t index) {
   for (const auto& ended : output.guests_ended) {
     const auto found = guests_.find(static_cast<uint64_t>(ended.id));
     ASSERT(found != guests_.end());
-    told.push_back({found->second, ended.end, std::string(ended.reply)});
+    told.push_back(proxies_[found->second.from].drops_replies
+                       ? Told{found->second, End::kUnknown, "-INDETERMINATE no room\r\n"}
+                       : Told{found->second, ended.end, std::string(ended.reply)});
     guests_.erase(found);
   }
   publications_ += output.published.size();

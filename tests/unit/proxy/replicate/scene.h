@@ -79,6 +79,8 @@ class Scene {
 
   /// Sets whether this proxy's connections to other proxies have room for forwards.
   void give_room(uint32_t proxy, bool room) { proxies_[proxy].has_room = room; }
+  /// Replaces the replies to this proxy's forwards by an error, as at a full max_memory.
+  void drop_replies(uint32_t proxy) { proxies_[proxy].drops_replies = true; }
 
   // ---- Time.
 
@@ -148,6 +150,7 @@ class Scene {
     cluster::SessionId session{};
     std::map<uint64_t, std::string> ends;
     bool has_room = true;  ///< see give_room()
+    bool drops_replies = false;
   };
   struct Forward {
     uint32_t from = 0;
