@@ -198,6 +198,9 @@ class Link : public Channel {
   uint64_t front_begin() const {
     return std::max(requests_.kept(), std::min(answered_, requests_.sent()));
   }
+  /// Returns true if a server has answered a request whose end is not sent yet. front_begin() then
+  /// lies within that request.
+  bool was_answered_early() const { return answered_ > requests_.sent(); }
   /// Returns true if a part of the front reply was passed to its client.
   bool partly_delivered() const { return partly_delivered_; }
   void mark_partly_delivered() { partly_delivered_ = true; }

@@ -140,7 +140,8 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
     const uint64_t first = std::exchange(begin, std::min(pending.end, requests.end()));
     if (pending.kind == PendingKind::kDiscard) continue;
     const bool sent = pending.end <= requests.sent();
-    const bool kept = first >= requests.kept() && !pending.is_upload;
+    const bool has_foreign_bytes = i == 0 && link.was_answered_early();
+    const bool kept = first >= requests.kept() && !pending.is_upload && !has_foreign_bytes;
     const bool is_wanted =
         !pending.is_write && !pending.is_retry && joins_.session_of(pending) != nullptr;
     // A client that was closed for an earlier loss may have reconnected and repeated the command.
