@@ -138,7 +138,8 @@ class Pools:
         self.assertEqual(client.ask("lru_crawler mgdump all"), "ERROR")
         self.assertEqual(client.ask("lru_crawler foo"), "ERROR")
         self.assertEqual(client.ask("lru_crawler disable"), "OK")
-        wait_until(lambda: client.stat("lru_crawler", "settings") == "no", "them to end")
+        for direct in [Client(self, server.address) for server in self.servers]:
+            wait_until(lambda: direct.stat("lru_crawler", "settings") == "no", "each thread to end")
         self.assertEqual(client.ask("lru_crawler metadump all"),
                          "CLIENT_ERROR lru crawler disabled")
         wait_until(lambda: client.ask("lru_crawler enable") == "OK", "its thread to have ended")
