@@ -36,7 +36,7 @@ class PieceQueue {
   /// REQUIRES: each piece is non-empty and fits a frame; the total is at most kMaxMessageBytes.
   void add(FrameKind kind, std::vector<std::string> pieces);
   /// Lets long messages share the lanes only up to `bytes`, because the receiver has to keep all
-  /// incomplete messages. A longer message travels beside short ones only.
+  /// incomplete messages. A message beyond that waits for the lanes, and so do all behind it.
   void limit_lanes(size_t bytes) { room_ = bytes; }
   bool empty() const { return bytes_ == 0; }
   size_t bytes() const { return bytes_; }

@@ -108,6 +108,7 @@ relay::Dialect::LargePart RedisDialect::feed_large(Session& session, const char*
 }
 
 Progress RedisDialect::step_held(Session& session) {
+  if (!session.large->complete) return large_.stream_held(session);
   auto large = std::move(session.large);  // a finished command must not stay in the session
   Stop progress = large_.try_to_split(session, *large);
   if (!progress) {

@@ -5,6 +5,7 @@
 
 #include "backends/wire/learnt_call.h"
 #include "backends/wire/route_class.h"
+#include "consensus/base/release.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/queued_commands.h"
 
@@ -49,7 +50,9 @@ Progress LargeCommands::begin(Session& session, const wire::Request& start, std:
   if (backend == nullptr) return collect(session, spec, start, raw);
   // A complete command can take a main link.
   if (!backend->has_free(link::LinkKind::kSide, session.flavor) && seems_moderate(start, rest)) {
-    return collect(session, spec, start, raw);
+    const Progress collecting = collect(session, spec, start, raw);
+    session.large->may_stream = true;
+    return collecting;
   }
   link::Link* link = nullptr;
   if (const Stop stop = databases_.pick(session, *backend, Use::kLarge, link)) {
@@ -59,6 +62,31 @@ Progress LargeCommands::begin(Session& session, const wire::Request& start, std:
   read_rest(session, start, Sink::kLink);
   relay_.uploads.begin(session, *link, raw,
                        {.is_write = may_write(*spec), .detail = session.database});
+  return kDone;
+}
+
+Progress LargeCommands::stream_held(Session& session) {
+  session::LargeInput& large = *session.large;
+  wire::Request start;
+  const char* begin = large.held.data();
+  wire::frame_request(begin, begin + std::min(large.held.size(), 2 * limits::kReadBytes), {},
+                      start);
+  const Command command{session, *wire::find_command(start.name()), start.arguments, large.held};
+  // A reload or CLIENT PAUSE may have come since the command began.
+  link::Backend* backend = must_collect(command) ? nullptr : target_of(command);
+  link::Link* link = nullptr;
+  const Stop stop =
+      backend != nullptr ? databases_.pick(session, *backend, Use::kLarge, link) : std::nullopt;
+  if (stop && !stop->is_done()) return *stop;
+  large.may_stream = false;
+  if (backend == nullptr) return kDone;
+  large.sink = link != nullptr ? Sink::kLink : Sink::kNowhere;
+  if (link != nullptr) {
+    relay_.uploads.begin(session, *link, large.held,
+                         {.is_write = may_write(command.spec), .detail = session.database});
+  }
+  large.reservation.clear();
+  base::release(large.held);
   return kDone;
 }
 

@@ -25,6 +25,8 @@ class LargeCommands {
   /// `rest` has the bytes that have arrived behind `raw`.
   Progress begin(Session& session, const wire::Request& start, std::string_view raw,
                  std::string_view rest);
+  /// Moves an incomplete command that only seemed moderate to a side link.
+  Progress stream_held(Session& session);
   /// Returns nothing if the collected command must be dispatched as usual. Otherwise splits an
   /// MSET, MGET or DEL without a list of its arguments, which would be larger than the command.
   Stop try_to_split(Session& session, const session::LargeInput& large);

@@ -61,7 +61,8 @@ class Dialect {
   };
   /// Scans further bytes of session.large.
   virtual LargePart feed_large(Session& session, const char* begin, const char* end) = 0;
-  /// Dispatches a large command that was collected whole.
+  /// Dispatches a large command that was collected whole, or that has outgrown
+  /// LargeInput::may_stream.
   virtual Progress step_held(Session& session) = 0;
 
   // --- limits ---

@@ -143,14 +143,32 @@ void Joins::drop_replies(Session& session) {
   });
 }
 
+void Joins::on_session_end(Session& session) {
+  // A search of all joins for each of a thousand sessions would stall the worker.
+  constexpr size_t kBytesWorthOneVisit = 64;
+  if (session.joined_bytes == 0) return;
+  orphaned_bytes_ += session.joined_bytes;
+  if (orphaned_bytes_ < kBytesWorthOneVisit * open_.size()) return;
+  orphaned_bytes_ = 0;
+  open_.for_each([&](Join& join) {
+    const bool is_orphan = join.session == session.id || clients_.find(join.session) == nullptr;
+    if (is_orphan && join.may_drop_replies()) release(join);
+  });
+}
+
 void Joins::drop_replies(Session& session, Join& join) {
   if (!session.dead) {
     clients_.report_limit(session, link::ClientLimit::kMaxMemory,
                           "the reply to a split command was replaced by an error");
   }
+  session.joined_bytes -= join.held_bytes + join.key_bytes;
+  release(join);
+}
+
+void Joins::release(Join& join) {
   join.lacks_memory = true;
   join.reservation.clear();
-  session.joined_bytes -= std::exchange(join.held_bytes, 0) + std::exchange(join.key_bytes, 0);
+  join.held_bytes = join.key_bytes = 0;
   base::release(join.memory.order);
   base::release(join.memory.keys);
   base::release(join.memory.key_sizes);

@@ -70,7 +70,7 @@ class Joins final : public Receiver {
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;
-  void on_session_end(Session& session) override { drop_replies(session); }
+  void on_session_end(Session& session) override;
 
  private:
   static constexpr size_t kKeptJoinMemory = 256;
@@ -82,6 +82,7 @@ class Joins final : public Receiver {
   /// Adds bytes to a fragment, within max_split and max_memory. Nothing is kept without a session.
   void hold(Session* session, Join& join, Fragment& fragment, std::string_view bytes);
   void drop_replies(Session& session, Join& join);
+  static void release(Join& join);
   void finish(Join& join);
   /// Keeps the join's buffers for a later join, unless they are large.
   void recycle(JoinMemory& memory);
@@ -97,6 +98,7 @@ class Joins final : public Receiver {
   Requests& requests_;
   base::Slab<Join> open_;
   std::vector<JoinMemory> free_join_memory_;
+  size_t orphaned_bytes_ = 0;  // what the joins of ended sessions may still hold
 };
 
 }  // namespace quorate::relay

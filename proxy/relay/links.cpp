@@ -118,8 +118,7 @@ bool Links::waits_for(Session& session, Link& link) {
   return true;
 }
 
-bool Links::resume_next_waiter() {
-  resumed_waiter_ = {};
+Session* Links::find_waiter() {
   for (; !offering_.empty() && !memory_.must_measure(); offering_.pop_back()) {
     Link& link = *offering_.back();
     while (!link.waiters.empty() && link.takes_commands()) {
@@ -127,12 +126,12 @@ bool Links::resume_next_waiter() {
       link.waiters.pop_front();
       if (session == nullptr || session->wait != Wait::kBackend) continue;
       resumed_waiter_ = session->id;
-      clients_.resume(*session);
-      return true;
+      session->wait = Wait::kNone;
+      return session;
     }
     link.waiters.trim(0);
   }
-  return false;
+  return nullptr;
 }
 
 void Links::dismiss_waiters(Link& link) {

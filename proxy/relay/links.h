@@ -64,15 +64,19 @@ class Links {
   static Wait wait_to_open(const Session& session, link::Backend& backend);
   /// Resumes the sessions that wait for room on a lent link of the backend.
   void wake_queue_waiters(link::Backend& backend);
-  /// Lists the link for resume_next_waiter(), because its queue may have shrunk.
+  /// Lists the link for take_waiter(), because its queue may have shrunk.
   void offer_room(link::Link& link) {
     if (link.waiters.empty()) [[likely]]
       return;
     offering_.push_back(&link);
     turn_.set_ready_work(true);
   }
-  /// Returns false if no listed link has room for a waiting session. Otherwise resumes one session.
-  bool resume_next_waiter();
+  /// Returns the next session for which a listed link has room, or nullptr. The caller must run
+  /// that session at once.
+  Session* take_waiter() {
+    resumed_waiter_ = {};
+    return offering_.empty() ? nullptr : find_waiter();
+  }
   /// Resumes all sessions that wait for the link, which has been closed.
   void dismiss_waiters(link::Link& link);
   /// Resumes as many sessions as may open a pinned link now.
@@ -86,6 +90,7 @@ class Links {
   static std::string all_lent_error(const link::Backend& backend);
 
  private:
+  Session* find_waiter();
   OrWait<Pick> pick_with_care(Session& session, link::Backend& backend, Use use, link::Link*& link);
   /// Returns false if the command must be refused. Otherwise queues the session for a side link.
   bool queue_for_side(Session& session, link::Backend& backend);

@@ -211,9 +211,11 @@ void Relay::run_ready_work() {
     if (link::Link* link = core_.backends.take_resumable()) {
       link_reader_.resume(*link);
       core_.links.offer_room(*link);
+    } else if (Session* waiter = core_.links.take_waiter()) {
+      client_reader_.resume(*waiter);  // before a session whose reply has made the room
     } else if (Session* session = core_.clients.take_scheduled()) {
       client_reader_.resume(*session);
-    } else if (!core_.links.resume_next_waiter()) {
+    } else {
       break;
     }
   }

@@ -64,6 +64,10 @@ Wait Uploads::send_gathered(Session& session) {
 Consumed Uploads::consume(Session& session, const char* begin, const char* end) {
   using Sink = session::LargeInput::Sink;
   session::LargeInput& large = *session.large;
+  if (large.may_stream && large.held.size() > limits::kModerateCommandBytes) {
+    const Progress progress = dialects_.of(session).step_held(session);
+    if (!progress.is_done()) return {progress.wait(), 0};
+  }
   if (large.sink == Sink::kLink && large.link->requests().unsent() > limits::kOutputHighWater) {
     backends_.of(*large.link).waiters.for_queue.push_back(session.id);
     return {Wait::kBackend, 0};
@@ -116,7 +120,8 @@ void Uploads::send(Session& session, const char* bytes, size_t count) {
 
 void Uploads::collect(Session& session, std::string_view bytes) {
   session::LargeInput& large = *session.large;
-  if (large.held_bytes() + bytes.size() > pools_[session.pool].plan->limits.max_split) {
+  if (!large.may_stream &&
+      large.held_bytes() + bytes.size() > pools_[session.pool].plan->limits.max_split) {
     return refuse(session, link::ClientLimit::kMaxSplit);
   }
   const size_t cost = large.cost_bytes() + bytes.size() * large.cost.per_byte;
@@ -178,7 +183,7 @@ void Uploads::give_up(Session& session, std::string_view error) {
         pending.shape == kSilent;
     ++pools_[session.pool].counters.own_errors;
     output_.fill_slot(session, pending.slot, error.data(), silent ? 0 : error.size(), true);
-  } else if (!error.empty()) {
+  } else if (!error.empty() && (large == nullptr || large->request.shape != kSilent)) {
     output_.reply_own_error(session, error);
   }
   abandon(session);

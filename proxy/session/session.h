@@ -135,6 +135,7 @@ struct LargeInput {
   bool answered = false;           ///< kLink: the server replied before the upload ended
   uint64_t received = 0;           ///< bytes behind the command's first read
   bool complete = false;           ///< kHold, kGather: the command is complete and awaits dispatch
+  bool may_stream = false;         ///< kHold: the command is held only while it stays moderate
   bool echoes = false;             ///< kNowhere, memcached text: every line is answered ERROR
   std::string held;                ///< kHold, kGather
   std::vector<uint8_t> key_sizes;  ///< kHold, memcached text: the size of each key in `held`

@@ -3,6 +3,7 @@ of the peak stays below the bound, a neighbour gets every reply, and the memory 
 
 import re
 import resource
+import socket
 import struct
 
 import harness
@@ -170,6 +171,26 @@ class SlowBackends(Attacks, Test):
     def test_memcached_keys_that_wait_for_one_frozen_backend(self):
         line = b"get" + (b" " + b"k" * 250) * 200 + b"".join(b" %d" % key for key in range(20))
         self.frozen_attack("memcached", lambda _: line + b"\r\n")
+
+    def test_the_end_of_thousands_of_clients_with_half_answered_commands_takes_little_work(self):
+        proxy, servers = self.redis_pool(2, 1, **PATIENT)
+        (silent,), (answered,) = self.keys_by_owner(proxy, servers, 1)
+        work = lambda: sum(map(int, proxy.stat()[11:13]))
+        open_clients = lambda: proxy.metric("quorate_clients")
+        servers[0].freeze()
+        self.addCleanup(servers[0].thaw)
+        before = work()
+        clients = [harness.connect(proxy.address()) for _ in range(8000)]
+        for client in clients:
+            client.sendall(encode("MGET", silent, answered) * 4)
+        wait_until(lambda: proxy.metric("quorate_backend_requests_total") >= 8 * len(clients), "the reads")
+        to_begin = work() - before
+        for client in clients:
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            client.close()
+        wait_until(lambda: open_clients() == 0, "the end of the clients")
+        # A search of all commands for each client took 3.5 times the work of the beginning.
+        self.assertLess(work() - before - to_begin, 2 * to_begin)
 
     def test_moderate_values_pass_while_stalled_uploads_hold_all_side_connections(self):
         pools = {"p": {"backends": [self.redis().address]},

@@ -143,7 +143,10 @@ Progress PubSub::remove_topics(Session& session, TopicKind kind, Arguments names
     return finish_unsubscribe(session);
   }
   if (!subscriptions_.has_received_all(session)) return Wait::kQuestion;
-  if (has_much(session) && subscriptions_.await_room(session)) return Wait::kBackend;
+  if (has_much(session) && !subscriptions_.have_room_for_removals(session.pool) &&
+      subscriptions_.await_room(session)) {
+    return Wait::kBackend;
+  }
   text_.clear();
   const auto remove = [&](std::string_view name) {
     subscriptions_.remove(session, kind, name);

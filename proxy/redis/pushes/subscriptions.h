@@ -64,6 +64,8 @@ class Subscriptions final : public Receiver {
 
   /// Returns true if the queue of a feed is full. The command must then return Wait::kBackend.
   bool await_room(Session& session);
+  /// Returns true if the pool's feeds take removals, which may fill them beyond their bound.
+  bool have_room_for_removals(uint32_t pool) const;
 
   /// Returns false if the session was subscribed already.
   bool add(Session& session, Kind kind, std::string_view name);
@@ -175,7 +177,6 @@ class Subscriptions final : public Receiver {
   size_t remove_some(Subscriber& subscriber, size_t most);
   /// Returns false if a feed had no room. Does about `most` work, counted as in remove_some().
   bool remove_orphans(size_t most);
-  bool have_room_for_removals(uint32_t pool) const;
   void drop_if_unused(const Topic& topic, Subscriber& last);
   void release_wanted(Subscriber& subscriber);
   void on_answered(Feed& feed, std::string_view error);
