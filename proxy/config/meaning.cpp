@@ -4,11 +4,13 @@
 #include <string>
 #include <vector>
 
+#include "consensus/base/limits.h"
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/address.h"
 #include "proxy/config/cluster_checks.h"
 #include "proxy/config/pool_checks.h"
 #include "proxy/config/replication_checks.h"
+#include "proxy/config/units.h"
 
 namespace quorate::config {
 namespace {
@@ -106,6 +108,14 @@ void check_admin(const Settings& settings, const Places& places, Findings& findi
       "the admin address has no password: anyone who can connect to it sees the pools");
 }
 
+void check_memory(const Settings& settings, const Places& places, Findings& findings) {
+  const uint64_t needed = uint64_t{settings.workers} * limits::kMemoryPerWorker;
+  if (settings.max_memory == 0 || settings.max_memory >= needed) return;
+  findings.warning(places.of("max_memory", "workers"),
+                   "max_memory may be exceeded: " + std::to_string(settings.workers) +
+                       " workers need at least " + size_text(needed));
+}
+
 }  // namespace
 
 void check_meaning(const Settings& settings, const Places& places, Findings& findings) {
@@ -120,6 +130,7 @@ void check_meaning(const Settings& settings, const Places& places, Findings& fin
   check_listeners(settings, places, findings);
   check_shared_servers(settings, places, findings);
   check_admin(settings, places, findings);
+  check_memory(settings, places, findings);
   check_cluster(settings.cluster, TableFindings("cluster", places, findings));
 }
 

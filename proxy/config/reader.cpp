@@ -349,10 +349,12 @@ void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&, uin
 
 void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
                           uint64_t& target) {
+  // A default of zero means "automatic", and is no example of a size.
+  const std::string example = slot.default_text == "\"0B\"" ? "\"512MiB\"" : slot.default_text;
   if (std::holds_alternative<int64_t>(value.content)) {
-    return fail(value, slot, "a size needs a unit, as in " + slot.default_text);
+    return fail(value, slot, "a size needs a unit, as in " + example);
   }
-  const auto text = read_text(value, slot, secrets, "a size, as in " + slot.default_text);
+  const auto text = read_text(value, slot, secrets, "a size, as in " + example);
   if (!text) return;
   const auto size = parse_size(text->value);
   if (!size) return fail(value, slot, text->explain(size.error(), "a size"));

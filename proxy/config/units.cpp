@@ -37,24 +37,11 @@ struct Habit {
   std::string_view written;
   std::string_view unit;
 };
-constexpr std::array<Habit, 18> kHabits{{
-    {"sec", "s"},
-    {"secs", "s"},
-    {"second", "s"},
-    {"seconds", "s"},
-    {"min", "m"},
-    {"mins", "m"},
-    {"minute", "m"},
-    {"minutes", "m"},
-    {"hour", "h"},
-    {"hours", "h"},
-    {"msec", "ms"},
-    {"usec", "us"},
-    {"k", "KiB"},
-    {"kb", "KiB"},
-    {"mb", "MiB"},
-    {"gb", "GiB"},
-    {"g", "GiB"},
+constexpr std::array<Habit, 21> kHabits{{
+    {"sec", "s"},   {"secs", "s"},   {"second", "s"},  {"seconds", "s"}, {"min", "m"},
+    {"mins", "m"},  {"minute", "m"}, {"minutes", "m"}, {"hour", "h"},    {"hours", "h"},
+    {"msec", "ms"}, {"usec", "us"},  {"k", "KiB"},     {"kb", "KiB"},    {"mb", "MiB"},
+    {"gb", "GiB"},  {"g", "GiB"},    {"ki", "KiB"},    {"mi", "MiB"},    {"gi", "GiB"},
     {"bytes", "B"},
 }};
 
