@@ -168,9 +168,9 @@ std::optional<Refused> refusal_to_send(const Request& request, const cluster::Pr
   const auto* raise = std::get_if<cluster::RaiseRules>(change);
   const auto needed = raise != nullptr ? raise->rules : cluster::rules_of_change(*change);
   if (needed <= receiver.rules) return std::nullopt;
-  return Refused{Refused::Reason::kInvalid, "every member must know rules " +
-                                                std::to_string(needed) + " first: a voter runs " +
-                                                to_string(receiver)};
+  return Refused{Refused::Reason::kInvalid,
+                 "every member must know rules " + std::to_string(needed) +
+                     " first: one of the voters runs " + to_string(receiver)};
 }
 
 std::string encode(const MemberMessage& message) { return base::encode_fields<Format>(message); }

@@ -81,10 +81,12 @@ void write_replica_warnings(const Json& status, std::ostream& err) {
 
 /// Names the proxies that keep the rules from rising. Only the leader knows them.
 void write_rules_note(const Json& from_leader, std::ostream& err) {
-  for (const Json& proxy : from_leader.value("rules_wait_for", Json::array())) {
+  const Json proxies = from_leader.value("rules_wait_for", Json::array());
+  for (const Json& proxy : proxies) {
     err << "note: the cluster stays at rules " << at(from_leader, "rules") << " because of "
         << shown(proxy) << "\n";
   }
+  if (!proxies.empty()) err << "note: an old release or max_rules gives a proxy older rules\n";
 }
 
 /// Writes the proxy's memory, and the clients that hold most of it.
@@ -200,6 +202,25 @@ int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ost
 void show_plan(const Json& plan, std::ostream& out) {
   out << "plan: " << at(plan, "what") << "\n";
   for (const Json& line : plan.at("consequences")) out << "  - " << shown(line) << "\n";
+}
+
+/// Returns kExitOk unless a member is too old or does not answer. Adds the old observers to the
+/// plan of `member raise-rules`. Only the leader knows these proxies.
+int complete_rules_plan(const ChangeOptions& options, Json& plan, std::ostream& err) {
+  if (options.what != "member raise-rules") return kExitOk;
+  const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
+  int result = problem_with(answer, options.admin, err);
+  if (result != kExitOk) return result;
+  for (const Json& entry : answer.body.value("rules_wait_for", Json::array())) {
+    const std::string proxy = shown(entry);
+    if (proxy.starts_with("observer ")) {
+      plan["consequences"].push_back("cut off: " + proxy);
+    } else {
+      err << "quorate: the rules cannot rise because of " << proxy << "\n";
+      result = kExitFailed;
+    }
+  }
+  return result;
 }
 
 /// Returns kExitOk if the operator confirms the plan.
@@ -342,6 +363,8 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
         problem != kExitOk) {
       return problem;
     }
+    if (const int problem = complete_rules_plan(options, answered, err); problem != kExitOk)
+      return problem;
     for (const std::string& line : strays()) answered["consequences"].push_back(line);
     if (options.dry_run && options.form == OutputForm::kJson) {
       write_line(answered, out);

@@ -114,7 +114,8 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
   const Reply reply = conversation.ask({"INFO"});
   if (!reply) return inspection;
   const std::string_view info(reply->str == nullptr ? "" : reply->str, reply->len);
-  inspection.version = field(info, "redis_version");
+  inspection.version = field(info, "valkey_version");
+  if (inspection.version.empty()) inspection.version = field(info, "redis_version");
   inspection.role = field(info, "role");
   inspection.eviction_policy = field(info, "maxmemory_policy");
   if (inspection.role == "slave" && needed == RedisRole::kPrimary) {

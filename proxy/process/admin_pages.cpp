@@ -47,9 +47,11 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
   }
   const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
   if (!pool.follows_servers && agreed == nullptr) {
-    std::string why = standing().in_touch
+    const member::Standing now = standing();
+    std::string why = now.in_touch
                           ? control::wait_for_rules(from_.settings, pool.name, from_.topology.map())
-                          : "not served until the cluster is reachable";
+                      : now.outdated.empty() ? "not served until the cluster is reachable"
+                                             : "not served, because this proxy is too old";
     if (why.empty()) why = "not defined in the cluster yet";
     lines.push_back("[-]pool " + pool.name + ": " + why);
     return false;
@@ -133,7 +135,8 @@ void AdminPages::status(std::function<void(std::string)> answer) {
         for (const auto& [serial, backend] : from_.topology.map().backends) {
           page.objections[serial] = from_.admission.objection_to(serial);
         }
-        if (is_alone_ || from_.topology.map().cluster) {
+        // The map of an outdated proxy says nothing about the cluster.
+        if (is_alone_ || (from_.topology.map().cluster && page.standing.outdated.empty())) {
           page.differences = control::differences(from_.settings, from_.topology.map());
         }
         answer(page.json());

@@ -117,6 +117,8 @@ class Rules(QuorumTest):
         refused = observer.cli("member", "raise-rules", "--yes")
         self.assertIn(f"every member must know rules {newest} first", refused.stderr)
         self.assertEqual(refused.returncode, 1)
+        refused = observer.cli("member", "raise-rules", "--dry-run")
+        self.assertEqual((refused.returncode, "because of member c" in refused.stderr), (1, True))
 
         self.restart(c, None)
         wait_until(lambda: self.leader(members).standing().get("rules_wait_for") ==
@@ -129,6 +131,7 @@ class Rules(QuorumTest):
         self.assertRegex(self.ok(a.cli("status")), rf"\Aquorate\ta\t.*\t{release}\t1\n")
         wait_until(lambda: self.serves(observer), "the old observer to serve", 30)
 
+        self.assertIn("cut off: observer o", self.ok(a.cli("member", "raise-rules", "--dry-run")))
         self.ok(a.cli("member", "raise-rules", "--yes"))
         for member in members:
             wait_until(lambda member=member: member.proxy.metric("quorate_group_rules_version") ==

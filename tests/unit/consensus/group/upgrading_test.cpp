@@ -208,7 +208,7 @@ TEST_CASE("an old observer of any member holds the rules, until it leaves or an 
 TEST_CASE("a request is not sent to a leader that could not read it") {
   Fleet fleet({kOldProgram, kNewProgram, kNewProgram});
   CHECK(std::get<Refused>(fleet.ask(2, cluster::RaiseRules{2})).text ==
-        "every member must know rules 2 first: a voter runs release old with rules 1");
+        "every member must know rules 2 first: one of the voters runs release old with rules 1");
 }
 
 TEST_CASE("a proxy that is too old is refused, unless it is a voter that can go on voting") {
