@@ -105,7 +105,7 @@ class Link : public Channel {
   }
 
   /// Like has_room(), for a client's new command, which must also respect limit_queue().
-  bool takes_commands() const {
+  [[gnu::always_inline]] bool takes_commands() const {
     if (state_ == LinkState::kClosed || pendings_.size() >= most_commands_) return false;
     if (requests_.size() <= surely_fitting_bytes_) [[likely]]
       return true;

@@ -51,7 +51,7 @@ class ArgumentList {
   void clear() { size_ = 0; }
   /// Makes room for `count` arguments. Growing step by step takes up to three times the memory.
   void reserve(size_t count);
-  void add(const char* bytes, size_t count) {
+  [[gnu::always_inline]] void add(const char* bytes, size_t count) {
     if (size_ == capacity_) [[unlikely]]
       reserve(std::max<size_t>(2 * size_t{capacity_}, 16));
     items_[size_++] = {bytes, count};
@@ -119,7 +119,7 @@ inline constexpr ptrdiff_t kShortLine = 7;
 /// Returns the number of 1 to 4 digits in the line at `p`, and moves `p` past the line's CR LF.
 /// Returns -1 for any other line. `p` points to the type byte.
 /// REQUIRES: kShortLine readable bytes at `p`.
-inline int64_t read_short_line(const char*& p) {
+[[gnu::always_inline]] inline int64_t read_short_line(const char*& p) {
   int64_t number = static_cast<unsigned char>(p[1]) - '0';
   if (static_cast<uint64_t>(number) > 9) return -1;
   p += 2;
