@@ -100,7 +100,10 @@ size_t Shedding::rank_of(const Session& session, const session::Holdings& holdin
   const size_t passing = holdings.commands + holdings.replies;
   const size_t usual =
       std::min(session.pacing.largest_value() * kUsualCopies, budget_.limit / kLargestUsualDivisor);
-  const bool is_usual = passing <= usual && session.backlog == nullptr;
+  // The backlog of an incomplete command is the rest of that command, which waits for the worker.
+  const bool has_more_commands =
+      session.backlog != nullptr && (session.large == nullptr || session.large->complete);
+  const bool is_usual = passing <= usual && !has_more_commands;
   return holdings.total() - passing + (is_usual ? passing / kUsualDiscount : passing);
 }
 
