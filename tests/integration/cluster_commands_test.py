@@ -91,9 +91,9 @@ class Commands(ClusterTest):
                               leader.name: "leader"})
             self.assertTrue(all(row["behind"] < 5 for row in rows.values()))
             self.assertTrue(all(row["last_contact"] < 30 for row in rows.values()))
-        table = self.ok(self.observer.cli("member", "list")).splitlines()
-        self.assertNotIn("-", table[-1].split("\t")[5:])
-        self.assertEqual(len(table), 4)
+        table = lambda: self.ok(self.observer.cli("member", "list")).splitlines()
+        wait_until(lambda: "-" not in table()[-1].split("\t")[5:], "the leader to know the observer's release")
+        self.assertEqual(len(table()), 4)
 
     def test_an_observers_status_names_the_leader_as_a_voters_does(self):
         leader = self.leader(self.voters)
