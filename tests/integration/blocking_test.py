@@ -53,11 +53,12 @@ class OneBackend(harness.Test):
     def test_a_client_stays_blocked_when_one_of_its_keys_gets_another_type(self):
         keys = ["{a}1", "{a}2", "{a}3", *(f"k{n}" for n in range(20))]
         for count in (1, 3):
-            proxy, _ = self.redis_pool(count)
-            with Resp(proxy.address()) as client, Resp(proxy.address()) as other:
+            proxy, servers = self.redis_pool(count)
+            waits_at = servers[0].address if count == 1 else proxy.address()
+            with Resp(proxy.address()) as client, Resp(proxy.address()) as other, Resp(waits_at) as place:
                 for pushed in ("{a}3", "k19"):
                     client.send("BLPOP", *keys, 0)
-                    wait_until(lambda: b"blocked_clients:1" in other.ask("INFO", "clients"), "the pop")
+                    wait_until(lambda: b"blocked_clients:1" in place.ask("INFO", "clients"), "the pop")
                     other.ask("SET", "{a}2", "text")
                     other.ask("RPUSH", pushed, "job")
                     self.assertEqual(client.read(), [pushed.encode(), b"job"])

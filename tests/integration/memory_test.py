@@ -300,7 +300,7 @@ class OneClient(Test):
         self.assertRegex(client.read(), b"^OOM ")
 
     def test_many_subscriptions_of_one_command_are_made_and_ended_in_steps(self):
-        proxy = self.pool("256MiB", workers=1)
+        proxy = self.pool("256MiB", workers=1, users="user operator on >secret ~* &* +@all")
         before = proxy.resident()
         count = 200_000
         other = Resp(proxy.address())
@@ -314,11 +314,12 @@ class OneClient(Test):
                 self.assertEqual(client.read(), [b"subscribe", b"%d" % number, number + 1])
             print(f"      {(proxy.resident() - before) / count:.0f} bytes for each")
             self.assertLess(proxy.resident() - before, count * 320)
-            # One pipeline has all questions, so the speed of this process does not matter.
+            # The worker's own timer ends the pause and starts the steps, so no other speed matters.
+            other.ask("AUTH", "operator", "secret")
             replies = other.ask_all([("CLIENT", "KILL", "TYPE", "pubsub"),
-                                     *[("CLIENT", "LIST"), ("PUBSUB", "NUMSUB", *samples)] * 10])
+                                     *[("CLIENT", "PAUSE", 3), ("PUBSUB", "NUMSUB", *samples)] * 5])
         seen = {sum(reply[1::2]) for reply in replies[2::2]}
-        self.assertTrue(seen - {0, len(samples)}, "the other client was served only before and after")
+        self.assertTrue(seen - {0, len(samples)}, f"the other client saw only {seen}")
         wait_until(lambda: topics() == 0, "the end of the subscriptions")
         wait_until(lambda: proxy.resident() < before + 16 * MIB, "the memory to be given back")
 
