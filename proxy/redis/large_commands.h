@@ -1,6 +1,7 @@
 // LargeCommands: starts a command that is too large for the read buffer (session.large). The
 // command streams to its backend if its first arguments name that backend. Otherwise the command is
-// collected whole and dispatched as usual.
+// collected whole and dispatched as usual. So is a command that seems moderate while no side link
+// is free; stream_held() corrects a wrong guess.
 #pragma once
 
 #include <string_view>

@@ -61,8 +61,8 @@ class Dialect {
   };
   /// Scans further bytes of session.large.
   virtual LargePart feed_large(Session& session, const char* begin, const char* end) = 0;
-  /// Dispatches a large command that was collected whole, or that has outgrown
-  /// LargeInput::may_stream.
+  /// Dispatches a large command that was collected whole. An incomplete command comes here only if
+  /// it has LargeInput::may_stream and is no longer moderate. That command then starts to stream.
   virtual Progress step_held(Session& session) = 0;
 
   // --- limits ---

@@ -70,6 +70,7 @@ class Joins final : public Receiver {
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;
+  /// Frees what the joins of ended sessions hold, once that is worth a search of all joins.
   void on_session_end(Session& session) override;
 
  private:
@@ -82,6 +83,7 @@ class Joins final : public Receiver {
   /// Adds bytes to a fragment, within max_split and max_memory. Nothing is kept without a session.
   void hold(Session* session, Join& join, Fragment& fragment, std::string_view bytes);
   void drop_replies(Session& session, Join& join);
+  /// Frees the join's keys and replies, and leaves the session's count as it is.
   static void release(Join& join);
   void finish(Join& join);
   /// Keeps the join's buffers for a later join, unless they are large.

@@ -1,6 +1,7 @@
 // Uploads: commands that are too large for one read buffer (session.large). Their bytes stream to a
 // lent link, are collected within max_split and max_memory, or are dropped, as the dialect has
-// decided.
+// decided. If all side links are in use, a moderate command (limits::kModerateCommandBytes) is
+// collected for a main link instead. max_split does not apply to that command.
 #pragma once
 
 #include <string_view>
