@@ -11,11 +11,11 @@ namespace {
 template <class Kind, class... Kinds>
 concept OneOf = (std::is_same_v<Kind, Kinds> || ...);
 
-/// The kinds of release 0.1.0, except DefinePool. This list never grows.
+/// The kinds of release 0.1.0, except DefinePool and AddBackend. This list never grows.
 template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
-                RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend,
-                NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease,
-                RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend, ThawSlots>
+                RemovePool, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity,
+                AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease,
+                Recover, BeginMove, EndMove, DismissBackend, ThawSlots>
               Kind>
 RulesVersion rules_needed(const Kind&) {
   return kFirstRules;
@@ -70,29 +70,42 @@ RulesVersion rules_needed(Distribution distribution) {
 }
 
 /// Release 0.1.0 decodes all these modes, but serves only kNone and kQuorum. A release that serves
-/// another mode must give that mode its own rules.
+/// kByzantine must give that mode its own rules.
 RulesVersion rules_needed(Consistency consistency) {
   switch (consistency) {
     case Consistency::kNone:
-    case Consistency::kAsync:
-    case Consistency::kAll:
     case Consistency::kQuorum:
     case Consistency::kByzantine: return kFirstRules;
+    case Consistency::kAsync:
+    case Consistency::kAll: return 3;
   }
   return kNewestRules;
 }
 
+RulesVersion rules_needed(const BackendRules& backend) {
+  return backend.shard.empty() && backend.replicate_from.empty() ? kFirstRules : 3;
+}
+
+RulesVersion rules_needed(const AddBackend& change) { return rules_needed(change.rules); }
+
 RulesVersion rules_needed(const DefinePool& change) {
   const PoolRules& pool = change.rules;
-  return std::max({rules_needed(pool.protocol), rules_needed(pool.consistency),
-                   rules_needed(pool.on_eject), rules_needed(pool.placement.hash),
-                   rules_needed(pool.placement.distribution)});
+  RulesVersion needed = std::max({rules_needed(pool.protocol), rules_needed(pool.consistency),
+                                  rules_needed(pool.on_eject), rules_needed(pool.placement.hash),
+                                  rules_needed(pool.placement.distribution)});
+  if (pool.bounded_loss) needed = std::max<RulesVersion>(needed, 3);
+  for (const BackendRules& backend : change.backends) {
+    needed = std::max(needed, rules_needed(backend));
+  }
+  return needed;
 }
 
 /// A raise must be possible under all rules. The leader waits for the members (group/census.h).
 RulesVersion rules_needed(const RaiseRules&) { return kFirstRules; }
 
 RulesVersion rules_needed(const NoteRelease&) { return 2; }
+RulesVersion rules_needed(const SetShard&) { return 3; }
+RulesVersion rules_needed(const RemoveShard&) { return 3; }
 
 }  // namespace
 

@@ -3,6 +3,7 @@
 //
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
 // slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot members.
+// shard_changes.cpp: shards. pool_rules.cpp: the validation of settings.
 #pragma once
 
 #include <optional>
@@ -46,6 +47,8 @@ Verdict check(const ClusterMap& map, const EndMove& change);
 Verdict check(const ClusterMap& map, const ThawSlots& change);
 Verdict check(const ClusterMap& map, const RaiseRules& change);
 Verdict check(const ClusterMap& map, const NoteRelease& change);
+Verdict check(const ClusterMap& map, const SetShard& change);
+Verdict check(const ClusterMap& map, const RemoveShard& change);
 
 /// Returns an objection to an allowed change, or nullopt. Called only before proposing the change.
 Verdict advise(const ClusterMap& map, const DefinePool& change);
@@ -79,6 +82,8 @@ Applied carry_out(ClusterMap& map, const EndMove& change);
 Applied carry_out(ClusterMap& map, const ThawSlots& change);
 Applied carry_out(ClusterMap& map, const RaiseRules& change);
 Applied carry_out(ClusterMap& map, const NoteRelease& change);
+Applied carry_out(ClusterMap& map, const SetShard& change);
+Applied carry_out(ClusterMap& map, const RemoveShard& change);
 
 // ---- Slots (slot_changes.cpp).
 
@@ -112,10 +117,44 @@ bool configurations_end(const Pool& pool, uint16_t first, uint16_t count, uint32
 
 // ---- Pools (pool_changes.cpp).
 
+/// Brings a pool's shards and spares in line with its backends, and gives the pool a new epoch if
+/// its view differs from `before`. Returns the pool's epoch.
+uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before);
+
+/// Applies `edit` to a pool or its backends, then settles the ring. Returns the pool's epoch.
+template <class Edit>
+uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
+  const PoolView before = view_of(map, map.pools.at(serial));
+  edit();
+  return settle_ring(map, serial, before);
+}
+
+// ---- Settings (pool_rules.cpp).
+
 /// Returns an error text if the rules are invalid.
 std::optional<std::string> problem_with(const PoolRules& rules);
+/// Returns an error text if `placement` cannot place the backends.
+std::optional<std::string> problem_with(const PlacementRules& placement,
+                                        const std::vector<BackendRules>& backends);
 /// Returns an error text if the pool's rules cannot place its backends.
 std::optional<std::string> placement_problem(const ClusterMap& map, const Pool& pool);
+/// Returns the rules of the pool's backends, except for removed backends.
+std::vector<BackendRules> rules_of_backends(const ClusterMap& map, PoolSerial pool);
+
+// ---- Shards (shard_changes.cpp).
+
+/// Returns an error text if the shard breaks an invariant.
+std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
+                                        const Shard& shard);
+/// Returns true if a pool with these settings has shards.
+bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backends);
+/// Returns an error text if a pool with shards cannot have these settings.
+std::optional<std::string> shards_problem(const PoolRules& rules,
+                                          const std::vector<BackendRules>& backends);
+/// Creates the shards that new backends name, led by the oldest of them. Forgets removed followers,
+/// and shards whose primary is removed.
+void settle_shards(const ClusterMap& map, Pool& pool);
+void raise_views(Pool& pool, uint32_t by);
 
 // ---- Text.
 

@@ -92,6 +92,18 @@ class Describer {
   std::string operator()(const NoteRelease& c) const {
     return "member " + plain(number(c.member)) + " runs release " + c.release;
   }
+  std::string operator()(const SetShard& c) const {
+    std::string text = "shard " + c.next.name + " in view " + plain(c.next.view) + ": " +
+                       name_of(c.next.primary.backend) + " leads";
+    for (const Follower& follower : c.next.followers) {
+      text += ", " + name_of(follower.server.backend) + " (" + to_string(follower.stage) + ")";
+    }
+    return c.next.heir == BackendSerial{} ? text
+                                          : text + "; " + name_of(c.next.heir) + " takes over";
+  }
+  std::string operator()(const RemoveShard& c) const {
+    return "remove shard " + c.name + " from " + name_of(c.pool);
+  }
 
  private:
   std::string name_of(PoolSerial serial) const {

@@ -199,7 +199,7 @@ struct Recover {
   uint32_t generation = 0;  ///< must exceed the map's generation
   uint32_t least_session = 0;
   uint64_t raise_epochs_by = 0;
-  uint32_t raise_configurations_by = 0;
+  uint32_t raise_configurations_by = 0;  ///< also raises the indexes and views of shards
 };
 
 // ---- Releases.
@@ -213,13 +213,27 @@ struct NoteRelease {  ///< sets Member::release
   std::string release;
 };
 
+// ---- Shards.
+
+/// Replaces the shard of the same name, and raises its index. The change is refused unless
+/// `next.index` is the shard's current index.
+struct SetShard {
+  PoolSerial pool{};
+  Shard next;
+};
+/// Deletes a shard with all its servers. Its keys belong to other shards from then on.
+struct RemoveShard {
+  PoolSerial pool{};
+  std::string name;
+};
+
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Change =
     std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
                  DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
                  RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
-                 ThawSlots, RaiseRules, NoteRelease>;
+                 ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard>;
 
 /// Returns the oldest rules under which a cluster may make the change.
 RulesVersion rules_of_change(const Change& change);

@@ -19,6 +19,7 @@ struct Format {
   static void fields(auto& io, Is<OnEject> auto& m) { io.choice(m, OnEject::kSpare); }
   static void fields(auto& io, Is<BackendState> auto& m) { io.choice(m, BackendState::kRemoved); }
   static void fields(auto& io, Is<SlotPhase> auto& m) { io.choice(m, SlotPhase::kJoint); }
+  static void fields(auto& io, Is<FollowerStage> auto& m) { io.choice(m, FollowerStage::kCounts); }
   static void fields(auto& io, Is<LeaseKind> auto& m) { io.choice(m, LeaseKind::kFault); }
   static void fields(auto& io, Is<SessionEnd> auto& m) { io.choice(m, SessionEnd::kExpired); }
   static void fields(auto& io, Is<Cause> auto& m) { io.choice(m, Cause::kOperatorForced); }
@@ -47,6 +48,7 @@ struct Format {
   static void fields(auto& io, Is<PoolRules> auto& m) {
     io(m.name, m.protocol, m.consistency, m.on_eject, m.replicas, m.min_up, m.placement,
        m.detection);
+    if (io.version() >= 3) io(m.bounded_loss);
   }
   static void fields(auto& io, Is<SlotRun> auto& m) {
     io(m.first, m.count, m.configuration, m.owner, m.phase, m.members, m.next, m.only_onward);
@@ -58,11 +60,18 @@ struct Format {
     io(m.count);
     for (auto& place : m.places) io(place);
   }
+  static void fields(auto& io, Is<ShardServer> auto& m) { io(m.backend, m.run_id); }
+  static void fields(auto& io, Is<Follower> auto& m) { io(m.server, m.stage); }
+  static void fields(auto& io, Is<Shard> auto& m) {
+    io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir);
+  }
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.rules, m.epoch, m.slots, m.member_sets);
+    if (io.version() >= 3) io(m.shards);
   }
   static void fields(auto& io, Is<BackendRules> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);
+    if (io.version() >= 3) io(m.shard, m.replicate_from);
   }
   static void fields(auto& io, Is<Backend> auto& m) {
     io(m.serial, m.pool, m.rules, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
@@ -132,6 +141,8 @@ struct Format {
   static void fields(auto& io, Is<ThawSlots> auto& m) { io(m.pool, m.returned); }
   static void fields(auto& io, Is<RaiseRules> auto& m) { io(m.rules); }
   static void fields(auto& io, Is<NoteRelease> auto& m) { io(m.member, m.release); }
+  static void fields(auto& io, Is<SetShard> auto& m) { io(m.pool, m.next); }
+  static void fields(auto& io, Is<RemoveShard> auto& m) { io(m.pool, m.name); }
 };
 
 /// A map begins with its rules version plus this number, because release 0.1.0 wrote a 3.

@@ -69,6 +69,21 @@ class Inspection {
       require(!steps::problem_with(pool.rules), "a pool that could not be defined");
       require(!steps::placement_problem(map_, pool), "a pool that could not be placed");
       inspect_slots(pool);
+      inspect_shards(pool);
+    }
+  }
+
+  void inspect_shards(const Pool& pool) {
+    std::set<std::string_view> names;
+    for (const Shard& shard : pool.shards) {
+      require(names.insert(shard.name).second, "two shards of one name");
+      require(!steps::problem_with(map_, pool, shard), "a shard that could not be set");
+    }
+    const std::vector<BackendRules> backends = steps::rules_of_backends(map_, pool.serial);
+    if (pool.shards.empty() && !steps::needs_shards(pool.rules, backends)) return;
+    require(!steps::shards_problem(pool.rules, backends), "shards that could not be defined");
+    for (const BackendRules& backend : backends) {
+      require(names.contains(shard_name_of(backend)), "a server of a shard that is not there");
     }
   }
 
@@ -188,6 +203,33 @@ bool is_frozen(const Pool& pool, const SlotRun& run) {
 bool holds_slots(const Pool& pool, BackendSerial backend) {
   return std::ranges::any_of(pool.member_sets,
                              [&](const SlotMembers& members) { return members.contains(backend); });
+}
+
+const Shard* Pool::find_shard(std::string_view name) const {
+  const auto found = std::ranges::find(shards, name, &Shard::name);
+  return found == shards.end() ? nullptr : &*found;
+}
+
+const Shard* shard_of(const ClusterMap& map, const Backend& backend) {
+  if (backend.state == BackendState::kRemoved) return nullptr;
+  return map.pools.at(backend.pool).find_shard(shard_name_of(backend.rules));
+}
+
+std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool,
+                                       const Shard& shard) {
+  std::vector<const Backend*> servers;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
+    if (shard_name_of(backend.rules) == shard.name) servers.push_back(&backend);
+  }
+  return servers;
+}
+
+bool has_successor(const ClusterMap& map, const Shard& shard) {
+  return std::ranges::any_of(shard.followers, [&](const Follower& follower) {
+    return follower.stage == FollowerStage::kCounts &&
+           map.backends.at(follower.server.backend).state != BackendState::kEjected;
+  });
 }
 
 const Pool* ClusterMap::find_pool(std::string_view name) const {

@@ -21,6 +21,7 @@
 #include "consensus/base/result.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/rules.h"
+#include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
 #include "consensus/raft/ids.h"
 
@@ -108,6 +109,8 @@ struct PoolRules {
   uint32_t min_up = 1;
   PlacementRules placement;
   DetectionRules detection;
+  /// With kAsync: a primary refuses writes while the follower that counts is silent.
+  bool bounded_loss = false;
 
   bool versioned() const { return cluster::versioned(consistency); }
   bool operator==(const PoolRules&) const = default;
@@ -169,20 +172,31 @@ struct Pool {
   std::vector<SlotRun> slots;
   /// The distinct member sets that the runs refer to, in the order of first use.
   std::vector<SlotMembers> member_sets;
+  /// The members of the ring, in the order of their creation. Empty if each backend is a member.
+  /// A pool keeps its shards when it goes back to kNone, so that no view is ever used again.
+  std::vector<Shard> shards;
 
+  const Shard* find_shard(std::string_view name) const;
   bool operator==(const Pool&) const = default;
 };
 
 /// The settings of a backend.
 struct BackendRules {
-  std::string name;  ///< hashed by the ring; unique within the pool
+  std::string name;  ///< unique within the pool; hashed by the ring, unless `shard` is set
   std::string address;
   std::string zone;
   uint32_t weight = 1;
-  bool spare = false;  ///< serves only as a stand-in for an ejected backend
+  bool spare = false;   ///< serves only as a stand-in for an ejected backend
+  std::string shard{};  ///< the name of the backend's shard; empty if that is `name`
+  /// The host:port at which the other servers of the shard reach this one; empty if at `address`.
+  std::string replicate_from{};
 
   bool operator==(const BackendRules&) const = default;
 };
+
+inline const std::string& shard_name_of(const BackendRules& rules) {
+  return rules.shard.empty() ? rules.name : rules.shard;
+}
 
 struct Backend {
   BackendSerial serial{};
@@ -251,6 +265,13 @@ bool holds_slots(const Pool& pool, BackendSerial backend);
 bool is_frozen(const Pool& pool, const SlotRun& run);
 /// Returns the run that contains `slot`. REQUIRES: pool.rules.versioned(), slot < kSlots.
 const SlotRun& run_of(const Pool& pool, uint16_t slot);
+
+/// Returns the shard of `backend`, or nullptr if its pool has no shards or the backend is removed.
+const Shard* shard_of(const ClusterMap& map, const Backend& backend);
+/// Returns the servers of a shard, ascending by serial, without the removed ones.
+std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool, const Shard& shard);
+/// Returns true if a follower counts and is not ejected, so that the shard survives its primary.
+bool has_successor(const ClusterMap& map, const Shard& shard);
 
 /// Returns the first violated invariant, or nullopt. Used to validate decoded maps.
 std::optional<std::string> problem_with(const ClusterMap& map);

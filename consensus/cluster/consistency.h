@@ -8,7 +8,7 @@
 
 namespace quorate::cluster {
 
-/// The values are stored in the Raft log. The configuration accepts only kNone and kQuorum.
+/// The values are stored in the Raft log. The configuration does not accept kByzantine.
 enum class Consistency : uint8_t { kNone, kAsync, kAll, kQuorum, kByzantine };
 
 /// Returns true if the pool has slots, and a coordinator writes versions of each key to replicas.

@@ -81,6 +81,7 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
     if (pool.rules.versioned()) {
       raise_configurations(pool, 0, kSlots, change.raise_configurations_by);
     }
+    raise_views(pool, change.raise_configurations_by);
   }
   return {change.generation, map.epoch};
 }

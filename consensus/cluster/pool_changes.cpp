@@ -1,15 +1,16 @@
 // Changes of pools and backends, made by operators or by the leader after health checks.
 //
 // The floor: a pool keeps `min_up` places in service, unless an operator forces the change. A place
-// is in service if its backend is up or a spare stands in for it.
+// is in service if its backend is up or a spare stands in for it. In a pool with shards, a place is
+// a shard, which is in service while its primary is up or a follower can take the lead.
 // The zone rule: health checks never eject the last backend that is up in a named zone, because a
 // partition between zones is more likely than the failure of a whole zone. So only an operator can
-// eject a backend that is alone in its zone.
+// eject a backend that is alone in its zone. The rule spares no server whose shard serves without
+// it.
 #include <algorithm>
 #include <set>
 
 #include "consensus/base/assert.h"
-#include "consensus/base/text.h"
 #include "consensus/cluster/change_steps.h"
 #include "consensus/cluster/mutation.h"
 #include "consensus/cluster/reconfiguration.h"
@@ -17,8 +18,6 @@
 namespace quorate::cluster::steps {
 namespace {
 
-constexpr uint32_t kMaxDetectionMs = 3'600'000;
-constexpr uint32_t kMaxDetectionCount = 100;
 constexpr size_t kMaxWitnesses = 2 * raft::kMaxVoters;
 
 const Backend* find(const ClusterMap& map, BackendSerial serial) {
@@ -36,6 +35,11 @@ std::string name_of(const ClusterMap& map, const Backend& backend) {
 
 Verdict conflict(const ClusterMap& map, const Backend& backend, const std::string& why) {
   return refuse(RefusalKind::kConflict, name_of(map, backend) + " " + why);
+}
+
+bool leads(const ClusterMap& map, const Backend& backend) {
+  const Shard* shard = shard_of(map, backend);
+  return shard != nullptr && shard->primary.backend == backend.serial;
 }
 
 // ---- Spares.
@@ -76,23 +80,16 @@ void assign_spares(ClusterMap& map, PoolSerial pool) {
   }
 }
 
-/// Applies `edit` to a pool's backends, reassigns the spares, and gives the pool a new epoch if its
-/// view has changed.
-template <class Edit>
-uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
-  Pool& pool = map.pools.at(serial);
-  const PoolView before = view_of(map, pool);
-  edit();
-  assign_spares(map, serial);
-  if (view_of(map, pool) == before || mutated(Mutation::kForgetEpoch)) return pool.epoch;
-  pool.epoch = mutated(Mutation::kEpochOfPoolOnly) ? pool.epoch + 1 : map.epoch + 1;
-  map.epoch = std::max(map.epoch, pool.epoch);
-  return pool.epoch;
-}
-
 // ---- Floor and zone.
 
 size_t places_in_service(const ClusterMap& map, PoolSerial pool) {
+  if (const std::vector<Shard>& shards = map.pools.at(pool).shards; !shards.empty()) {
+    return static_cast<size_t>(std::ranges::count_if(shards, [&](const Shard& shard) {
+      const BackendState state = map.backends.at(shard.primary.backend).state;
+      return state == BackendState::kUp || state == BackendState::kDraining ||
+             has_successor(map, shard);
+    }));
+  }
   return static_cast<size_t>(std::ranges::count_if(map.backends, [&](const auto& entry) {
     const Backend& backend = entry.second;
     if (backend.pool != pool || backend.rules.spare) return false;
@@ -170,6 +167,8 @@ Verdict check_majorities(const ClusterMap& map, const Backend& backend) {
 
 Verdict check_zone(const ClusterMap& map, const Backend& backend) {
   if (backend.rules.zone.empty() || backend.rules.spare) return std::nullopt;
+  const Shard* shard = shard_of(map, backend);
+  if (shard != nullptr && (!leads(map, backend) || has_successor(map, *shard))) return std::nullopt;
   const bool another = std::ranges::any_of(map.backends, [&](const auto& entry) {
     const Backend& other = entry.second;
     return other.pool == backend.pool && other.serial != backend.serial && !other.rules.spare &&
@@ -190,86 +189,6 @@ Verdict check_witnesses(Cause cause, const std::vector<MemberId>& witnesses) {
       std::ranges::adjacent_find(witnesses, std::greater_equal<>()) == witnesses.end();
   if (!ascending) return refuse(RefusalKind::kInvalid, "the witnesses are not sorted");
   return std::nullopt;
-}
-
-// ---- Validation of settings.
-
-bool is_pool_name(const std::string& name) {
-  return !name.empty() && name.size() <= 64 && std::ranges::all_of(name, base::is_name_character);
-}
-
-std::optional<std::string> problem_with(const DetectionRules& rules) {
-  const auto in_range = [](uint32_t value, uint32_t low, uint32_t high) {
-    return value >= low && value <= high;
-  };
-  if (rules.count == 1 || rules.count > kMaxDetectionCount) {
-    return "the number of failed health checks must be 2 to 100, or 0 (never eject)";
-  }
-  if (!in_range(rules.readmit_count, 1, kMaxDetectionCount)) {
-    return "the number of passed health checks must be 1 to 100";
-  }
-  if (!in_range(rules.interval_ms, 10, kMaxDetectionMs)) {
-    return "the probe interval must be between 10 ms and one hour";
-  }
-  if (!in_range(rules.deadline_ms, 1, kMaxDetectionMs)) {
-    return "the probe timeout must be between 1 ms and one hour";
-  }
-  if (rules.backoff_ms > rules.backoff_max_ms || rules.backoff_max_ms > kMaxDetectionMs ||
-      rules.steady_ms > kMaxDetectionMs) {
-    return "backoff times must be at most one hour, and the first must not exceed the maximum";
-  }
-  return std::nullopt;
-}
-
-std::optional<std::string> replicas_problem(const PoolRules& rules) {
-  const uint32_t n = rules.replicas;
-  switch (rules.consistency) {
-    case Consistency::kNone:
-      if (n != 1) return "consistency \"none\" allows only 1 replica";
-      return std::nullopt;
-    case Consistency::kAsync:
-    case Consistency::kAll:
-      if (n < 2 || n > kMaxReplicas) return "this consistency needs 2 to 7 replicas";
-      break;
-    case Consistency::kQuorum:
-      if (n != 3 && n != 5) return "a quorum needs 3 or 5 replicas";
-      break;
-    case Consistency::kByzantine:
-      if (n != 4 && n != 7) return "byzantine consistency needs 4 or 7 replicas";
-      break;
-  }
-  if (rules.placement.distribution != Distribution::kRing) {
-    return "a replicated pool needs distribution \"ring\"";
-  }
-  return std::nullopt;
-}
-
-bool is_sane(const BackendRules& rules) {
-  return is_name(rules.name) && is_name(rules.address) && fits(rules.zone);
-}
-
-PlacementMember placed(const BackendRules& rules) {
-  return {.name = rules.name, .weight = rules.weight, .on_ring = true, .zone = rules.zone};
-}
-
-std::optional<std::string> problem_with(const PlacementRules& placement,
-                                        const std::vector<BackendRules>& backends) {
-  std::vector<PlacementMember> members;
-  for (const BackendRules& rules : backends) {
-    if (!is_sane(rules)) return "a backend needs a name and an address of at most 255 bytes";
-    members.push_back(placed(rules));
-  }
-  return cluster::problem_with(placement, members);
-}
-
-/// Returns the rules of the pool's backends, except for removed backends.
-std::vector<BackendRules> rules_of_backends(const ClusterMap& map, PoolSerial pool) {
-  std::vector<BackendRules> rules;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool || backend.state == BackendState::kRemoved) continue;
-    rules.push_back(backend.rules);
-  }
-  return rules;
 }
 
 // ---- Adding.
@@ -307,14 +226,43 @@ void redefine(Backend& backend, const BackendRules& rules) {
   backend.rules = rules;
 }
 
+/// Refuses the first shards of a pool while a backend drains: as a primary it would own keys again.
+Verdict check_none_drains(const ClusterMap& map, PoolSerial pool) {
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool || backend.state != BackendState::kDraining) continue;
+    return conflict(map, backend, "is draining: remove it first, or make it ready");
+  }
+  return std::nullopt;
+}
+
+/// Refuses if a pool with shards would lose a primary, or a server would become another one.
+Verdict check_servers_of_shards(const ClusterMap& map, const Pool& pool, const DefinePool& change) {
+  if (pool.shards.empty() && !needs_shards(change.rules, change.backends)) return std::nullopt;
+  if (auto problem = shards_problem(change.rules, change.backends)) {
+    return refuse(RefusalKind::kInvalid, *problem);
+  }
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
+    const auto named = std::ranges::find(change.backends, backend.rules.name, &BackendRules::name);
+    if (named == change.backends.end()) {
+      if (leads(map, backend)) return conflict(map, backend, "leads its shard: drain it first");
+    } else if (named->address != backend.rules.address ||
+               shard_name_of(*named) != shard_name_of(backend.rules)) {
+      return conflict(map, backend, "belongs to a shard: replace it with a new backend");
+    }
+  }
+  return pool.shards.empty() ? check_none_drains(map, pool.serial) : std::nullopt;
+}
+
 Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const DefinePool& change) {
   const PoolRules& before = pool.rules;
   const PoolRules& after = change.rules;
-  if (before.protocol != after.protocol || before.consistency != after.consistency) {
+  const bool is_fixed = before.versioned() || after.versioned();
+  if (before.protocol != after.protocol || (is_fixed && before.consistency != after.consistency)) {
     return refuse(RefusalKind::kConflict, "protocol and consistency of pool " + before.name +
                                               " cannot change: create a new pool");
   }
-  if (!before.versioned()) return std::nullopt;
+  if (!before.versioned()) return check_servers_of_shards(map, pool, change);
   if (before.placement != after.placement) {
     return refuse(RefusalKind::kConflict, "the placement of a replicated pool cannot change");
   }
@@ -341,19 +289,14 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
 
 }  // namespace
 
-std::optional<std::string> problem_with(const PoolRules& rules) {
-  if (!is_pool_name(rules.name)) {
-    return "a pool's name must be 1 to 64 characters from A-Z a-z 0-9 _ -";
-  }
-  if (auto problem = replicas_problem(rules)) return problem;
-  if (rules.min_up == 0 && rules.on_eject != OnEject::kKeep) {
-    return "min_up = 0 needs on_eject = \"keep\"";
-  }
-  return problem_with(rules.detection);
-}
-
-std::optional<std::string> placement_problem(const ClusterMap& map, const Pool& pool) {
-  return problem_with(pool.rules.placement, rules_of_backends(map, pool.serial));
+uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before) {
+  Pool& pool = map.pools.at(serial);
+  settle_shards(map, pool);
+  assign_spares(map, serial);
+  if (view_of(map, pool) == before || mutated(Mutation::kForgetEpoch)) return pool.epoch;
+  pool.epoch = mutated(Mutation::kEpochOfPoolOnly) ? pool.epoch + 1 : map.epoch + 1;
+  map.epoch = std::max(map.epoch, pool.epoch);
+  return pool.epoch;
 }
 
 // ---- Pools.
@@ -373,8 +316,14 @@ Verdict check(const ClusterMap& map, const DefinePool& change) {
   if (!has_room(map, change.backends.size())) {
     return refuse(RefusalKind::kLimit, "there are too many backends");
   }
-  if (pool == nullptr) return std::nullopt;
-  return check_redefinition(map, *pool, change);
+  if (pool != nullptr) {
+    if (Verdict refusal = check_redefinition(map, *pool, change)) return refusal;
+  }
+  if (!needs_shards(change.rules, change.backends)) return std::nullopt;
+  if (auto problem = shards_problem(change.rules, change.backends)) {
+    return refuse(RefusalKind::kInvalid, *problem);
+  }
+  return std::nullopt;
 }
 
 Applied carry_out(ClusterMap& map, const DefinePool& change) {
@@ -438,7 +387,11 @@ Verdict check(const ClusterMap& map, const AddBackend& change) {
   if (auto problem = problem_with(pool->second.rules.placement, all)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
-  return std::nullopt;
+  if (pool->second.shards.empty() && !needs_shards(pool->second.rules, all)) return std::nullopt;
+  if (auto problem = shards_problem(pool->second.rules, all)) {
+    return refuse(RefusalKind::kInvalid, *problem);
+  }
+  return pool->second.shards.empty() ? check_none_drains(map, change.pool) : std::nullopt;
 }
 
 namespace {
@@ -490,9 +443,10 @@ Verdict check(const ClusterMap& map, const EjectBackend& change) {
   if (backend->state == BackendState::kEjected && by_operator && !backend->by_operator) {
     return std::nullopt;  // the backend now stays ejected until `backend ready`
   }
-  if (backend->state != BackendState::kUp) {
-    return conflict(map, *backend, std::string("is ") + to_string(backend->state));
-  }
+  // A draining primary still serves, so it can fail like one that is up.
+  const bool serves = backend->state == BackendState::kUp ||
+                      (backend->state == BackendState::kDraining && leads(map, *backend));
+  if (!serves) return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   if (!by_operator && rules_of(map, *backend).detection.count == 0) {
     return conflict(map, *backend, "is in a pool with automatic ejection turned off");
   }
@@ -558,6 +512,15 @@ Verdict check(const ClusterMap& map, const DrainBackend& change) {
   if (backend->state == BackendState::kDraining || backend->state == BackendState::kRemoved) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   }
+  if (leads(map, *backend)) {
+    if (backend->state == BackendState::kUp && has_successor(map, *shard_of(map, *backend))) {
+      return std::nullopt;
+    }
+    return conflict(map, *backend,
+                    backend->state == BackendState::kUp
+                        ? "leads its shard, and no follower counts that could take the lead"
+                        : std::string("leads its shard, and is ") + to_string(backend->state));
+  }
   if (change.force) return std::nullopt;
   if (Verdict refusal = check_replicas(map, *backend)) return refusal;
   return check_floor(map, *backend, BackendState::kDraining);
@@ -579,6 +542,7 @@ Verdict check(const ClusterMap& map, const RemoveBackend& change) {
   if (backend->state == BackendState::kUp) {
     return conflict(map, *backend, "is up: drain or eject it first");
   }
+  if (leads(map, *backend)) return conflict(map, *backend, "still leads its shard");
   if (const uint32_t slots = slots_with(map.pools.at(backend->pool), change.backend); slots > 0) {
     return conflict(map, *backend,
                     "holds replicas of " + std::to_string(slots) + " slots: drain it first");

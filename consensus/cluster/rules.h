@@ -6,6 +6,8 @@
 //   1       0.1.0
 //   2       0.2.0     NoteRelease, Member::release, Distribution::kLibmemcachedConsistent,
 //                     forwarded ZRANK and ZREVRANK with WITHSCORE (backends/redis/newer_forms.h)
+//   3       0.3.0     shards: Consistency::kAsync and kAll, SetShard, RemoveShard, Pool::shards,
+//                     BackendRules::shard and replicate_from, PoolRules::bounded_loss
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.
@@ -25,7 +27,7 @@ namespace quorate::cluster {
 using RulesVersion = uint16_t;
 
 inline constexpr RulesVersion kFirstRules = 1;
-inline constexpr RulesVersion kNewestRules = 2;
+inline constexpr RulesVersion kNewestRules = 3;
 
 inline constexpr size_t kMaxReleaseBytes = 32;
 

@@ -34,6 +34,18 @@ BackendView view_of(const Backend& backend, const Backend& server, const PoolRul
   return view;
 }
 
+BackendView view_of(const ClusterMap& map, const Shard& shard, const PoolRules& rules) {
+  const Backend& primary = map.backends.at(shard.primary.backend);
+  BackendView view = view_of(primary, primary, rules);
+  view.member.name = shard.name;
+  // The keys stay while the lead moves.
+  if (primary.state == BackendState::kDraining || has_successor(map, shard)) {
+    view.member.on_ring = primary.state != BackendState::kJoining;
+    view.refuses = false;
+  }
+  return view;
+}
+
 }  // namespace
 
 PoolView view_of(const ClusterMap& map, const Pool& pool) {
@@ -42,6 +54,8 @@ PoolView view_of(const ClusterMap& map, const Pool& pool) {
   view.name = pool.rules.name;
   view.epoch = pool.epoch;
   view.rules = pool.rules.placement;
+  for (const Shard& shard : pool.shards) view.members.push_back(view_of(map, shard, pool.rules));
+  if (!pool.shards.empty()) return view;
   std::map<BackendSerial, const Backend*> stand_ins;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.stands_in_for != BackendSerial{}) stand_ins[backend.stands_in_for] = &backend;

@@ -48,7 +48,7 @@ enum class BackendState : uint8_t {
   kRemoved,   ///< out of the pool, but still listed until a second RemoveBackend
 };
 
-/// One backend of a pool, as its ring sees it.
+/// One backend of a pool, as its ring sees it. A shard appears as its primary, under its own name.
 struct BackendView {
   BackendSerial serial{};  ///< the backend whose name and weight the ring hashes
   BackendSerial server{};  ///< the backend that serves the keys: `serial` or its stand-in
@@ -67,7 +67,8 @@ struct PoolView {
   std::string name;
   uint64_t epoch = 0;  ///< identifies the fields below, and grows whenever they change
   PlacementRules rules;
-  std::vector<BackendView> members;  ///< ascending by serial; without spares and removed backends
+  /// One for each of Pool::shards. Else ascending by serial, without spares and removed backends.
+  std::vector<BackendView> members;
 
   bool operator==(const PoolView&) const = default;
 };

@@ -92,17 +92,20 @@ std::span<const Choice<Discovery>> choices<Discovery>() {
 
 template <>
 std::span<const Choice<Reads>> choices<Reads>() {
-  static constexpr std::array<Choice<Reads>, 2> kChoices{{
+  static constexpr std::array<Choice<Reads>, 3> kChoices{{
       {"primary", Reads::kPrimary},
       {"replica", Reads::kReplica},
+      {"early", Reads::kEarly},
   }};
   return kChoices;
 }
 
 template <>
 std::span<const Choice<Consistency>> choices<Consistency>() {
-  static constexpr std::array<Choice<Consistency>, 2> kChoices{{
+  static constexpr std::array<Choice<Consistency>, 4> kChoices{{
       {to_string(Consistency::kNone), Consistency::kNone},
+      {to_string(Consistency::kAsync), Consistency::kAsync},
+      {to_string(Consistency::kAll), Consistency::kAll},
       {to_string(Consistency::kQuorum), Consistency::kQuorum},
   }};
   return kChoices;

@@ -57,8 +57,13 @@ void check_discovery(const PoolSettings& pool, const TableFindings& table) {
     table.error("discovery",
                 "discovery: \"sentinel\" needs \"sentinel_name\", the name of the primary");
   }
-  if (none && pool.reads == Reads::kReplica) {
-    table.error("reads", "reads: \"replica\" needs \"discovery\" to find the replicas");
+  if (none && pool.reads == Reads::kReplica && !pool.has_shards()) {
+    table.error(
+        "reads",
+        "reads: \"replica\" needs replicas: consistency \"async\" or \"all\", or \"discovery\"");
+  }
+  if (pool.reads == Reads::kEarly && !pool.has_shards()) {
+    table.error("reads", "reads: \"early\" needs consistency \"all\", whose reads otherwise wait");
   }
   if (!pool.sentinel_user.empty() && pool.sentinel_password.empty()) {
     table.error("sentinel_user", "sentinel_user: needs a \"sentinel_password\"");
@@ -164,11 +169,15 @@ void check_spares(const PoolSettings& pool, const TableFindings& table) {
 
 void check_ejection(const PoolSettings& pool, const TableFindings& table) {
   if (!table.sound({"min_up", "on_eject", "eject_after", "backends", "readmit_after"})) return;
-  const auto regular = std::ranges::count(pool.backends, false, &BackendSettings::spare);
+  const auto members = pool.ring_members();
+  const auto regular = pool.has_shards()
+                           ? std::ssize(members)
+                           : std::ranges::count(pool.backends, false, &BackendSettings::spare);
+  const std::string noun = pool.has_shards() ? " shard" : " backend";
   if (table.is_set("min_up") && pool.min_up > static_cast<uint64_t>(regular)) {
     table.error("min_up", "min_up is " + std::to_string(pool.min_up) + ", but the pool has " +
-                              std::to_string(regular) + (regular == 1 ? " backend" : " backends") +
-                              (regular < std::ssize(pool.backends) ? ", not counting spares" : ""));
+                              std::to_string(regular) + noun + (regular == 1 ? "" : "s") +
+                              (regular < std::ssize(members) ? ", not counting spares" : ""));
   }
   check_spares(pool, table);
   if (pool.min_up == 0 && pool.on_eject != OnEject::kKeep) {
@@ -302,12 +311,7 @@ void check_pool(const PoolSettings& pool, const TableFindings& table) {
 }
 
 void check_ring_builds(const PoolSettings& pool, const TableFindings& table) {
-  std::vector<cluster::PlacementMember> members;
-  for (const BackendSettings& one : pool.backends) {
-    members.push_back(
-        {.name = one.name, .weight = one.weight, .on_ring = !one.spare, .zone = one.zone});
-  }
-  if (const auto problem = cluster::problem_with(pool.placement_rules(), members)) {
+  if (const auto problem = cluster::problem_with(pool.placement_rules(), pool.ring_members())) {
     table.error("backends", "[" + table.path() + "] cannot be placed: " + *problem);
   }
 }

@@ -71,6 +71,7 @@ class SettingsReader {
   void read_pools(const Entry& entry, Settings& settings);
   PoolSettings read_pool(const Entry& entry);
   void fill_dependent_defaults(PoolSettings& pool, const std::string& path);
+  void join_listed_shards(PoolSettings& pool, const std::string& path);
   void refuse_other_protocol(const PoolSettings& pool, const std::string& path);
   template <class Owner>
   void refuse_keys_of_other_protocol(Protocol protocol, const std::string& path);
@@ -108,9 +109,16 @@ class SettingsReader {
   bool in_range(const Value& value, const Slot& slot, uint64_t number, const std::string& shown,
                 std::string (*text_of_number)(uint64_t));
 
+  /// A list inside `backends`, as a range of PoolSettings::backends.
+  struct ShardList {
+    size_t first = 0;
+    size_t count = 0;
+  };
+
   const Environment& environment_;
   Findings& findings_;
   Places& places_;
+  std::vector<ShardList> shard_lists_;  // of the pool that is being read
 };
 
 std::string number_text(uint64_t number) { return std::to_string(number); }
@@ -256,6 +264,7 @@ PoolSettings SettingsReader::read_pool(const Entry& entry) {
   read_keys(table, pool, path, where);
   report_missing<PoolSettings>(table, entry.key_place, path, where);
   fill_dependent_defaults(pool, path);
+  join_listed_shards(pool, path);
   if (places_.is_sound(path + ".protocol")) refuse_other_protocol(pool, path);
   return pool;
 }
@@ -521,9 +530,44 @@ void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&,
   }
   if (list->empty()) return fail(value, slot, "the list is empty");
   target.clear();
-  for (const Value& element : *list) {
+  const auto add = [&](const Value& element) {
     const std::string path = slot.path + "." + std::to_string(target.size());
     target.push_back(read_backend(element, Slot{slot.key, slot.traits, path, ""}));
+  };
+  for (const Value& element : *list) {
+    const Array* servers = element.array();
+    if (servers == nullptr) {
+      add(element);
+      continue;
+    }
+    if (servers->empty()) fail(element, slot, "a shard needs at least one server");
+    shard_lists_.push_back({.first = target.size(), .count = servers->size()});
+    for (const Value& server : *servers) add(server);
+  }
+}
+
+/// The servers of one list belong to the shard that its first server names, and have its weight and
+/// its database unless they say otherwise.
+void SettingsReader::join_listed_shards(PoolSettings& pool, const std::string& path) {
+  for (const ShardList& list : std::exchange(shard_lists_, {})) {
+    for (size_t i = list.first + 1; i < list.first + list.count; ++i) {
+      const BackendSettings& first = pool.backends[list.first];
+      BackendSettings& server = pool.backends[i];
+      const std::string own = path + ".backends." + std::to_string(i);
+      if (!server.shard.empty() && server.shard != first.shard_name()) {
+        findings_.error(places_.of(own + ".shard", own),
+                        "shard: the first server of a list names the shard of that list");
+      }
+      server.shard = first.shard_name();
+      if (first.secrets.contains(first.shard.empty() ? "name" : "shard")) {
+        server.secrets.names.insert("shard");
+      }
+      if (!places_.is_set(own + ".weight")) server.weight = first.weight;
+      if (!places_.is_set(own + ".db")) server.db = first.db;
+    }
+  }
+  for (BackendSettings& server : pool.backends) {
+    if (server.shard == server.name) server.shard.clear();
   }
 }
 

@@ -141,10 +141,11 @@ constexpr std::array<Key<C>, 20> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 47> kPoolKeys{{
+constexpr std::array<Key<P>, 48> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kRestart, .required = true}},
     {"consistency", &P::consistency, restarted()},
     {"replicas", &P::replicas, restarted({1, 5})},
+    {"bounded_loss", &P::bounded_loss, {.reload = Reload::kRestart, .only = Protocol::kRedis}},
     {"sweep_rate", &PoolLimits::sweep_rate, restarted({1, 10'000'000})},
     {"listen", &P::listen, {.reload = Reload::kRestart, .required = true}},
     {"backends", &P::backends, {.required = true, .moves_keys = true}},
@@ -208,7 +209,7 @@ constexpr std::array<Key<P>, 47> kPoolKeys{{
 }};
 
 using B = BackendSettings;
-constexpr std::array<Key<B>, 8> kBackendKeys{{
+constexpr std::array<Key<B>, 10> kBackendKeys{{
     {"address", &B::address, {.reload = Reload::kDrain, .required = true}},
     {"name", &B::name, {.rule = backend_name, .moves_keys = true}},
     {"weight",
@@ -221,6 +222,8 @@ constexpr std::array<Key<B>, 8> kBackendKeys{{
     {"db", &B::db, {.reload = Reload::kDrain, .range = {0, 65535}, .only = Protocol::kRedis}},
     {"user", &B::user, {.reload = Reload::kDrain, .rule = credential}},
     {"password", &B::password, {.reload = Reload::kDrain, .rule = credential, .secret = true}},
+    {"shard", &B::shard, {.rule = plain_text, .moves_keys = true}},
+    {"replicate_from", &B::replicate_from, {.only = Protocol::kRedis}},
 }};
 
 // A key of twemproxy, redis.conf or memcached, and quorate's key for the same setting.

@@ -80,7 +80,8 @@ struct Members<PoolSettings> {
 };
 template <>
 struct Members<BackendSettings> {
-  using Type = MemberOf<BackendSettings, bool, uint32_t, std::string, Address>;
+  using Type =
+      MemberOf<BackendSettings, bool, uint32_t, std::string, Address, std::optional<Address>>;
 };
 
 /// Returns the field of `owner` that `member` points to. A pool's limits lie one level deeper.

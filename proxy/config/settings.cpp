@@ -27,6 +27,23 @@ std::optional<Address> ClusterSettings::own_address() const {
   return listen;
 }
 
+bool PoolSettings::has_shards() const {
+  return has_followers(consistency) ||
+         std::ranges::any_of(backends,
+                             [](const BackendSettings& one) { return !one.shard.empty(); });
+}
+
+std::vector<cluster::PlacementMember> PoolSettings::ring_members() const {
+  std::vector<cluster::PlacementMember> members;
+  std::set<std::string_view> placed;
+  for (const BackendSettings& one : backends) {
+    if (!placed.insert(one.shard_name()).second) continue;
+    members.push_back(
+        {.name = one.shard_name(), .weight = one.weight, .on_ring = !one.spare, .zone = one.zone});
+  }
+  return members;
+}
+
 PoolSettings default_pool(Protocol protocol, Distribution distribution) {
   PoolSettings pool;
   pool.protocol = protocol;

@@ -38,7 +38,11 @@ enum class Discovery : uint8_t {
   kSentinel,  ///< the sentinels that `backends` names: one primary and its replicas
   kCluster,   ///< the Redis Cluster of the nodes that `backends` names
 };
-enum class Reads : uint8_t { kPrimary, kReplica };
+enum class Reads : uint8_t {
+  kPrimary,
+  kReplica,
+  kEarly,  ///< at the primary, without waiting for the followers of an `all` pool
+};
 enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
 
 inline constexpr uint64_t kKibibyte = 1024;
@@ -82,9 +86,14 @@ struct BackendSettings {
   uint32_t db = 0;     ///< redis only
   std::string user{};
   std::string password{};
+  std::string shard{};  ///< the name of the server's shard; empty if that is `name`
+  /// The address at which the other servers of the shard reach this one; empty if at `address`.
+  std::optional<Address> replicate_from{};
 
   SecretKeys secrets{};
   bool operator==(const BackendSettings&) const = default;
+
+  const std::string& shard_name() const { return shard.empty() ? name : shard; }
 };
 
 inline constexpr size_t kLongestPoolName = 64;
@@ -93,9 +102,11 @@ struct PoolSettings {
   std::string name{};  ///< [A-Za-z0-9_-], 1..64 bytes
   Protocol protocol = Protocol::kRedis;
   Consistency consistency = Consistency::kNone;
-  uint32_t replicas = 1;                    ///< copies of each key; default 3 if versioned()
-  std::vector<ListenAddress> listen{};      ///< at least one
-  std::vector<BackendSettings> backends{};  ///< at least one
+  uint32_t replicas = 1;      ///< copies of each key; default 3 if versioned()
+  bool bounded_loss = false;  ///< "async": a primary refuses writes while its follower is silent
+  std::vector<ListenAddress> listen{};  ///< at least one
+  /// At least one. The first server of each shard leads at the beginning.
+  std::vector<BackendSettings> backends{};
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
   std::vector<std::string> password_hosts{};
   FileMode unix_mode{0660};
@@ -132,6 +143,10 @@ struct PoolSettings {
   bool operator==(const PoolSettings&) const = default;
 
   bool versioned() const { return cluster::versioned(consistency); }
+  /// Returns true if the members of the ring are shards, which may have several servers.
+  bool has_shards() const;
+  /// Returns the members of the ring: each backend, or the first server of each shard.
+  std::vector<cluster::PlacementMember> ring_members() const;
   cluster::PlacementRules placement_rules() const { return {hash, distribution, hash_tag, points}; }
 };
 

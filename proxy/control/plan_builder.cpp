@@ -22,6 +22,7 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   pool->follows_servers = from.discovery != config::Discovery::kNone;
   pool->by_slot = from.discovery == config::Discovery::kCluster;
   pool->reads_from_replicas = from.reads == config::Reads::kReplica;
+  pool->reads_early = from.reads == config::Reads::kEarly;
   pool->emulates_cluster = from.emulate_cluster;
   pool->closes_on_failure = from.close_on_failure;
   if (!from.users.empty()) {
@@ -51,7 +52,6 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
   backend.serial = agreed.serial;
   backend.name = agreed.rules.name;
   backend.state = agreed.state;
-  backend.run_id = agreed.run_id;
   // An unparsable address becomes a host that never resolves, so connecting fails.
   if (const auto address = config::parse_address(agreed.rules.address); address.ok()) {
     backend.host = address.value().host;
@@ -69,6 +69,33 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
       named != from.backends.end() ? *named : from.backends.front();
   backend.database = static_cast<uint16_t>(own.db);
   return backend;
+}
+
+/// Returns the run_id under which a shard knows the backend, or else the last one that was seen.
+const std::string& run_id_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  const cluster::Shard* shard = cluster::shard_of(map, backend);
+  if (shard == nullptr) return backend.run_id;
+  if (shard->primary.backend == backend.serial) return shard->primary.run_id;
+  const cluster::Follower* follower = shard->find_follower(backend.serial);
+  return follower != nullptr ? follower->server.run_id : backend.run_id;
+}
+
+void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const cluster::Shard& agreed,
+               const std::map<cluster::BackendSerial, cluster::BackendId>& ids) {
+  relay::ShardPlan& shard = pool.shards.emplace_back();
+  shard.name = agreed.name;
+  shard.primary = ids.at(agreed.primary.backend);
+  shard.view = agreed.view;
+  shard.since = agreed.since;
+  shard.has_successor = cluster::has_successor(map, agreed);
+  shard.hands_over = agreed.heir != cluster::BackendSerial{};
+  std::vector<cluster::BackendId>& readable = pool.replicas.emplace_back();
+  for (const cluster::Follower& follower : agreed.followers) {
+    const cluster::BackendId id = ids.at(follower.server.backend);
+    shard.followers.push_back(id);
+    if (follower.stage != cluster::FollowerStage::kJoining) shard.awaited.push_back(id);
+    if (follower.stage == cluster::FollowerStage::kCounts) readable.push_back(id);
+  }
 }
 
 }  // namespace
@@ -104,9 +131,10 @@ cluster::BackendId PlanBuilder::add(relay::ServingPlan& plan, relay::BackendPlan
 void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                         const config::PoolSettings& from, const cluster::ClusterMap& map,
                         const cluster::Pool& agreed) {
+  // The map overrides the file. A proxy that used another mode would bypass the copies.
+  pool.consistency = agreed.rules.consistency;
+  if (!agreed.shards.empty()) pool.follows_servers = pool.by_slot = false;
   if (agreed.rules.versioned()) {
-    // The map overrides the file. A proxy that used another mode would bypass the replicas.
-    pool.consistency = agreed.rules.consistency;
     pool.replicas_per_key = agreed.rules.replicas;
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
     // A replicated command needs a deadline, because replicas may never reply.
@@ -117,6 +145,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (backend.pool != agreed.serial || backend.state == cluster::BackendState::kRemoved) continue;
     relay::BackendPlan one = backend_of(from, pool.id, backend);
     one.label = label_of(map, backend);
+    one.run_id = run_id_of(map, backend);
     if (agreed.rules.versioned()) one.database = 0;
     ids[serial] = add(plan, std::move(one), backend.rules.name);
   }
@@ -128,7 +157,11 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   }
   pool.epoch = view.epoch;
   pool.placement = placement_of(pool.id, map, view);
-  if (pool.placement.empty()) place_nobody(plan, pool, from);
+  if (pool.placement.empty()) {
+    place_nobody(plan, pool, from);
+  } else {
+    for (const cluster::Shard& shard : agreed.shards) add_shard(pool, map, shard, ids);
+  }
   if (!agreed.rules.versioned()) return;
   auto table = cluster::ReplicaTable::build(map, agreed);
   auto& last = replicas_[pool.id];
@@ -248,8 +281,9 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     pool->id = pool_id(from);
     const cluster::Pool* agreed = map.find_pool(from.name);
     const auto servers = found.find(from.name);
-    const bool is_versioned = agreed != nullptr && agreed->rules.versioned();
-    if (pool->follows_servers && !is_versioned) {
+    const bool has_copies =
+        agreed != nullptr && (agreed->rules.versioned() || !agreed->shards.empty());
+    if (pool->follows_servers && !has_copies) {
       if (servers != found.end()) {
         place_found(*plan, *pool, from, servers->second);
       } else {

@@ -33,6 +33,7 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   rules.protocol = pool.protocol;
   rules.consistency = pool.consistency;
   rules.replicas = pool.replicas;
+  rules.bounded_loss = pool.bounded_loss;
   rules.on_eject = on_eject_of(pool.on_eject);
   rules.min_up = pool.min_up;
   rules.placement = pool.placement_rules();
@@ -41,11 +42,14 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   rules.detection.count = cluster.probe_failures;
   rules.detection.readmit_count = pool.readmit_after;
   for (const config::BackendSettings& backend : pool.backends) {
-    seed.backends.push_back({.name = backend.name,
-                             .address = backend.address.text(),
-                             .zone = backend.zone,
-                             .weight = backend.weight,
-                             .spare = backend.spare});
+    seed.backends.push_back(
+        {.name = backend.name,
+         .address = backend.address.text(),
+         .zone = backend.zone,
+         .weight = backend.weight,
+         .spare = backend.spare,
+         .shard = backend.shard,
+         .replicate_from = backend.replicate_from ? backend.replicate_from->text() : ""});
   }
   return seed;
 }

@@ -187,6 +187,21 @@ Json rules_json(const cluster::PoolRules& rules, bool alone) {
   return json;
 }
 
+Json shard_json(const cluster::ClusterMap& map, const cluster::Shard& shard) {
+  const auto address_of = [&](cluster::BackendSerial serial) {
+    return map.backends.at(serial).rules.address;
+  };
+  Json followers = Json::array();
+  for (const cluster::Follower& follower : shard.followers) {
+    followers.push_back(
+        {{"address", address_of(follower.server.backend)}, {"stage", to_string(follower.stage)}});
+  }
+  return {{"name", shard.name},
+          {"view", shard.view},
+          {"primary", address_of(shard.primary.backend)},
+          {"followers", std::move(followers)}};
+}
+
 Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   Json json;
   json["name"] = pool.name;
@@ -206,6 +221,9 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
     json["rules"] = rules_json(agreed->rules, page.standing.role == "alone");
     if (page.motions.contains(agreed->serial)) {
       json["replication"] = replication_json(page, *agreed, pool.id);
+    }
+    for (const cluster::Shard& shard : agreed->shards) {
+      json["shards"].push_back(shard_json(page.map, shard));
     }
   }
   std::vector<const relay::BackendPlan*> backends;

@@ -37,9 +37,24 @@ struct BackendPlan {
   uint16_t database{};
   bool says_readonly = false;  ///< the handshake sends READONLY, to read from Cluster replicas
   cluster::BackendState state{};
-  std::string run_id;  ///< identifies the server process that the group admitted; may be empty
+  /// Identifies the server process that the group admitted, or that a shard names. May be empty.
+  std::string run_id;
 
   bool is_nobody() const { return serial == cluster::BackendSerial{}; }
+};
+
+/// One member of the ring of a pool with followers. See consensus/cluster/shard.h.
+struct ShardPlan {
+  std::string name;
+  cluster::BackendId primary{};
+  uint32_t view = 0;                          ///< 0 until the shard is open
+  uint32_t since = 0;                         ///< names the primary's reign
+  std::vector<cluster::BackendId> followers;  ///< all of them, also those that still join
+  std::vector<cluster::BackendId> awaited;    ///< the followers that are awaited or count
+  bool has_successor = false;                 ///< a follower takes the lead if the primary fails
+  bool hands_over = false;                    ///< the lead is moving by plan; commands wait
+
+  bool operator==(const ShardPlan&) const = default;
 };
 
 struct PoolPlan {
@@ -70,10 +85,14 @@ struct PoolPlan {
   /// new nodes without slots, listed last in `members`
   std::vector<cluster::BackendId> without_slots;
   bool reads_from_replicas = false;
+  bool reads_early = false;  ///< the replies to reads do not wait for followers
   bool emulates_cluster = false;
   bool closes_on_failure = false;  ///< a backend failure closes the affected clients
-  /// The known replicas of each of `members`. Only discovery fills this list.
+  /// The replicas of each of `members` that may serve reads: those that discovery has found, or the
+  /// followers that count.
   std::vector<std::vector<cluster::BackendId>> replicas;
+  /// The shard of each of `members`. Empty unless the pool has shards.
+  std::vector<ShardPlan> shards;
 
   bool versioned() const { return cluster::versioned(consistency); }
   /// Returns true if a server cannot notice that a command uses a key of another backend. The nodes

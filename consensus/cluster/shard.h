@@ -1,0 +1,83 @@
+// Shard: one member of a pool's ring that several servers keep, as a primary and its followers.
+//
+// The ring hashes the shard's name, whoever leads. The servers of a shard are the pool's backends
+// that name the shard (shard_name_of). A server that is neither primary nor follower waits for its
+// turn. Only SetShard changes who leads and who follows.
+//
+// Invariants: primary and followers are different servers of this shard; since <= view; the index
+// and the view never go back.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/topology.h"
+
+namespace quorate::cluster {
+
+/// The most servers of one shard: a primary, two followers, and one that replaces another.
+inline constexpr size_t kMaxShardServers = 4;
+
+/// The largest index and the largest view of a shard.
+inline constexpr uint32_t kMaxShardNumber = UINT32_MAX - 1;
+
+/// The key in database 0 of a Redis primary that holds the shard's view, in decimal.
+inline constexpr std::string_view kViewKey = "~q:view";
+/// The beginning of the channels on which proxies publish at a primary and listen at a follower.
+inline constexpr std::string_view kEchoPrefix = "~q:e:";
+
+/// One process of a server. A server that has restarted is another ShardServer.
+struct ShardServer {
+  BackendSerial backend{};
+  std::string run_id;  ///< empty only for the primary of a shard that is not open
+
+  bool operator==(const ShardServer&) const = default;
+};
+
+enum class FollowerStage : uint8_t {
+  kJoining,  ///< it is being filled, and nobody waits for it
+  kAwaited,  ///< replies of `all` wait for it, but it may lack older writes
+  kCounts,   ///< it has every acknowledged write of `all`, and so it may lead
+};
+
+constexpr const char* to_string(FollowerStage stage) {
+  switch (stage) {
+    case FollowerStage::kJoining: return "joining";
+    case FollowerStage::kAwaited: return "awaited";
+    case FollowerStage::kCounts: return "counts";
+  }
+  return "?";
+}
+
+struct Follower {
+  ShardServer server;
+  FollowerStage stage = FollowerStage::kJoining;
+
+  bool operator==(const Follower&) const = default;
+};
+
+struct Shard {
+  std::string name;    ///< hashed by the ring; unique within the pool
+  uint32_t index = 1;  ///< grows with each change of the shard
+  /// Grows when a new follower must be waited for, and when another server leads. 0 until the
+  /// group's leader has opened the shard: it has seen the primary, and has written the view there.
+  uint32_t view = 0;
+  uint32_t since = 0;  ///< the view in which the primary took the lead; names its reign
+  ShardServer primary;
+  std::vector<Follower> followers;
+  /// The follower to which the primary is handing the lead, or 0. Workers hold commands meanwhile.
+  BackendSerial heir{};
+
+  bool is_open() const { return view != 0; }
+  const Follower* find_follower(BackendSerial backend) const {
+    const auto found = std::ranges::find_if(
+        followers, [&](const Follower& follower) { return follower.server.backend == backend; });
+    return found == followers.end() ? nullptr : &*found;
+  }
+  bool operator==(const Shard&) const = default;
+};
+
+}  // namespace quorate::cluster

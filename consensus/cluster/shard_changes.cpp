@@ -1,0 +1,154 @@
+// Changes of shards: who leads and who follows (SetShard), and which shards a pool has.
+#include <algorithm>
+#include <set>
+
+#include "consensus/cluster/change_steps.h"
+
+namespace quorate::cluster::steps {
+namespace {
+
+bool is_server_of(const ClusterMap& map, const Pool& pool, const Shard& shard,
+                  BackendSerial serial) {
+  const auto found = map.backends.find(serial);
+  if (found == map.backends.end()) return false;
+  const Backend& backend = found->second;
+  return backend.pool == pool.serial && backend.state != BackendState::kRemoved &&
+         shard_name_of(backend.rules) == shard.name;
+}
+
+/// Forgets the followers that have left the pool. Returns false if the primary has left.
+bool forget_removed_servers(const ClusterMap& map, const Pool& pool, Shard& shard) {
+  const size_t gone = std::erase_if(shard.followers, [&](const Follower& follower) {
+    return !is_server_of(map, pool, shard, follower.server.backend);
+  });
+  if (gone > 0) ++shard.index;
+  if (shard.find_follower(shard.heir) == nullptr) shard.heir = {};
+  return is_server_of(map, pool, shard, shard.primary.backend);
+}
+
+}  // namespace
+
+std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
+                                        const Shard& shard) {
+  if (shard.since > shard.view) return "a reign cannot begin after the view";
+  if (shard.index > kMaxShardNumber || shard.view > kMaxShardNumber) {
+    return "the numbers of the shard are used up";
+  }
+  std::set<BackendSerial> seen;
+  const auto is_valid = [&](const ShardServer& server) {
+    return is_server_of(map, pool, shard, server.backend) && fits(server.run_id) &&
+           seen.insert(server.backend).second;
+  };
+  if (!is_valid(shard.primary) ||
+      !std::ranges::all_of(shard.followers, is_valid, &Follower::server)) {
+    return "primary and followers must be different servers of the shard";
+  }
+  if (shard.heir != BackendSerial{} && shard.find_follower(shard.heir) == nullptr) {
+    return "only a follower can take over the lead";
+  }
+  return std::nullopt;
+}
+
+bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backends) {
+  return has_followers(rules.consistency) ||
+         std::ranges::any_of(backends, [](const auto& one) { return !one.shard.empty(); });
+}
+
+std::optional<std::string> shards_problem(const PoolRules& rules,
+                                          const std::vector<BackendRules>& backends) {
+  if (rules.versioned()) return "a pool with a quorum has no shards";
+  if (rules.on_eject == OnEject::kSpare ||
+      std::ranges::any_of(backends, std::identity(), &BackendRules::spare)) {
+    return "a pool with shards has no spares: a follower takes the place of its primary";
+  }
+  std::map<std::string_view, std::vector<const BackendRules*>> shards;
+  for (const BackendRules& backend : backends) shards[shard_name_of(backend)].push_back(&backend);
+  for (const auto& [name, servers] : shards) {
+    if (servers.size() > kMaxShardServers) {
+      return "shard " + std::string(name) + " can have at most " +
+             std::to_string(kMaxShardServers) + " servers";
+    }
+    const uint32_t weight = servers.front()->weight;
+    if (std::ranges::any_of(servers, [&](const auto* one) { return one->weight != weight; })) {
+      return "the servers of shard " + std::string(name) + " must have the same weight";
+    }
+  }
+  return std::nullopt;
+}
+
+void settle_shards(const ClusterMap& map, Pool& pool) {
+  const std::vector<BackendRules> backends = rules_of_backends(map, pool.serial);
+  if (pool.shards.empty() && !needs_shards(pool.rules, backends)) return;
+  std::erase_if(pool.shards,
+                [&](Shard& shard) { return !forget_removed_servers(map, pool, shard); });
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
+    const std::string& name = shard_name_of(backend.rules);
+    if (pool.find_shard(name) == nullptr)
+      pool.shards.push_back({.name = name, .primary = {serial}});
+  }
+}
+
+void raise_views(Pool& pool, uint32_t by) {
+  const auto raised = [&](uint32_t number) {
+    return static_cast<uint32_t>(std::min<uint64_t>(uint64_t{number} + by, kMaxShardNumber));
+  };
+  for (Shard& shard : pool.shards) {
+    shard.index = raised(shard.index);
+    if (shard.is_open()) shard.view = raised(shard.view);
+  }
+}
+
+Verdict check(const ClusterMap& map, const SetShard& change) {
+  const auto pool = map.pools.find(change.pool);
+  if (pool == map.pools.end()) return no_such("pool");
+  const Shard& next = change.next;
+  const Shard* shard = pool->second.find_shard(next.name);
+  if (shard == nullptr) return no_such("shard");
+  if (shard->index != next.index) {
+    return refuse(RefusalKind::kConflict, "shard " + next.name + " has changed in the meantime");
+  }
+  if (next.index >= kMaxShardNumber) {
+    return refuse(RefusalKind::kLimit, "the numbers of the shard are used up");
+  }
+  if (next.view < shard->view || next.since < shard->since) {
+    return refuse(RefusalKind::kInvalid, "the view of a shard cannot go back");
+  }
+  if (auto problem = problem_with(map, pool->second, next)) {
+    return refuse(RefusalKind::kInvalid, *problem);
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const SetShard& change) {
+  const uint64_t epoch = change_ring(map, change.pool, [&] {
+    Shard& shard =
+        *std::ranges::find(map.pools.at(change.pool).shards, change.next.name, &Shard::name);
+    shard = change.next;
+    ++shard.index;
+  });
+  return {number(change.pool), epoch};
+}
+
+Verdict check(const ClusterMap& map, const RemoveShard& change) {
+  const auto pool = map.pools.find(change.pool);
+  if (pool == map.pools.end()) return no_such("pool");
+  if (pool->second.find_shard(change.name) == nullptr) return no_such("shard");
+  if (pool->second.shards.size() == 1) {
+    return refuse(RefusalKind::kFloor,
+                  change.name + " is the last shard of " + pool->second.rules.name);
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const RemoveShard& change) {
+  const uint64_t epoch = change_ring(map, change.pool, [&] {
+    std::erase_if(map.backends, [&](const auto& entry) {
+      const Backend& backend = entry.second;
+      return backend.pool == change.pool && shard_name_of(backend.rules) == change.name;
+    });
+  });
+  return {number(change.pool), epoch};
+}
+
+}  // namespace quorate::cluster::steps

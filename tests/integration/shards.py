@@ -1,0 +1,47 @@
+"""Helpers for tests of pools with shards: a cluster whose pool "p" has primaries and followers."""
+
+import json
+
+from cluster import ClusterTest
+from harness import wait_until
+
+
+class ShardsTest(ClusterTest):
+    def shard_servers(self, count=1, copies=2, options=(), **how):
+        """Returns `count` lists of `copies` new Redis servers. Redis waits 5 s before it fills a
+        follower, unless it is told otherwise."""
+        return [[self.redis("--repl-diskless-sync-delay", "0", *options, **how)
+                 for _ in range(copies)] for _ in range(count)]
+
+    def found_with_shards(self, shards, consistency="all", names="a", wait=True, **pool):
+        """Returns the members of a new cluster with one member for each letter of `names`. `shards`
+        is a list of lists of servers. With `wait`, all followers count on return."""
+        backends = [[server.address for server in servers] for servers in shards]
+        members = self.found(list(names), {"consistency": consistency, "backends": backends, **pool})
+        for member in members if wait else ():
+            self.wait_for_copies(member, shards)
+        return members
+
+    @staticmethod
+    def shards(member, pool="p"):
+        """Returns the shards as `member` knows them: dicts with name, view, primary (an address),
+        and followers (dicts with address and stage)."""
+        pools = json.loads(member.get("/api/v1/status")[1])["pools"]
+        return next((one.get("shards", []) for one in pools if one["name"] == pool), [])
+
+    def counting(self, member, pool="p"):
+        """Returns the addresses of the primaries, and of the followers that count."""
+        found = set()
+        for shard in self.shards(member, pool):
+            found.add(shard["primary"])
+            found.update(one["address"] for one in shard["followers"] if one["stage"] == "counts")
+        return found
+
+    def wait_for_copies(self, member, shards, pool="p"):
+        wanted = {server.address for servers in shards for server in servers}
+        wait_until(lambda: self.counting(member, pool) >= wanted, "every follower to count", 40)
+
+    def primary_of(self, member, servers, pool="p"):
+        """Returns the one of a shard's `servers` that leads."""
+        leading = {shard["primary"] for shard in self.shards(member, pool)}
+        return next(server for server in servers if server.address in leading)
