@@ -215,6 +215,16 @@ const Shard* shard_of(const ClusterMap& map, const Backend& backend) {
   return map.pools.at(backend.pool).find_shard(shard_name_of(backend.rules));
 }
 
+bool leads(const ClusterMap& map, const Backend& backend) {
+  const Shard* shard = shard_of(map, backend);
+  return shard != nullptr && shard->primary.backend == backend.serial;
+}
+
+bool is_in_service(const ClusterMap& map, const Backend& backend) {
+  return backend.state == BackendState::kUp ||
+         (backend.state == BackendState::kDraining && leads(map, backend));
+}
+
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool,
                                        const Shard& shard) {
   std::vector<const Backend*> servers;

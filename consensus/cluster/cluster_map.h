@@ -268,6 +268,11 @@ const SlotRun& run_of(const Pool& pool, uint16_t slot);
 
 /// Returns the shard of `backend`, or nullptr if its pool has no shards or the backend is removed.
 const Shard* shard_of(const ClusterMap& map, const Backend& backend);
+/// Returns true if the backend is the primary of a shard.
+bool leads(const ClusterMap& map, const Backend& backend);
+/// Returns true if the backend is up, or drains but still leads its shard. Only such a backend can
+/// be ejected.
+bool is_in_service(const ClusterMap& map, const Backend& backend);
 /// Returns the servers of a shard, ascending by serial, without the removed ones.
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool, const Shard& shard);
 /// Returns true if a follower counts and is not ejected, so that the shard survives its primary.

@@ -37,11 +37,6 @@ Verdict conflict(const ClusterMap& map, const Backend& backend, const std::strin
   return refuse(RefusalKind::kConflict, name_of(map, backend) + " " + why);
 }
 
-bool leads(const ClusterMap& map, const Backend& backend) {
-  const Shard* shard = shard_of(map, backend);
-  return shard != nullptr && shard->primary.backend == backend.serial;
-}
-
 // ---- Spares.
 
 /// Returns a free spare that is up, preferably in the zone of `target`, or nullptr.
@@ -443,10 +438,9 @@ Verdict check(const ClusterMap& map, const EjectBackend& change) {
   if (backend->state == BackendState::kEjected && by_operator && !backend->by_operator) {
     return std::nullopt;  // the backend now stays ejected until `backend ready`
   }
-  // A draining primary still serves, so it can fail like one that is up.
-  const bool serves = backend->state == BackendState::kUp ||
-                      (backend->state == BackendState::kDraining && leads(map, *backend));
-  if (!serves) return conflict(map, *backend, std::string("is ") + to_string(backend->state));
+  if (!is_in_service(map, *backend)) {
+    return conflict(map, *backend, std::string("is ") + to_string(backend->state));
+  }
   if (!by_operator && rules_of(map, *backend).detection.count == 0) {
     return conflict(map, *backend, "is in a pool with automatic ejection turned off");
   }

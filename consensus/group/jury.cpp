@@ -133,7 +133,7 @@ std::optional<cluster::Change> Jury::judge(const cluster::ClusterMap& map,
                                            const raft::Configuration& configuration, Instant now) {
   const cluster::PoolRules& pool = map.pools.at(backend.pool).rules;
   const cluster::DetectionRules& rules = pool.detection;
-  if (backend.state == BackendState::kUp) {
+  if (cluster::is_in_service(map, backend)) {
     if (rules.count == 0) return std::nullopt;
     const auto fails = [](const Testimony& t, const cluster::DetectionRules& r) {
       return t.failures >= (mutated(Mutation::kEjectAfterOneFailure) ? 1 : r.count);
@@ -153,7 +153,7 @@ std::optional<cluster::Change> Jury::judge(const cluster::ClusterMap& map,
       backend.state == BackendState::kJoining && (!pool.versioned() || backend.incarnation);
   if (!comes_back && !joins) return std::nullopt;
   // A healthy replica returns without backoff, or the next failure could lose the quorum.
-  const bool at_once = joins || pool.versioned();
+  const bool at_once = joins || keeps_copies(pool.consistency);
   const Instant not_before = one.since + (at_once ? Duration(0) : time_off(rules, backend.flaps));
   if (now < not_before) {
     wake_at(not_before);

@@ -88,4 +88,21 @@ AdminAnswer admin_post(const std::string& admin, const std::string& path, const 
   return ask(admin, "POST " + path, body, true, err);
 }
 
+std::string shown(const nlohmann::ordered_json& value) {
+  if (value.is_string()) return value.get<std::string>().empty() ? "-" : value.get<std::string>();
+  return value.is_null() ? "-" : value.dump();
+}
+
+std::string at(const nlohmann::ordered_json& object, const char* key) {
+  const auto found = object.find(key);
+  return found == object.end() ? "-" : shown(*found);
+}
+
+int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
+  if (answer.exit_code != kExitOk) return answer.exit_code;
+  if (answer.status == 200 && answer.body.is_object()) return kExitOk;
+  err << "quorate: " << admin << " answered " << answer.status << ": " << answer.text << "\n";
+  return kExitFailed;
+}
+
 }  // namespace quorate::cli

@@ -22,4 +22,11 @@ AdminAnswer admin_get(const std::string& admin, const std::string& path, std::os
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err);
 
+/// Returns kExitOk for a usable reply. Otherwise prints the problem and returns its exit code.
+int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err);
+
+/// Returns a value of a reply as text for a person, or "-" if the value is empty or missing.
+std::string shown(const nlohmann::ordered_json& value);
+std::string at(const nlohmann::ordered_json& object, const char* key);
+
 }  // namespace quorate::cli

@@ -48,9 +48,10 @@ std::string verdict(const config::Settings& settings) {
 /// Writes a note for each pool whose servers cannot notice that a script uses another server's key.
 void note_scripts(const config::Settings& settings, const CheckOptions& options, std::ostream& to) {
   for (const config::PoolSettings& pool : settings.pools) {
-    const auto sharing = std::ranges::count(pool.backends, false, &config::BackendSettings::spare);
+    const auto sharing =
+        std::ranges::count(pool.ring_members(), true, &cluster::PlacementMember::on_ring);
     if (pool.protocol != config::Protocol::kRedis || pool.discovery != config::Discovery::kNone ||
-        keeps_copies(pool.consistency) || sharing < 2) {
+        pool.versioned() || sharing < 2) {
       continue;
     }
     to << options.file << ": note: [pool." << pool.name

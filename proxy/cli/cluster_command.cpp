@@ -3,13 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <istream>
 #include <ostream>
 
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
-#include "proxy/cli/follow_moves.h"
-#include "proxy/cli/strays_command.h"
 #include "proxy/cli/table.h"
 #include "proxy/exit_code.h"
 
@@ -18,24 +15,6 @@ namespace quorate::cli {
 namespace {
 
 using Json = nlohmann::ordered_json;
-
-std::string shown(const Json& value) {
-  if (value.is_string()) return value.get<std::string>().empty() ? "-" : value.get<std::string>();
-  return value.is_null() ? "-" : value.dump();
-}
-
-std::string at(const Json& object, const char* key) {
-  const auto found = object.find(key);
-  return found == object.end() ? "-" : shown(*found);
-}
-
-/// Returns kExitOk for a usable reply. Otherwise prints the problem and returns its exit code.
-int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
-  if (answer.exit_code != kExitOk) return answer.exit_code;
-  if (answer.status == 200 && answer.body.is_object()) return kExitOk;
-  err << "quorate: " << admin << " answered " << answer.status << ": " << answer.text << "\n";
-  return kExitFailed;
-}
 
 std::string backend_state(const Json& backend) {
   std::string state = at(backend, "state");
@@ -144,99 +123,6 @@ int quorum_of(const Json& status, std::ostream& err) {
                                            : "quorate: no leader answers (quorum lost, or this "
                                              "proxy is cut off); showing the last known state\n");
   return kExitNoQuorum;
-}
-
-int exit_code_of(int status) {
-  switch (status) {
-    case 200: return kExitOk;
-    case 503: return kExitNoQuorum;
-    default: return kExitFailed;
-  }
-}
-
-Json body_of(const ChangeOptions& options, bool dry_run) {
-  Json body;
-  body["do"] = options.what;
-  if (!options.name.empty()) body["name"] = options.name;
-  if (!options.address.empty()) body["address"] = options.address;
-  if (!options.pool.empty()) body["pool"] = options.pool;
-  if (!options.zone.empty()) body["zone"] = options.zone;
-  if (!options.new_name.empty()) body["new_name"] = options.new_name;
-  if (options.replicas != 0) body["replicas"] = options.replicas;
-  for (const auto& [key, figure] : options.figures) body[key] = figure;
-  if (!options.on_eject.empty()) body["on_eject"] = options.on_eject;
-  if (!options.without.empty()) body["without"] = options.without;
-  body["weight"] = options.weight;
-  body["spare"] = options.spare;
-  body["force"] = options.force;
-  body["dry_run"] = dry_run;
-  return body;
-}
-
-/// Prints the reply as one line of JSON.
-void write_line(const Json& answered, std::ostream& out) {
-  out << answered.dump(-1, ' ', false, Json::error_handler_t::replace) << "\n" << std::flush;
-}
-
-/// Requests the change or its plan. Returns the exit code, and prints the reason for a failure.
-int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ostream& out,
-        std::ostream& err) {
-  const AdminAnswer answer = admin_post(options.admin, "/api/v1/change", body.dump(), err);
-  if (answer.exit_code != kExitOk) return answer.exit_code;
-  if (!answer.body.is_object() || !answer.body.contains("ok")) {
-    err << "quorate: " << options.admin << " answered " << answer.status << ": " << answer.text
-        << "\n";
-    return kExitFailed;
-  }
-  answered = answer.body;
-  if (answered.value("ok", false)) return kExitOk;
-  // Release 0.1.0 looks for the named member before it reads the verb.
-  if (options.what == "member raise-rules" && at(answered, "text") == R"(there is no member "")") {
-    answered["text"] = options.admin + " runs release 0.1.0: upgrade every member first";
-  }
-  if (options.form == OutputForm::kJson) write_line(answered, out);
-  err << "quorate: " << at(answered, "text") << "\n";
-  return exit_code_of(answer.status);
-}
-
-void show_plan(const Json& plan, std::ostream& out) {
-  out << "plan: " << at(plan, "what") << "\n";
-  for (const Json& line : plan.at("consequences")) out << "  - " << shown(line) << "\n";
-}
-
-/// Returns kExitOk unless a member is too old or does not answer. Adds the old observers to the
-/// plan of `member raise-rules`. Only the leader knows these proxies.
-int complete_rules_plan(const ChangeOptions& options, Json& plan, std::ostream& err) {
-  if (options.what != "member raise-rules") return kExitOk;
-  const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
-  int result = problem_with(answer, options.admin, err);
-  if (result != kExitOk) return result;
-  for (const Json& entry : answer.body.value("rules_wait_for", Json::array())) {
-    const std::string proxy = shown(entry);
-    if (proxy.starts_with("observer ")) {
-      plan["consequences"].push_back("cut off: " + proxy);
-    } else {
-      err << "quorate: the rules cannot rise because of " << proxy << "\n";
-      result = kExitFailed;
-    }
-  }
-  return result;
-}
-
-/// Returns kExitOk if the operator confirms the plan.
-int confirm(const ChangeOptions& options, std::istream& in, std::ostream& err) {
-  if (!options.interactive) {
-    err << "quorate: nothing was changed; --yes does it without asking\n";
-    return kExitUsage;
-  }
-  err << "do it? [y/N] " << std::flush;
-  std::string reply;
-  std::getline(in, reply);
-  if (reply != "y" && reply != "yes") {
-    err << "nothing was changed\n";
-    return kExitFailed;
-  }
-  return kExitOk;
 }
 
 }  // namespace
@@ -349,65 +235,6 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
   write(table, rows, options.form, out);
   write_rules_note(answer.body, err);
   return kExitOk;
-}
-
-int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out,
-               std::ostream& err) {
-  Json answered;
-  const auto strays = [&options] {
-    return options.moves_keys ? strays_in_plan(options, body_of(options, false))
-                              : std::vector<std::string>();
-  };
-  if (options.dry_run || (options.dangerous && !options.yes)) {
-    if (const int problem = ask(options, body_of(options, true), answered, out, err);
-        problem != kExitOk) {
-      return problem;
-    }
-    if (const int problem = complete_rules_plan(options, answered, err); problem != kExitOk)
-      return problem;
-    for (const std::string& line : strays()) answered["consequences"].push_back(line);
-    if (options.dry_run && options.form == OutputForm::kJson) {
-      write_line(answered, out);
-      return kExitOk;
-    }
-    show_plan(answered, options.dry_run ? out : err);
-    if (options.dry_run) return kExitOk;
-    if (const int refusal = confirm(options, in, err); refusal != kExitOk) return refusal;
-  } else if (!options.drop_strays) {
-    for (const std::string& line : strays()) err << "warning: " << line << "\n";
-  }
-  Json body = body_of(options, false);
-  if (options.drop_strays) {
-    if (const int problem = drop_strays_before(options, body, err); problem != kExitOk)
-      return problem;
-  }
-  while (true) {
-    if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
-      return problem;
-    if (options.form == OutputForm::kJson) {
-      write_line(answered, out);
-    } else {
-      out << at(answered, "what");
-      if (answered.value("epoch", uint64_t{0}) != 0) out << ", epoch " << at(answered, "epoch");
-      out << "\n" << std::flush;
-    }
-    if (options.drop_strays) return drop_strays_after(options, answered, err);
-    if (!options.wait || !answered.contains("moves_slots_of")) {
-      if (answered.contains("then")) {
-        err << "when the slots have moved, run: quorate backend remove "
-            << at(answered.at("then"), "name") << "\n";
-      }
-      return kExitOk;
-    }
-    const int followed = follow_moves({.admin = options.admin,
-                                       .pool = at(answered, "moves_slots_of"),
-                                       .index = answered.value("index", uint64_t{0}),
-                                       .all = options.what != "pool recover",
-                                       .terminal = options.terminal},
-                                      err);
-    if (followed != kExitOk || !answered.contains("then")) return followed;
-    body = answered.at("then");
-  }
 }
 
 }  // namespace quorate::cli

@@ -9,6 +9,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "proxy/cli/change_command.h"
 #include "proxy/cli/check_command.h"
 #include "proxy/cli/cluster_command.h"
 #include "proxy/cli/import_command.h"
@@ -114,6 +115,10 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
       add_change(backend, "add", "add a backend; it joins the ring once it passes health checks",
                  false, change, result);
   add->add_option("address", change.address, "host:port or unix:/path")->required();
+  add->add_option("followers", change.followers, "further servers of the same shard");
+  add->add_option("--shard", change.shard,
+                  "add a follower to this shard, or to the shard of this\n"
+                  "backend; without it, the server begins a new shard");
   add->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   add->add_option("--name", change.name, "name on the ring (default: the address)");
   add->add_option("--weight", change.weight, "relative to the other backends, 1 to 1000")
@@ -126,11 +131,16 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
     command->add_option("-p,--pool", change.pool, "the pool; needed if the name is ambiguous");
     if (forcible)
       command->add_flag("--force", change.force,
-                        "proceed even if fewer than min_up backends would be left");
+                        "proceed even if fewer than min_up backends would be left,\n"
+                        "or the only copy of a shard would be given up");
     return command;
   };
-  named("remove", "remove a backend permanently", true, true);
-  named("drain", "take a backend off the ring, until `backend ready`", true, true);
+  named("remove", "remove a backend permanently", true, true)
+      ->add_flag("--whole-shard", change.whole_shard, "remove all servers of the backend's shard");
+  named("drain",
+        "take a backend out of service, until `backend ready`;\na primary first hands the lead to "
+        "a follower",
+        true, true);
   named("eject", "take a backend out as if it had failed, until `backend ready`", true, true);
   named("ready", "put a drained or ejected backend back into service", false, false);
   auto* replace = named("replace", "replace a backend with another server", true, true);
@@ -142,6 +152,17 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   named("weight", "change a backend's share of the keys", true, false)
       ->add_option("weight", change.weight, "relative to the other backends, 1 to 1000")
       ->required();
+  for (const char* verb : {"add", "replace"}) {
+    backend.get_subcommand(verb)->add_option(
+        "--replicate-from", change.replicate_from,
+        "host:port at which the other servers of the shard reach\n"
+        "the new one, if not at its address");
+  }
+  for (const char* verb : {"add", "remove", "weight"}) {
+    backend.get_subcommand(verb)->add_flag("--moves-keys-away", change.moves_keys_away,
+                                           "accept that keys of an async or all pool get other\n"
+                                           "owners without their data, and are not found");
+  }
 }
 
 void add_strays_command(CLI::App& backend, ChangeOptions& change, std::string& form, int& result) {
@@ -149,7 +170,7 @@ void add_strays_command(CLI::App& backend, ChangeOptions& change, std::string& f
     backend.get_subcommand(verb)->add_flag(
         "--drop-strays", change.drop_strays,
         "before and after the change, delete keys from servers that do not\n"
-        "own them; this empties a new server (pools without replicas)");
+        "own them; this empties a new server (not in quorum pools)");
   }
   auto* strays =
       backend.add_subcommand("strays", "count keys left on servers that do not own them");
@@ -175,9 +196,13 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   recover->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   recover->add_option("--without", change.without,
                       "backends that are lost permanently, with their data");
-  auto* set =
-      add_change(pool, "set", "change a pool's health checks and failover", true, change, result);
+  auto* set = add_change(pool, "set", "change a pool's promise, health checks and failover", true,
+                         change, result);
   set->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
+  set->add_option("--consistency", change.consistency, "the promise; the data stays")
+      ->check(CLI::IsMember({"none", "async", "all"}));
+  set->add_option("--bounded-loss", change.bounded_loss,
+                  "async: a primary refuses writes while its follower\nis silent (true or false)");
   const auto time = [&](const char* option, const char* key, const char* what) {
     set->add_option_function<std::string>(
         option,

@@ -31,11 +31,13 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
     ring.name = pool.name;
     ring.rules = pool.placement_rules();
     ring.replicas = pool.replicas;
-    for (const config::BackendSettings& backend : pool.backends) {
-      if (backend.spare) continue;
-      ring.members.push_back(
-          {.name = backend.name, .weight = backend.weight, .on_ring = true, .zone = backend.zone});
-      ring.servers.push_back({backend.name, backend.address.text(), "-"});
+    for (const cluster::PlacementMember& member : pool.ring_members()) {
+      if (!member.on_ring) continue;
+      // The file knows only which server of a shard leads at the beginning.
+      const auto first =
+          std::ranges::find(pool.backends, member.name, &config::BackendSettings::shard_name);
+      ring.members.push_back(member);
+      ring.servers.push_back({first->name, first->address.text(), "-"});
     }
     rings.push_back(std::move(ring));
   }

@@ -108,12 +108,12 @@ int run_strays(const ChangeOptions& options, std::ostream& out, std::ostream& er
   return kExitFailed;
 }
 
-std::vector<std::string> strays_in_plan(const ChangeOptions& options, const Json& change) {
+KeysInPlan keys_in_plan(const ChangeOptions& options, const Json& change, bool hides_keys) {
   std::ostringstream ignored;  // the change itself will report these errors
   const AdminAnswer answer = await_sweep(options.admin, {{"change", change}}, ignored);
   if (answer.exit_code != kExitOk) {
     if (answer.body.value("outcome", "invalid") == "invalid") return {};
-    return {"strays were not counted: " + answer.body.value("text", "")};
+    return {.lines = {"strays were not counted: " + answer.body.value("text", "")}};
   }
   const Json& servers = answer.body.at("servers");
   const bool is_partial = std::any_of(servers.begin(), servers.end(),
@@ -127,7 +127,8 @@ std::vector<std::string> strays_in_plan(const ChangeOptions& options, const Json
   tell("strays", "keys are strays: they are on a server that does not own them");
   if (!options.drop_strays)
     tell("returning", "strays are served again: their old values come back");
-  tell("leaving", "keys become strays: their old owner keeps its copy");
+  tell("leaving", hides_keys ? "keys would not be found: their old owner keeps them"
+                             : "keys become strays: their old owner keeps its copy");
   if (!lines.empty()) {
     lines.emplace_back(
         options.drop_strays
@@ -139,10 +140,11 @@ std::vector<std::string> strays_in_plan(const ChangeOptions& options, const Json
         fmt::format("only {} keys were searched for strays; quorate backend strays searches all",
                     sum_over(servers, "keys")));
   }
-  for (const std::string& problem : sweep_problems(servers)) {
+  const auto problems = sweep_problems(servers);
+  for (const std::string& problem : problems) {
     lines.push_back("strays were not counted on " + problem);
   }
-  return lines;
+  return {std::move(lines), is_partial || !problems.empty() || sum_over(servers, "keys") > 0};
 }
 
 int drop_strays_before(const ChangeOptions& options, const Json& change, std::ostream& err) {

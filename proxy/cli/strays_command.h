@@ -8,7 +8,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "proxy/cli/cluster_command.h"
+#include "proxy/cli/change_command.h"
 
 namespace quorate::cli {
 
@@ -16,9 +16,15 @@ namespace quorate::cli {
 /// the exit code, which is kExitFailed if a server could not be swept.
 int run_strays(const ChangeOptions& options, std::ostream& out, std::ostream& err);
 
-/// Returns the lines about strays for the plan of `change`, a body for /api/v1/change.
-std::vector<std::string> strays_in_plan(const ChangeOptions& options,
-                                        const nlohmann::ordered_json& change);
+struct KeysInPlan {
+  std::vector<std::string> lines;  ///< about strays, and about keys that would not be found
+  bool may_have_keys = true;       ///< false if every server was searched, and has no key
+};
+
+/// Counts the keys that `change`, a body for /api/v1/change, affects. With `hides_keys`, the lines
+/// say how many keys would not be found.
+KeysInPlan keys_in_plan(const ChangeOptions& options, const nlohmann::ordered_json& change,
+                        bool hides_keys);
 
 /// Deletes the strays that are there before `change` is made. Returns the exit code.
 int drop_strays_before(const ChangeOptions& options, const nlohmann::ordered_json& change,

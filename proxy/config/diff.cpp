@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "proxy/config/text_of.h"
+#include "proxy/config/reload.h"
 
 namespace quorate::config {
 namespace {
@@ -37,6 +38,7 @@ std::string description(const BackendSettings& backend, Distribution distributio
   }
   if (backend.weight != defaults.weight) detail("weight", text_of(backend.weight));
   if (!backend.zone.empty()) detail("zone", backend.zone);
+  if (!backend.shard.empty()) detail("shard", backend.shard);
   if (backend.spare) detail("spare", text_of(backend.spare));
   if (backend.db != defaults.db) detail("db", text_of(backend.db));
   if (!backend.user.empty()) detail("user", backend.user);
@@ -171,7 +173,7 @@ void Comparison::compare_pools(const Settings& before, const Settings& after) {
   for (const PoolSettings& fresh : after.pools) {
     if (const PoolSettings* old = find_named(before.pools, fresh.name)) {
       kept_after.push_back(fresh.name);
-      compare(*old, fresh, "pool." + fresh.name + ".");
+      compare(with_promise_of(fresh, *old), fresh, "pool." + fresh.name + ".");
     } else {
       add("pool." + fresh.name, "+ " + summary(fresh), kPoolAddedOrRemoved);
     }

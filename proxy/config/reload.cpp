@@ -20,6 +20,13 @@ void keep_restart_keys(const Owner& running, Owner& wanted) {
 
 }  // namespace
 
+PoolSettings with_promise_of(const PoolSettings& wanted, PoolSettings running) {
+  if (wanted.versioned() || running.versioned()) return running;
+  running.consistency = wanted.consistency;
+  running.bounded_loss = wanted.bounded_loss;
+  return running;
+}
+
 Settings live_settings(const Settings& running, const Settings& wanted) {
   Settings result = wanted;
   keep_restart_keys(running, result);
@@ -35,7 +42,7 @@ Settings live_settings(const Settings& running, const Settings& wanted) {
       continue;
     }
     PoolSettings pool = *now;
-    keep_restart_keys(old, pool);
+    keep_restart_keys(with_promise_of(*now, old), pool);
     result.pools.push_back(std::move(pool));
   }
   return result;

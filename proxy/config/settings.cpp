@@ -36,8 +36,9 @@ bool PoolSettings::has_shards() const {
 std::vector<cluster::PlacementMember> PoolSettings::ring_members() const {
   std::vector<cluster::PlacementMember> members;
   std::set<std::string_view> placed;
+  const bool by_shard = has_shards();
   for (const BackendSettings& one : backends) {
-    if (!placed.insert(one.shard_name()).second) continue;
+    if (by_shard && !placed.insert(one.shard_name()).second) continue;
     members.push_back(
         {.name = one.shard_name(), .weight = one.weight, .on_ring = !one.spare, .zone = one.zone});
   }

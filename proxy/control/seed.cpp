@@ -95,7 +95,13 @@ std::vector<std::string> differences(const config::Settings& settings,
       continue;
     }
     const cluster::DefinePool seed = seed_of(pool, settings.cluster);
-    if (agreed->rules != seed.rules) {
+    if (agreed->rules.consistency != pool.consistency && !agreed->rules.versioned() &&
+        !pool.versioned()) {
+      found.push_back(
+          where + "the cluster uses consistency \"" + to_string(agreed->rules.consistency) +
+          "\", unlike the configuration file; change the file, or run quorate pool set -p " +
+          pool.name + " --consistency " + to_string(pool.consistency));
+    } else if (agreed->rules != seed.rules) {
       found.push_back(where + "the cluster's settings differ from the configuration file");
     }
     for (const cluster::BackendRules& rules : seed.backends) {
@@ -103,7 +109,8 @@ std::vector<std::string> differences(const config::Settings& settings,
       if (backend == nullptr) {
         found.push_back(
             where + "the configuration file lists backend " + rules.name +
-            ", which the cluster does not have; delete that line, or run quorate backend add");
+            ", which the cluster does not have; delete that line, or run quorate backend add" +
+            (rules.shard.empty() ? "" : " " + rules.address + " --shard " + rules.shard));
       } else if (!(backend->rules == rules)) {
         found.push_back(where + "backend " + rules.name +
                         " has other settings in the cluster than in the configuration file");

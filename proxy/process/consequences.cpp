@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/slot_members.h"
@@ -13,9 +14,9 @@ namespace {
 
 constexpr size_t kSampledKeys = 20'000;
 
-/// Returns the server of each sampled key.
-std::vector<cluster::BackendSerial> sampled_servers(const cluster::ClusterMap& map,
-                                                    cluster::PoolSerial serial) {
+/// Returns the owner of each sampled key: its shard, or else its server.
+std::vector<std::string> sampled_owners(const cluster::ClusterMap& map,
+                                        cluster::PoolSerial serial) {
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return {};
   const cluster::PoolView view = cluster::view_of(map, pool->second);
@@ -23,19 +24,22 @@ std::vector<cluster::BackendSerial> sampled_servers(const cluster::ClusterMap& m
   for (const cluster::BackendView& one : view.members) members.push_back(one.member);
   const auto placement = cluster::Placement::build(view.rules, members);
   if (placement.empty()) return {};
-  std::vector<cluster::BackendSerial> servers;
+  const bool has_shards = !pool->second.shards.empty();
+  std::vector<std::string> owners;
   for (size_t i = 0; i < kSampledKeys; ++i) {
     const auto member = placement.explain(fmt::format("key:{}", i)).member;
-    servers.push_back(member ? view.members[*member].server : cluster::BackendSerial{});
+    if (!member) return {};
+    const cluster::BackendView& owner = view.members[*member];
+    owners.push_back(has_shards ? owner.member.name : map.backends.at(owner.server).rules.name);
   }
-  return servers;
+  return owners;
 }
 
 /// Returns the share of the pool's keys that get another server, from 0 to 1.
 double moved_share(const cluster::ClusterMap& before, const cluster::ClusterMap& after,
                    cluster::PoolSerial pool) {
-  const auto was = sampled_servers(before, pool);
-  const auto is = sampled_servers(after, pool);
+  const auto was = sampled_owners(before, pool);
+  const auto is = sampled_owners(after, pool);
   if (was.empty() || is.empty()) return was.size() == is.size() ? 0 : 1;
   size_t moved = 0;
   for (size_t i = 0; i < was.size(); ++i) moved += was[i] != is[i] ? 1 : 0;
@@ -112,6 +116,8 @@ std::string describe_rule_changes(const cluster::PoolRules& before,
     if (was != is)
       text += fmt::format("{}{} from {} to {}", text.empty() ? "" : ", ", key, was, is);
   };
+  compare("consistency", std::string(to_string(before.consistency)), to_string(after.consistency));
+  compare("bounded_loss", before.bounded_loss, after.bounded_loss);
   compare("probe_interval_ms", before.detection.interval_ms, after.detection.interval_ms);
   compare("probe_timeout_ms", before.detection.deadline_ms, after.detection.deadline_ms);
   compare("probe_failures", before.detection.count, after.detection.count);
@@ -119,6 +125,33 @@ std::string describe_rule_changes(const cluster::PoolRules& before,
   compare("min_up", before.min_up, after.min_up);
   compare("on_eject", std::string(to_string(before.on_eject)), to_string(after.on_eject));
   return text;
+}
+
+std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                                          cluster::Consistency next) {
+  if (next == pool.rules.consistency) return {};
+  if (!has_followers(next)) {
+    return {"the primaries keep their data and go on; no server follows, and no shard fails over"};
+  }
+  std::vector<std::string> lines = {
+      next == cluster::Consistency::kAll
+          ? "replies wait until the followers have the write; no key moves"
+          : "replies do not wait for followers, so a failover may lose the last writes; no key "
+            "moves"};
+  std::map<std::string_view, size_t> servers;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool.serial || backend.state == cluster::BackendState::kRemoved) continue;
+    ++servers[shard_name_of(backend.rules)];
+  }
+  const auto alone =
+      std::ranges::count_if(servers, [](const auto& one) { return one.second == 1; });
+  if (alone > 0) {
+    lines.push_back(fmt::format(
+        "{} of {} shards have one server, and so one copy: add followers with quorate backend add "
+        "ADDRESS --shard PRIMARY",
+        alone, servers.size()));
+  }
+  return lines;
 }
 
 RecoveryDescription describe_recovery(const cluster::Pool& before, const cluster::Pool& after) {

@@ -26,6 +26,10 @@ std::optional<std::string> describe_copies(const cluster::ClusterMap& before,
 std::string describe_rule_changes(const cluster::PoolRules& before,
                                   const cluster::PoolRules& after);
 
+/// Returns what changes for the clients of `pool` when its consistency becomes `next`.
+std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                                          cluster::Consistency next);
+
 struct RecoveryDescription {
   std::string text;                 ///< "recover 823 slots of …"
   std::vector<std::string> losses;  ///< one line for each kind of loss

@@ -5,53 +5,17 @@
 #include <algorithm>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "consensus/cluster/slot_members.h"
 #include "proxy/config/address.h"
 #include "proxy/process/consequences.h"
+#include "proxy/process/operator_plan.h"
+#include "proxy/process/shard_commands.h"
 
 namespace quorate::process {
 
 namespace {
 
 using base::Failure;
-
-template <class Value>
-using OrMessage = base::Result<Value, std::string>;
-
-OrMessage<const cluster::Pool*> pool_named(const cluster::ClusterMap& map,
-                                           const std::string& name) {
-  if (name.empty() && map.pools.size() == 1) return &map.pools.begin()->second;
-  const cluster::Pool* pool = map.find_pool(name);
-  if (pool != nullptr) return pool;
-  std::string known;
-  for (const auto& [serial, one] : map.pools) known += (known.empty() ? "" : ", ") + one.rules.name;
-  return Failure{(name.empty() ? std::string("which pool? Name it with --pool.")
-                               : "there is no pool \"" + name + "\".") +
-                 " Known pools: " + (known.empty() ? "none" : known)};
-}
-
-/// Finds a backend by its ring name or its address. Fails if several backends match.
-OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
-                                                 const std::string& pool_name,
-                                                 const std::string& name) {
-  if (!pool_name.empty() && map.find_pool(pool_name) == nullptr) {
-    return Failure{"there is no pool \"" + pool_name + "\""};
-  }
-  std::vector<const cluster::Backend*> found;
-  for (const auto& [serial, backend] : map.backends) {
-    const bool in_pool = pool_name.empty() || map.pools.at(backend.pool).rules.name == pool_name;
-    const bool named = backend.rules.name == name || backend.rules.address == name;
-    if (in_pool && named && backend.state != cluster::BackendState::kRemoved) {
-      found.push_back(&backend);
-    }
-  }
-  if (found.size() == 1) return found.front();
-  if (found.empty()) return Failure{"there is no backend \"" + name + "\""};
-  return Failure{"\"" + name + "\" matches " + std::to_string(found.size()) +
-                 " backends: give --pool and the backend's name in that pool"};
-}
 
 OrMessage<const cluster::Member*> member_named(const cluster::ClusterMap& map,
                                                const std::string& name) {
@@ -76,6 +40,9 @@ class Planner {
     const size_t space = what.find(' ');
     const std::string noun = what.substr(0, space);
     const std::string verb = space == std::string::npos ? "" : what.substr(space + 1);
+    if (noun == "backend") {
+      if (auto planned = plan_shard_command(verb, request_, map_)) return std::move(*planned);
+    }
     std::string problem = "\"" + what + "\" is not known to this version";
     if (noun == "backend") problem = plan_backend(verb, problem);
     if (noun == "member") problem = plan_member(verb, problem);
@@ -124,16 +91,9 @@ class Planner {
     return add_step(cluster::EjectBackend{backend.serial, cause, false, {}});
   }
 
-  void remove_when_empty(const cluster::Backend& backend) {
-    command_.then = nlohmann::json{{"do", "backend remove"},
-                                   {"pool", map_.pools.at(backend.pool).rules.name},
-                                   {"name", backend.rules.name}}
-                        .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-  }
-
   /// Removes a backend from a replicated pool, after its slots have moved to other backends.
   std::string drain_and_remove(const cluster::Backend& backend, bool force) {
-    remove_when_empty(backend);
+    remove_afterwards(command_, map_, backend);
     if (backend.state != cluster::BackendState::kDraining) {
       std::string problem = add_step(cluster::DrainBackend{backend.serial, force});
       command_.text += ", and remove it when its slots have moved";
@@ -150,7 +110,7 @@ class Planner {
   /// unless the request gives a new name.
   std::string change_address(const cluster::Backend& old, const config::Address& address) {
     const cluster::Pool& pool = map_.pools.at(old.pool);
-    cluster::DefinePool definition = definition_of(pool);
+    cluster::DefinePool definition = definition_of(map_, pool);
     const auto rules =
         std::ranges::find(definition.backends, old.rules.name, &cluster::BackendRules::name);
     rules->address = address.text();
@@ -177,26 +137,16 @@ class Planner {
     if (std::string problem = add_step(cluster::AddBackend{old.pool, rules}); !problem.empty()) {
       return problem;
     }
-    remove_when_empty(old);
+    remove_afterwards(command_, map_, old);
     // The drain is not checked here: the group checks it after the new backend is added.
     command_.steps.emplace_back(cluster::Change(cluster::DrainBackend{old.serial, force}));
     command_.text += ", drain " + pool.rules.name + "/" + old.rules.name + ", then remove it";
     return {};
   }
 
-  cluster::DefinePool definition_of(const cluster::Pool& pool) const {
-    cluster::DefinePool definition{.rules = pool.rules, .backends = {}};
-    for (const auto& [serial, backend] : map_.backends) {
-      if (backend.pool == pool.serial && backend.state != cluster::BackendState::kRemoved) {
-        definition.backends.push_back(backend.rules);
-      }
-    }
-    return definition;
-  }
-
   std::string set_weight(const cluster::Backend& backend) {
     const cluster::Pool& pool = map_.pools.at(backend.pool);
-    cluster::DefinePool definition = definition_of(pool);
+    cluster::DefinePool definition = definition_of(map_, pool);
     const auto rules =
         std::ranges::find(definition.backends, backend.rules.name, &cluster::BackendRules::name);
     rules->weight = request_.number_or("weight", 0);
@@ -210,7 +160,10 @@ class Planner {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
     const cluster::PoolRules& before = pool.value()->rules;
-    cluster::DefinePool definition = definition_of(*pool.value());
+    if (!pool.value()->shards.empty()) {
+      return "each server of a shard keeps one copy: add one with quorate backend add --shard";
+    }
+    cluster::DefinePool definition = definition_of(map_, *pool.value());
     definition.rules.replicas = request_.number_or("replicas", 0);
     std::string problem = add_step(definition);
     command_.text = fmt::format("change the replicas of pool {} from {} to {}", before.name,
@@ -264,11 +217,11 @@ class Planner {
     return {};
   }
 
-  /// Changes the pool's rules for health checks and ejection.
+  /// Changes the pool's promise, and its rules for health checks and ejection.
   std::string set_rules() {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
-    cluster::DefinePool definition = definition_of(*pool.value());
+    cluster::DefinePool definition = definition_of(map_, *pool.value());
     cluster::PoolRules& rules = definition.rules;
     const auto set = [this](const char* key, uint32_t& value) {
       value = request_.number_or(key, value);
@@ -290,11 +243,16 @@ class Planner {
       if (wanted == known.end()) return "on_eject must be \"keep\", \"rehash\" or \"spare\"";
       rules.on_eject = *wanted;
     }
+    if (std::string problem = set_consistency(*pool.value(), rules); !problem.empty())
+      return problem;
     const auto regular =
-        std::ranges::count(definition.backends, false, &cluster::BackendRules::spare);
+        !pool.value()->shards.empty()
+            ? std::ssize(pool.value()->shards)
+            : std::ranges::count(definition.backends, false, &cluster::BackendRules::spare);
     if (rules.min_up != pool.value()->rules.min_up &&
         rules.min_up > static_cast<uint64_t>(regular)) {
-      return fmt::format("min_up is {}, but the pool has {} backends", rules.min_up, regular);
+      return fmt::format("min_up is {}, but the pool has {} {}", rules.min_up, regular,
+                         pool.value()->shards.empty() ? "backends" : "shards");
     }
     const std::string differences = describe_rule_changes(pool.value()->rules, rules);
     if (differences.empty()) {
@@ -304,6 +262,23 @@ class Planner {
     std::string problem = add_step(definition);
     command_.text = "pool " + rules.name + ": change " + differences;
     return problem;
+  }
+
+  std::string set_consistency(const cluster::Pool& pool, cluster::PoolRules& rules) {
+    using enum cluster::Consistency;
+    if (const std::string& word = request_.consistency; !word.empty()) {
+      const auto known = {kNone, kAsync, kAll};
+      const auto* const wanted =
+          std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
+      if (wanted == known.end() || rules.versioned()) {
+        return R"(a pool changes only between "none", "async" and "all": a quorum needs a new pool)";
+      }
+      rules.consistency = *wanted;
+    }
+    rules.bounded_loss =
+        request_.bounded_loss.value_or(rules.bounded_loss && rules.consistency == kAsync);
+    command_.consequences = describe_promise(map_, pool, rules.consistency);
+    return {};
   }
 
   std::string add_backend() {
@@ -325,26 +300,12 @@ class Planner {
         pool.value()->rules.versioned()
             ? "the server must be empty; the backend is ready when its slots have moved to it"
             : "the backend joins the ring when it passes its health checks");
-    const cluster::AddBackend add{pool.value()->serial, rules};
-    if (command_.dry_run && !rules.spare) note_keys_of_new_backend(add);
-    return add_step(add);
-  }
-
-  /// Notes the keys that will move when the new backend joins the ring of a pool without replicas.
-  void note_keys_of_new_backend(const cluster::AddBackend& add) {
-    if (map_.pools.at(add.pool).rules.versioned()) return;
-    cluster::ClusterMap after = map_;
-    const auto added = cluster::apply(after, after.index + 1, cluster::Change(add));
-    if (!added) return;
-    after.backends.at(cluster::BackendSerial{static_cast<uint32_t>(added.value().id)}).state =
-        cluster::BackendState::kUp;
-    note_moved_keys(after, add.pool);
-  }
-
-  void note_moved_keys(const cluster::ClusterMap& after, cluster::PoolSerial pool) {
-    if (const auto line = describe_moved_keys(map_, after, pool)) {
-      command_.consequences.push_back(*line);
-    }
+    std::string problem = add_step(cluster::AddBackend{pool.value()->serial, rules});
+    if (!problem.empty() || !command_.dry_run || pool.value()->rules.versioned()) return problem;
+    // Keys move only when the new backend has joined the ring.
+    const auto line = describe_moved_keys(map_, map_after(command_, map_), pool.value()->serial);
+    if (line) command_.consequences.push_back(*line);
+    return {};
   }
 
   std::string plan_member(const std::string& verb, const std::string& unknown) {
@@ -408,26 +369,8 @@ class Planner {
     command_.steps.emplace_back(cluster::Change(cluster::RemoveMember{member.id}));
   }
 
-  /// Checks `change` against the map and adds it as a step, with its text and its consequences.
   std::string add_step(const cluster::Change& change) {
-    if (const auto refusal = cluster::objection_to(map_, change)) {
-      const bool can_force = refusal->kind == cluster::RefusalKind::kFloor &&
-                             !std::holds_alternative<cluster::DefinePool>(change);
-      return can_force ? "refused: " + refusal->text + "; --force does it anyway" : refusal->text;
-    }
-    command_.text = cluster::describe(map_, change);
-    command_.steps.emplace_back(change);
-    cluster::ClusterMap after = map_;
-    if (!cluster::apply(after, after.index + 1, change)) return {};
-    for (const auto& [serial, pool] : map_.pools) {
-      if (!pool.rules.versioned()) {
-        if (command_.dry_run) note_moved_keys(after, serial);
-      } else if (const auto line = describe_copies(map_, after, pool)) {
-        command_.moves_slots_of = pool.rules.name;
-        command_.consequences.push_back(*line);
-      }
-    }
-    return {};
+    return process::add_step(command_, map_, change);
   }
 
   const OperatorRequest& request_;

@@ -22,7 +22,17 @@ struct OperatorCommand {
   bool dry_run = false;
   std::vector<group::Request> steps;  ///< each step starts when the step before is done
   std::string moves_slots_of;         ///< the replicated pool whose slots will move, or empty
-  std::string then;  ///< JSON of the command to send after the slots have moved, or empty
+  /// What the operator waits for in a shard after the last step. Servers are named by address.
+  struct Awaits {
+    std::vector<std::string> counting;  ///< servers that are to lead or to count
+    std::string not_leading;            ///< a primary that is to hand over the lead, or empty
+
+    bool any() const { return !counting.empty() || !not_leading.empty(); }
+  } awaits;
+  /// True if keys of a pool with followers get other owners, where they are not found. The request
+  /// must then say "moves_keys_away".
+  bool hides_keys = false;
+  std::string then;  ///< JSON of the command to send after the wait for slots or servers, or empty
   std::string pool;  ///< the backend's pool; empty if the command names no backend
 };
 

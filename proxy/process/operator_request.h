@@ -20,11 +20,18 @@ struct OperatorRequest {
   std::string address;
   std::string new_name;
   std::string zone;
+  std::string shard;  ///< the shard that a new server joins, or one of its servers
+  std::string replicate_from;
   std::string on_eject;
+  std::string consistency;
+  std::vector<std::string> followers;       ///< addresses of further new servers of the same shard
   std::vector<std::string> without;         ///< backends that "pool recover" gives up
   std::map<std::string, uint32_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
   std::optional<std::string> error;         ///< describes a field with an invalid value
+  std::optional<bool> bounded_loss;
   bool spare = false;
+  bool whole_shard = false;
+  bool moves_keys_away = false;
   bool force = false;
   bool dry_run = false;
 
@@ -34,7 +41,7 @@ struct OperatorRequest {
 /// Returns nullopt if `json` is not a JSON object.
 std::optional<OperatorRequest> parse_operator_request(const std::string& json);
 
-/// Returns true if the request changes members or pools, which only a cluster can do.
+/// Returns true if the request changes members, pools or shards, which only a cluster can do.
 bool needs_cluster(const std::string& json);
 
 }  // namespace quorate::process

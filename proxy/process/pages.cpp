@@ -340,6 +340,11 @@ std::string outcome_json(const OperatorCommand& command, const std::string& outc
   body["consequences"] = command.consequences;
   if (!command.pool.empty()) body["pool"] = command.pool;
   if (!command.moves_slots_of.empty()) body["moves_slots_of"] = command.moves_slots_of;
+  if (command.awaits.any()) {
+    body["awaits"] = {{"counting", command.awaits.counting},
+                      {"not_leading", command.awaits.not_leading}};
+  }
+  if (command.hides_keys) body["hides_keys"] = true;
   if (!command.then.empty()) body["then"] = Json::parse(command.then);
   body["text"] = text;
   return text_of(body);

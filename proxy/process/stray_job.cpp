@@ -8,7 +8,7 @@
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 #include "proxy/io/untrusted_json.h"
-#include "proxy/process/operator_command.h"
+#include "proxy/process/operator_plan.h"
 
 namespace quorate::process {
 
@@ -24,21 +24,6 @@ StrayJob::Answer stray_answer(int status, nlohmann::json body) {
 
 StrayJob::Answer stray_refusal(const char* outcome, const std::string& text) {
   return stray_answer(409, {{"outcome", outcome}, {"text", text}});
-}
-
-/// Returns the map as it will be when the command is done, and a new backend has joined the ring.
-cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::ClusterMap& map) {
-  cluster::ClusterMap after = map;
-  for (const group::Request& step : command.steps) {
-    const auto* change = std::get_if<cluster::Change>(&step);
-    if (change != nullptr) static_cast<void>(cluster::apply(after, after.index + 1, *change));
-  }
-  for (auto& [serial, backend] : after.backends) {
-    if (map.backends.contains(serial) || backend.state != cluster::BackendState::kJoining) continue;
-    backend.state = cluster::BackendState::kUp;
-    ++after.pools.at(backend.pool).epoch;  // the builder makes a new ring only for a new epoch
-  }
-  return after;
 }
 
 /// Returns nullptr if there is no such pool. An empty name stands for the only pool.
@@ -88,7 +73,7 @@ StrayJob::Answer StrayJob::answer(const std::string& text, const Context& contex
                          ? context.plan
                          : control::PlanBuilder(context.builder)
                                .build(context.settings, map_after(command, context.map));
-  begin(*pool, StrayFinder::of_pool(pool->id, context.plan, after, context.map),
+  begin(*pool, StrayFinder::of_pool(pool->id, context.plan, after, context.map, deletes_),
         body.contains("change") && !deletes_);
   return progress();
 }

@@ -14,13 +14,28 @@ bool StrayFinder::applies_to(const relay::PoolPlan& pool, const cluster::Cluster
 }
 
 std::vector<StrayFinder> StrayFinder::of_pool(cluster::PoolId pool, const Plan& now,
-                                              const Plan& after, const cluster::ClusterMap& map) {
+                                              const Plan& after, const cluster::ClusterMap& map,
+                                              bool deletes) {
   std::vector<StrayFinder> finders;
+  const auto add = [&](const std::shared_ptr<const relay::BackendPlan>& backend) {
+    if (std::ranges::none_of(finders, [&](const StrayFinder& one) { return one.is(*backend); })) {
+      finders.push_back(StrayFinder(backend, now, after, map));
+    }
+  };
+  const relay::PoolPlan& next = *after->pools[pool];
+  for (const relay::ShardPlan& shard : next.shards) {
+    add(after->backends[shard.primary]);
+    // Only a Redis primary passes its deletions on.
+    if (!deletes || next.protocol == cluster::Protocol::kRedis) continue;
+    for (const cluster::BackendId follower : shard.followers) add(after->backends[follower]);
+  }
+  if (!deletes) {  // the keys of a shard that leaves are counted, too
+    for (const relay::ShardPlan& shard : now->pools[pool]->shards)
+      add(now->backends[shard.primary]);
+  }
+  if (!next.shards.empty()) return finders;
   for (const auto& backend : after->backends) {
-    if (backend == nullptr || backend->pool != pool || backend->is_nobody()) continue;
-    if (std::ranges::any_of(finders, [&](const StrayFinder& one) { return one.is(*backend); }))
-      continue;
-    finders.push_back(StrayFinder(backend, now, after, map));
+    if (backend != nullptr && backend->pool == pool && !backend->is_nobody()) add(backend);
   }
   return finders;
 }
@@ -64,6 +79,11 @@ StrayFinder::Share StrayFinder::share_in(const relay::ServingPlan& plan) const {
   for (const cluster::BackendId member : share.pool->members) {
     share.is_own.push_back(is(*plan.backends[member]));
   }
+  for (size_t i = 0; i < share.pool->shards.size(); ++i) {
+    for (const cluster::BackendId follower : share.pool->shards[i].followers) {
+      if (is(*plan.backends[follower])) share.is_own[i] = true;
+    }
+  }
   return share;
 }
 
@@ -83,6 +103,7 @@ bool StrayFinder::covers(uint32_t database) const {
 }
 
 bool StrayFinder::count(std::string_view key, StrayCount& counts) const {
+  if (key == cluster::kViewKey) return false;
   ++counts.keys;
   const bool is_own = now_.has(key);
   if (is_own != after_.has(key)) ++(is_own ? counts.leaving : counts.returning);

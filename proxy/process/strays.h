@@ -1,4 +1,4 @@
-// Strays: keys that lie on a server which does not own them, in a pool without replicas.
+// Strays: keys that lie on a server which does not own them, in a pool without a quorum.
 //
 // A change of the ring moves no data, so the old owner keeps its copy of each key that moves. If a
 // later change gives the key back to that server, clients read the old value again.
@@ -33,12 +33,13 @@ class StrayFinder {
  public:
   using Plan = std::shared_ptr<const relay::ServingPlan>;
 
-  /// Returns false if the pool has replicas or discovery, or places keys at random.
+  /// Returns false if the pool has a quorum or discovery, or places keys at random.
   static bool applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map);
-  /// Returns a finder for each server that the pool has in `after`, which may be `now`.
+  /// Returns a finder for each server that the pool has in `after`, which may be `now`. Of a
+  /// shard, only the servers that must be searched to count its keys, or else to delete them.
   /// REQUIRES: applies_to() the pool; both plans have it under this id; `now` was made from `map`.
   static std::vector<StrayFinder> of_pool(cluster::PoolId pool, const Plan& now, const Plan& after,
-                                          const cluster::ClusterMap& map);
+                                          const cluster::ClusterMap& map, bool deletes = false);
 
   const relay::BackendPlan& server() const { return *server_; }
   /// Returns why an apparent stray may still be in use on this server, or "" if a sweep is safe.

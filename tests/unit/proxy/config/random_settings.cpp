@@ -106,6 +106,8 @@ BackendSettings Draw::backend(const PoolSettings& pool, size_t index) {
   } else {
     backend.name += "-" + number;
   }
+  backend.shard.clear();
+  backend.replicate_from.reset();
   if (index == 1 || pool.versioned()) backend.spare = false;
   if (pool.versioned()) backend.db = 0;
   backend.weight = std::min(backend.weight, cluster::max_weight(pool.distribution));
@@ -135,6 +137,8 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   fill(pool);
   pool.consistency = Consistency::kNone;
   pool.replicas = 1;
+  pool.bounded_loss = false;
+  if (pool.reads == Reads::kEarly) pool.reads = Reads::kPrimary;
   if (cluster.grouped() && coin()) replicate(pool);
   pool.name = "pool-" + std::to_string(index);
   if (pool.protocol == Protocol::kRedis) {

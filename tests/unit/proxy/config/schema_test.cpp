@@ -76,8 +76,8 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 2);
   CHECK(keys_of<ClusterSettings>().size() == 20);
-  CHECK(keys_of<PoolSettings>().size() == 47);
-  CHECK(keys_of<BackendSettings>().size() == 8);
+  CHECK(keys_of<PoolSettings>().size() == 48);
+  CHECK(keys_of<BackendSettings>().size() == 10);
   const auto all_differ = [](auto keys) {
     for (size_t i = 0; i < keys.size(); ++i) {
       for (size_t k = 0; k < i; ++k) {
@@ -109,7 +109,7 @@ TEST_CASE("what cannot change without a restart is what is opened at start") {
     CHECK((key.traits.reload == Reload::kRestart) == (key.name != "moving_slots"));
   }
   CHECK(restarted == std::set<std::string_view>{"workers", "listen", "protocol", "consistency",
-                                                "replicas", "sweep_rate", "unix_mode", "backlog",
+                                                "replicas", "bounded_loss", "sweep_rate", "unix_mode", "backlog",
                                                 "discovery", "reads", "sentinel_name",
                                                 "sentinel_user", "sentinel_password"});
 }
@@ -120,7 +120,7 @@ TEST_CASE("what decides placement says that a change moves keys") {
     if (key.traits.moves_keys) moving.insert(key.name);
   });
   CHECK(moving == std::set<std::string_view>{"backends", "hash", "distribution", "points",
-                                             "hash_tag", "name", "weight", "spare"});
+                                             "hash_tag", "name", "weight", "spare", "shard"});
 }
 
 TEST_CASE("passwords, users' hashes and the cluster's secret are secret, and only they") {

@@ -1,0 +1,53 @@
+// The commands of `quorate member`, `backend` and `pool` that change the cluster, through any of
+// its proxies: show the plan, ask, send the change, and wait until it has taken effect.
+#pragma once
+
+#include <iosfwd>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/cli/output_form.h"
+
+namespace quorate::cli {
+
+/// A requested change.
+struct ChangeOptions {
+  std::string admin = "127.0.0.1:9180";
+  std::string what;  ///< "backend eject"
+  std::string name;
+  std::string address;
+  std::vector<std::string> followers;  ///< further new servers of the same shard
+  std::string shard;
+  std::string replicate_from;
+  std::string pool;
+  std::string zone;
+  std::string new_name;
+  unsigned weight = 1;
+  unsigned replicas = 0;
+  std::map<std::string, unsigned> figures;  ///< pool settings, by their names in the admin API
+  std::string on_eject;
+  std::string consistency;
+  std::optional<bool> bounded_loss;
+  std::vector<std::string> without;  ///< backends that are gone for good
+  OutputForm form = OutputForm::kLines;
+  bool spare = false;
+  bool force = false;
+  bool dry_run = false;
+  bool yes = false;
+  bool drop_strays = false;
+  bool whole_shard = false;
+  bool moves_keys_away = false;  ///< keys of a pool with followers may get other owners
+  bool moves_keys = false;       ///< the plan includes a count of strays
+  bool dangerous = false;        ///< a plan is shown first
+  bool interactive = false;      ///< standard input is a terminal, so a prompt is possible
+  bool wait = true;       ///< wait until slots have moved, or the servers of a shard are done
+  bool terminal = false;  ///< a progress bar may be drawn
+};
+
+/// Returns the exit code.
+int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out,
+               std::ostream& err);
+
+}  // namespace quorate::cli

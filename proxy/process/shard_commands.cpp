@@ -1,0 +1,340 @@
+#include "proxy/process/shard_commands.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "proxy/config/address.h"
+#include "proxy/process/consequences.h"
+
+namespace quorate::process {
+
+namespace {
+
+using cluster::Backend;
+using cluster::BackendState;
+using cluster::Shard;
+
+/// Plans one command. A method that returns a string returns an error message, or "" on success.
+class ShardPlanner {
+ public:
+  ShardPlanner(const OperatorRequest& request, const cluster::ClusterMap& map,
+               const cluster::Pool& pool)
+      : request_(request), map_(map), pool_(pool), after_(map) {
+    command_.dry_run = request.dry_run;
+    command_.pool = pool.rules.name;
+  }
+
+  OrMessage<OperatorCommand> add() {
+    return finish(request_.shard.empty() ? add_shard() : add_servers());
+  }
+
+  OrMessage<OperatorCommand> change(const std::string& verb, const Backend& server) {
+    const Shard& shard = *cluster::shard_of(map_, server);
+    if (verb == "eject") return finish(eject(shard, server));
+    if (verb == "drain") return finish(drain(shard, server));
+    if (verb == "weight") return finish(set_weight(shard, server));
+    if (verb == "replace") return finish(replace(shard, server));
+    const bool is_alone = cluster::servers_of(map_, pool_, shard).size() == 1;
+    return finish(request_.whole_shard || is_alone ? remove_shard(shard) : remove(shard, server));
+  }
+
+ private:
+  OrMessage<OperatorCommand> finish(const std::string& problem) {
+    if (!problem.empty()) return base::Failure{problem};
+    if (command_.hides_keys && !request_.dry_run && !request_.moves_keys_away) {
+      return base::Failure{"keys of pool " + pool_.rules.name +
+                           " would get other owners without their data, and would not be found; "
+                           "--moves-keys-away does it anyway"};
+    }
+    return std::move(command_);
+  }
+
+  /// Adds a step, after checking it against the map that the earlier steps leave.
+  std::string then_do(const cluster::Change& change) {
+    if (const auto refusal = cluster::objection_to(after_, change)) return refusal->text;
+    command_.steps.emplace_back(change);
+    static_cast<void>(cluster::apply(after_, after_.index + 1, change));
+    return {};
+  }
+
+  void tell(std::string line) { command_.consequences.push_back(std::move(line)); }
+  bool follows() const { return has_followers(pool_.rules.consistency); }
+  std::string name_of(const Backend& server) const {
+    return pool_.rules.name + "/" + server.rules.name;
+  }
+
+  void note_moved_keys() {
+    const auto line = describe_moved_keys(map_, map_after(command_, map_), pool_.serial);
+    if (!line) return;
+    tell(*line + " to other shards, without their data");
+    command_.hides_keys = follows();
+  }
+
+  void note_copies_without(const Shard& shard, const Backend& server) {
+    const auto counts = [&](const cluster::Follower& follower) {
+      return follower.stage == cluster::FollowerStage::kCounts;
+    };
+    const cluster::Follower* follower = shard.find_follower(server.serial);
+    const bool is_copy =
+        server.serial == shard.primary.backend || (follower != nullptr && counts(*follower));
+    if (is_copy && std::ranges::count_if(shard.followers, counts) == 1) {
+      tell("shard " + shard.name + " then has only one copy of its keys, and cannot fail over");
+    }
+  }
+
+  // ---- Adding.
+
+  /// Adds the server at `address` with `rules`, which get its address and, if they lack one, a
+  /// name.
+  std::string add_server(const std::string& address, cluster::BackendRules& rules) {
+    const auto parsed = config::parse_address(address);
+    if (!parsed.ok()) return parsed.error();
+    rules.address = parsed.value().text();
+    if (rules.name.empty()) {
+      rules.name = config::default_backend_name(parsed.value(), pool_.rules.placement.distribution);
+    }
+    if (rules.shard == rules.name) rules.shard.clear();
+    if (!rules.replicate_from.empty()) {
+      const auto from = config::parse_address(rules.replicate_from);
+      if (!from.ok() || from.value().is_unix()) return "--replicate-from takes host:port";
+      rules.replicate_from = from.value().text();
+    } else if (parsed.value().is_unix() && pool_.rules.protocol == cluster::Protocol::kRedis) {
+      return "Redis cannot replicate over a unix socket: give --replicate-from host:port";
+    }
+    return then_do(cluster::AddBackend{pool_.serial, rules});
+  }
+
+  /// Adds all servers of the request to `shard`. An empty `shard` gets the first server's name.
+  std::string add_listed(std::string& shard, uint32_t weight) {
+    std::vector<std::string> addresses = {request_.address};
+    addresses.insert(addresses.end(), request_.followers.begin(), request_.followers.end());
+    const bool names_one = !request_.zone.empty() || !request_.replicate_from.empty() ||
+                           (!shard.empty() && !request_.name.empty());
+    if (names_one && addresses.size() > 1) {
+      return "--name, --zone and --replicate-from describe one server: add the others with --shard";
+    }
+    for (const std::string& address : addresses) {
+      cluster::BackendRules rules{.name = command_.steps.empty() ? request_.name : "",
+                                  .zone = request_.zone,
+                                  .weight = weight,
+                                  .spare = request_.spare,
+                                  .shard = shard,
+                                  .replicate_from = request_.replicate_from};
+      if (std::string problem = add_server(address, rules); !problem.empty()) return problem;
+      if (shard.empty()) shard = rules.name;
+      if (follows()) command_.awaits.counting.push_back(rules.address);
+    }
+    return {};
+  }
+
+  std::string add_shard() {
+    std::string name;
+    if (std::string problem = add_listed(name, request_.number_or("weight", 1)); !problem.empty()) {
+      return problem;
+    }
+    if (pool_.find_shard(name) != nullptr) {
+      return "shard " + name + " exists: give --shard " + name +
+             " to add the server to it, or another --name for a new shard";
+    }
+    command_.text = fmt::format("add shard {} to {}", name, pool_.rules.name);
+    tell("the shard joins the ring when " + request_.address + " passes its health checks");
+    if (request_.followers.empty() && follows()) {
+      tell(
+          "the shard has one server, and so one copy of its keys. To add a follower to an "
+          "existing shard instead, give --shard");
+    }
+    note_moved_keys();
+    return {};
+  }
+
+  std::string add_servers() {
+    // A backend of a pool without shards becomes the first server of its shard.
+    const Shard* shard = pool_.find_shard(request_.shard);
+    const auto named = backend_named(map_, pool_.rules.name, request_.shard);
+    if (shard == nullptr && !named.ok()) {
+      return "pool " + pool_.rules.name + " has no shard and no backend \"" + request_.shard + "\"";
+    }
+    const Backend& known =
+        shard != nullptr ? map_.backends.at(shard->primary.backend) : *named.value();
+    std::string name = shard_name_of(known.rules);
+    if (std::string problem = add_listed(name, known.rules.weight); !problem.empty())
+      return problem;
+    command_.text =
+        fmt::format("add {}{} to shard {} of {}", request_.address,
+                    request_.followers.empty() ? "" : " and the others", name, pool_.rules.name);
+    tell(follows() ? "the server must be empty; it counts when it has the data of the primary"
+                   : "the server is not used until: quorate pool set --consistency async");
+    return {};
+  }
+
+  // ---- One server of a shard.
+
+  std::string eject(const Shard& shard, const Backend& server) {
+    const auto cause = request_.force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
+    std::string problem =
+        add_step(command_, map_, cluster::EjectBackend{server.serial, cause, false, {}});
+    note_copies_without(shard, server);
+    if (server.serial != shard.primary.backend) return problem;
+    if (cluster::has_successor(map_, shard)) {
+      tell(
+          "a follower takes the lead as after a failure: writes in flight may be lost or end "
+          "-INDETERMINATE. `backend drain` moves the lead without errors");
+    } else if (pool_.rules.on_eject == cluster::OnEject::kKeep) {
+      tell("its keys get errors until it is back: no follower can take the lead");
+    }
+    return problem;
+  }
+
+  std::string drain(const Shard& shard, const Backend& server) {
+    command_.text = "drain " + name_of(server);
+    note_copies_without(shard, server);
+    if (server.serial == shard.primary.backend) {
+      tell("a follower takes the lead of shard " + shard.name + "; clients see no error");
+      command_.awaits.not_leading = server.rules.address;
+      if (server.state == BackendState::kDraining) return {};
+    }
+    return then_do(cluster::DrainBackend{server.serial, request_.force});
+  }
+
+  std::string remove(const Shard& shard, const Backend& server) {
+    if (server.serial != shard.primary.backend) {
+      command_.text = "remove " + name_of(server) + " from shard " + shard.name;
+      note_copies_without(shard, server);
+      if (server.state == BackendState::kUp) {
+        if (auto problem = then_do(cluster::DrainBackend{server.serial, true}); !problem.empty()) {
+          return problem;
+        }
+      }
+      return then_do(cluster::RemoveBackend{server.serial});
+    }
+    if (!cluster::has_successor(map_, shard)) return give_up(shard, server);
+    remove_afterwards(command_, map_, server);
+    command_.awaits.not_leading = server.rules.address;
+    std::string problem = server.state == BackendState::kEjected ? "" : drain(shard, server);
+    command_.text = "remove " + name_of(server) + " when a follower has taken the lead";
+    return problem;
+  }
+
+  /// Removes a primary that no follower can replace. Another server leads with whatever it has.
+  std::string give_up(const Shard& shard, const Backend& primary) {
+    const auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
+    const auto heir = std::ranges::find_if(servers, [&](const Backend* one) {
+      return one->serial != primary.serial &&
+             (one->state == BackendState::kUp || one->state == BackendState::kJoining);
+    });
+    if (!request_.force || heir == servers.end()) {
+      return name_of(primary) + " leads its shard, and no follower counts. " +
+             (heir == servers.end()
+                  ? "Add a server with --shard " + shard.name + " first"
+                  : "Wait for a follower, or give up the shard's data with --force") +
+             "; --whole-shard removes the shard";
+    }
+    command_.text = "give up " + name_of(primary) + ", and let " + (*heir)->rules.name + " lead";
+    tell("the keys of shard " + shard.name + " are lost, except for those that " +
+         (*heir)->rules.name +
+         " has. Stop the old server first, or a proxy that is cut off may "
+         "keep using it");
+    Shard next = shard;
+    next.primary = {.backend = (*heir)->serial};
+    next.followers.clear();
+    next.heir = {};
+    if (next.is_open()) next.since = ++next.view;
+    std::string problem = then_do(cluster::SetShard{pool_.serial, next});
+    if (problem.empty() && primary.state == BackendState::kUp) {
+      problem = then_do(cluster::DrainBackend{primary.serial, true});
+    }
+    return problem.empty() ? then_do(cluster::RemoveBackend{primary.serial}) : problem;
+  }
+
+  /// The new server follows first, so that the shard never has fewer copies than before.
+  std::string replace(const Shard& shard, const Backend& old) {
+    if (!follows() && old.serial == shard.primary.backend && !request_.force) {
+      return "the data of " + name_of(old) +
+             " moves only with followers: run quorate pool set --consistency async first, or give "
+             "up the data with --force";
+    }
+    cluster::BackendRules rules{.name = request_.new_name,
+                                .zone = old.rules.zone,
+                                .weight = old.rules.weight,
+                                .shard = shard.name,
+                                .replicate_from = request_.replicate_from};
+    if (std::string problem = add_server(request_.address, rules); !problem.empty()) return problem;
+    const bool is_only_copy =
+        old.serial == shard.primary.backend && !cluster::has_successor(map_, shard);
+    if (is_only_copy && request_.force) return give_up(shard, old);
+    if (is_only_copy && old.state == BackendState::kEjected) {
+      return name_of(old) + " is down, and has the only copy of shard " + shard.name +
+             ": start it again, or give up its data with --force";
+    }
+    command_.text = fmt::format("add {} to shard {}, and remove {} when the new server counts",
+                                rules.address, shard.name, name_of(old));
+    tell("the new server must be empty; no key moves, and clients see no error");
+    if (follows()) command_.awaits.counting.push_back(rules.address);
+    remove_afterwards(command_, map_, old);
+    return {};
+  }
+
+  // ---- A whole shard.
+
+  std::string remove_shard(const Shard& shard) {
+    command_.text =
+        fmt::format("remove shard {} from {}, with all its servers", shard.name, pool_.rules.name);
+    std::string problem = then_do(cluster::RemoveShard{pool_.serial, shard.name});
+    note_moved_keys();
+    return problem;
+  }
+
+  std::string set_weight(const Shard& shard, const Backend& server) {
+    const uint32_t weight = request_.number_or("weight", 0);
+    cluster::DefinePool definition = definition_of(map_, pool_);
+    for (cluster::BackendRules& rules : definition.backends) {
+      if (shard_name_of(rules) == shard.name) rules.weight = weight;
+    }
+    command_.text = fmt::format("change the weight of shard {} of {} from {} to {}", shard.name,
+                                pool_.rules.name, server.rules.weight, weight);
+    std::string problem = then_do(definition);
+    note_moved_keys();
+    return problem;
+  }
+
+  const OperatorRequest& request_;
+  const cluster::ClusterMap& map_;
+  const cluster::Pool& pool_;
+  cluster::ClusterMap after_;  // the map after the steps so far
+  OperatorCommand command_;
+};
+
+/// With --whole-shard, the name of a shard stands for its primary.
+OrMessage<const Backend*> server_named(const OperatorRequest& request,
+                                       const cluster::ClusterMap& map) {
+  const auto pool = pool_named(map, request.pool);
+  const Shard* shard =
+      request.whole_shard && pool.ok() ? pool.value()->find_shard(request.name) : nullptr;
+  if (shard != nullptr) return &map.backends.at(shard->primary.backend);
+  return backend_named(map, request.pool, request.name);
+}
+
+}  // namespace
+
+std::optional<OrMessage<OperatorCommand>> plan_shard_command(const std::string& verb,
+                                                             const OperatorRequest& request,
+                                                             const cluster::ClusterMap& map) {
+  if (verb == "add") {
+    const auto pool = pool_named(map, request.pool);
+    const bool asks =
+        !request.shard.empty() || !request.followers.empty() || !request.replicate_from.empty();
+    if (!pool.ok() || (pool.value()->shards.empty() && !asks)) return std::nullopt;
+    return ShardPlanner(request, map, *pool.value()).add();
+  }
+  const auto verbs = {"eject", "drain", "weight", "replace", "remove"};
+  if (std::ranges::find(verbs, verb) == verbs.end()) return std::nullopt;
+  const auto server = server_named(request, map);
+  if (!server.ok() || cluster::shard_of(map, *server.value()) == nullptr) return std::nullopt;
+  return ShardPlanner(request, map, map.pools.at(server.value()->pool))
+      .change(verb, *server.value());
+}
+
+}  // namespace quorate::process
