@@ -5,7 +5,6 @@
 #include <variant>
 
 #include "proxy/config/text_of.h"
-#include "proxy/config/reload.h"
 
 namespace quorate::config {
 namespace {
@@ -173,7 +172,7 @@ void Comparison::compare_pools(const Settings& before, const Settings& after) {
   for (const PoolSettings& fresh : after.pools) {
     if (const PoolSettings* old = find_named(before.pools, fresh.name)) {
       kept_after.push_back(fresh.name);
-      compare(with_promise_of(fresh, *old), fresh, "pool." + fresh.name + ".");
+      compare(*old, fresh, "pool." + fresh.name + ".");
     } else {
       add("pool." + fresh.name, "+ " + summary(fresh), kPoolAddedOrRemoved);
     }

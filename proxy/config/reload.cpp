@@ -20,11 +20,14 @@ void keep_restart_keys(const Owner& running, Owner& wanted) {
 
 }  // namespace
 
-PoolSettings with_promise_of(const PoolSettings& wanted, PoolSettings running) {
-  if (wanted.versioned() || running.versioned()) return running;
-  running.consistency = wanted.consistency;
-  running.bounded_loss = wanted.bounded_loss;
-  return running;
+void adopt_promises(Settings& running, const Settings& wanted) {
+  for (PoolSettings& pool : running.pools) {
+    const auto now = std::ranges::find(wanted.pools, pool.name, &PoolSettings::name);
+    if (now == wanted.pools.end() || now->protocol != pool.protocol) continue;
+    if (now->versioned() || pool.versioned()) continue;
+    pool.consistency = now->consistency;
+    pool.bounded_loss = now->bounded_loss;
+  }
 }
 
 Settings live_settings(const Settings& running, const Settings& wanted) {
@@ -42,7 +45,7 @@ Settings live_settings(const Settings& running, const Settings& wanted) {
       continue;
     }
     PoolSettings pool = *now;
-    keep_restart_keys(with_promise_of(*now, old), pool);
+    keep_restart_keys(old, pool);
     result.pools.push_back(std::move(pool));
   }
   return result;

@@ -9,8 +9,8 @@ namespace quorate::config {
 /// Returns `wanted`, but with the Reload::kRestart keys and the set of pools of `running`.
 Settings live_settings(const Settings& running, const Settings& wanted);
 
-/// Returns `running` with the promise of `wanted`, unless one of them has a quorum. Only the cluster
-/// changes a pool between "none", "async" and "all", so the file may follow without a restart.
-PoolSettings with_promise_of(const PoolSettings& wanted, PoolSettings running);
+/// Gives each pool without a quorum the promise that `wanted` names. For a proxy in a cluster: there
+/// the agreed promise applies, so the file may follow it without a restart.
+void adopt_promises(Settings& running, const Settings& wanted);
 
 }  // namespace quorate::config

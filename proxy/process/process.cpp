@@ -554,6 +554,7 @@ admin::ReloadOutcome Process::reload() {
   outcome.ok = true;
   outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
   const config::Settings& wanted = loaded.value().settings;
+  if (alone_ == nullptr) config::adopt_promises(settings_, wanted);
   for (const config::Change& change : config::diff(settings_, wanted)) {
     // In a cluster the agreed backends and rules apply, not the file. A warning follows below.
     if (change.moves_keys && alone_ == nullptr) continue;

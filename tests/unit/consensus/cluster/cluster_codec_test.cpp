@@ -81,7 +81,12 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       ThawSlots{PoolSerial{1}, {{BackendSerial{2}, "x"}, {BackendSerial{3}, "y"}}},
       RaiseRules{2},
       NoteRelease{MemberId{1}, "r"},
-      SetShard{PoolSerial{1}, {.name = "s", .view = 2, .since = 1, .primary = {BackendSerial{1}, "x"}, .followers = {{{BackendSerial{2}, "y"}, FollowerStage::kCounts}}}},
+      SetShard{PoolSerial{1},
+               {.name = "s",
+                .view = 2,
+                .since = 1,
+                .primary = {BackendSerial{1}, "x"},
+                .followers = {{{BackendSerial{2}, "y"}, FollowerStage::kCounts}}}},
       RemoveShard{PoolSerial{1}, "s"}};
   CHECK(changes.size() == std::variant_size_v<Change>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.

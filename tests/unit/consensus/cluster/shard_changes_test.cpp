@@ -10,7 +10,8 @@ DefinePool two_shards(Consistency consistency) {
   DefinePool pool{.rules = {.name = "cache", .consistency = consistency}};
   for (const std::string name : {"a", "b"}) {
     pool.backends.push_back({.name = name, .address = name + ":1", .zone = "x"});
-    pool.backends.push_back({.name = name + "2", .address = name + ":2", .zone = "y", .shard = name});
+    pool.backends.push_back(
+        {.name = name + "2", .address = name + ":2", .zone = "y", .shard = name});
   }
   return pool;
 }
@@ -51,7 +52,8 @@ std::vector<PlacementMember> ring_of(const ClusterMap& map) {
 TEST_CASE("everything about shards needs rules 3, and survives its bytes") {
   ClusterMap map = map_with_pool(OnEject::kKeep);
   done(map, RaiseRules{2});
-  const AddBackend follower{map.pools.begin()->first, {.name = "a2", .address = "a:2", .shard = "a"}};
+  const AddBackend follower{map.pools.begin()->first,
+                            {.name = "a2", .address = "a:2", .shard = "a"}};
   CHECK(refused(map, follower) == RefusalKind::kRules);
   CHECK(refused(map, two_shards(Consistency::kNone)) == RefusalKind::kRules);
   CHECK(refused(map, DefinePool{{.name = "p", .consistency = Consistency::kAsync}}) ==
@@ -82,7 +84,8 @@ TEST_CASE("the ring hashes the names of the shards, whoever leads and whatever t
   CHECK(shard_named(map, "a").view == 2);
 }
 
-TEST_CASE("a shard changes only from the state that the proposer saw, and its view never goes back") {
+TEST_CASE(
+    "a shard changes only from the state that the proposer saw, and its view never goes back") {
   ClusterMap map = map_with_shards();
   const SetShard late = led_by(map, "a2", "");
   done(map, led_by(map, "a", ""));
@@ -143,8 +146,9 @@ TEST_CASE("a new shard joins the ring with its primary, and leaves it with all i
   const PoolSerial pool = map.pools.begin()->first;
   done(map, AddBackend{pool, {.name = "c", .address = "c:1"}});
   done(map, AddBackend{pool, {.name = "c2", .address = "c:2", .shard = "c"}});
-  CHECK(refused(map, AddBackend{pool, {.name = "c3", .address = "c:3", .weight = 2, .shard = "c"}}) ==
-        RefusalKind::kInvalid);
+  CHECK(
+      refused(map, AddBackend{pool, {.name = "c3", .address = "c:3", .weight = 2, .shard = "c"}}) ==
+      RefusalKind::kInvalid);
   CHECK_FALSE(seen(pool_view(map), "c").member.on_ring);
   done(map, ready(map, "c"));
   CHECK(seen(pool_view(map), "c").member.on_ring);

@@ -108,10 +108,10 @@ TEST_CASE("what cannot change without a restart is what is opened at start") {
   for (const auto& key : keys_of<ClusterSettings>()) {
     CHECK((key.traits.reload == Reload::kRestart) == (key.name != "moving_slots"));
   }
-  CHECK(restarted == std::set<std::string_view>{"workers", "listen", "protocol", "consistency",
-                                                "replicas", "bounded_loss", "sweep_rate", "unix_mode", "backlog",
-                                                "discovery", "reads", "sentinel_name",
-                                                "sentinel_user", "sentinel_password"});
+  CHECK(restarted == std::set<std::string_view>{
+                         "workers", "listen", "protocol", "consistency", "replicas", "bounded_loss",
+                         "sweep_rate", "unix_mode", "backlog", "discovery", "reads",
+                         "sentinel_name", "sentinel_user", "sentinel_password"});
 }
 
 TEST_CASE("what decides placement says that a change moves keys") {
