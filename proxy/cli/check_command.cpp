@@ -4,6 +4,7 @@
 #include <array>
 #include <atomic>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <ostream>
 #include <set>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "proxy/cli/inspect_backend.h"
+#include "proxy/cli/shard_inspection.h"
 #include "proxy/config/load.h"
 #include "proxy/config/print.h"
 #include "proxy/config/utf8.h"
@@ -110,8 +112,17 @@ Inspection inspect(const Visit& visit) {
   if (pool.discovery != config::Discovery::kNone && !visit.named_as) {
     return inspect_seed(pool, visit.backend.address);
   }
-  return inspect_redis(visit.backend, visit.named_as.value_or(RedisRole::kPrimary),
-                       pool.limits.connect_timeout);
+  const RedisRole role = pool.has_shards() ? RedisRole::kShardServer : RedisRole::kPrimary;
+  return inspect_redis(visit.backend, visit.named_as.value_or(role), pool.limits.connect_timeout);
+}
+
+void compare_shards(std::vector<Visit>& visits) {
+  std::map<std::pair<std::string_view, std::string_view>, std::vector<Inspection*>> shards;
+  for (Visit& visit : visits) {
+    if (visit.pool->protocol != config::Protocol::kRedis || !visit.pool->has_shards()) continue;
+    shards[{visit.pool->name, visit.backend.shard_name()}].push_back(&visit.found);
+  }
+  for (const auto& [name, servers] : shards) compare_servers_of_shard(servers);
 }
 
 // Inspects several backends at a time, so that their timeouts overlap.
@@ -164,6 +175,7 @@ void write_lines(const std::vector<Row>& rows, std::ostream& out) {
 int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out) {
   std::vector<Visit> visits = visits_of(settings);
   inspect_all(visits);
+  compare_shards(visits);
   std::vector<Visit> named = visits_behind(visits);
   inspect_all(named);
   visits.insert(visits.end(), named.begin(), named.end());

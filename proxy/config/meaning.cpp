@@ -93,8 +93,8 @@ void check_shared_servers(const Settings& settings, const Places& places, Findin
         if (!is_shared || !places.is_sound(path)) continue;
         findings.error(places.of(path + ".address", path),
                        "[pool." + other.name +
-                           "] uses this server, too: a replicated pool needs its own servers, and "
-                           "deletes all other data on them");
+                           "] uses this server, too: a replicated pool needs its own servers" +
+                           (pool.versioned() ? ", and deletes all other data on them" : ""));
       }
     }
   }

@@ -1,0 +1,15 @@
+// The checks of `quorate check --online` that compare the Redis servers of one shard. They predict
+// the refusals of the cluster, which looks at each server again before it lets the server follow.
+#pragma once
+
+#include <span>
+
+#include "proxy/cli/inspect_backend.h"
+
+namespace quorate::cli {
+
+/// Sets the problem of each server that could not follow the primary. `servers` are the inspections
+/// of one shard, in the order of the file. A server that already has a problem keeps it.
+void compare_servers_of_shard(std::span<Inspection* const> servers);
+
+}  // namespace quorate::cli
