@@ -155,6 +155,10 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.follows_servers = settings_.by_slot = value == "yes";
   else if (name == "quorum" && value == "yes")
     replicas_ = std::make_unique<Replicas>(3);
+  else if (name == "consistency")
+    set_consistency(value);
+  else if (name == "reads")
+    set_reads(value);
   else if (name == "fences")
     shows_fences_ = value == "shown";
   else if (name == "epoch")
@@ -176,6 +180,18 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
   return true;
 }
 
+void Stage::set_consistency(std::string_view mode) {
+  has_shards_ = true;
+  settings_.consistency = mode == "all"     ? cluster::Consistency::kAll
+                          : mode == "async" ? cluster::Consistency::kAsync
+                                            : cluster::Consistency::kNone;
+}
+
+void Stage::set_reads(std::string_view from) {
+  settings_.reads_from_replicas = from == "replica";
+  settings_.reads_early = from == "early";
+}
+
 void Stage::make_pool(std::string_view text) {
   const std::string_view protocol = next_word(text);
   if (loop_ == nullptr) {
@@ -183,6 +199,7 @@ void Stage::make_pool(std::string_view text) {
                                                                  : cluster::Protocol::kMemcached);
   }
   std::vector<simulation::BackendSpec> backends;
+  std::vector<std::string_view> words;
   while (!text.empty()) {
     const std::string_view word = next_word(text);
     const size_t equals = word.find('=');
@@ -192,10 +209,12 @@ void Stage::make_pool(std::string_view text) {
       }
       continue;
     }
+    words.push_back(word);
     const std::string_view state = word.substr(1);
     backends.push_back(
         {.letter = word[0], .ejected = !state.empty(), .on_ring = state != "!rehash"});
   }
+  if (has_shards_) backends = shard_words_.read(words, settings_);
   for (auto& backend : backends) {
     backend.user = backend_user_;
     backend.password = backend_password_;

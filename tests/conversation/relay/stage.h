@@ -2,6 +2,7 @@
 //
 //   pool redis A B C key=value …  a pool of these backends; again: a new plan. A!keep and A!rehash
 //                                 are ejected. Keys a, b, c (and tags {a} …) belong to A, B, C
+//   pool redis A+E B+F consistency=all    with consistency=, each word is a shard (shard_words.h)
 //   1> GET a | SET b 2            client 1 sends, in one read; it connects when first named
 //   1/3> GET a                    client 1 sends three bytes at a time
 //   1>> *1\r\n                    client 1 sends exactly these bytes, without an added line end
@@ -36,6 +37,7 @@
 #include "tests/conversation/relay/fence_answers.h"
 #include "tests/conversation/relay/notation.h"
 #include "tests/conversation/relay/replicas.h"
+#include "tests/conversation/relay/shard_words.h"
 #include "tests/simulation/relay/plans.h"
 #include "tests/simulation/relay/relay_loop.h"
 
@@ -60,6 +62,8 @@ class Stage {
   bool understand(std::string_view line);
   void make_pool(std::string_view text);
   bool set_option(std::string_view name, std::string_view value);
+  void set_consistency(std::string_view mode);
+  void set_reads(std::string_view from);
   bool speak(std::string_view who, std::string_view text, bool raw);
   bool act(std::string_view who, std::string_view what);
   bool tell_news(std::string_view text);
@@ -81,6 +85,8 @@ class Stage {
   std::string backend_user_;
   std::string backend_password_;
   uint16_t backend_database_ = 0;
+  bool has_shards_ = false;
+  ShardWords shard_words_;
   std::unique_ptr<Replicas> replicas_;  // with quorum=yes
   std::unique_ptr<simulation::RelayLoop> loop_;
   std::map<uint64_t, uint64_t> clients_;  // client number in the case -> socket number

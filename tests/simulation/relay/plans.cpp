@@ -1,5 +1,7 @@
 #include "tests/simulation/relay/plans.h"
 
+#include <algorithm>
+
 namespace quorate::simulation {
 
 using namespace std::chrono_literals;
@@ -20,6 +22,7 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
   plan->epoch = ++version;
   if (pool->epoch == 0) pool->epoch = 1;
   std::vector<cluster::PlacementMember> members;
+  const auto member_count = std::ranges::count(backends, true, &BackendSpec::is_member);
   for (const BackendSpec& spec : backends) {
     auto backend = std::make_shared<relay::BackendPlan>();
     backend->id = static_cast<cluster::BackendId>(spec.letter - 'A');
@@ -30,16 +33,18 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
     backend->password = spec.password;
     backend->database = spec.database;
     backend->state = spec.ejected ? cluster::BackendState::kEjected : cluster::BackendState::kUp;
+    backend->run_id = spec.run_id;
+    if (plan->backends.size() <= backend->id) plan->backends.resize(backend->id + 1);
+    plan->backends[backend->id] = backend;
+    if (!spec.is_member) continue;
     pool->members.push_back(backend->id);
     if (spec.on_ring) pool->holders.insert(backend->id);
     // fnv1a_64 of "a", "b", "c", "d" modulo 4 is 0, 1, 2, 3: three backends share four slots.
-    const bool takes_two = backends.size() == 3 && members.size() == 2;
+    const bool takes_two = member_count == 3 && members.size() == 2;
     members.push_back({.name = backend->label,
                        .weight = takes_two ? 2u : 1u,
                        .on_ring = spec.on_ring,
                        .zone = {}});
-    if (plan->backends.size() <= backend->id) plan->backends.resize(backend->id + 1);
-    plan->backends[backend->id] = std::move(backend);
   }
   const cluster::PlacementRules rules{.hash = cluster::HashKind::kFnv1a_64,
                                       .distribution = cluster::Distribution::kModula,

@@ -17,6 +17,8 @@ struct BackendSpec {
   std::string user{};
   std::string password{};
   uint16_t database = 0;
+  std::string run_id{};
+  bool is_member = true;  ///< false for a server of a shard that does not lead
 };
 
 /// Returns the configuration's default pool settings.
@@ -24,7 +26,7 @@ relay::PoolPlan default_settings(cluster::Protocol protocol);
 
 /// Returns a plan with one pool of only the listed backends. A backend's id is its letter's
 /// position in the alphabet. With up to four consecutive backends from A, key "a" belongs to A, key
-/// "b" to B, and so on.
+/// "b" to B, and so on. If only some backends are members, key "a" belongs to the first member.
 std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& settings,
                                                     const std::vector<BackendSpec>& backends);
 

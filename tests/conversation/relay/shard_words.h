@@ -1,0 +1,33 @@
+// ShardWords: reads the shards of a "pool" line, and keeps their views from plan to plan.
+//
+//   A+E       A leads, and E is a follower that counts
+//   A~E  A?E  E is awaited; E still joins
+//   A>E       A hands the lead to E
+//   A-E       E belongs to the shard, and neither leads nor follows
+//   A!+E      A is ejected
+//   A'+E      the shard names a second process of A; A'' names a third
+//
+// A shard's view begins at 1. It grows when another process leads, and when a follower becomes
+// awaited, as in the cluster map.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/relay/serving_plan.h"
+#include "tests/simulation/relay/plans.h"
+
+namespace quorate::conversation {
+
+class ShardWords {
+ public:
+  /// Returns the servers of all shards, and sets the shards and replicas of `pool`.
+  std::vector<simulation::BackendSpec> read(const std::vector<std::string_view>& words,
+                                            relay::PoolPlan& pool);
+
+ private:
+  std::vector<std::string> leaders_;  // by shard: the run_id of the last primary
+};
+
+}  // namespace quorate::conversation
