@@ -13,12 +13,12 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 
-#include "backends/io/dialer.h"
 #include "backends/io/stream.h"
 #include "backends/redis/identity.h"
-#include "consensus/base/byte_chain.h"
 #include "consensus/cluster/cluster_map.h"
+#include "proxy/process/visitor.h"
 #include "proxy/relay/serving_plan.h"
 
 namespace quorate::process {
@@ -42,38 +42,33 @@ struct AdmitResult {
   bool admitted = false;
 };
 
-class Admitter : public io::Stream::Listener {
+class Admitter {
  public:
   using OnResult = std::function<void(const AdmitResult&)>;
 
   Admitter(uv_loop_t* loop, io::ReadBuffer& buffer, OnResult on_result);
-  ~Admitter() override;
 
   /// Returns false if the backend has an order in progress. Otherwise calls OnResult once, later.
   bool ask(AdmitOrder order);
-  bool is_asking(cluster::BackendSerial backend) const { return visits_.contains(backend); }
-  void close();
-
-  void on_connected(io::Stream&, int) override {}
-  void on_read(io::Stream& stream, const char* bytes, size_t count) override;
-  void on_end(io::Stream& stream, int status) override;
-  void on_written(io::Stream&, size_t) override {}
+  bool is_asking(cluster::BackendSerial backend) const { return errands_.contains(backend); }
+  void close() { visitor_.close(); }
 
  private:
-  struct Visit;
+  /// An order in progress.
+  struct Errand {
+    AdmitOrder order;
+    AdmitResult result;
+    VisitId visit{};
+  };
 
-  void on_dialed(cluster::BackendSerial backend, uint64_t number, io::Stream* stream);
-  void send(Visit& visit, std::string_view bytes);
-  void take(Visit& visit, std::string_view reply);
-  void take_greeting(Visit& visit, std::string_view reply);
-  void end(Visit& visit, std::string failure);
+  void take_greeting(Errand& errand, uint32_t replies_left, std::string_view reply);
+  void take_marker(Errand& errand, std::string_view reply);
+  void take_admission(Errand& errand, std::string_view reply);
+  void end(Errand& errand, std::string failure);
 
-  uv_loop_t* loop_;
-  io::Dialer dialer_;
-  base::ChunkPool chunks_;
+  Visitor visitor_;
   OnResult on_result_;
-  std::map<cluster::BackendSerial, Visit*> visits_;
-  uint64_t last_number_ = 0;
+  std::map<cluster::BackendSerial, Errand> errands_;
 };
 
 }  // namespace quorate::process
