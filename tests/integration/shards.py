@@ -1,17 +1,24 @@
 """Helpers for tests of pools with shards: a cluster whose pool "p" has primaries and followers."""
 
 import json
+import tempfile
 
 from cluster import ClusterTest
 from harness import wait_until
 
 
 class ShardsTest(ClusterTest):
+    def shard_server(self, *options, **how):
+        """Returns a new Redis server. It has a `folder` of its own, because a follower writes a file
+        when it is filled. Redis waits 5 s before it fills a follower, unless it is told otherwise."""
+        folder = tempfile.mkdtemp(dir=self.folder)
+        server = self.redis("--repl-diskless-sync-delay", "0", "--dir", folder, *options, **how)
+        server.folder = folder
+        return server
+
     def shard_servers(self, count=1, copies=2, options=(), **how):
-        """Returns `count` lists of `copies` new Redis servers. Redis waits 5 s before it fills a
-        follower, unless it is told otherwise."""
-        return [[self.redis("--repl-diskless-sync-delay", "0", *options, **how)
-                 for _ in range(copies)] for _ in range(count)]
+        """Returns `count` lists of `copies` new Redis servers."""
+        return [[self.shard_server(*options, **how) for _ in range(copies)] for _ in range(count)]
 
     def found_with_shards(self, shards, consistency="all", names="a", wait=True, **pool):
         """Returns the members of a new cluster with one member for each letter of `names`. `shards`
