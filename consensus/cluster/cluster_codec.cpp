@@ -62,8 +62,15 @@ struct Format {
   }
   static void fields(auto& io, Is<ShardServer> auto& m) { io(m.backend, m.run_id); }
   static void fields(auto& io, Is<Follower> auto& m) { io(m.server, m.stage); }
+  static void fields(auto& io, Is<ServerLimits> auto& m) {
+    io(m.min_replicas, m.max_lag_s, m.serves_stale, m.sync_delay_s);
+    io.unbounded(m.backlog_bytes, m.hard_bytes, m.soft_bytes, m.soft_s);
+  }
+  static void fields(auto& io, Is<Enlisted> auto& m) {
+    io(m.server, m.address, m.own, m.spared_above);
+  }
   static void fields(auto& io, Is<Shard> auto& m) {
-    io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir);
+    io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted);
   }
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.rules, m.epoch, m.slots, m.member_sets);

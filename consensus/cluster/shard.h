@@ -32,7 +32,7 @@ inline constexpr std::string_view kEchoPrefix = "~q:e:";
 /// One process of a server. A server that has restarted is another ShardServer.
 struct ShardServer {
   BackendSerial backend{};
-  std::string run_id;  ///< empty only for the primary of a shard that is not open
+  std::string run_id;  ///< empty only for a primary whose process the leader has not chosen yet
 
   bool operator==(const ShardServer&) const = default;
 };
@@ -59,23 +59,63 @@ struct Follower {
   bool operator==(const Follower&) const = default;
 };
 
+/// The settings of a Redis server that the group may change while the server is in a shard.
+struct ServerLimits {
+  uint32_t min_replicas = 0;   ///< min-replicas-to-write
+  uint32_t max_lag_s = 10;     ///< min-replicas-max-lag
+  bool serves_stale = true;    ///< replica-serve-stale-data
+  uint32_t sync_delay_s = 0;   ///< repl-diskless-sync-delay
+  uint64_t backlog_bytes = 0;  ///< repl-backlog-size
+  uint64_t hard_bytes = 0;     ///< client-output-buffer-limit replica HARD SOFT SECONDS
+  uint64_t soft_bytes = 0;
+  uint32_t soft_s = 0;
+
+  bool operator==(const ServerLimits&) const = default;
+};
+
+/// A Redis server that the group has changed, and must change back when the server leaves.
+struct Enlisted {
+  /// The value of `spared_above` for a server whose data may be replaced.
+  static constexpr uint32_t kNotSpared = UINT32_MAX;
+
+  ShardServer server;   ///< the process that was admitted last; the backend may be gone
+  std::string address;  ///< outlives the backend
+  ServerLimits own;     ///< the operator's settings
+  /// The server is never emptied while it holds a view above this one: the primary began again
+  /// from data of this view, so the server may have the only copy of later writes.
+  uint32_t spared_above = kNotSpared;
+
+  bool operator==(const Enlisted&) const = default;
+};
+
+/// The most entries of Shard::enlisted: the servers of the shard, and as many that have left.
+inline constexpr size_t kMaxEnlisted = 2 * kMaxShardServers;
+
 struct Shard {
   std::string name;    ///< hashed by the ring; unique within the pool
   uint32_t index = 1;  ///< grows with each change of the shard
-  /// Grows when a new follower must be waited for, and when another server leads. 0 until the
-  /// group's leader has opened the shard: it has seen the primary, and has written the view there.
+  /// Grows when the followers that are waited for change, and when another process leads. 0 until
+  /// the group's leader has opened the shard: it has seen the primary, and written the view there.
   uint32_t view = 0;
   uint32_t since = 0;  ///< the view in which the primary took the lead; names its reign
   ShardServer primary;
   std::vector<Follower> followers;
   /// The follower to which the primary is handing the lead, or 0. Workers hold commands meanwhile.
   BackendSerial heir{};
+  /// Redis only: the primary's replication id when a follower last began to count.
+  std::string history{};
+  std::vector<Enlisted> enlisted{};  ///< Redis only
 
   bool is_open() const { return view != 0; }
   const Follower* find_follower(BackendSerial backend) const {
     const auto found = std::ranges::find_if(
         followers, [&](const Follower& follower) { return follower.server.backend == backend; });
     return found == followers.end() ? nullptr : &*found;
+  }
+  const Enlisted* find_enlisted(BackendSerial backend) const {
+    const auto found = std::ranges::find_if(
+        enlisted, [&](const Enlisted& one) { return one.server.backend == backend; });
+    return found == enlisted.end() ? nullptr : &*found;
   }
   bool operator==(const Shard&) const = default;
 };

@@ -46,6 +46,13 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
   if (shard.heir != BackendSerial{} && shard.find_follower(shard.heir) == nullptr) {
     return "only a follower can take over the lead";
   }
+  const auto is_short = [](const Enlisted& one) {
+    return fits(one.server.run_id) && fits(one.address);
+  };
+  if (!fits(shard.history) || shard.enlisted.size() > kMaxEnlisted ||
+      !std::ranges::all_of(shard.enlisted, is_short)) {
+    return "the notes about the servers of the shard are too long";
+  }
   return std::nullopt;
 }
 

@@ -1,0 +1,85 @@
+// Order: what the group's leader tells a Redis server of a shard.
+//
+// An order is sent only on the connection of the server's last look (sighting.h), whose WATCH it
+// relies on. If that connection is gone, the order fails and is not sent. So an order reaches only
+// the process that was seen, and a late order of a former leader does nothing once the view has
+// changed. An order is one write:
+//
+//   CONFIG SET maxmemory 0                   if `max_memory` is not 0: a full server queues nothing
+//   CONFIG SET min-replicas-to-write 0       if `min_replicas` is not 0
+//   MULTI · the commands of the deed · EXEC
+//   CONFIG SET maxmemory …, CONFIG SET min-replicas-to-write …      the same values again
+//
+// HOST and PORT of a backend are its `replicate_from`, or else its address. "Announce" stands for
+// CONFIG SET replica-announce-ip HOST · CONFIG SET replica-announce-port PORT with the receiver's
+// own values, by which FAILOVER TO finds the receiver later; it is left out if there is no port.
+#pragma once
+
+#include <cstdint>
+#include <variant>
+
+#include "consensus/cluster/shard.h"
+
+namespace quorate::cluster {
+
+/// SET ~q:view VIEW
+struct WriteView {
+  uint32_t view = 0;
+};
+
+/// CONFIG SET for each field. This deed alone is sent without MULTI and without the lines around
+/// it, because the settings may be what makes the server refuse MULTI.
+struct SetLimits {
+  ServerLimits limits;
+};
+
+/// ACL SETUSER quorate-follower reset on >PASSWORD +psync +sync +replconf +ping
+struct Invite {
+  Nonce password;  ///< sent as 32 hexadecimal digits
+};
+
+/// Announce · CONFIG SET masteruser quorate-follower · CONFIG SET masterauth PASSWORD ·
+/// CLIENT KILL TYPE master · REPLICAOF HOST PORT
+struct Follow {
+  BackendSerial primary{};
+  Nonce password;
+};
+
+/// CONFIG SET masteruser quorate-follower · CONFIG SET masterauth forgotten
+struct Lock {};
+
+/// REPLICAOF NO ONE
+struct Detach {};
+
+/// Announce · CONFIG SET masteruser quorate-follower · CONFIG SET masterauth PASSWORD ·
+/// FAILOVER TO HOST PORT TIMEOUT TIMEOUT_MS
+struct HandOver {
+  BackendSerial heir{};
+  Nonce password;
+  uint32_t timeout_ms = 0;
+};
+
+/// FAILOVER ABORT
+struct AbortHandOver {};
+
+/// REPLICAOF NO ONE · CONFIG SET masteruser "" · CONFIG SET masterauth "" ·
+/// CONFIG SET replica-announce-ip "" · CONFIG SET replica-announce-port 0
+struct Release {};
+
+using Deed = std::variant<WriteView, SetLimits, Invite, Follow, Lock, Detach, HandOver,
+                          AbortHandOver, Release>;
+
+struct Order {
+  Deed deed;
+  uint64_t max_memory = 0;
+  uint32_t min_replicas = 0;
+};
+
+enum class OrderEnd : uint8_t {
+  kDone,
+  kOvertaken,  ///< nothing was done: EXEC answered nil, or the look's connection was gone
+  kRefused,    ///< a command of the deed was answered with an error
+  kUnknown,    ///< the order was sent, and no answer came
+};
+
+}  // namespace quorate::cluster

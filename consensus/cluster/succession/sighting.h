@@ -1,0 +1,84 @@
+// Look and Sighting: what the group's leader asks a Redis server of a shard, and what it learns.
+//
+// The leader keeps one connection to each server, in database 0. A look is one pipeline:
+//
+//   UNWATCH · WATCH ~q:view · GET ~q:view
+//   PUBLISH ~q:e:leader 0            only if `publishes`
+//   REPLCONF GETACK *                only if `prompts`; this command has no reply
+//   INFO · PUBSUB NUMSUB __sentinel__:hello · CONFIG GET (each setting of Settings)
+//
+// The WATCH stays, and guards the order that may follow (order.h). An error reply to a command
+// other than INFO is part of the sighting, and does not end the look.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "consensus/cluster/shard.h"
+
+namespace quorate::cluster {
+
+/// The channel of a look's PUBLISH. Nobody listens: the message only moves the primary's offset.
+inline constexpr std::string_view kLeaderChannel = "~q:e:leader";
+/// The Redis user as which a follower connects to its primary.
+inline constexpr std::string_view kFollowerUser = "quorate-follower";
+/// A password that kFollowerUser never has. An empty one would connect as the default user.
+inline constexpr std::string_view kNoPassword = "forgotten";
+
+struct Look {
+  bool publishes = false;
+  bool prompts = false;  ///< makes a follower tell its primary its offset now, not within a second
+
+  bool operator==(const Look&) const = default;
+};
+
+/// The answers to CONFIG GET.
+struct Settings {
+  ServerLimits limits;
+  uint64_t max_memory = 0;  ///< maxmemory
+  std::string policy{};     ///< maxmemory-policy
+  bool is_ours = false;     ///< masteruser is kFollowerUser
+  bool is_locked = false;   ///< is_ours, and masterauth is kNoPassword
+
+  bool operator==(const Settings&) const = default;
+};
+
+struct Sighting {
+  std::string run_id;
+  bool is_cluster = false;  ///< cluster_enabled:1
+  bool is_loading = false;  ///< loading:1 or async_loading:1
+  bool appends = false;     ///< aof_enabled:1
+  bool has_keys = false;    ///< INFO keyspace lists any database
+
+  /// The number in kViewKey. 0 if the key is missing, or holds no number up to kMaxShardNumber.
+  uint32_t view = 0;
+  /// True if GET was refused (-LOADING, -MASTERDOWN, -NOPERM), but not for -WRONGTYPE.
+  bool hides_view = false;
+
+  bool is_replica = false;       ///< role:slave
+  std::string source{};          ///< master_host:master_port of a replica; only for messages
+  bool is_linked = false;        ///< master_link_status:up
+  bool is_syncing = false;       ///< master_sync_in_progress:1
+  bool is_handing_over = false;  ///< master_failover_state is not no-failover
+  std::string history{};         ///< master_replid
+  std::string former_history{};  ///< master_replid2; empty if it is all zeros
+  uint64_t offset = 0;           ///< slave_repl_offset of a replica, else master_repl_offset
+
+  bool has_sentinel = false;  ///< NUMSUB is not 0
+  Settings settings{};
+  /// The first error reply to WATCH, PUBLISH or CONFIG GET, as "CONFIG: ERR unknown command", but
+  /// not -LOADING or -MASTERDOWN. `settings` means nothing unless this is empty.
+  std::string complaint{};
+
+  bool operator==(const Sighting&) const = default;
+};
+
+/// The reason why a look has brought no sighting.
+enum class Miss : uint8_t {
+  kRefused,  ///< the host has refused the connection, so the process is gone
+  kSilent,   ///< anything else: a timeout, a lost connection, an error to the greeting or to INFO
+};
+
+}  // namespace quorate::cluster
