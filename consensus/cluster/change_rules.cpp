@@ -106,6 +106,8 @@ RulesVersion rules_needed(const RaiseRules&) { return kFirstRules; }
 RulesVersion rules_needed(const NoteRelease&) { return 2; }
 RulesVersion rules_needed(const SetShard&) { return 3; }
 RulesVersion rules_needed(const RemoveShard&) { return 3; }
+RulesVersion rules_needed(const NoteLoss&) { return 3; }
+RulesVersion rules_needed(const NoteObstacle&) { return 3; }
 
 }  // namespace
 

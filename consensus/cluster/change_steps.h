@@ -3,7 +3,8 @@
 //
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
 // slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot members.
-// shard_changes.cpp: shards. pool_rules.cpp: the validation of settings.
+// shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. pool_rules.cpp: the validation
+// of settings.
 #pragma once
 
 #include <optional>
@@ -49,6 +50,8 @@ Verdict check(const ClusterMap& map, const RaiseRules& change);
 Verdict check(const ClusterMap& map, const NoteRelease& change);
 Verdict check(const ClusterMap& map, const SetShard& change);
 Verdict check(const ClusterMap& map, const RemoveShard& change);
+Verdict check(const ClusterMap& map, const NoteLoss& change);
+Verdict check(const ClusterMap& map, const NoteObstacle& change);
 
 /// Returns an objection to an allowed change, or nullopt. Called only before proposing the change.
 Verdict advise(const ClusterMap& map, const DefinePool& change);
@@ -84,6 +87,8 @@ Applied carry_out(ClusterMap& map, const RaiseRules& change);
 Applied carry_out(ClusterMap& map, const NoteRelease& change);
 Applied carry_out(ClusterMap& map, const SetShard& change);
 Applied carry_out(ClusterMap& map, const RemoveShard& change);
+Applied carry_out(ClusterMap& map, const NoteLoss& change);
+Applied carry_out(ClusterMap& map, const NoteObstacle& change);
 
 // ---- Slots (slot_changes.cpp).
 
@@ -155,6 +160,11 @@ std::optional<std::string> shards_problem(const PoolRules& rules,
 /// and shards whose primary is removed.
 void settle_shards(const ClusterMap& map, Pool& pool);
 void raise_views(Pool& pool, uint32_t by);
+
+// ---- Losses (loss_changes.cpp).
+
+/// Appends a Loss to the pool if `next` has another primary than `before`, and not by plan.
+void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next);
 
 // ---- Text.
 

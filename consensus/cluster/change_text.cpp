@@ -104,6 +104,13 @@ class Describer {
   std::string operator()(const RemoveShard& c) const {
     return "remove shard " + c.name + " from " + name_of(c.pool);
   }
+  std::string operator()(const NoteLoss& c) const {
+    return "note what failover " + plain(c.number) + " of " + name_of(c.pool) + " lost";
+  }
+  std::string operator()(const NoteObstacle& c) const {
+    return c.obstacle.text.empty() ? "nothing keeps " + name_of(c.backend) + " from following"
+                                   : name_of(c.backend) + " does not follow: " + c.obstacle.text;
+  }
 
  private:
   std::string name_of(PoolSerial serial) const {

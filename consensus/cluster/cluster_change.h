@@ -216,7 +216,7 @@ struct NoteRelease {  ///< sets Member::release
 // ---- Shards.
 
 /// Replaces the shard of the same name, and raises its index. The change is refused unless
-/// `next.index` is the shard's current index.
+/// `next.index` is the shard's current index. A new primary that is not the heir leaves a Loss.
 struct SetShard {
   PoolSerial pool{};
   Shard next;
@@ -226,6 +226,16 @@ struct RemoveShard {
   PoolSerial pool{};
   std::string name;
 };
+/// Replaces the findings about a failover by findings of a later stage.
+struct NoteLoss {
+  PoolSerial pool{};
+  uint64_t number = 0;
+  LossFindings findings;
+};
+struct NoteObstacle {  ///< sets Backend::obstacle
+  BackendSerial backend{};
+  Obstacle obstacle;
+};
 
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Change =
@@ -233,7 +243,7 @@ using Change =
                  DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
                  RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
-                 ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard>;
+                 ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle>;
 
 /// Returns the oldest rules under which a cluster may make the change.
 RulesVersion rules_of_change(const Change& change);

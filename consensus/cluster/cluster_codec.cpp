@@ -20,6 +20,8 @@ struct Format {
   static void fields(auto& io, Is<BackendState> auto& m) { io.choice(m, BackendState::kRemoved); }
   static void fields(auto& io, Is<SlotPhase> auto& m) { io.choice(m, SlotPhase::kJoint); }
   static void fields(auto& io, Is<FollowerStage> auto& m) { io.choice(m, FollowerStage::kCounts); }
+  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kGivenUp); }
+  static void fields(auto& io, Is<LossStage> auto& m) { io.choice(m, LossStage::kHarmless); }
   static void fields(auto& io, Is<LeaseKind> auto& m) { io.choice(m, LeaseKind::kFault); }
   static void fields(auto& io, Is<SessionEnd> auto& m) { io.choice(m, SessionEnd::kExpired); }
   static void fields(auto& io, Is<Cause> auto& m) { io.choice(m, Cause::kOperatorForced); }
@@ -72,9 +74,21 @@ struct Format {
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted);
   }
+  static void fields(auto& io, Is<LossFindings> auto& m) {
+    io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,
+       m.member, m.file);
+  }
+  static void fields(auto& io, Is<Loss> auto& m) {
+    io(m.number, m.shard, m.view, m.cause, m.former, m.successor, m.former_address,
+       m.successor_address, m.findings);
+  }
+  static void fields(auto& io, Is<Losses> auto& m) {
+    io(m.records, m.count, m.counted_writes, m.counted_bytes, m.estimated_writes);
+  }
+  static void fields(auto& io, Is<Obstacle> auto& m) { io(m.text, m.failed_joins, m.next_attempt); }
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.rules, m.epoch, m.slots, m.member_sets);
-    if (io.version() >= 3) io(m.shards);
+    if (io.version() >= 3) io(m.shards, m.losses);
   }
   static void fields(auto& io, Is<BackendRules> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);
@@ -83,6 +97,7 @@ struct Format {
   static void fields(auto& io, Is<Backend> auto& m) {
     io(m.serial, m.pool, m.rules, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
+    if (io.version() >= 3) io(m.obstacle);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -150,6 +165,8 @@ struct Format {
   static void fields(auto& io, Is<NoteRelease> auto& m) { io(m.member, m.release); }
   static void fields(auto& io, Is<SetShard> auto& m) { io(m.pool, m.next); }
   static void fields(auto& io, Is<RemoveShard> auto& m) { io(m.pool, m.name); }
+  static void fields(auto& io, Is<NoteLoss> auto& m) { io(m.pool, m.number, m.findings); }
+  static void fields(auto& io, Is<NoteObstacle> auto& m) { io(m.backend, m.obstacle); }
 };
 
 /// A map begins with its rules version plus this number, because release 0.1.0 wrote a 3.

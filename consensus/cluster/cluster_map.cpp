@@ -235,6 +235,12 @@ std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool,
   return servers;
 }
 
+bool has_unread_writes(const Pool& pool, const ShardServer& server) {
+  return std::ranges::any_of(pool.losses.records, [&](const Loss& loss) {
+    return loss.former == server && !loss.findings.is_final();
+  });
+}
+
 bool has_successor(const ClusterMap& map, const Shard& shard) {
   return std::ranges::any_of(shard.followers, [&](const Follower& follower) {
     return follower.stage == FollowerStage::kCounts &&

@@ -20,6 +20,7 @@
 
 #include "consensus/base/result.h"
 #include "consensus/cluster/consistency.h"
+#include "consensus/cluster/loss.h"
 #include "consensus/cluster/rules.h"
 #include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
@@ -175,6 +176,7 @@ struct Pool {
   /// The members of the ring, in the order of their creation. Empty if each backend is a member.
   /// A pool keeps its shards when it goes back to kNone, so that no view is ever used again.
   std::vector<Shard> shards;
+  Losses losses{};
 
   const Shard* find_shard(std::string_view name) const;
   bool operator==(const Pool&) const = default;
@@ -208,6 +210,7 @@ struct Backend {
   Nonce incarnation;              ///< chosen at admission; zero if not admitted
   BackendSerial stands_in_for{};  ///< the backend that this spare replaces, or 0
   uint32_t flaps = 0;             ///< ejections without a steady time between them
+  Obstacle obstacle{};
 
   bool operator==(const Backend&) const = default;
 };
@@ -277,6 +280,9 @@ bool is_in_service(const ClusterMap& map, const Backend& backend);
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool, const Shard& shard);
 /// Returns true if a follower counts and is not ejected, so that the shard survives its primary.
 bool has_successor(const ClusterMap& map, const Shard& shard);
+/// Returns true if `server` is a former primary whose unshipped writes have not been read back yet.
+/// Such a server must not join, because a join deletes these writes.
+bool has_unread_writes(const Pool& pool, const ShardServer& server);
 
 /// Returns the first violated invariant, or nullopt. Used to validate decoded maps.
 std::optional<std::string> problem_with(const ClusterMap& map);

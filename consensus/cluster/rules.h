@@ -8,6 +8,7 @@
 //                     forwarded ZRANK and ZREVRANK with WITHSCORE (backends/redis/newer_forms.h)
 //   3       0.3.0     shards: Consistency::kAsync and kAll, SetShard, RemoveShard, Pool::shards,
 //                     BackendRules::shard and replicate_from, PoolRules::bounded_loss
+//                     NoteLoss, Pool::losses, NoteObstacle, Backend::obstacle
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.

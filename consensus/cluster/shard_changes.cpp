@@ -131,6 +131,7 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
   const uint64_t epoch = change_ring(map, change.pool, [&] {
     Shard& shard =
         *std::ranges::find(map.pools.at(change.pool).shards, change.next.name, &Shard::name);
+    record_loss(map, map.pools.at(change.pool), shard, change.next);
     shard = change.next;
     ++shard.index;
   });

@@ -87,7 +87,9 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
                 .since = 1,
                 .primary = {BackendSerial{1}, "x"},
                 .followers = {{{BackendSerial{2}, "y"}, FollowerStage::kCounts}}}},
-      RemoveShard{PoolSerial{1}, "s"}};
+      RemoveShard{PoolSerial{1}, "s"},
+      NoteLoss{PoolSerial{1}, 2, {.stage = LossStage::kCounted, .writes = 3, .file = "f"}},
+      NoteObstacle{BackendSerial{1}, {"why", 2, 3}}};
   CHECK(changes.size() == std::variant_size_v<Change>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {

@@ -1,0 +1,86 @@
+// Loss: the record of one unplanned change of a shard's primary, and of what that change cost.
+//
+// SetShard creates the record in the same step that moves the lead, so no such change is silent.
+// The group's leader adds its findings afterwards, with NoteLoss:
+//
+//   kNew ──► kUnread ──► kCounted     the former primary has handed out what it had not shipped
+//     └─────────┴──────► kEstimated   it cannot do so
+//   kHarmless                         from the start: the pool's mode loses nothing here
+//
+// Invariants: the numbers of a pool's records ascend; a stage never goes back.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "consensus/cluster/shard.h"
+
+namespace quorate::cluster {
+
+/// A pool keeps this many records, or two for each shard if that is more.
+inline constexpr size_t kLossesKept = 16;
+
+enum class LossCause : uint8_t {
+  kTakeover,  ///< a follower that counted took the lead
+  kRestart,   ///< the primary restarted, and no follower could take the lead
+  kGivenUp,   ///< a server that did not count took the lead
+};
+
+enum class LossStage : uint8_t { kNew, kUnread, kEstimated, kCounted, kHarmless };
+
+struct LossFindings {
+  LossStage stage = LossStage::kNew;
+  uint64_t unix_seconds = 0;  ///< when the leader noted the change; 0 until then
+  bool has_size = false;      ///< false if the three figures below are unknown
+  uint64_t writes = 0;
+  uint64_t bytes = 0;
+  uint64_t keys = 0;  ///< whole keys that are gone; not known after a takeover
+  /// The former primary's replication stream, and the offset of the first byte that the new primary
+  /// lacks. Empty and 0 if the new primary did not copy that stream.
+  std::string stream{};
+  uint64_t offset = 0;
+  std::string remark{};  ///< why the figures are not exact, or why the file is not whole
+  std::string member{};  ///< the member that has the file
+  std::string file{};    ///< the file's name in that member's folder of lost writes, or empty
+
+  bool is_final() const { return stage != LossStage::kNew && stage != LossStage::kUnread; }
+  bool operator==(const LossFindings&) const = default;
+};
+
+struct Loss {
+  uint64_t number = 0;  ///< counts the pool's unplanned changes, from 1
+  std::string shard;
+  uint32_t view = 0;  ///< the shard's view after the change
+  LossCause cause{};
+  ShardServer former;
+  BackendSerial successor{};
+  /// The record may outlive both backends.
+  std::string former_address;
+  std::string successor_address;
+  LossFindings findings{};
+
+  bool operator==(const Loss&) const = default;
+};
+
+/// The newest records of a pool, and the sums of all that it ever had.
+struct Losses {
+  std::vector<Loss> records;
+  uint64_t count = 0;
+  uint64_t counted_writes = 0;
+  uint64_t counted_bytes = 0;
+  uint64_t estimated_writes = 0;  ///< falls when a count replaces an estimate
+
+  bool operator==(const Losses&) const = default;
+};
+
+/// Why a server of a shard does not follow its primary. The record only informs the operator.
+struct Obstacle {
+  std::string text;           ///< empty if nothing is in the way
+  uint32_t failed_joins = 0;  ///< in a row
+  uint64_t next_attempt = 0;  ///< in seconds since the Unix epoch; 0 if no time is set
+
+  bool operator==(const Obstacle&) const = default;
+};
+
+}  // namespace quorate::cluster

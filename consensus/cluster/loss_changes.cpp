@@ -1,0 +1,113 @@
+// Changes that tell the operator about shards: what a failover lost (NoteLoss), and why a server
+// does not follow (NoteObstacle). None of them changes a ring.
+#include <algorithm>
+#include <utility>
+
+#include "consensus/base/fields.h"
+#include "consensus/cluster/change_steps.h"
+
+namespace quorate::cluster::steps {
+namespace {
+
+bool is_valid(const LossFindings& findings) {
+  return fits(findings.stream) && fits(findings.remark) && fits(findings.member) &&
+         fits(findings.file) &&
+         std::max({findings.unix_seconds, findings.writes, findings.bytes, findings.keys,
+                   findings.offset}) <= base::kMaxFieldNumber;
+}
+
+void add_to_sum(uint64_t& sum, uint64_t more) { sum = std::min(sum + more, base::kMaxFieldNumber); }
+
+LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
+  if (primary.backend == before.primary.backend) return LossCause::kRestart;
+  const Follower* follower = before.find_follower(primary.backend);
+  const bool counted = follower != nullptr && follower->server == primary &&
+                       follower->stage == FollowerStage::kCounts;
+  return counted ? LossCause::kTakeover : LossCause::kGivenUp;
+}
+
+/// A cache may forget any key, and each acknowledged write of `all` is at the follower.
+bool is_harmless(const PoolRules& rules, LossCause cause) {
+  return rules.protocol == Protocol::kMemcached ||
+         (cause == LossCause::kTakeover && rules.consistency == Consistency::kAll);
+}
+
+/// Drops the oldest records, but those that are not final last.
+void drop_old_losses(Pool& pool) {
+  std::vector<Loss>& records = pool.losses.records;
+  while (records.size() > std::max(kLossesKept, 2 * pool.shards.size())) {
+    const auto newest = records.end() - 1;
+    const auto done = std::find_if(records.begin(), newest,
+                                   [](const Loss& loss) { return loss.findings.is_final(); });
+    records.erase(done != newest ? done : records.begin());
+  }
+}
+
+}  // namespace
+
+void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next) {
+  if (before.primary == next.primary || before.primary.run_id.empty()) return;
+  const LossCause cause = cause_of_change(before, next.primary);
+  if (cause == LossCause::kTakeover && before.heir == next.primary.backend) return;
+  add_to_sum(pool.losses.count, 1);
+  pool.losses.records.push_back(
+      {.number = pool.losses.count,
+       .shard = next.name,
+       .view = next.view,
+       .cause = cause,
+       .former = before.primary,
+       .successor = next.primary.backend,
+       .former_address = map.backends.at(before.primary.backend).rules.address,
+       .successor_address = map.backends.at(next.primary.backend).rules.address});
+  if (is_harmless(pool.rules, cause)) {
+    pool.losses.records.back().findings.stage = LossStage::kHarmless;
+  }
+  drop_old_losses(pool);
+}
+
+Verdict check(const ClusterMap& map, const NoteLoss& change) {
+  const auto pool = map.pools.find(change.pool);
+  if (pool == map.pools.end()) return no_such("pool");
+  const std::vector<Loss>& records = pool->second.losses.records;
+  const auto loss = std::ranges::find(records, change.number, &Loss::number);
+  if (loss == records.end()) return no_such("failover");
+  if (!is_valid(change.findings)) return refuse(RefusalKind::kInvalid, "the findings are too long");
+  const LossFindings& known = loss->findings;
+  const LossStage stage = change.findings.stage;
+  const bool advances =
+      known.stage == LossStage::kHarmless
+          ? stage == LossStage::kHarmless && known.unix_seconds == 0
+          : !known.is_final() && stage > known.stage && stage != LossStage::kHarmless;
+  if (!advances) return refuse(RefusalKind::kConflict, "the failover has newer findings");
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const NoteLoss& change) {
+  Losses& losses = map.pools.at(change.pool).losses;
+  Loss& loss = *std::ranges::find(losses.records, change.number, &Loss::number);
+  const LossFindings replaced = std::exchange(loss.findings, change.findings);
+  losses.estimated_writes -= std::min(losses.estimated_writes, replaced.writes);
+  if (loss.findings.stage == LossStage::kCounted) {
+    add_to_sum(losses.counted_writes, loss.findings.writes);
+    add_to_sum(losses.counted_bytes, loss.findings.bytes);
+  } else {
+    add_to_sum(losses.estimated_writes, loss.findings.writes);
+  }
+  return {number(change.pool), 0};
+}
+
+Verdict check(const ClusterMap& map, const NoteObstacle& change) {
+  if (!map.backends.contains(change.backend)) return no_such("backend");
+  if (change.obstacle.text.size() > kMaxTextBytes ||
+      change.obstacle.next_attempt > base::kMaxFieldNumber) {
+    return refuse(RefusalKind::kInvalid, "the obstacle is too long");
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const NoteObstacle& change) {
+  map.backends.at(change.backend).obstacle = change.obstacle;
+  return {number(change.backend), 0};
+}
+
+}  // namespace quorate::cluster::steps

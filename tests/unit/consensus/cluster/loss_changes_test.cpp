@@ -1,0 +1,101 @@
+// The records of failovers in the map.
+#include "consensus/cluster/cluster_codec.h"
+#include "tests/unit/consensus/cluster/maps.h"
+
+namespace quorate::cluster {
+namespace {
+
+/// A pool "cache" whose one shard has the primary a and the follower b, which counts.
+struct Pair {
+  explicit Pair(Consistency consistency) {
+    done(map, RaiseRules{3});
+    done(map, DefinePool{{.name = "cache", .consistency = consistency},
+                         {{.name = "a", .address = "a:1"},
+                          {.name = "b", .address = "b:1", .shard = "a"}}});
+    lead(server("a"), "b");
+  }
+
+  const Pool& pool() const { return map.pools.begin()->second; }
+  const Losses& losses() const { return pool().losses; }
+  ShardServer server(const std::string& name) const { return {named(map, name), "run-" + name}; }
+
+  void lead(const ShardServer& primary, const std::string& follower = "", bool is_heir = false) {
+    Shard next = pool().shards.front();
+    next.since = ++next.view;
+    next.primary = primary;
+    next.followers.clear();
+    if (!follower.empty()) next.followers.push_back({server(follower), FollowerStage::kCounts});
+    next.heir = is_heir ? named(map, follower) : BackendSerial{};
+    done(map, SetShard{pool().serial, next});
+  }
+  NoteLoss note(LossStage stage, uint64_t writes) const {
+    return {pool().serial, losses().count, {.stage = stage, .unix_seconds = 1, .writes = writes}};
+  }
+
+  ClusterMap map;
+};
+
+TEST_CASE("the change that moves the lead also records the loss, and holds the former primary") {
+  Pair pair(Consistency::kAsync);
+  CHECK(pair.losses().count == 0);
+  pair.lead(pair.server("b"));
+  REQUIRE(pair.losses().records.size() == 1);
+  CHECK(pair.losses().records[0].cause == LossCause::kTakeover);
+  CHECK(pair.losses().records[0].former_address == "a:1");
+  CHECK(has_unread_writes(pair.pool(), pair.server("a")));
+  CHECK_FALSE(has_unread_writes(pair.pool(), {named(pair.map, "a"), "restarted"}));
+  CHECK(decode_map(encode(pair.map)).value() == pair.map);
+}
+
+TEST_CASE("a count replaces the estimate, is added once, and ends the hold") {
+  Pair pair(Consistency::kAsync);
+  pair.lead(pair.server("b"));
+  done(pair.map, pair.note(LossStage::kUnread, 90));
+  CHECK(pair.losses().estimated_writes == 90);
+  CHECK(has_unread_writes(pair.pool(), pair.server("a")));
+  CHECK(refused(pair.map, pair.note(LossStage::kHarmless, 0)) == RefusalKind::kConflict);
+  done(pair.map, pair.note(LossStage::kCounted, 100));
+  for (const LossStage stage : {LossStage::kUnread, LossStage::kEstimated, LossStage::kCounted}) {
+    CHECK(refused(pair.map, pair.note(stage, 100)) == RefusalKind::kConflict);
+  }
+  CHECK(pair.losses().estimated_writes == 0);
+  CHECK(pair.losses().counted_writes == 100);
+  CHECK_FALSE(has_unread_writes(pair.pool(), pair.server("a")));
+}
+
+TEST_CASE("a planned handover leaves no record") {
+  Pair pair(Consistency::kAsync);
+  pair.lead(pair.server("a"), "b", true);
+  pair.lead(pair.server("b"), "a");
+  CHECK(pair.losses().count == 0);
+}
+
+TEST_CASE("all loses nothing in a takeover, but can with a restart or a primary that is given up") {
+  Pair pair(Consistency::kAll);
+  pair.lead(pair.server("b"));
+  CHECK(pair.losses().records.back().findings.stage == LossStage::kHarmless);
+  CHECK_FALSE(has_unread_writes(pair.pool(), pair.server("a")));
+  pair.lead({named(pair.map, "b"), "restarted"});
+  CHECK(pair.losses().records.back().cause == LossCause::kRestart);
+  CHECK(pair.losses().records.back().findings.stage == LossStage::kNew);
+  pair.lead({named(pair.map, "a"), ""});
+  pair.lead(pair.server("a"));
+  CHECK(pair.losses().records.back().cause == LossCause::kGivenUp);
+  CHECK(pair.losses().count == 3);
+}
+
+TEST_CASE("the records are bounded, and one that waits for its server goes last") {
+  Pair pair(Consistency::kAsync);
+  pair.lead(pair.server("b"));
+  for (int restart = 0; restart < 40; ++restart) {
+    pair.lead({named(pair.map, "b"), std::to_string(restart)});
+    done(pair.map, pair.note(LossStage::kEstimated, 2));
+  }
+  CHECK(pair.losses().records.size() == kLossesKept);
+  CHECK(pair.losses().count == 41);
+  CHECK(pair.losses().estimated_writes == 80);
+  CHECK(has_unread_writes(pair.pool(), pair.server("a")));
+}
+
+}  // namespace
+}  // namespace quorate::cluster
