@@ -80,6 +80,7 @@ class Succession {
 
  private:
   void match_shards(const ClusterMap& map, Output& output);
+  Steward* find(Ticket ticket) const;
 
   std::function<Nonce()> draw_;
   std::map<std::pair<PoolSerial, std::string>, uint64_t> numbers_;

@@ -1,0 +1,61 @@
+#include "consensus/cluster/succession/admission.h"
+
+#include "consensus/cluster/succession/mutation.h"
+
+namespace quorate::cluster {
+namespace {
+
+std::string objection_to_memory(const Settings& primary, const Settings& server) {
+  if (server.max_memory == 0) return {};
+  if (primary.max_memory == 0 || server.max_memory < primary.max_memory) {
+    return "has a smaller maxmemory (" + std::to_string(server.max_memory) +
+           ") than its primary (" +
+           (primary.max_memory == 0 ? "no limit" : std::to_string(primary.max_memory)) +
+           "), so it could not keep all keys";
+  }
+  if (server.policy == primary.policy) return {};
+  return "has another maxmemory-policy (" + server.policy + ") than its primary (" +
+         primary.policy + ")";
+}
+
+std::string objection_to_data(const Shard& shard, const Sighting& primary, BackendSerial backend,
+                              const Sighting& server) {
+  if (!server.has_keys) return {};
+  const Enlisted* known = shard.find_enlisted(backend);
+  if (known != nullptr && server.view > known->spared_above) {
+    return "has keys that its primary lost in a restart: save what you need, then empty it "
+           "(FLUSHALL)";
+  }
+  if (known != nullptr && (server.view != 0 || known->server.run_id == server.run_id)) return {};
+  if (server.is_replica && server.history == primary.history) return {};
+  if (server.view > shard.view) {
+    return "has keys of a newer view than this shard has reached, so they may be newer than the "
+           "primary's: save what you need, then empty it (FLUSHALL)";
+  }
+  if (server.view != 0 || mutated(ShardMutation::kAdmitStranger)) return {};
+  return "has other keys, which a join would delete: use an empty server, or empty it (FLUSHALL)";
+}
+
+}  // namespace
+
+std::string objection_to_role(const Sighting& server) {
+  if (server.is_cluster) return "runs with cluster-enabled yes";
+  if (server.has_sentinel) {
+    return "is managed by a Sentinel, which would undo a failover: remove it there (SENTINEL "
+           "REMOVE)";
+  }
+  return {};
+}
+
+std::string objection_to_join(const Shard& shard, const Sighting& primary, BackendSerial backend,
+                              const Sighting& server) {
+  if (server.run_id == primary.run_id) return "is the same server as its primary";
+  if (auto words = objection_to_role(server); !words.empty()) return words;
+  if (!server.complaint.empty()) return "refuses " + server.complaint;
+  if (auto words = objection_to_role(primary); !words.empty()) return "has a primary that " + words;
+  if (!primary.complaint.empty()) return "has a primary that refuses " + primary.complaint;
+  if (auto words = objection_to_data(shard, primary, backend, server); !words.empty()) return words;
+  return objection_to_memory(primary.settings, server.settings);
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,20 @@
+// Admission: which Redis servers may follow or lead in a shard. A join empties the server, so a
+// server is admitted only if its data is known to be an old copy of the shard.
+//
+// Each function returns the objection in words that continue the server's name, or an empty string.
+#pragma once
+
+#include <string>
+
+#include "consensus/cluster/succession/sighting.h"
+
+namespace quorate::cluster {
+
+/// Objects if something else than the group decides about the server's role.
+std::string objection_to_role(const Sighting& server);
+
+/// Objects if the server must not become a follower of `primary`.
+std::string objection_to_join(const Shard& shard, const Sighting& primary, BackendSerial backend,
+                              const Sighting& server);
+
+}  // namespace quorate::cluster

@@ -1,0 +1,207 @@
+#include "consensus/cluster/succession/joining.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/cluster/succession/admission.h"
+#include "consensus/cluster/succession/mutation.h"
+#include "consensus/cluster/succession/upkeep.h"
+
+namespace quorate::cluster {
+namespace {
+
+constexpr uint32_t kEchoesInARow = 5;
+constexpr std::chrono::milliseconds kQuickEcho{20};
+/// Servers that are far apart never echo quickly, so the demand eases after a while.
+constexpr std::chrono::seconds kEaseEchoAfter{2};
+constexpr std::chrono::milliseconds kSlowEcho{250};
+constexpr std::chrono::milliseconds kWhileEchoing{5};
+constexpr std::chrono::milliseconds kWhileLinking{20};
+
+constexpr std::chrono::seconds kLongestStandstill{10};
+constexpr std::chrono::seconds kLongestCatchUp{120};
+constexpr std::chrono::seconds kFirstJoinPause{10};
+constexpr uint32_t kMostDoublings = 6;
+
+void withdraw(Desk& desk, BackendSerial backend) {
+  Shard next = desk.shard();
+  std::erase_if(next.followers, [&](const Follower& one) { return one.server.backend == backend; });
+  desk.propose(std::move(next));
+}
+
+}  // namespace
+
+void Joining::step(Desk& desk) {
+  const Shard& shard = desk.shard();
+  std::erase_if(records_, [&](const auto& entry) {
+    const Follower* follower = shard.find_follower(entry.first);
+    return desk.state_of(entry.first) != BackendState::kUp ||
+           (follower != nullptr && follower->stage != FollowerStage::kJoining);
+  });
+  const auto joining =
+      std::ranges::find(shard.followers, FollowerStage::kJoining, &Follower::stage);
+  admit(desk, joining == shard.followers.end());
+  if (joining == shard.followers.end()) return attempt_.reset();
+  if (!attempt_ || attempt_->server != joining->server) {
+    attempt_ = Attempt{joining->server, desk.draw_password(), desk.now(), desk.now()};
+  }
+  pursue(desk, *joining, *attempt_);
+}
+
+ServerReport Joining::report_of(BackendSerial backend) const {
+  const auto found = records_.find(backend);
+  if (found == records_.end()) return {};
+  const Record& record = found->second;
+  const bool waits = record.failures > 0 && !(attempt_ && attempt_->server.backend == backend);
+  return {.obstacle = record.objection.empty() ? record.failure : record.objection,
+          .failed_joins = record.failures,
+          .next_attempt = waits ? record.next_attempt : base::kNever};
+}
+
+void Joining::admit(Desk& desk, bool may_begin) {
+  const Shard& shard = desk.shard();
+  const Sighting* primary = desk.sound_primary();
+  if (primary == nullptr || desk.state_of(shard.primary.backend) == BackendState::kEjected) return;
+  for (const BackendSerial backend : desk.servers()) {
+    if (backend == shard.primary.backend || shard.find_follower(backend) != nullptr) continue;
+    if (desk.state_of(backend) != BackendState::kUp) continue;
+    Record& record = records_[backend];
+    const Watch& watch = desk.watch(backend);
+    if (watch.miss) record.objection = "does not answer the group's leader: " + watch.why_missed;
+    const Sighting* seen = desk.seen(backend);
+    if (seen == nullptr || seen->is_loading || seen->is_handing_over) continue;
+    if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};
+    record.objection = objection_to_join(shard, *primary, backend, *seen);
+    if (!may_begin || !record.objection.empty() || desk.now() < record.next_attempt) continue;
+    // A dropped follower's last sighting may be the one before it fell silent.
+    if (watch.silent_from != base::kNever) continue;
+    if (has_unread_writes(desk.pool(), {backend, seen->run_id})) continue;
+    Shard next = shard;
+    next.followers.push_back({{backend, seen->run_id}});
+    enlist(desk, next, backend, *seen);
+    desk.propose(std::move(next));
+  }
+}
+
+void Joining::pursue(Desk& desk, const Follower& follower, Attempt& attempt) {
+  const BackendSerial backend = follower.server.backend;
+  const Watch& watch = desk.watch(backend);
+  const bool has_restarted = watch.seen && watch.seen->run_id != follower.server.run_id;
+  if (has_restarted || watch.miss == Miss::kRefused ||
+      desk.state_of(backend) != BackendState::kUp) {
+    return withdraw(desk, backend);
+  }
+  // The follower is not to blame for a primary that is away.
+  if (desk.watch(desk.shard().primary.backend).miss) attempt.progress_at = desk.now();
+  const Sighting* seen = desk.seen(backend);
+  if (seen != nullptr && (seen->is_syncing || seen->is_loading)) {
+    attempt.progress_at = desk.now();
+    attempt.has_synced = attempt.followed != 0;
+    return desk.hurry(backend, kWhileLinking);
+  }
+  if (desk.now() - attempt.progress_at >= kLongestStandstill) {
+    return fail(desk, attempt,
+                seen == nullptr
+                    ? "it does not answer"
+                    : "it gets no link to its primary (see its log, and replicate_from)");
+  }
+  if (seen == nullptr || desk.sound_primary() == nullptr) return;
+  if (!desk.is_done(backend, attempt.followed)) return connect(desk, attempt, *seen);
+  if (!seen->is_linked || seen->history != desk.sound_primary()->history) {
+    return await_link(desk, attempt, *seen);
+  }
+  attempt.progress_at = desk.now();
+  attempt.linked_at = std::min(attempt.linked_at, desk.now());
+  if (desk.now() - attempt.linked_at >= kLongestCatchUp) {
+    return fail(desk, attempt, "it does not catch up with its primary");
+  }
+  if (seen->settings.is_locked || mutated(ShardMutation::kKeepPassword)) {
+    count_echoes(desk, attempt, *seen);
+  }
+}
+
+void Joining::connect(Desk& desk, Attempt& attempt, const Sighting& seen) {
+  const BackendSerial backend = attempt.server.backend;
+  const BackendSerial primary = desk.shard().primary.backend;
+  if (!objection_to_join(desk.shard(), *desk.sound_primary(), backend, seen).empty()) {
+    return withdraw(desk, backend);
+  }
+  const auto has_refused = [&](BackendSerial server, const Deed& deed) {
+    const Watch& watch = desk.watch(server);
+    return !watch.refusal.empty() && watch.refused_deed == deed.index() &&
+           watch.refused_at >= attempt.began_at;
+  };
+  const Invite invite{attempt.password};
+  const Follow follow{primary, attempt.password};
+  if (has_refused(primary, invite)) {
+    fail(desk, attempt, "its primary answers " + desk.watch(primary).refusal);
+  } else if (has_refused(backend, follow)) {
+    fail(desk, attempt, "it answers " + desk.watch(backend).refusal);
+  } else if (!desk.is_done(primary, attempt.invited)) {
+    attempt.invited = desk.order(primary, invite);
+  } else if (desk.clear(backend)) {
+    attempt.followed = desk.order(backend, follow);
+    attempt.has_synced = false;
+  }
+}
+
+void Joining::await_link(Desk& desk, Attempt& attempt, const Sighting& seen) {
+  const BackendSerial backend = attempt.server.backend;
+  if (attempt.linked_at != base::kNever) {
+    fail(desk, attempt, "its link to the primary broke before it had caught up");
+  } else if (attempt.has_synced) {
+    fail(desk, attempt, "its full resync broke off (see the logs of both servers)");
+  } else if (!seen.is_replica || seen.settings.is_locked) {
+    attempt.invited = attempt.followed = 0;  // somebody else has given it an order
+    desk.hurry(backend, kWhileLinking);
+  } else {
+    desk.hurry(backend, kWhileLinking);
+  }
+}
+
+void Joining::count_echoes(Desk& desk, Attempt& attempt, const Sighting& seen) {
+  const BackendSerial backend = attempt.server.backend;
+  const BackendSerial primary = desk.shard().primary.backend;
+  if (attempt.echoes >= kEchoesInARow) {
+    Shard next = desk.shard();
+    if (!mutated(ShardMutation::kAwaitInSameView)) next.view = std::max(next.view, seen.view) + 1;
+    std::ranges::find(next.followers, attempt.server, &Follower::server)->stage =
+        FollowerStage::kAwaited;
+    return desk.propose(std::move(next));
+  }
+  if (attempt.round == 0) attempt.round = desk.moment();
+  if (!attempt.mark) {
+    const Sighting* published = desk.sound_primary(attempt.round);
+    if (published == nullptr) return desk.hurry(primary);
+    attempt.mark = published->offset;
+    attempt.marked_at = desk.now();
+    attempt.round = desk.moment();
+    attempt.is_late = false;
+  }
+  if (desk.seen(backend, attempt.round) == nullptr) return desk.hurry(backend);
+  if (seen.offset < *attempt.mark) {
+    attempt.is_late = true;
+    return desk.hurry(backend, kWhileEchoing);
+  }
+  const auto allowed = desk.now() - attempt.linked_at < kEaseEchoAfter ? kQuickEcho : kSlowEcho;
+  const bool is_quick =
+      !attempt.is_late || desk.watch(backend).asked_at - attempt.marked_at <= allowed;
+  attempt.echoes = is_quick ? attempt.echoes + 1 : 0;
+  attempt.mark.reset();
+  attempt.round = desk.moment();
+  desk.hurry(primary);
+}
+
+void Joining::fail(Desk& desk, const Attempt& attempt, const std::string& why) {
+  Record& record = records_[attempt.server.backend];
+  // The proposal may have to be repeated.
+  if (desk.now() >= record.next_attempt) {
+    record.run_id = attempt.server.run_id;
+    record.failure = "could not join: " + why;
+    record.next_attempt =
+        desk.now() + kFirstJoinPause * (1 << std::min(record.failures++, kMostDoublings));
+  }
+  withdraw(desk, attempt.server.backend);
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,277 @@
+#include "consensus/cluster/succession/leading.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "consensus/cluster/succession/admission.h"
+#include "consensus/cluster/succession/mutation.h"
+#include "consensus/cluster/succession/upkeep.h"
+
+namespace quorate::cluster {
+namespace {
+
+/// The time that the servers have to answer, and a follower to apply what it has received.
+constexpr std::chrono::milliseconds kChoosingTime{300};
+constexpr std::chrono::milliseconds kOffsetAtRest{50};
+constexpr std::chrono::milliseconds kWhileChoosing{10};
+
+bool may_succeed(const Follower& follower) {
+  return follower.stage == FollowerStage::kCounts || mutated(ShardMutation::kJoiningFollowerLeads);
+}
+
+bool shares_history(const Shard& shard, const Sighting& seen) {
+  return seen.history == shard.history || seen.former_history == shard.history;
+}
+
+void propose_reign(Desk& desk, BackendSerial backend, const Sighting& seen, uint32_t view) {
+  Shard next = desk.shard();
+  next.view = next.since = view;
+  next.primary = {backend, seen.run_id};
+  next.followers.clear();
+  next.heir = {};
+  next.history.clear();
+  if (has_followers(desk.pool().rules.consistency)) enlist(desk, next, backend, seen);
+  desk.propose(std::move(next));
+}
+
+/// Returns true if a follower has led in a view that the map has forgotten (`member recover`).
+bool has_forgotten_reign(const Desk& desk) {
+  const Sighting* primary = desk.sound_primary();
+  if (primary == nullptr || primary->view == 0) return false;
+  return std::ranges::any_of(desk.shard().followers, [&](const Follower& follower) {
+    const Sighting* seen = desk.seen(follower.server.backend);
+    return seen != nullptr && !seen->is_replica && seen->view > primary->view &&
+           seen->view <= desk.shard().view && may_succeed(follower) &&
+           is_fit_to_lead(desk, follower, *seen);
+  });
+}
+
+}  // namespace
+
+bool is_fit_to_lead(const Desk& desk, const Follower& follower, const Sighting& seen) {
+  if (seen.run_id != follower.server.run_id && !mutated(ShardMutation::kIgnoreProcess))
+    return false;
+  if (seen.is_loading || seen.hides_view) return false;
+  if (mutated(ShardMutation::kFlushedFollowerLeads)) return true;
+  if (follower.stage == FollowerStage::kCounts && !shares_history(desk.shard(), seen)) return false;
+  if (seen.view != 0) return seen.view >= desk.shard().since;
+  // Eviction has taken the key, unless a full resync has emptied the server: that resets the
+  // offset.
+  return seen.offset > 1 && seen.offset >= desk.watch(follower.server.backend).linked_offset;
+}
+
+void crown(Desk& desk, BackendSerial backend, const Sighting& seen) {
+  const uint32_t view = desk.shard().view;
+  if (!seen.is_replica && seen.view > view) return propose_reign(desk, backend, seen, seen.view);
+  if (!desk.clear(backend)) return;
+  // A replica refuses to queue a write, so these are two orders.
+  desk.order(backend, seen.is_replica ? Deed{Detach{}} : Deed{WriteView{view + 1}});
+}
+
+bool Leading::step(Desk& desk) {
+  hindering_ = {};
+  const Shard& shard = desk.shard();
+  const BackendSerial primary = shard.primary.backend;
+  if (!has_followers(desk.pool().rules.consistency)) {
+    // Nothing fails over, but proxies accept only the process that the map names.
+    *this = {};
+    const Sighting* seen = desk.seen(primary);
+    if (shard.is_open() && seen != nullptr && seen->run_id != shard.primary.run_id) {
+      propose_reign(desk, primary, *seen, std::max(shard.view, seen->view) + 1);
+    }
+    return false;
+  }
+  if (continue_with_chosen(desk)) return true;
+  const bool is_lost = is_primary_lost(desk);
+  if (!is_lost && desk.state_of(primary) != BackendState::kEjected && !has_forgotten_reign(desk)) {
+    began_ = 0;
+    return false;
+  }
+  if (began_ == 0) {
+    began_ = desk.moment();
+    began_at_ = desk.now();
+  }
+  if (!shard.is_open()) {
+    open_shard(desk);
+    return true;
+  }
+  const Search search = is_lost && mutated(ShardMutation::kRestartedPrimaryStays)
+                            ? Search::kNobody
+                            : promote_follower(desk);
+  if (search == Search::kNobody && is_lost) begin_again(desk);
+  if (search == Search::kNobody && desk.watch(primary).miss) {
+    hinder(primary, "does not answer, and no follower counts that could take the lead");
+  }
+  return is_lost || search == Search::kBusy;
+}
+
+bool Leading::is_primary_lost(const Desk& desk) {
+  const Shard& shard = desk.shard();
+  const Watch& watch = desk.watch(shard.primary.backend);
+  if (const auto& seen = watch.seen) {
+    const bool has_foreign_data = !seen->is_loading && seen->view < shard.since &&
+                                  !shares_history(shard, *seen) &&
+                                  std::ranges::any_of(shard.followers, may_succeed);
+    is_demoted_ = seen->is_replica || has_foreign_data;
+  }
+  const bool has_restarted = !watch.run_id.empty() && watch.run_id != shard.primary.run_id;
+  return shard.primary.run_id.empty() || has_restarted || is_demoted_;
+}
+
+bool Leading::continue_with_chosen(Desk& desk) {
+  if (!chosen_) return false;
+  const BackendSerial backend = chosen_->backend;
+  const Watch& watch = desk.watch(backend);
+  const Follower* follower = desk.shard().find_follower(backend);
+  const bool is_lost = follower == nullptr || follower->server != *chosen_ ||
+                       !may_succeed(*follower) || watch.miss || !watch.refusal.empty() ||
+                       desk.state_of(backend) == BackendState::kEjected;
+  if (is_lost || (watch.seen && !is_fit_to_lead(desk, *follower, *watch.seen))) {
+    chosen_.reset();
+    return false;
+  }
+  if (watch.seen) crown(desk, backend, *watch.seen);
+  return true;
+}
+
+Leading::Search Leading::promote_follower(Desk& desk) {
+  const bool has_time = desk.now() - began_at_ < kChoosingTime;
+  const Follower* best = nullptr;
+  std::tuple<bool, bool, bool, uint64_t> best_rank;
+  Search search = Search::kNobody;
+  bool must_wait = false;
+  for (const Follower& follower : desk.shard().followers) {
+    if (!may_succeed(follower)) continue;
+    const BackendSerial backend = follower.server.backend;
+    const Watch& watch = desk.watch(backend);
+    const Sighting* seen = desk.seen(backend, began_);
+    const auto block = [&](std::string words) {
+      search = Search::kBlocked;
+      hinder(backend, std::move(words));
+    };
+    if (watch.asked < began_ || (seen == nullptr && !watch.miss)) {
+      desk.hurry(backend);
+      must_wait = must_wait || has_time;
+      search = Search::kBlocked;
+    } else if (seen == nullptr) {
+      if (watch.miss == Miss::kRefused) continue;
+      block(
+          "has the newest data of its shard, but does not answer: the shard waits until it does, "
+          "or until it is removed");
+    } else if (seen->run_id == follower.server.run_id && (seen->is_loading || seen->hides_view)) {
+      search = Search::kBlocked;
+    } else if (!is_fit_to_lead(desk, follower, *seen)) {
+      continue;
+    } else if (desk.state_of(backend) == BackendState::kEjected) {
+      block("has the newest data of its shard, but is ejected");
+    } else if (auto words = objection_to_role(*seen); !words.empty()) {
+      block("cannot take the lead: it " + words);
+    } else {
+      must_wait = must_wait || (has_time && !has_come_to_rest(desk, backend, *seen));
+      const std::tuple rank{watch.refusal.empty(),
+                            !seen->is_replica && seen->view > desk.shard().view,
+                            desk.state_of(backend) == BackendState::kUp, seen->offset};
+      if (best == nullptr || rank > best_rank)
+        std::tie(best, best_rank) = std::pair(&follower, rank);
+    }
+  }
+  if (must_wait) return Search::kBusy;
+  if (best == nullptr) return search;
+  hindering_ = {};
+  chosen_ = best->server;
+  crown(desk, best->server.backend, *desk.seen(best->server.backend));
+  // A server that refuses the lead must not keep the shard from going on with its primary.
+  return std::get<0>(best_rank) ? Search::kBusy : Search::kBlocked;
+}
+
+bool Leading::has_come_to_rest(Desk& desk, BackendSerial backend, const Sighting& seen) const {
+  const Watch& watch = desk.watch(backend);
+  if (!seen.is_linked || watch.asked_at - watch.moved_at >= kOffsetAtRest) return true;
+  desk.hurry(backend, kWhileChoosing);
+  return false;
+}
+
+/// Returns false while a server may still show better data than those that have answered.
+bool Leading::has_seen_all(Desk& desk) const {
+  bool has_seen = true;
+  for (const BackendSerial backend : desk.servers()) {
+    const Watch& watch = desk.watch(backend);
+    if (watch.asked < began_) {
+      desk.hurry(backend);
+      if (desk.now() - began_at_ < kChoosingTime) has_seen = false;
+    } else if (watch.seen) {
+      const bool matters =
+          backend == desk.shard().primary.backend || desk.shard().find_enlisted(backend) != nullptr;
+      if (matters && (watch.seen->is_loading || watch.seen->is_handing_over)) has_seen = false;
+    } else if (!watch.miss) {
+      has_seen = false;  // an order is on its way
+    }
+  }
+  return has_seen;
+}
+
+void Leading::open_shard(Desk& desk) {
+  const BackendSerial first = desk.shard().primary.backend;
+  const Sighting* named = desk.seen(first);
+  if (!has_seen_all(desk) || named == nullptr) return;
+  // The servers may have been a shard of another group, or a primary and its replica.
+  BackendSerial backend = first;
+  const Sighting* best = named;
+  for (const BackendSerial other : desk.servers()) {
+    const Sighting* seen = desk.seen(other);
+    if (seen == nullptr || seen->is_replica || other == first) continue;
+    const bool is_source = best->is_replica && best->history == seen->history;
+    const bool is_newer = seen->view > best->view && (named->view != 0 || !named->has_keys);
+    if (is_source || is_newer) std::tie(backend, best) = std::pair(other, seen);
+  }
+  if (best->is_cluster) return hinder(backend, objection_to_role(*best));
+  if (best->is_replica && !best->settings.is_ours) {
+    return hinder(backend, "is a replica of " + best->source +
+                               ", so it cannot lead: name its primary first, or send it REPLICAOF "
+                               "NO ONE");
+  }
+  crown(desk, backend, *best);
+}
+
+void Leading::begin_again(Desk& desk) {
+  const Shard& shard = desk.shard();
+  BackendSerial backend = shard.primary.backend;
+  const Sighting* best = desk.seen(backend, began_);
+  if (!has_seen_all(desk) || best == nullptr) return;
+  // The view rises when a follower is dropped, so data of a higher view is newer. Within one view
+  // the primary's append-only file has all that a follower has, but gives no offset.
+  const auto rank = [&](BackendSerial serial, const Sighting& seen) {
+    const bool has_log = serial == shard.primary.backend && seen.appends && !is_demoted_;
+    return std::tuple(seen.view, seen.has_keys, has_log, seen.has_keys ? seen.offset : 0);
+  };
+  const bool is_given = shard.primary.run_id.empty();  // an operator has chosen the server
+  for (const BackendSerial other : desk.servers()) {
+    const Sighting* seen = desk.seen(other, began_);
+    const Enlisted* known = shard.find_enlisted(other);
+    if (is_given || seen == nullptr || known == nullptr || seen->view > known->spared_above)
+      continue;
+    if (desk.map().backends.at(other).by_operator || !objection_to_role(*seen).empty()) continue;
+    if (seen->view == 0 && seen->run_id != known->server.run_id) continue;  // not the shard's keys
+    if (rank(other, *seen) > rank(backend, *best)) std::tie(backend, best) = std::pair(other, seen);
+  }
+  if (best->is_replica && best->has_sentinel) return hinder(backend, objection_to_role(*best));
+
+  // This is recorded first, because the next order overwrites the view that the data has.
+  Shard next = shard;
+  for (Enlisted& one : next.enlisted) {
+    if (one.server.backend == backend || best->view >= shard.view) continue;
+    if (!mutated(ShardMutation::kSpareNobody)) {
+      one.spared_above = std::min(one.spared_above, best->view);
+    }
+  }
+  if (next != shard) return desk.propose(std::move(next));
+  crown(desk, backend, *best);
+}
+
+void Leading::hinder(BackendSerial backend, std::string words) {
+  hindering_ = backend;
+  obstacle_ = std::move(words);
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,32 @@
+// Planted faults of succession; see consensus/base/mutation.h.
+#pragma once
+
+#include <cstdint>
+
+#include "consensus/base/mutation.h"
+
+namespace quorate::cluster {
+
+/// The numbers lie above those of all layers, because only the simulation of shards plants these.
+enum class ShardMutation : uint8_t {
+  kNone = 220,
+  kJoiningFollowerLeads,
+  kCountWithoutView,
+  kOrderWithoutCondition,
+  kKeepPassword,
+  kIgnoreProcess,
+  kFlushedFollowerLeads,
+  kRewriteViewAtOnce,
+  kAwaitInSameView,
+  kRestartedPrimaryStays,
+  kDropWithoutPrimary,
+  kSpareNobody,
+  kAdmitStranger,
+  kKeepLimits,
+  kNeverAbortHandOver,
+  kEnd,
+};
+
+using base::mutated;
+
+}  // namespace quorate::cluster

@@ -1,0 +1,24 @@
+// Retinue: watches the followers that are waited for. It lets one count once it shows the view, and
+// drops one that no longer follows.
+//
+// A follower whose link is down looks the same whether the link or the primary has died, and in the
+// second case it has the only copy. So a follower is dropped only if the primary has answered a
+// look that began after the doubt.
+#pragma once
+
+#include <map>
+
+#include "consensus/cluster/succession/desk.h"
+#include "consensus/cluster/succession/trail.h"
+
+namespace quorate::cluster {
+
+class Retinue {
+ public:
+  void step(Desk& desk, const Trail& trail);
+
+ private:
+  std::map<BackendSerial, Moment> doubts_;
+};
+
+}  // namespace quorate::cluster

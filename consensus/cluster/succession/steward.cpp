@@ -1,0 +1,64 @@
+#include "consensus/cluster/succession/steward.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/cluster/succession/upkeep.h"
+
+namespace quorate::cluster {
+
+void Steward::step(const ClusterMap& map, base::Instant now, Succession::Output& output) {
+  if (std::exchange(stepped_, map.index) != map.index || now >= due_) {
+    const Pool& pool = map.pools.at(pool_);
+    const Shard& shard = *pool.find_shard(name_);
+    desk_.open(map, pool, shard, now, output);
+    if (desk_.notice_reign()) reign_ = {};
+    primary_ = shard.primary.backend;
+    if (desk_.may_decide()) decide();
+    due_ = desk_.close();
+  }
+  output.wake = std::min(output.wake, due_);
+}
+
+void Steward::decide() {
+  const bool hands_over = desk_.shard().heir != BackendSerial{};
+  if (hands_over) reign_.handing_over.step(desk_);
+  if (hands_over || reign_.leading.step(desk_)) return keep_servers(desk_, reign_.trail);
+  reign_.retinue.step(desk_, reign_.trail);
+  keep_view(desk_);
+  keep_servers(desk_, reign_.trail);
+  if (!has_followers(desk_.pool().rules.consistency)) {
+    reign_ = {};
+    return;
+  }
+  reign_.handing_over.consider(desk_);
+  reign_.joining.step(desk_);
+}
+
+void Steward::saw(Moment errand, Sighting sighting, base::Instant now) {
+  if (wake().saw(errand, std::move(sighting), now) != primary_) return;
+  if (const Sighting* primary = desk_.sound_primary()) reign_.trail.note(primary->offset, now);
+}
+
+bool Steward::serves(BackendSerial backend) const {
+  return std::ranges::count(desk_.servers(), backend) > 0;
+}
+
+ServerReport Steward::report_of(BackendSerial backend) const {
+  ServerReport report = reign_.joining.report_of(backend);
+  const Watch& watch = desk_.watch(backend);
+  if (auto words = reign_.leading.obstacle_of(backend); !words.empty()) {
+    report.obstacle = std::move(words);
+  } else if (backend == primary_) {
+    report.obstacle = reign_.handing_over.obstacle();
+  }
+  if (report.obstacle.empty() && !watch.refusal.empty()) {
+    report.obstacle = "refuses an order of the group: " + watch.refusal;
+  }
+  if (backend != primary_ && watch.seen && watch.seen->is_linked) {
+    report.lag = reign_.trail.lag_of(watch.seen->offset, watch.asked_at);
+  }
+  return report;
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,57 @@
+// Steward: the succession of one shard. It asks its parts in the order of urgency: who leads
+// (HandingOver, Leading), who is waited for (Retinue), the servers' state (upkeep.h), and who joins
+// (Joining). All parts begin anew with each reign.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "consensus/cluster/succession/desk.h"
+#include "consensus/cluster/succession/handing_over.h"
+#include "consensus/cluster/succession/joining.h"
+#include "consensus/cluster/succession/leading.h"
+#include "consensus/cluster/succession/retinue.h"
+#include "consensus/cluster/succession/trail.h"
+
+namespace quorate::cluster {
+
+class Steward {
+ public:
+  Steward(uint64_t number, PoolSerial pool, std::string name, const std::function<Nonce()>& draw)
+      : pool_(pool), name_(std::move(name)), desk_(number, draw) {}
+
+  /// Does nothing unless the map or an answer is new, or a time has come. REQUIRES: `map` has the
+  /// shard.
+  void step(const ClusterMap& map, base::Instant now, Succession::Output& output);
+
+  void saw(Moment errand, Sighting sighting, base::Instant now);
+  /// Returns the desk, for an answer after which the next step must run.
+  Desk& wake() {
+    due_ = {};
+    return desk_;
+  }
+
+  bool serves(BackendSerial backend) const;
+  ServerReport report_of(BackendSerial backend) const;
+
+ private:
+  struct Reign {
+    Trail trail;
+    Leading leading;
+    HandingOver handing_over;
+    Retinue retinue;
+    Joining joining;
+  };
+
+  void decide();
+
+  PoolSerial pool_;
+  std::string name_;
+  Desk desk_;
+  Reign reign_;
+  BackendSerial primary_{};
+  Index stepped_ = 0;
+  base::Instant due_{};
+};
+
+}  // namespace quorate::cluster

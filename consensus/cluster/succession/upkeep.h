@@ -1,0 +1,20 @@
+// Upkeep: holds the servers of a shard in the state that the map asks for, whoever leads: the view
+// in the primary's data, the settings, the forgotten password. It gives a server that leaves its
+// own settings back. Each function compares sightings with the map, and keeps no state.
+#pragma once
+
+#include "consensus/cluster/succession/desk.h"
+#include "consensus/cluster/succession/trail.h"
+
+namespace quorate::cluster {
+
+/// Records in `next` that the process `seen` is admitted, with its own settings if it is new.
+void enlist(const Desk& desk, Shard& next, BackendSerial backend, const Sighting& seen);
+
+/// Writes the map's view at the primary, or raises the map's view to the primary's.
+void keep_view(Desk& desk);
+
+/// Corrects the settings of all enlisted servers, and releases those that have left.
+void keep_servers(Desk& desk, const Trail& trail);
+
+}  // namespace quorate::cluster
