@@ -131,6 +131,17 @@ class Backend {
     return *tracking_;
   }
 
+  /// Returns the link for the echoes of a follower. The link may be closed.
+  Link& echo_feed() {
+    if (echo_feed_ == nullptr) {
+      echo_feed_ = std::make_unique<Link>(number_, Flavor::kResp2, LinkKind::kEchoes);
+    }
+    return *echo_feed_;
+  }
+  /// Returns true if so many replies wait for the followers that new commands must wait.
+  bool is_backed_up() const { return (obstacles_ & kBackedUp) != 0; }
+  void set_backed_up(bool is_full) { set(kBackedUp, is_full); }
+
   /// Frees the place of `link` for a new link. The old link closes once it is empty.
   void retire(Link& link);
   /// Returns true if replaced links still hold requests. A session must not overtake its own
@@ -180,6 +191,7 @@ class Backend {
     for (auto& link : retiring_) visit(*link);
     if (feed_ != nullptr) visit(*feed_);
     if (tracking_ != nullptr) visit(*tracking_);
+    if (echo_feed_ != nullptr) visit(*echo_feed_);
   }
   /// Frees the retiring links that are closed and that no list refers to.
   void forget_closed();
@@ -215,6 +227,7 @@ class Backend {
   static constexpr uint8_t kEjected = 2;
   static constexpr uint8_t kRemoved = 4;
   static constexpr uint8_t kRetiring = 8;
+  static constexpr uint8_t kBackedUp = 128;
   void set(uint8_t obstacles, bool on) {
     obstacles_ = static_cast<uint8_t>(on ? obstacles_ | obstacles : obstacles_ & ~obstacles);
   }
@@ -239,6 +252,7 @@ class Backend {
   std::vector<std::unique_ptr<Link>> retiring_;
   std::unique_ptr<Link> feed_;
   std::unique_ptr<Link> tracking_;
+  std::unique_ptr<Link> echo_feed_;
 
   uint8_t obstacles_ = 0;
   base::Duration backoff_;

@@ -32,6 +32,7 @@ void Link::close(base::ChunkPool& pool) {
   answered_ = 0;
   framer.on_closed();
   partly_delivered_ = false;
+  is_gated = false;
   wants_reading = true;
   wants_close = false;
 }

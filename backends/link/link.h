@@ -33,6 +33,7 @@ enum class LinkKind : uint8_t {
   kMain,      ///< shared by all sessions
   kFeed,      ///< receives the worker's pub/sub messages; has no pendings
   kTracking,  ///< receives the invalidations of the keys that the worker tracks on a replica
+  kEchoes,    ///< receives the worker's echoes from a follower; has no pendings
   kSide,      ///< lent to one session for a value above 64 KiB
   kPinned,    ///< lent to one session for server-side state: a transaction, a blocked command
 };
@@ -49,6 +50,11 @@ struct RedisLinkState {
   /// server has confirmed that it exists.
   Selection database = 0;
   bool follows_redirects = false;  ///< errors may be redirections that the relay follows
+  // For replies that wait for followers (proxy/relay/echoes.h).
+  bool awaits_echoes = false;  ///< the pool has keys with consistency "all"
+  bool is_carry_echoed =
+      false;              ///< a lent link: the replies that are left of the last read may leave
+  uint32_t examined = 0;  ///< pushed() when the requests were last looked at
 };
 
 /// The times from which a link's timeouts and backoff are measured.
@@ -83,6 +89,7 @@ class Link : public Channel {
     times.progress = times.last_received = {};
     redis.database = 0;
     redis.client_id = 0;
+    redis.examined = 0;
   }
   /// Starts the handshake: sends `greeting` and expects `replies` replies to it.
   void on_connected(base::ChunkPool& pool, std::string_view greeting, uint32_t replies);
@@ -222,6 +229,8 @@ class Link : public Channel {
   bool has_answered() const { return answered_ != 0; }
 
   base::SlabId owner{};  ///< the session that a lent link is lent to, if any
+  /// A lent link is not read, because the reply to its oldest request waits for followers.
+  bool is_gated = false;
   ReplyFramer framer;
   LinkTimes times;
   RedisLinkState redis;

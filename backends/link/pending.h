@@ -34,9 +34,10 @@ struct Pending {
   /// The request may block on the server until `arrival` (kNever: without a limit). The timeout
   /// starts only then, and the request's latency is not recorded.
   bool is_blocking : 1 = false;
-  bool needs_fences : 1 = false;  ///< the form is unknown, so a retry needs fences too
-  uint8_t wrong_types = 0;        ///< redis: the wire::ReplyTypes that the reply cannot have
-  uint8_t receiver = 0;           ///< kReceiver: the id of a relay::Receiver
+  bool needs_fences : 1 = false;   ///< the form is unknown, so a retry needs fences too
+  bool needs_no_echo : 1 = false;  ///< the keys are "async", in a pool that also has "all"
+  uint8_t wrong_types = 0;         ///< redis: the wire::ReplyTypes that the reply cannot have
+  uint8_t receiver = 0;            ///< kReceiver: the id of a relay::Receiver
 };
 static_assert(sizeof(Pending) == 40);
 

@@ -60,6 +60,9 @@ inline constexpr uint32_t kPendingPerLink = 65536;
 /// The largest reply to a read that is buffered for a client, which may be slow. If the reply is
 /// larger, the read is repeated on a side connection.
 inline constexpr size_t kHeldReplyBytes = 1 * kMiB;
+/// The replies of one shard that wait for its followers, per worker. Above this size the shard
+/// takes no new commands.
+inline constexpr size_t kWaitingReplyBytes = 64 * kMiB;
 /// Main links per backend that take no new requests because they are discarding a large reply.
 /// Beyond this number the link stays in use, and new requests wait behind the large reply.
 inline constexpr size_t kRetiringLinks = 4;

@@ -82,6 +82,14 @@ constexpr Figure<BackendCounters> kBackendFigures[] = {
      &BackendCounters::connections_lost},
     {"quorate_backend_reply_mismatches_total", "counter",
      "Times that replies did not match their requests.", &BackendCounters::reply_mismatches},
+    {"quorate_backend_waiting_replies", "gauge",
+     "Replies of a primary that wait for its followers.", &BackendCounters::waiting_replies},
+    {"quorate_backend_echo_rounds_total", "counter",
+     "Times that a primary's followers were asked to confirm the replies so far.",
+     &BackendCounters::rounds},
+    {"quorate_backend_echo_rounds_repeated_total", "counter",
+     "Rounds that were sent again, because a confirmation was missing.",
+     &BackendCounters::repeated_rounds},
 };
 
 /// Returns `text` escaped as a Prometheus label value.

@@ -436,6 +436,7 @@ void Worker::flush() {
     while (redis_.replication().has_output()) {
       relay_.handle(core_.turn.now(), [this] { redis_.replication().pump(); });
     }
+    relay_.before_writing();
     auto& opening = core_.turn.links_to_open;
     flush_links();  // a link that was given up closes its old socket before it opens a new one
     if (!opening.empty()) [[unlikely]] {

@@ -183,6 +183,20 @@ std::optional<std::string> RedisDialect::first_key_of(std::string_view request) 
   return std::string(framed.arguments[keys.front()]);
 }
 
+bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_view request) {
+  if (!frame_again(request, forwarded_)) return false;
+  const auto lookup = wire::look_up_command(forwarded_.arguments);
+  const auto spec = lookup.error == wire::CommandError::kNone
+                        ? *lookup.spec
+                        : learned_.recall(lookup, forwarded_.arguments);
+  if (!spec) return false;
+  const wire::KeyWalk keys(*spec, forwarded_.arguments);
+  for (const wire::KeyPosition key : keys) {
+    if (plan.holds_reply_for(forwarded_.arguments[key.index])) return false;
+  }
+  return !keys.empty();
+}
+
 [[gnu::noinline]] Progress RedisDialect::dispatch_with_care(Session& session,
                                                             const wire::CommandLookup& lookup,
                                                             std::string_view raw) {

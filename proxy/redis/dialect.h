@@ -127,6 +127,7 @@ class RedisDialect final : public relay::Dialect {
     invalidations_.on_untracked(session, slot, request);
   }
   std::optional<std::string> first_key_of(std::string_view request) const override;
+  bool has_only_async_keys(const relay::PoolPlan& plan, std::string_view request) override;
   base::Instant blocking_deadline(std::string_view request) const override {
     return blocking_.deadline_of(request);
   }
@@ -151,9 +152,10 @@ class RedisDialect final : public relay::Dialect {
   void refuse_framing(Session& session, std::string_view error);
 
   Core& relay_;
-  wire::Request request_;  // the command that is being dispatched
-  std::string encoded_;    // an inline command as an array
-  std::string text_;       // scratch buffer
+  wire::Request request_;    // the command that is being dispatched
+  wire::Request forwarded_;  // a request that is read again from its link
+  std::string encoded_;      // an inline command as an array
+  std::string text_;         // scratch buffer
 
   InvalidationQueue invalidation_queue_{relay_};
   TrackedKeys tracked_keys_;

@@ -131,6 +131,11 @@ Progress Dispatcher::dispatch_permitted(const Command& command) {
     if (const Stop stop = paused_writes_.check(command)) return *stop;
   }
   if (session.versioned()) return versioned_router_.route(command);
+  if (command.spec.id == RedisCommand::kPublish &&
+      relay_.pools[session.pool].plan->is_echo_channel(command.arguments[1])) [[unlikely]] {
+    return replies_.refuse_and_abort(session,
+                                     "ERR channels that begin with ~q:e: belong to quorate");
+  }
   if (session.reads_replicas && replica_reads_.applies(command)) {
     return replica_reads_.send(command);
   }

@@ -87,6 +87,7 @@ void Backends::open(Link& link) {
   link.open(turn_.now(), ++openings_);
   if (!link.is_lent()) link.limit_queue(queue_bytes_);
   link.redis.follows_redirects = pool_of(link).plan->follows_servers;
+  link.redis.awaits_echoes = pool_of(link).plan->may_hold_replies();
   turn_.links_to_open.push_back(&link);
   if (link.kind() == link::LinkKind::kPinned) ++of(link).waiters.pinned_opening;
   turn_.wake_at(turn_.now() + table_[link.backend()]->limits().connect_timeout);

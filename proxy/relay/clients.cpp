@@ -142,7 +142,7 @@ void Clients::decide_on_reading(Session& session) {
 }
 
 bool Clients::stalls(const Link& link) {
-  if (!link.is_lent() || link.pendings().empty()) return false;
+  if (!link.is_lent() || link.pendings().empty() || link.is_gated) return false;
   if (link.framer.in_large_reply() || !link.wants_reading) return !link.wants_reading;
   if (!link.pendings().front().is_upload || link.unsent() > 0) return false;
   const Session* session = find_live(link.owner);

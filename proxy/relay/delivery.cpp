@@ -22,6 +22,15 @@ void Delivery::deliver(Link& link, const ReplyPiece& piece) {
   if (piece.last && link.state() != LinkState::kClosed) finish_request(link);
 }
 
+bool Delivery::diverts(Link& link, const Pending& pending, Session& session,
+                       const ReplyPiece& piece) {
+  Fences::note_answered(link, pending.owner);
+  if (!piece.whole()) return false;
+  if (session.bulky > 0 && postpone_whole(link, pending, session, piece.size)) return true;
+  return pending.shape == kRepeat &&
+         dialects_.of(session).repeat(session, link, pending, piece.view());
+}
+
 void Delivery::retry_postponed(Session& session) {
   session::PostponedReads& reads = *session.postponed;
   if (session.is_output_full()) return clients_.decide_on_reading(session);
@@ -99,6 +108,12 @@ bool Delivery::postpone(Link& link, const Pending& pending, Session& session) {
   session.hold_later_commands(Wait::kAnswered);  // no later command may overtake the read
   output_.pace(session);
   return true;
+}
+
+bool Delivery::postpone_whole(Link& link, const Pending& pending, Session& session, size_t size) {
+  if (size <= limits::kReadBytes / 2) --session.bulky;
+  // One read from the socket may contain a whole large reply.
+  return size > limits::kReadBytes && !link.is_lent() && postpone(link, pending, session);
 }
 
 void Delivery::note_large_reply(Session& session, uint64_t size) {

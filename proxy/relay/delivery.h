@@ -44,6 +44,10 @@ class Delivery {
   void deliver(link::Link& link, const link::ReplyPiece& piece);
   /// Delivers a piece to the slot of a client's request.
   void to_client(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece);
+  /// Returns true if the client must not get the reply, because its request is sent again. Does all
+  /// that to_client() does with a last piece, except for filling the slot.
+  bool diverts(link::Link& link, const link::Pending& pending, Session& session,
+               const link::ReplyPiece& piece);
   /// Counts the link's oldest request as answered, and removes it. The link may be closed
   /// afterwards.
   void finish_request(link::Link& link);
@@ -65,6 +69,9 @@ class Delivery {
   /// read is repeated when the client has room. The window alone shrinks too late when large
   /// replies follow many small replies.
   bool postpone(link::Link& link, const link::Pending& pending, Session& session);
+  /// Like postpone(), for a whole reply of `size` bytes to a session that had large replies lately.
+  bool postpone_whole(link::Link& link, const link::Pending& pending, Session& session,
+                      size_t size);
 
   Dialects& dialects_;
   Receivers& receivers_;
@@ -89,12 +96,8 @@ class Delivery {
   Fences::note_answered(link, pending.owner);
   if (!piece.whole()) [[unlikely]]
     return deliver_large(link, pending, *session, piece);
-  if (session->bulky > 0) [[unlikely]] {
-    // One read from the socket may contain a whole large reply.
-    if (piece.size > limits::kReadBytes && !link.is_lent() && postpone(link, pending, *session))
-      return;
-    if (piece.size <= limits::kReadBytes / 2) --session->bulky;
-  }
+  if (session->bulky > 0 && postpone_whole(link, pending, *session, piece.size)) [[unlikely]]
+    return;
   if (pending.shape == kAsIs) [[likely]] {
     output_.fill_slot(*session, pending.slot, piece.bytes, piece.size, true);
   } else if (pending.shape != kRepeat ||

@@ -17,6 +17,7 @@
 #include "proxy/relay/join.h"
 #include "proxy/relay/pick.h"
 #include "proxy/relay/progress.h"
+#include "proxy/relay/serving_plan.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
@@ -112,6 +113,12 @@ class Dialect {
   virtual void stop_waiting(Session&) {}
   /// Ends the blocking command with an error, because the proxy is shutting down.
   virtual void unblock_for_shutdown(Session&) {}
+
+  // --- pools whose replies wait for followers ---
+
+  /// Returns true if the forwarded request has keys, and the plan holds the replies for none of
+  /// them.
+  virtual bool has_only_async_keys(const PoolPlan&, std::string_view /*request*/) { return false; }
 
   // --- pools that follow their servers' redirections ---
 

@@ -68,6 +68,7 @@ class Joins final : public Receiver {
   /// Returns true if the command's session is dead, but not yet freed.
   bool is_abandoned(const link::Pending& pending);
 
+  bool serves_clients() const override { return true; }
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;
   /// Frees what the joins of ended sessions hold, once that is worth a search of all joins.

@@ -96,7 +96,7 @@ void LentLinks::reclaim_stalled(Backend& backend, const std::vector<Link*>& link
     const bool is_unread = !lent->wants_reading && !lent->pendings().empty();
     if (holder->dead) {  // a dead session needs no more replies
       losses_.drop(*lent, LinkLoss::kUnwanted);
-    } else if (uploads || is_unread) {
+    } else if ((uploads || is_unread) && !lent->is_gated) {
       clients_.check_stalls_soon();
       const bool is_side = lent->kind() == link::LinkKind::kSide;
       const bool is_needed =

@@ -16,8 +16,11 @@ void LinkReader::read(Link& link, const char* begin, const char* end) {
   backends_[link.backend()].counters.reply_bytes +=
       static_cast<size_t>(end - begin) - link.carry.size();
   link.times.last_received = turn_.now();
-  if (link.kind() == link::LinkKind::kPinned) [[unlikely]]  // EXEC has errors inside its reply
-    failover_.look_for_readonly(link, {begin, static_cast<size_t>(end - begin)});
+  if (link.is_lent()) [[unlikely]] {
+    link.redis.is_carry_echoed = false;
+    if (link.kind() == link::LinkKind::kPinned)  // EXEC has errors inside its reply
+      failover_.look_for_readonly(link, {begin, static_cast<size_t>(end - begin)});
+  }
   turn_.allow_borrowing(true);
   read_replies(link, begin, end);
   turn_.allow_borrowing(false);
@@ -42,6 +45,8 @@ void LinkReader::resume(Link& link) {
     return;
   if (link.redis.follows_redirects && !held_.empty() && hold_if_overtaking(link, piece))
       [[unlikely]]
+    return;
+  if (link.redis.awaits_echoes && echoes_.takes(link, piece)) [[unlikely]]
     return;
   if (!piece.is_plain || link.pendings().front().kind != PendingKind::kClient) [[unlikely]]
     return delivery_.deliver(link, piece);

@@ -1,5 +1,5 @@
 // LinkReader: splits a backend's bytes into replies, has each reply checked, and passes it on: to
-// the handshake, to a receiver of pushes, to the dialect's redirections, or to Delivery.
+// the handshake, to a receiver of pushes, to the dialect's redirections, to Echoes, or to Delivery.
 #pragma once
 
 #include "consensus/base/byte_chain.h"
@@ -7,6 +7,7 @@
 #include "proxy/relay/clients.h"
 #include "proxy/relay/delivery.h"
 #include "proxy/relay/dialect.h"
+#include "proxy/relay/echoes.h"
 #include "proxy/relay/failover.h"
 #include "proxy/relay/handshakes.h"
 #include "proxy/relay/held_requests.h"
@@ -21,7 +22,8 @@ class LinkReader {
  public:
   LinkReader(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
              Backends& backends, Clients& clients, HeldRequests& held, Losses& losses,
-             Delivery& delivery, Failover& failover, Handshakes& handshakes, ReplyGuard& guard)
+             Delivery& delivery, Failover& failover, Handshakes& handshakes, ReplyGuard& guard,
+             Echoes& echoes)
       : chunks_(chunks),
         dialects_(dialects),
         receivers_(receivers),
@@ -33,7 +35,8 @@ class LinkReader {
         delivery_(delivery),
         failover_(failover),
         handshakes_(handshakes),
-        guard_(guard) {}
+        guard_(guard),
+        echoes_(echoes) {}
 
   /// Reads new bytes. `begin` points to the link's carry, and the new bytes follow it.
   void read(link::Link& link, const char* begin, const char* end);
@@ -67,6 +70,7 @@ class LinkReader {
   Failover& failover_;
   Handshakes& handshakes_;
   ReplyGuard& guard_;
+  Echoes& echoes_;
 };
 
 }  // namespace quorate::relay

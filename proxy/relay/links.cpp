@@ -227,6 +227,10 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
   const bool may_pass = use == Use::kUrgent && backend.merely_ejected();
   if (!backend.available() && !may_pass) [[unlikely]]
     return refuse();
+  if (backend.is_backed_up() && use != Use::kUrgent) [[unlikely]] {
+    backend.waiters.for_queue.push_back(session.id);
+    return Wait::kBackend;
+  }
 
   if (session.keeps_order) [[unlikely]] {
     if (session.slots.in_flight() != 0) return Wait::kAnswered;

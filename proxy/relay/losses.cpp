@@ -13,6 +13,7 @@ using link::PendingKind;
 
 void Losses::drop(Link& link, LinkLoss loss) {
   if (link.state() == LinkState::kClosed) return;
+  receivers_.notify(&Receiver::on_link_closing, link, loss);
   Backend& backend = backends_.of(link);
   const LinkState state = link.state();
   const bool served = state == LinkState::kReady || state == LinkState::kRetiring;
@@ -40,6 +41,8 @@ void Losses::drop(Link& link, LinkLoss loss) {
     receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
   } else if (link.kind() == link::LinkKind::kTracking) {
     if (served) receivers_.notify(&Receiver::on_tracking_link_lost, backend);
+  } else if (link.kind() == link::LinkKind::kEchoes) {
+    // The next round opens the link again.
   } else if (state == LinkState::kRetiring) {
     // Backend::forget_closed() frees the link when the io layer is done with it.
   } else if (!again.empty()) {

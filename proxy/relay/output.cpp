@@ -125,6 +125,7 @@ void Output::note_large_value(Session& session, uint64_t size) {
 }
 
 void Output::update_flow(Session& session, Link& lent) {
+  if (lent.is_gated) return;
   const size_t most = lent.wants_reading ? session.pacing.high_water() : session.pacing.low_water();
   bool wants = session.output.size() <= most;
   const bool in_reply = lent.framer.in_large_reply() && !lent.pendings().empty();

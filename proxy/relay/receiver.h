@@ -38,11 +38,16 @@ class Receiver {
   virtual void on_reply(link::Link&, link::Pending&, const link::ReplyPiece&) {}
   /// A request of this receiver was lost or has timed out.
   virtual void on_no_reply(link::Backend&, const link::Pending&, RequestEnd) {}
+  /// Returns true if this receiver passes its replies on to clients. They then wait for followers
+  /// like other replies (echoes.h). Except for Joins, such a receiver must use lent links.
+  virtual bool serves_clients() const { return false; }
   /// Returns true if this receiver takes the piece, which answers no request.
   virtual bool on_push(link::Link&, const link::ReplyPiece&) { return false; }
 
   /// A link to the backend has finished its handshake.
   virtual void on_backend_ready(link::Backend&, const link::Link&) {}
+  /// A link is about to be closed. Its requests end afterwards.
+  virtual void on_link_closing(const link::Link&, LinkLoss) {}
   /// A link that was lent to the session is closed.
   virtual void on_link_lost(Session&, const link::Link&) {}
   /// The backend's feed is closed. `misses` means that messages may have been lost.

@@ -33,9 +33,10 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
                   core_.clients, core_.links, core_.losses),
       guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
              core_.joins, core_.links, core_.losses, core_.delivery),
+      echoes_(core_, base::Random(seed + 1).next()),
       link_reader_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
                    core_.clients, core_.held, core_.losses, core_.delivery, failover_, handshakes_,
-                   guard_) {}
+                   guard_, echoes_) {}
 
 // --- the plan ---
 
@@ -204,6 +205,15 @@ void Relay::drain(base::Instant now) {
     if (session.wait == Wait::kBlocked) core_.dialects.of(session).unblock_for_shutdown(session);
   });
   run_ready_work();
+}
+
+void Relay::run_echoes() {
+  do {
+    echoes_.release();
+    run_ready_work_if_any();  // the clients' next commands share the round
+    echoes_.send_rounds();
+    run_ready_work_if_any();
+  } while (echoes_.has_work());
 }
 
 void Relay::run_ready_work() {

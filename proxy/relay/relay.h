@@ -16,6 +16,7 @@
 
 #include "proxy/relay/client_reader.h"
 #include "proxy/relay/core.h"
+#include "proxy/relay/echoes.h"
 #include "proxy/relay/link_reader.h"
 #include "proxy/relay/shedding.h"
 #include "proxy/relay/timeouts.h"
@@ -64,6 +65,12 @@ class Relay {
   bool on_memory_measured(base::Instant now);
   /// Continues the work that has waited for the measurement, once the shed clients are closed.
   void renew_memory(base::Instant now);
+  /// Finishes the turn's work on replies that wait for followers. The io layer calls it each time
+  /// before it writes to the links.
+  void before_writing() {
+    if (echoes_.is_used()) [[unlikely]]
+      run_echoes();
+  }
   /// Begins the shutdown: each session is closed as soon as its commands are answered.
   void drain(base::Instant now);
   /// Runs `event()` as an event of the relay. Messages for a dialect or a receiver enter here.
@@ -80,6 +87,7 @@ class Relay {
   void renew_users(cluster::PoolId id);
   /// Runs the links, sessions and receivers that the current event has scheduled.
   void run_ready_work();
+  void run_echoes();
   void run_ready_work_if_any() {
     if (core_.turn.has_ready_work()) [[unlikely]]
       run_ready_work();
@@ -92,6 +100,7 @@ class Relay {
   Timeouts timeouts_;
   Handshakes handshakes_;
   ReplyGuard guard_;
+  Echoes echoes_;
   LinkReader link_reader_;
   Shedding shedding_{core_};
   bool draining_ = false;

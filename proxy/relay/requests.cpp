@@ -53,27 +53,31 @@ void Requests::select_database(Link& link, link::Selection selection) {
 
 void Requests::change_selection(Link& link, link::Selection selection) {
   const link::Selection before = std::exchange(link.redis.database, selection);
-  const auto send_scratch = [&] {
-    append(link, scratch_);
-    expect(link, {.detail = selection,
-                  .arrival = turn_.now(),
-                  .kind = PendingKind::kDiscard,
-                  .wrong_types = kWrongForSelect});
-  };
   if (const uint16_t database = link::database_of(selection);
       database != link::database_of(before)) {
-    const BackendPlan& server = backends_.plan_of(link.backend());
-    scratch_.clear();
-    redis::append_select(scratch_, database == 0 ? server.database : database);
-    send_scratch();
+    send_select(link, database == 0 ? backends_.plan_of(link.backend()).database : database);
   }
   for (const link::ConnectionMode& mode : link::kConnectionModes) {
     if ((selection & mode.bit) == (before & mode.bit)) continue;
     scratch_.clear();
     wire::append_command(scratch_,
                          {"CLIENT", mode.word, (selection & mode.bit) != 0 ? "ON" : "OFF"});
-    send_scratch();
+    send_switch(link);
   }
+}
+
+void Requests::send_select(Link& link, uint16_t database) {
+  scratch_.clear();
+  redis::append_select(scratch_, database);
+  send_switch(link);
+}
+
+void Requests::send_switch(Link& link) {
+  append(link, scratch_);
+  expect(link, {.detail = link.redis.database,
+                .arrival = turn_.now(),
+                .kind = PendingKind::kDiscard,
+                .wrong_types = kWrongForSelect});
 }
 
 void Requests::copy_front(Link& link, const Pending& pending, std::string& bytes) {

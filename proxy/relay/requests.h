@@ -58,6 +58,9 @@ class Requests {
             const link::Pending& pending);
   /// Redis: sends SELECT and the switches of modes, as far as the link has another selection.
   void select_database(link::Link& link, link::Selection selection);
+  /// Redis: sends SELECT with the server's own number of a database. The caller must leave the link
+  /// in the database of its selection.
+  void send_select(link::Link& link, uint16_t database);
   /// Returns true if `reply` is -BUSY for a request of select_database(). The commands behind that
   /// request would run in the wrong database or mode when the server's script has ended.
   static bool is_refused_select(const link::Pending& pending, std::string_view reply);
@@ -85,6 +88,8 @@ class Requests {
  private:
   void count_pending(link::Link& link, base::Instant arrival);
   void change_selection(link::Link& link, link::Selection selection);
+  /// Sends scratch_, which changes the link's selection.
+  void send_switch(link::Link& link);
 
   base::ChunkPool& chunks_;
   Turn& turn_;
@@ -127,7 +132,7 @@ class Requests {
   pending.is_write = traits.is_write;
   pending.is_retry = pending.is_timed_out = pending.is_blocking = false;
   pending.is_upload = traits.is_upload;
-  pending.needs_fences = false;
+  pending.needs_fences = pending.needs_no_echo = false;
   pending.wrong_types = traits.wrong_types;
   count_pending(link, turn_.now());
   ++backends_.of(link).counters.requests;

@@ -19,6 +19,7 @@
 #include "consensus/cluster/placement.h"
 #include "consensus/cluster/replica_table.h"
 #include "consensus/cluster/rules.h"
+#include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::relay {
@@ -95,6 +96,20 @@ struct PoolPlan {
   std::vector<ShardPlan> shards;
 
   bool versioned() const { return cluster::versioned(consistency); }
+  /// Returns true if some key of the pool has consistency "all", so that replies wait for
+  /// followers.
+  bool may_hold_replies() const {
+    return !shards.empty() && consistency == cluster::Consistency::kAll;
+  }
+  /// Returns true if the keys of the pool differ in whether their replies wait.
+  bool holds_by_key() const { return false; }
+  /// Returns true if the replies about `key` wait for followers.
+  bool holds_reply_for(std::string_view /*key*/) const { return may_hold_replies(); }
+  /// Returns true if the channel belongs to the proxies. Clients neither see nor publish its
+  /// messages.
+  bool is_echo_channel(std::string_view channel) const {
+    return !shards.empty() && channel.starts_with(cluster::kEchoPrefix);
+  }
   /// Returns true if a server cannot notice that a command uses a key of another backend. The nodes
   /// of a Redis Cluster notice that.
   bool hides_sharding() const { return members.size() > 1 && !by_slot && !versioned(); }

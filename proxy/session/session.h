@@ -215,7 +215,7 @@ struct Session : link::Channel, Detours {
   Pacing pacing;
   Traffic traffic;
   base::Instant side_deadline = base::kNever;  ///< end of the last wait for a side connection
-  size_t joined_bytes = 0;    ///< bytes held for incomplete replies to split commands
+  size_t joined_bytes = 0;    ///< bytes of replies that wait for other fragments, or for followers
   size_t expected_reply = 0;  ///< replicated pools: the size of recent replies; 0 before the first
   uint32_t last_write_slot = 0;  ///< slot of the last command that may change data
   bool has_written = false;

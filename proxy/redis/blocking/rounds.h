@@ -50,6 +50,7 @@ class Rounds final : public Receiver {
   /// Makes unblocked_error() name the shutdown.
   void on_shutdown() { unblocked_error_ = kShuttingDown; }
 
+  bool serves_clients() const override { return true; }
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending,
                    RequestEnd outcome) override;

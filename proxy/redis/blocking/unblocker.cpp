@@ -11,9 +11,9 @@ using wire::RedisCommand;
 
 namespace {
 
-/// Returns true if the reply to the blocking command has begun to reach the client.
+/// Returns true if the reply to the blocking command has arrived, or has begun to reach the client.
 bool is_replying(const link::Link& pin) {
-  return pin.partly_delivered() && pin.pendings().size() == 1;
+  return (pin.partly_delivered() || pin.is_gated) && pin.pendings().size() == 1;
 }
 
 /// Returns the reply slot of the session's blocking command.

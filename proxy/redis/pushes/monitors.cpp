@@ -14,8 +14,8 @@ using session::Monitor;
 namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
-/// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence) and marks
-/// (WriteMarks).
+/// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence), marks
+/// (WriteMarks) and rounds (relay::EchoLedger).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
@@ -26,6 +26,8 @@ constexpr std::string_view kOwnWords[] = {
     "\"Ping\"",
     "\"ECHO\" \"QUORATE-",
     "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
+    "\"PUBLISH\" \"~q:e:",
+    "\"GET\" \"~q:view\"",
 };
 
 bool is_proxy_request(std::string_view line) {

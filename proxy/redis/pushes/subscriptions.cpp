@@ -580,6 +580,7 @@ void Subscriptions::on_feed_reply(Feed& feed, Backend& backend, std::string_view
   if (kind != Kind::kShard) {
     const std::string_view channel = kind == Kind::kPattern ? reader.next() : name;
     if (is_broadcast(backend.pool(), channel, backend)) return;
+    if (relay_.pools[backend.pool()].plan->is_echo_channel(channel)) return;
   }
   if (const Topic* topic = find(backend.pool(), kind, name)) deliver(backend.feed(), *topic, reply);
 }

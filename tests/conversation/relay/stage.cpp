@@ -275,7 +275,9 @@ bool Stage::speak(std::string_view who, std::string_view text, bool raw) {
       if (!redis && flavor == Flavor::kResp2) flavor = Flavor::kMemcachedText;
       seen_[socket->number].flavor = flavor;
     }
-    const bool is_feed = !is_client && socket->link != nullptr && socket->link->is_feed();
+    const bool is_feed =
+        !is_client && socket->link != nullptr &&
+        (socket->link->is_feed() || socket->link->kind() == link::LinkKind::kEchoes);
     for (std::string_view part : split(text, " | ")) {
       if (is_feed && part.find_first_of("-*") != 0) {
         bytes += encode_message(part);
@@ -414,6 +416,7 @@ std::string Stage::name_for(const Socket& socket) const {
     return used;
   };
   if (link.is_feed()) return base + "~";
+  if (link.kind() == link::LinkKind::kEchoes) return base + "^";
   if (link.kind() == link::LinkKind::kTracking) return base + "!";
   if (link.is_lent()) {
     const char* mark = link.kind() == link::LinkKind::kPinned ? "*" : "+";
@@ -498,6 +501,15 @@ void Stage::answer_fences() {
   });
 }
 
+/// Returns `line` without the random part of the name of an echo channel.
+static std::string without_secret(std::string line) {
+  const size_t prefix = line.find(cluster::kEchoPrefix);
+  const size_t dot = line.find('.', prefix);
+  if (dot == std::string::npos) return line;
+  const size_t begin = prefix + cluster::kEchoPrefix.size();
+  return line.erase(begin, dot + 1 - begin);
+}
+
 // Collects the output to backends, sorted by name, then the output to clients.
 void Stage::collect() {
   std::vector<Socket*> sockets;
@@ -518,7 +530,7 @@ void Stage::collect() {
     const auto lines =
         socket->is_client ? show_replies(seen.flavor, bytes) : show_requests(seen.flavor, bytes);
     for (const std::string& line : lines) {
-      say(seen.name + (socket->is_client ? "< " : "> ") + line);
+      say(seen.name + (socket->is_client ? "< " : "> ") + without_secret(line));
     }
     if (!socket->open && !std::exchange(seen.is_told_closed, true)) say(seen.name + " is closed");
   }
@@ -559,6 +571,9 @@ void Stage::show() {
                               {"connections_lost", c.connections_lost},
                               {"failures_in_a_row", c.failures_in_a_row},
                               {"in_flight", c.in_flight},
+                              {"waiting", c.waiting_replies},
+                              {"rounds", c.rounds},
+                              {"repeated", c.repeated_rounds},
                               {"connected", c.connected}});
   }
   if (relay.core().chunks.bytes_in_use() != 0) {

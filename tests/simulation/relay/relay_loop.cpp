@@ -244,6 +244,7 @@ void RelayLoop::flush() {
     while (redis_.replication().has_output()) {
       relay_.handle(core_.turn.now(), [this] { redis_.replication().pump(); });
     }
+    relay_.before_writing();
     flush_links();
     std::vector<link::Link*> opening;
     opening.swap(core_.turn.links_to_open);

@@ -1,0 +1,90 @@
+// ShardEchoes: carries out the decisions of one shard's EchoLedger. It sends the rounds to the
+// primary, keeps a feed subscribed at each awaited follower, and releases the waiting replies.
+//
+// All rounds go on one main link, the *lane*, behind the turn's commands. A reply on the lane
+// belongs to the first round behind it. A reply on any other link belongs to the next round that is
+// sent. The lane moves to the link that has commands as soon as its last round is answered.
+//
+// Invariant: a round covers every reply of the earlier rounds. Replies that arrive on a former lane
+// are treated as those of any other link.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/relay/core.h"
+#include "proxy/relay/echo_ledger.h"
+#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/waiting_replies.h"
+
+namespace quorate::relay {
+
+class ShardEchoes {
+ public:
+  /// The answers to rounds go to `receiver`, with `serial` as their Pending::detail. No other
+  /// ShardEchoes of any process may use `channel`.
+  ShardEchoes(Core& core, const Receiver& receiver, uint32_t serial, std::string channel);
+
+  uint32_t serial() const { return serial_; }
+  /// REQUIRES: adopt() was called.
+  link::Backend& primary() const { return *primary_; }
+
+  /// Returns true if a new reign has begun; the waiting replies are then lost. Closes the feeds
+  /// that `plan` does not need. `most_bytes` bounds the waiting replies.
+  bool adopt(const ShardPlan& plan, size_t most_bytes);
+  /// Opens the feeds that are closed.
+  void open_feeds();
+  /// Lets all replies leave and closes the feeds, because the replies need not wait any more.
+  void close();
+
+  /// A main link to the primary has got commands whose replies will wait.
+  void on_commands(link::Link& link);
+  /// Takes the last piece of the reply to the link's oldest request.
+  void hold(link::Link& link, Session& session, const link::ReplyPiece& piece);
+  /// Takes the answer to a request of a round. `reply` is empty if there is no usable answer.
+  void on_answer(const link::Link* link, const link::Pending& pending, std::string_view reply);
+  /// Takes a reply or a message from a follower's feed.
+  void on_feed_reply(link::Link& feed, std::string_view reply);
+  void on_link_closing(const link::Link& link, LinkLoss loss);
+
+  /// Delivers the replies that may leave.
+  void release() { waiting_.release(ledger_.released()); }
+  /// Sends a round if one is needed, and requests the next timer event.
+  void end_turn();
+  /// Returns true if replies still wait. Ends those that have waited too long.
+  bool on_time();
+
+  bool listed = false;  ///< on the list of shards that Echoes visits at the end of the turn
+
+ private:
+  using Round = EchoLedger::Round;
+
+  void lose();
+  void move_lane(link::Link& link);
+  /// Returns false if no link to the primary can be opened.
+  bool find_lane();
+  void send_round();
+  /// Closes the feeds that have missed many rounds: their connection may be dead.
+  void close_silent_feeds();
+
+  Core& core_;
+  const Receiver& receiver_;
+  const uint32_t serial_;
+  const std::string channel_;
+  EchoLedger ledger_;
+  WaitingReplies waiting_;
+  link::Backend* primary_ = nullptr;
+  std::vector<cluster::BackendId> awaited_;
+
+  link::Link* lane_ = nullptr;
+  Round lane_round_ = 0;  // the round that the next reply on the lane belongs to
+  bool lane_has_commands_ = false;
+  link::Link* other_with_commands_ = nullptr;
+  std::string scratch_;
+};
+
+}  // namespace quorate::relay
