@@ -329,6 +329,7 @@ void Process::set_membership(std::unique_ptr<member::Membership> membership) {
   forwarding_.set_membership(membership_.get());
   evidence_.set_membership(*membership_);
   upkeep_.set_membership(*membership_);
+  following_.emplace(&loop_, buffer_, settings_, *membership_);
   pages_.set_membership(*membership_, timekeeper_.get());
   operator_steps_.emplace(&loop_, phase_, *membership_);
 }
@@ -432,6 +433,7 @@ void Process::announce() {
 // ---- The map and the plan.
 
 void Process::on_agreed(std::shared_ptr<const cluster::ClusterMap> map) {
+  if (following_) following_->wake();
   if (last_map_ && !last_map_->is_news(*map)) return;
   if (last_map_) last_map_->keep(map);
   on_map(std::move(map));
@@ -482,6 +484,7 @@ void Process::on_tick() {
     timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
   }
   upkeep_.on_tick();
+  following_->on_tick();
 }
 
 /// Shares the state of the group with the workers.
@@ -642,6 +645,7 @@ void Process::stop(std::string_view why) {
   if (last_map_) last_map_->close();
   evidence_.close();
   upkeep_.close();
+  if (following_) following_->close();
   discoverer_.close();
   if (admin_) admin_->close();
   if (admin_socket_) admin::remove_token(admin_socket_->port());

@@ -34,6 +34,7 @@
 #include "proxy/process/memory_keeper.h"
 #include "proxy/process/operator_steps.h"
 #include "proxy/process/replica_upkeep.h"
+#include "proxy/process/shards/following.h"
 #include "proxy/process/stray_job.h"
 #include "proxy/process/topology.h"
 #include "proxy/process/worker_queries.h"
@@ -134,6 +135,7 @@ class Process final : private admin::Commands {
   Discoverer discoverer_;
   Evidence evidence_;
   ReplicaUpkeep upkeep_;
+  std::optional<Following> following_;
 
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;

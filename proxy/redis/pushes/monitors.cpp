@@ -15,7 +15,7 @@ namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
 /// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence), marks
-/// (WriteMarks) and rounds (relay::EchoLedger).
+/// (WriteMarks), rounds (relay::EchoLedger) and the group's looks at shards (shard_look.h).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
@@ -24,6 +24,14 @@ constexpr std::string_view kOwnWords[] = {
     "\"CLIENT\" \"IMPORT-SOURCE\"",
     "\"COMMAND\" \"INFO\"",
     "\"Ping\"",
+    "\"mULTI\"",
+    "\"eXEC\"",
+    "\"wATCH\"",
+    "\"gET\"",
+    "\"sET\"",
+    "\"pUBLISH\"",
+    "\"iNFO\"",
+    "\"pUBSUB\"",
     "\"ECHO\" \"QUORATE-",
     "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
     "\"PUBLISH\" \"~q:e:",

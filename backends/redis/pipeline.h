@@ -1,0 +1,44 @@
+// Pipeline: commands that the control thread sends to a Redis server in one write, and the reading
+// of their error replies. The code does no I/O.
+#pragma once
+
+#include <cstddef>
+#include <initializer_list>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backends/wire/resp_write.h"
+
+namespace quorate::redis {
+
+struct Pipeline {
+  std::string bytes;
+  std::vector<std::string> names;  ///< the first word of each command, in capitals
+
+  void add(std::initializer_list<std::string_view> command) {
+    wire::append_command(bytes, command);
+    for (char& c : names.emplace_back(*command.begin())) {
+      if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+    }
+  }
+  size_t count() const { return names.size(); }
+};
+
+/// Returns a server's words in a form that is safe to keep and to show: short, and printable ASCII.
+inline std::string tamed(std::string_view words) {
+  constexpr size_t kMostBytes = 160;
+  std::string text(words.substr(0, kMostBytes));
+  for (char& c : text) {
+    if (c < ' ' || c > '~') c = '?';
+  }
+  return text;
+}
+
+/// Returns "CONFIG: ERR unknown command 'CONFIG'". The arguments that a server repeats are left
+/// out.
+inline std::string complaint_about(std::string_view command, std::string_view error) {
+  return std::string(command) + ": " + tamed(error.substr(0, error.find(", with args beginning")));
+}
+
+}  // namespace quorate::redis

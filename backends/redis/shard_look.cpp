@@ -1,0 +1,217 @@
+#include "backends/redis/shard_look.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "backends/wire/resp_tree.h"
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+namespace {
+
+using Fields = std::map<std::string_view, std::string_view>;
+using ReplyKind = wire::RespTree::Kind;
+
+// Redis 6.2 takes only one section in INFO, and only one name in CONFIG GET.
+constexpr std::array<std::string_view, 5> kSections = {"server", "cluster", "persistence",
+                                                       "replication", "keyspace"};
+constexpr std::array<std::string_view, 10> kSettingNames = {"maxmemory",
+                                                            "maxmemory-policy",
+                                                            "masteruser",
+                                                            "masterauth",
+                                                            "min-replicas-to-write",
+                                                            "min-replicas-max-lag",
+                                                            "replica-serve-stale-data",
+                                                            "repl-diskless-sync-delay",
+                                                            "repl-backlog-size",
+                                                            "client-output-buffer-limit"};
+
+/// Returns the text up to the first `separator`, and removes both from `rest`.
+std::string_view cut_at(std::string_view& rest, char separator) {
+  const std::string_view part = rest.substr(0, rest.find(separator));
+  rest.remove_prefix(std::min(rest.size(), part.size() + 1));
+  return part;
+}
+
+void add_fields(Fields& fields, std::string_view info) {
+  while (!info.empty()) {
+    std::string_view line = cut_at(info, '\n');
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    const std::string_view name = cut_at(line, ':');
+    fields.try_emplace(name, line);
+  }
+}
+
+template <class Number>
+Number number_or_zero(std::string_view text) {
+  return base::parse_integer<Number>(text).value_or(0);
+}
+
+/// Returns `text` if it can be a run_id or a replication id, else "". Zeros stand for no id.
+std::string id_in(std::string_view text) {
+  constexpr size_t kMostBytes = 64;
+  const bool is_id = text.size() <= kMostBytes &&
+                     std::ranges::all_of(text, base::is_name_character) &&
+                     text.find_first_not_of('0') != std::string_view::npos;
+  return std::string(is_id ? text : std::string_view());
+}
+
+void take_info(cluster::Sighting& seen, Fields info) {
+  seen.run_id = id_in(info["run_id"]);
+  seen.is_cluster = info["cluster_enabled"] == "1";
+  seen.is_loading = info["loading"] == "1" || info["async_loading"] == "1";
+  seen.appends = info["aof_enabled"] == "1";
+  seen.has_keys = std::ranges::any_of(info, [](const auto& field) {
+    return field.first.starts_with("db") && field.second.starts_with("keys=");
+  });
+  seen.is_replica = info["role"] != "master";
+  if (seen.is_replica) {
+    seen.source = tamed(info["master_host"]) + ':' + tamed(info["master_port"]);
+  }
+  seen.is_linked = info["master_link_status"] == "up";
+  seen.is_syncing = info["master_sync_in_progress"] == "1";
+  const std::string_view failover = info["master_failover_state"];
+  seen.is_handing_over = !failover.empty() && failover != "no-failover";
+  seen.history = id_in(info["master_replid"]);
+  seen.former_history = id_in(info["master_replid2"]);
+  seen.offset =
+      number_or_zero<uint64_t>(info[seen.is_replica ? "slave_repl_offset" : "master_repl_offset"]);
+}
+
+/// `classes` is like "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60".
+void take_output_limits(cluster::ServerLimits& limits, std::string_view classes) {
+  while (!classes.empty()) {
+    const std::string_view name = cut_at(classes, ' ');
+    if (name != "slave" && name != "replica") continue;
+    limits.hard_bytes = number_or_zero<uint64_t>(cut_at(classes, ' '));
+    limits.soft_bytes = number_or_zero<uint64_t>(cut_at(classes, ' '));
+    limits.soft_s = number_or_zero<uint32_t>(cut_at(classes, ' '));
+  }
+}
+
+cluster::Settings settings_in(Fields values) {
+  cluster::Settings settings;
+  settings.max_memory = number_or_zero<uint64_t>(values["maxmemory"]);
+  settings.policy = tamed(values["maxmemory-policy"]);
+  settings.is_ours = values["masteruser"] == cluster::kFollowerUser;
+  settings.is_locked = settings.is_ours && values["masterauth"] == cluster::kNoPassword;
+  cluster::ServerLimits& limits = settings.limits;
+  limits.min_replicas = number_or_zero<uint32_t>(values["min-replicas-to-write"]);
+  limits.max_lag_s = number_or_zero<uint32_t>(values["min-replicas-max-lag"]);
+  limits.serves_stale = values["replica-serve-stale-data"] != "no";
+  limits.sync_delay_s = number_or_zero<uint32_t>(values["repl-diskless-sync-delay"]);
+  limits.backlog_bytes = number_or_zero<uint64_t>(values["repl-backlog-size"]);
+  take_output_limits(limits, values["client-output-buffer-limit"]);
+  return settings;
+}
+
+/// Reads the replies of a look in their order, and keeps the first complaint.
+class LookReader {
+ public:
+  LookReader(const Pipeline& commands, std::span<const std::string> replies)
+      : commands_(commands), replies_(replies) {}
+
+  wire::RespTree next() {
+    auto reply = wire::parse_resp_tree(replies_[next_++]);
+    if (reply.ok()) return std::move(reply).value();
+    return {.kind = ReplyKind::kError, .text = "the reply is not RESP2"};
+  }
+
+  /// Returns nullopt for an error.
+  std::optional<wire::RespTree> next_accepted() {
+    wire::RespTree reply = next();
+    if (reply.kind != ReplyKind::kError) return reply;
+    if (!reply.text.starts_with("LOADING") && !reply.text.starts_with("MASTERDOWN")) {
+      complain(reply.text);
+    }
+    return std::nullopt;
+  }
+
+  /// Returns the second of a name and its value.
+  wire::RespTree next_value() {
+    const auto reply = next_accepted();
+    if (reply && reply->elements.size() == 2) return reply->elements[1];
+    if (reply) complain("the reply has no value");
+    return {};
+  }
+
+  const std::string& complaint() const { return complaint_; }
+
+ private:
+  void complain(std::string_view error) {
+    if (complaint_.empty()) complaint_ = complaint_about(commands_.names[next_ - 1], error);
+  }
+
+  const Pipeline& commands_;
+  std::span<const std::string> replies_;
+  size_t next_ = 0;
+  std::string complaint_;
+};
+
+}  // namespace
+
+Pipeline commands_of(const cluster::Look& look) {
+  Pipeline commands;
+  // An empty transaction ends the last WATCH. It also shows that the server accepts MULTI: if not,
+  // the server would execute the commands of an order without their condition.
+  commands.add({"mULTI"});
+  commands.add({"eXEC"});
+  commands.add({"wATCH", cluster::kViewKey});
+  commands.add({"gET", cluster::kViewKey});
+  if (look.publishes) commands.add({"pUBLISH", cluster::kLeaderChannel, "0"});
+  for (const std::string_view section : kSections) commands.add({"iNFO", section});
+  commands.add({"pUBSUB", "NUMSUB", "__sentinel__:hello"});
+  for (const std::string_view name : kSettingNames) commands.add({"CONFIG", "GET", name});
+  return commands;
+}
+
+base::Result<Seen, std::string> read_look(const cluster::Look& look,
+                                          std::span<const std::string> replies) {
+  const Pipeline commands = commands_of(look);
+  if (replies.size() != commands.count()) return base::Failure{std::string("replies are missing")};
+  LookReader reader(commands, replies);
+  Seen seen{.is_watched = true};
+  for (int guards = 0; guards < 3; ++guards) {
+    if (!reader.next_accepted()) seen.is_watched = false;
+  }
+  cluster::Sighting& sighting = seen.sighting;
+  const wire::RespTree view = reader.next();
+  sighting.hides_view = view.kind == ReplyKind::kError && !view.text.starts_with("WRONGTYPE");
+  if (view.kind == ReplyKind::kText) sighting.view = number_or_zero<uint32_t>(view.text);
+  if (sighting.view > cluster::kMaxShardNumber) sighting.view = 0;
+  if (look.publishes) reader.next_accepted();
+
+  Fields info;
+  for (size_t section = 0; section < kSections.size(); ++section) {
+    const wire::RespTree reply = reader.next();
+    if (reply.kind == ReplyKind::kError) return base::Failure{complaint_about("INFO", reply.text)};
+    add_fields(info, reply.text);
+  }
+  // A server whose list of databases is missing must not be taken for an empty one.
+  const bool is_complete = info.contains("role") && info.contains("# Keyspace");
+  take_info(sighting, std::move(info));
+  if (!is_complete || sighting.run_id.empty()) {
+    return base::Failure{std::string("INFO lacks the run_id, the role or the databases")};
+  }
+
+  sighting.has_sentinel = reader.next_value().integer != 0;
+  Fields values;
+  for (const std::string_view name : kSettingNames) values[name] = reader.next_value().text;
+  sighting.settings = settings_in(std::move(values));
+  sighting.complaint = reader.complaint();
+  return seen;
+}
+
+Pipeline prompt_commands() {
+  Pipeline commands;
+  commands.add({"REPLCONF", "GETACK", "*"});
+  commands.add({"Ping"});
+  return commands;
+}
+
+}  // namespace quorate::redis

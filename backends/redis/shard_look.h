@@ -1,0 +1,33 @@
+// A look at a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
+// consensus/cluster/succession/sighting.h. The replies may be hostile. The code does no I/O.
+//
+// Commands that MONITOR would show have an unusual spelling ("iNFO"), by which the relay hides
+// them.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "backends/redis/pipeline.h"
+#include "consensus/base/result.h"
+#include "consensus/cluster/succession/sighting.h"
+
+namespace quorate::redis {
+
+struct Seen {
+  cluster::Sighting sighting;
+  /// True if the server has accepted MULTI, EXEC and WATCH, so that an order is conditional.
+  bool is_watched = false;
+};
+
+/// Returns the commands of a look, without the prompt.
+Pipeline commands_of(const cluster::Look& look);
+/// Returns what the replies to commands_of(look) show, or why they show nothing.
+base::Result<Seen, std::string> read_look(const cluster::Look& look,
+                                          std::span<const std::string> replies);
+
+/// Returns the commands that make a follower tell its offset to its primary. Only a refusal and the
+/// last command get a reply, so the commands need a connection of their own.
+Pipeline prompt_commands();
+
+}  // namespace quorate::redis

@@ -1,0 +1,36 @@
+// An order to a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
+// consensus/cluster/succession/order.h. The replies may be hostile. The code does no I/O.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "backends/redis/pipeline.h"
+#include "consensus/cluster/succession/order.h"
+
+namespace quorate::redis {
+
+/// The address at which the other servers of a shard reach a server.
+struct ReplicationAddress {
+  std::string host;
+  uint16_t port = 0;  ///< 0 if the server has only a unix socket
+};
+
+struct OrderResult {
+  cluster::OrderEnd end = cluster::OrderEnd::kUnknown;
+  std::string error{};  ///< for kRefused; never has the order's password
+};
+
+/// Returns true if the order needs the WATCH of a look.
+bool is_conditional(const cluster::Order& order);
+/// Returns the other server that the order names, or 0.
+cluster::BackendSerial other_server_of(const cluster::Order& order);
+
+/// `own` is the address of the receiver, and `other` that of other_server_of(order).
+Pipeline commands_of(const cluster::Order& order, const ReplicationAddress& own,
+                     const ReplicationAddress& other);
+OrderResult read_order(const cluster::Order& order, const Pipeline& commands,
+                       std::span<const std::string> replies);
+
+}  // namespace quorate::redis

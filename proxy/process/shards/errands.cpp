@@ -1,0 +1,198 @@
+#include "proxy/process/shards/errands.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "backends/redis/shard_look.h"
+#include "proxy/config/address.h"
+#include "proxy/config/login.h"
+#include "proxy/io/clock.h"
+#include "proxy/io/log.h"
+
+namespace quorate::process {
+namespace {
+
+using cluster::OrderEnd;
+
+constexpr base::Duration kPatience = std::chrono::seconds(1);
+/// A connection without errands is closed after this time.
+constexpr base::Duration kLongestRest = std::chrono::minutes(1);
+
+/// The meaning of each deed, for the log.
+struct DeedText {
+  std::string operator()(const cluster::WriteView& deed) const {
+    return "write view " + std::to_string(deed.view);
+  }
+  std::string operator()(const cluster::SetLimits& deed) const {
+    return "set the limits of replication; min-replicas-to-write is " +
+           std::to_string(deed.limits.min_replicas);
+  }
+  std::string operator()(const cluster::Invite&) const { return "accept a new follower password"; }
+  std::string operator()(const cluster::Follow&) const { return "follow the primary"; }
+  std::string operator()(const cluster::Lock&) const { return "forget the follower password"; }
+  std::string operator()(const cluster::Detach&) const { return "stop following"; }
+  std::string operator()(const cluster::HandOver&) const { return "hand the lead over"; }
+  std::string operator()(const cluster::AbortHandOver&) const { return "keep the lead"; }
+  std::string operator()(const cluster::Release&) const { return "leave the shard"; }
+};
+
+redis::ReplicationAddress replication_address(const cluster::ClusterMap& map,
+                                              cluster::BackendSerial backend) {
+  const auto found = map.backends.find(backend);
+  if (found == map.backends.end()) return {};
+  const cluster::BackendRules& rules = found->second.rules;
+  const auto address =
+      config::parse_address(rules.replicate_from.empty() ? rules.address : rules.replicate_from);
+  if (!address.ok()) return {};
+  return {address.value().host, address.value().port};
+}
+
+/// Returns true if the Dialer's words mean that nothing listens at the address.
+bool is_refusal(const std::string& why) {
+  return why.starts_with("cannot connect") &&
+         (why.ends_with(uv_strerror(UV_ECONNREFUSED)) || why.ends_with(uv_strerror(UV_ENOENT)));
+}
+
+}  // namespace
+
+Errands::Errands(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+                 const std::unique_ptr<cluster::Succession>& succession,
+                 std::function<void()> on_answer)
+    : settings_(settings),
+      succession_(succession),
+      on_answer_(std::move(on_answer)),
+      visitor_(loop, buffer) {}
+
+void Errands::run(const cluster::Errand& errand, const cluster::ClusterMap& map) {
+  Server& server = servers_[errand.backend];
+  // An errand is still open only if its shard is gone. Its replies must not answer the new errand.
+  if (server.is_asked || server.address != errand.address) visitor_.end(server.visit);
+  server.errand = errand;
+  server.is_asked = true;
+  if (const auto* given = std::get_if<cluster::Order>(&errand.what))
+    return order(server, *given, map);
+  if (!visitor_.is_open(server.visit)) {
+    find_server(server, errand, map);
+    server.visit = visitor_.open_redis(
+        server.plan, kPatience, [this, &server](const auto& why) { on_failure(server, why); });
+  }
+  look(server, std::get<cluster::Look>(errand.what));
+}
+
+void Errands::forget(cluster::BackendSerial backend) {
+  const auto found = servers_.find(backend);
+  if (found == servers_.end()) return;
+  visitor_.end(found->second.visit);
+  servers_.erase(found);
+}
+
+void Errands::forget_all() {
+  while (!servers_.empty()) forget(servers_.begin()->first);
+}
+
+void Errands::close() {
+  visitor_.close();
+  servers_.clear();
+}
+
+/// The serving plan is of no use here: it lacks the servers that have left the map, and the pools
+/// that this proxy does not serve.
+void Errands::find_server(Server& server, const cluster::Errand& errand,
+                          const cluster::ClusterMap& map) {
+  if (const auto pool = map.pools.find(errand.pool); pool != map.pools.end()) {
+    server.pool = pool->second.rules.name;
+  }
+  server.address = errand.address;
+  const auto parsed = config::parse_address(errand.address);
+  const config::Address address = parsed.ok() ? parsed.value() : config::Address{"invalid."};
+  server.plan = {.host = address.host, .port = address.port, .path = address.path};
+  const auto own = std::ranges::find(settings_.pools, server.pool, &config::PoolSettings::name);
+  if (own == settings_.pools.end()) return;
+  config::Login login = config::login_for(*own, address);
+  server.plan.user = std::move(login.user);
+  server.plan.password = std::move(login.password);
+}
+
+void Errands::look(Server& server, const cluster::Look& look) {
+  if (look.prompts) prompt(server);
+  server.is_watched = false;
+  const redis::Pipeline commands = redis::commands_of(look);
+  visitor_.set_timeout(server.visit, kPatience);
+  visitor_.ask(server.visit, commands.bytes, commands.count(),
+               [this, &server, look](const Visitor::Replies& replies) {
+                 auto seen = redis::read_look(look, replies);
+                 if (!seen.ok()) return on_failure(server, seen.error());
+                 server.is_watched = seen.value().is_watched;
+                 succession_->saw(end_errand(server), std::move(seen).value().sighting,
+                                  io::monotonic_now());
+                 on_answer_();
+               });
+}
+
+void Errands::prompt(const Server& server) {
+  const VisitId visit = visitor_.open_redis(server.plan, kPatience, [](const std::string&) {});
+  visitor_.ask(visit, redis::prompt_commands().bytes, 1,
+               [this, visit](const Visitor::Replies&) { visitor_.end(visit); });
+}
+
+void Errands::order(Server& server, const cluster::Order& order, const cluster::ClusterMap& map) {
+  const bool is_conditional = redis::is_conditional(order);
+  if (!visitor_.is_open(server.visit) || (is_conditional && !server.is_watched)) {
+    return end_order(server, {OrderEnd::kOvertaken});
+  }
+  const cluster::BackendSerial named = redis::other_server_of(order);
+  const redis::ReplicationAddress other = replication_address(map, named);
+  if (named != cluster::BackendSerial{} && other.port == 0) {
+    return end_order(server, {OrderEnd::kRefused,
+                              "the other server has no host and port: set its replicate_from"});
+  }
+  if (is_conditional) server.is_watched = false;  // EXEC ends the WATCH
+  const redis::Pipeline commands =
+      redis::commands_of(order, replication_address(map, server.errand.backend), other);
+  visitor_.set_timeout(server.visit, kPatience);
+  visitor_.ask(server.visit, commands.bytes, commands.count(),
+               [this, &server, order, commands](const Visitor::Replies& replies) {
+                 end_order(server, redis::read_order(order, commands, replies));
+               });
+}
+
+void Errands::on_failure(Server& server, const std::string& why) {
+  visitor_.end(server.visit);
+  if (!server.is_asked) return;
+  if (std::holds_alternative<cluster::Order>(server.errand.what)) {
+    return end_order(server, {OrderEnd::kUnknown, redis::tamed(why)});
+  }
+  const cluster::Miss miss = is_refusal(why) ? cluster::Miss::kRefused : cluster::Miss::kSilent;
+  succession_->missed(end_errand(server), miss, redis::tamed(why), io::monotonic_now());
+  on_answer_();
+}
+
+void Errands::end_order(Server& server, const redis::OrderResult& result) {
+  const std::string text =
+      std::visit(DeedText(), std::get<cluster::Order>(server.errand.what).deed);
+  const bool is_news = result.end != OrderEnd::kOvertaken &&
+                       std::exchange(server.logged, text + result.error) != text + result.error;
+  if (is_news && result.end == OrderEnd::kDone) {
+    io::log_info("server obeyed",
+                 {{"pool", server.pool}, {"backend", server.address}, {"order", text}});
+  } else if (is_news) {
+    io::log_warn(result.end == OrderEnd::kRefused ? "server refused an order"
+                                                  : "server did not answer an order",
+                 {{"pool", server.pool},
+                  {"backend", server.address},
+                  {"order", text},
+                  {"why", result.error}});
+  }
+  succession_->ordered(end_errand(server), result.end, result.error, io::monotonic_now());
+  on_answer_();
+}
+
+cluster::Ticket Errands::end_errand(Server& server) {
+  visitor_.set_timeout(server.visit, kLongestRest);
+  server.is_asked = false;
+  return server.errand.ticket;
+}
+
+}  // namespace quorate::process

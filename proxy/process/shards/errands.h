@@ -1,0 +1,67 @@
+// Errands: takes the looks and orders of Succession to Redis servers, and logs the orders.
+//
+// Each server has one connection. Only a look opens it. An order is sent on the connection of the
+// last look, under the WATCH of that look, or not at all. So an order reaches only the process that
+// was seen, and only while the view is the one that was seen.
+//
+// Each errand is answered once, within kPatience, unless its server is forgotten first. Runs on the
+// control loop. Called by Following.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "backends/redis/shard_order.h"
+#include "consensus/cluster/succession/succession.h"
+#include "proxy/config/settings.h"
+#include "proxy/process/visitor.h"
+
+namespace quorate::process {
+
+class Errands {
+ public:
+  /// `on_answer` is called after `succession` has got an answer, possibly within run(). `settings`
+  /// and `succession` must outlive this object.
+  Errands(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+          const std::unique_ptr<cluster::Succession>& succession, std::function<void()> on_answer);
+
+  /// REQUIRES: `succession` stays the same until the answer, or until forget_all().
+  void run(const cluster::Errand& errand, const cluster::ClusterMap& map);
+  /// Closes the connection to the server.
+  void forget(cluster::BackendSerial backend);
+  void forget_all();
+  void close();
+
+ private:
+  struct Server {
+    std::string pool;
+    std::string address;
+    relay::BackendPlan plan;
+    VisitId visit{};
+    bool is_watched = false;  ///< the WATCH of the last look still stands
+    bool is_asked = false;    ///< `errand` has no answer yet
+    cluster::Errand errand;
+    std::string logged;  ///< the last order in the log, with its end; a repetition is not logged
+  };
+
+  void find_server(Server& server, const cluster::Errand& errand, const cluster::ClusterMap& map);
+  void look(Server& server, const cluster::Look& look);
+  void prompt(const Server& server);
+  void order(Server& server, const cluster::Order& order, const cluster::ClusterMap& map);
+  void on_failure(Server& server, const std::string& why);
+  void end_order(Server& server, const redis::OrderResult& result);
+  /// Returns the ticket of the server's errand, which is over.
+  cluster::Ticket end_errand(Server& server);
+
+  const config::Settings& settings_;
+  const std::unique_ptr<cluster::Succession>& succession_;
+  std::function<void()> on_answer_;
+  Visitor visitor_;
+  std::map<cluster::BackendSerial, Server> servers_;
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,109 @@
+#include "proxy/process/shards/following.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "proxy/io/clock.h"
+#include "proxy/io/log.h"
+#include "proxy/member/group_log.h"
+#include "proxy/member/random.h"
+
+namespace quorate::process {
+
+Following::Following(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+                     member::Membership& membership)
+    : membership_(membership), errands_(loop, buffer, settings, succession_, [this] { wake(); }) {
+  uv_timer_init(loop, &timer_);
+  timer_.data = this;
+}
+
+void Following::wake() {
+  // A timer of 0 ms that is started from a timer would keep libuv from reading its sockets.
+  if (uv_is_active(reinterpret_cast<uv_handle_t*>(&timer_)) == 0 ||
+      uv_timer_get_due_in(&timer_) > 1) {
+    step_after(1);
+  }
+}
+
+void Following::on_tick() {
+  const uint64_t before = term_;
+  if (is_closed_ || !follow_term()) return;
+  if (term_ != before) wake();
+  log_obstacles();
+}
+
+void Following::close() {
+  is_closed_ = true;
+  errands_.close();
+  uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
+}
+
+cluster::ServerReport Following::report_of(cluster::BackendSerial backend) const {
+  return succession_ ? succession_->report_of(backend) : cluster::ServerReport();
+}
+
+bool Following::follow_term() {
+  const member::Standing standing = membership_.standing();
+  const uint64_t term = standing.leads && standing.stopped.empty() ? standing.term : 0;
+  if (std::exchange(term_, term) != term) {
+    errands_.forget_all();
+    obstacles_.clear();
+    succession_ = term != 0 ? std::make_unique<cluster::Succession>(member::random_nonce) : nullptr;
+  }
+  return term != 0;
+}
+
+void Following::step() {
+  if (!follow_term()) return;
+  const auto map = membership_.map();
+  const base::Instant now = io::monotonic_now();
+  const cluster::Succession::Output output = succession_->step(*map, now);
+  if (output.wake != base::kNever) {
+    const auto wait = std::chrono::ceil<std::chrono::milliseconds>(output.wake - now);
+    step_after(static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)));
+  }
+  for (const cluster::BackendSerial backend : output.finished) errands_.forget(backend);
+  for (const cluster::Errand& errand : output.errands) errands_.run(errand, *map);
+  for (const cluster::ShardProposal& proposal : output.proposals) propose(proposal);
+}
+
+void Following::step_after(uint64_t wait_ms) {
+  if (is_closed_) return;
+  uv_update_time(timer_.loop);
+  uv_timer_start(
+      &timer_, [](uv_timer_t* timer) { static_cast<Following*>(timer->data)->step(); }, wait_ms, 0);
+}
+
+void Following::propose(const cluster::ShardProposal& proposal) {
+  membership_.request(
+      cluster::Change(proposal.change),
+      [this, term = term_, ticket = proposal.ticket](const group::Outcome& outcome) {
+        if (term != term_) return;
+        const bool is_applied = std::holds_alternative<group::Done>(outcome);
+        if (!is_applied) io::log_debug("shard not changed", {{"why", member::text_of(outcome)}});
+        succession_->settled(ticket, is_applied, io::monotonic_now());
+        wake();
+      });
+}
+
+void Following::log_obstacles() {
+  const auto map = membership_.map();
+  std::map<cluster::BackendSerial, std::string> obstacles;
+  for (const auto& [serial, backend] : map->backends) {
+    const cluster::Pool& pool = map->pools.at(backend.pool);
+    if (pool.shards.empty()) continue;
+    std::string obstacle = report_of(serial).obstacle;
+    if (obstacle.empty()) continue;
+    if (obstacles_[serial] != obstacle) {
+      io::log_warn(
+          "server cannot take its place in its shard",
+          {{"pool", pool.rules.name}, {"backend", backend.rules.address}, {"why", obstacle}});
+    }
+    obstacles[serial] = std::move(obstacle);
+  }
+  obstacles_ = std::move(obstacles);
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,60 @@
+// Following: carries out Succession for the shards of Redis pools, while this proxy leads the
+// group.
+//
+//   map, time ─► Succession ─► Errands ─► servers ─► answers ─┐
+//                  ▲     └───► SetShard ─► group ──► outcome ─┤
+//                  └──────────────────────────────────────────┘
+//
+// This class decides nothing. Each term of leadership has a Succession of its own, and answers from
+// an earlier term are dropped. A step always runs from a timer, never within a callback of the
+// membership. Runs on the control loop. Called by Process.
+#pragma once
+
+#include <uv.h>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "consensus/cluster/succession/succession.h"
+#include "proxy/config/settings.h"
+#include "proxy/member/membership.h"
+#include "proxy/process/shards/errands.h"
+
+namespace quorate::process {
+
+class Following {
+ public:
+  /// All arguments must outlive this object.
+  Following(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+            member::Membership& membership);
+
+  /// Takes a step in the next turn of the loop. Called for each new map.
+  void wake();
+  /// Notices that this proxy has begun or ceased to lead, and logs new obstacles.
+  void on_tick();
+  /// The loop must keep running until the handles are closed.
+  void close();
+
+  /// Returns an empty report unless this proxy leads the group.
+  cluster::ServerReport report_of(cluster::BackendSerial backend) const;
+
+ private:
+  /// Returns true if this proxy leads. Replaces the Succession of a term that is over.
+  bool follow_term();
+  void step();
+  void step_after(uint64_t wait_ms);
+  void propose(const cluster::ShardProposal& proposal);
+  void log_obstacles();
+
+  member::Membership& membership_;
+  uv_timer_t timer_{};
+  bool is_closed_ = false;
+  uint64_t term_ = 0;  ///< the term of `succession_`, or 0
+  std::unique_ptr<cluster::Succession> succession_;
+  Errands errands_;
+  std::map<cluster::BackendSerial, std::string> obstacles_;  ///< as logged last
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,53 @@
+// Tests the commands of orders, and the three ends that their replies can have.
+
+#include "backends/redis/shard_order.h"
+
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+namespace quorate::redis {
+namespace {
+
+using cluster::OrderEnd;
+
+OrderResult end_of_order(const cluster::Order& order, const std::vector<std::string>& replies) {
+  return read_order(order, commands_of(order, {}, {}), replies);
+}
+
+TEST_CASE("an order lifts the limits that would refuse it, and puts them back in the same write") {
+  Pipeline expected;
+  expected.add({"CONFIG", "SET", "maxmemory", "0"});
+  expected.add({"CONFIG", "SET", "min-replicas-to-write", "0"});
+  expected.add({"mULTI"});
+  expected.add({"sET", "~q:view", "4"});
+  expected.add({"eXEC"});
+  expected.add({"CONFIG", "SET", "maxmemory", "1000"});
+  expected.add({"CONFIG", "SET", "min-replicas-to-write", "1"});
+  CHECK(commands_of({cluster::WriteView{4}, 1000, 1}, {}, {}).bytes == expected.bytes);
+}
+
+TEST_CASE("an order is done, overtaken, refused or unknown") {
+  const auto ending_with = [](const char* reply) {
+    return end_of_order({cluster::Detach{}}, {"+OK\r\n", "+QUEUED\r\n", reply});
+  };
+  CHECK(ending_with("*1\r\n+OK\r\n").end == OrderEnd::kDone);
+  CHECK(ending_with("*-1\r\n").end == OrderEnd::kOvertaken);
+  CHECK(ending_with("*1\r\n-ERR no\r\n").end == OrderEnd::kRefused);
+  CHECK(ending_with("*1\r\n-ERR no\r\n").error == "REPLICAOF: ERR no");
+  for (const char* reply : {"+OK\r\n", "*0\r\n", "*2\r\n:1\r\n-ERR\r\n", "_\r\n"}) {
+    CHECK(ending_with(reply).end == OrderEnd::kUnknown);
+  }
+}
+
+TEST_CASE("a refusal names the command that was not queued, and never the password") {
+  const cluster::Order order{cluster::Invite{{0x1111111111111111, 0x1111111111111111}}};
+  const OrderResult result = end_of_order(
+      order, {"+OK\r\n", "-ERR in '>" + std::string(32, '1') + "'\r\n", "-EXECABORT\r\n"});
+  CHECK(result.end == OrderEnd::kRefused);
+  CHECK(result.error == "ACL: ERR in '>");
+}
+
+}  // namespace
+}  // namespace quorate::redis
