@@ -107,8 +107,11 @@ void Joining::pursue(Desk& desk, const Follower& follower, Attempt& attempt) {
   }
   if (seen == nullptr || desk.sound_primary() == nullptr) return;
   if (!desk.is_done(backend, attempt.followed)) return connect(desk, attempt, *seen);
-  if (!seen->is_linked || seen->history != desk.sound_primary()->history) {
-    return await_link(desk, attempt, *seen);
+  if (!seen->is_linked) return await_link(desk, attempt, *seen);
+  if (seen->history != desk.sound_primary()->history) {
+    // A primary takes a new replication id when its first follower comes.
+    if (desk.sound_primary(watch.asked) != nullptr) return await_link(desk, attempt, *seen);
+    return desk.hurry(desk.shard().primary.backend);
   }
   attempt.progress_at = desk.now();
   attempt.linked_at = std::min(attempt.linked_at, desk.now());
