@@ -391,10 +391,13 @@ Verdict check(const ClusterMap& map, const AddBackend& change) {
 
 namespace {
 
-/// Refuses if the pool may not have another backend at this address.
-Verdict check_address(const ClusterMap& map, const PoolRules& pool, const std::string& address) {
+/// Refuses if the pool may not have a backend at this address, because one other than `self` has
+/// it.
+Verdict check_address(const ClusterMap& map, const PoolRules& pool, const std::string& address,
+                      const Backend* self = nullptr) {
   for (const auto& [serial, other] : map.backends) {
     if (other.state == BackendState::kRemoved || other.rules.address != address) continue;
+    if (&other == self) continue;
     if (!keeps_copies(pool.consistency) && !keeps_copies(rules_of(map, other).consistency))
       continue;
     return conflict(map, other, "already has this address: each replica needs its own server");
@@ -408,8 +411,10 @@ Verdict advise(const ClusterMap& map, const DefinePool& change) {
   const Pool* pool = map.find_pool(change.rules.name);
   for (const BackendRules& rules : change.backends) {
     const Backend* known = pool == nullptr ? nullptr : map.find_backend(pool->serial, rules.name);
-    if (known != nullptr && known->rules.address == rules.address) continue;
-    if (Verdict refusal = check_address(map, change.rules, rules.address)) return refusal;
+    const bool is_as_before = known != nullptr && known->rules.address == rules.address &&
+                              pool->rules.consistency == change.rules.consistency;
+    if (is_as_before) continue;
+    if (Verdict refusal = check_address(map, change.rules, rules.address, known)) return refusal;
   }
   return std::nullopt;
 }

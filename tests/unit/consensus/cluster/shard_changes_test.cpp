@@ -158,6 +158,14 @@ TEST_CASE("a new shard joins the ring with its primary, and leaves it with all i
   CHECK(refused(map, RemoveShard{pool, "c"}) == RefusalKind::kFloor);
 }
 
+TEST_CASE("a pool gets no followers while another pool uses one of its servers") {
+  ClusterMap map = map_with_pool(OnEject::kKeep, "--");
+  done(map, RaiseRules{3});
+  CHECK_FALSE(objection_to(map, two_shards(Consistency::kAsync)));
+  done(map, DefinePool{{.name = "other"}, {{.name = "b", .address = "b:1"}}});
+  CHECK(objection_to(map, two_shards(Consistency::kAsync)).value().kind == RefusalKind::kConflict);
+}
+
 TEST_CASE("a forced recovery raises the views above those that the lost members may have used") {
   ClusterMap map = map_with_shards();
   done(map, Recover{.generation = 2, .raise_epochs_by = 10, .raise_configurations_by = 1000});
