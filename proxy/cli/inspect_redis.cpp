@@ -120,6 +120,7 @@ std::string refused_orders(Conversation& conversation) {
       {"CONFIG SET", {"CONFIG", "SET", "no-such-setting", ""}},
       {"ACL SETUSER", {"ACL", "SETUSER", "quorate-follower"}},
       {"CLIENT KILL", {"CLIENT", "KILL", "ID", "0"}},
+      {"REPLCONF", {"REPLCONF", "capa", "eof"}},
       {"PUBLISH", {"PUBLISH", std::string(cluster::kEchoPrefix) + "check", ""}}};
   if (!conversation.ask({"MULTI"})) return {};
   std::string refused;
