@@ -43,11 +43,23 @@ void EchoLedger::on_view(Round round, std::optional<uint32_t> view) {
   answered_ = std::max(answered_, round);
   const bool is_known = view && view_ != 0 && *view <= view_;
   if (is_known || mutated(Mutation::kIgnoreView)) confirmed_ = std::max(confirmed_, round);
+  for (Heard& heard : heard_) {
+    if (heard.first_early == 0 || heard.first_early > confirmed_) continue;
+    const bool are_all_met = heard.last_early <= confirmed_;
+    heard.round = std::max(heard.round, are_all_met ? heard.last_early : heard.first_early);
+    heard.first_early = are_all_met ? 0 : heard.last_early;
+  }
 }
 
 void EchoLedger::on_echo(cluster::BackendId follower, Round round) {
   const auto heard = std::ranges::find(heard_, follower, &Heard::follower);
-  if (heard != heard_.end() && round <= sent_) heard->round = std::max(heard->round, round);
+  if (heard == heard_.end() || round > sent_) return;
+  if (round <= confirmed_ || mutated(Mutation::kEchoOfAnyRound)) {
+    heard->round = std::max(heard->round, round);
+    return;
+  }
+  if (heard->first_early == 0) heard->first_early = round;
+  heard->last_early = std::max(heard->last_early, round);
 }
 
 void EchoLedger::on_feed_lost(cluster::BackendId follower) {

@@ -7,7 +7,8 @@
 // executed the round. Such a reply may leave when three conditions hold:
 //   (a) the primary had a view, and the view was not newer than the plan's. So the plan names every
 //       follower that may lead next.
-//   (b) each follower that the current plan awaits has echoed n or a later round.
+//   (b) each follower that the current plan awaits has echoed n, or a later round that has met
+//       (a). Another round may have been executed when the same server led again, with other data.
 //   (c) the primary and its reign are still those under which the command was sent.
 // The ledger keeps no replies and does no I/O. The relay (echoes.h) and the simulator drive it.
 //
@@ -83,7 +84,10 @@ class EchoLedger {
  private:
   struct Heard {
     cluster::BackendId follower;
-    Round round;
+    Round round;  // the last echo of a round that has met (a)
+    // The first and the last echo that have come before the primary's answer, or 0.
+    Round first_early = 0;
+    Round last_early = 0;
   };
 
   std::optional<cluster::BackendId> primary_;  // empty before the first plan

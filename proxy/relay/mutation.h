@@ -14,6 +14,7 @@ enum class Mutation : uint8_t {
   kIgnoreReign,       // M5
   kSkipLostFollower,  // M6
   kOneEchoIsEnough,   // M11
+  kEchoOfAnyRound,
   kEnd,
 };
 

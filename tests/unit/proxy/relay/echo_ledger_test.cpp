@@ -51,6 +51,26 @@ TEST_CASE("a missing or newer view releases nothing, and the round is repeated a
   }
 }
 
+TEST_CASE("the echo of a round with a newer view releases no earlier round") {
+  // The follower had taken the lead before round 1. Then it has followed the same primary again.
+  EchoLedger ledger = waiting_ledger({kFollower});
+  ledger.on_view(1, 3);
+  ledger.on_echo(kFollower, ledger.begin_round(kStart));
+  CHECK(ledger.released() == 0);
+  ledger.on_view(2, 7);
+  CHECK(ledger.released() == 0);
+}
+
+TEST_CASE("echoes that are always ahead of the primary's answers still release rounds") {
+  EchoLedger ledger = waiting_ledger({kFollower});
+  ledger.on_echo(kFollower, 1);
+  for (EchoLedger::Round round = 1; round < 5; ++round) {
+    ledger.on_echo(kFollower, ledger.begin_round(kStart));
+    ledger.on_view(round, 3);
+    CHECK(ledger.released() == round);
+  }
+}
+
 TEST_CASE("only a plan ends the wait for a follower") {
   EchoLedger ledger = waiting_ledger({kFollower});
   ledger.on_view(1, 3);
