@@ -22,9 +22,9 @@ std::string objection_to_data(const Shard& shard, const Sighting& primary, Backe
                               const Sighting& server) {
   if (!server.has_keys) return {};
   const Enlisted* known = shard.find_enlisted(backend);
-  if (known != nullptr && server.view > known->spared_above) {
+  if (known != nullptr && is_spared(*known, server)) {
     return "has keys that its primary lost in a restart: save what you need, then empty it "
-           "(FLUSHALL)";
+           "(REPLICAOF NO ONE, FLUSHALL)";
   }
   if (known != nullptr && (server.view != 0 || known->server.run_id == server.run_id)) return {};
   if (server.is_replica && server.history == primary.history) return {};
@@ -37,6 +37,11 @@ std::string objection_to_data(const Shard& shard, const Sighting& primary, Backe
 }
 
 }  // namespace
+
+bool is_spared(const Enlisted& known, const Sighting& server) {
+  if (known.spared_above == Enlisted::kNotSpared || !server.has_keys) return false;
+  return server.view == 0 || server.view > known.spared_above;
+}
 
 std::string objection_to_role(const Sighting& server) {
   if (server.is_cluster) return "runs with cluster-enabled yes";

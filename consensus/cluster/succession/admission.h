@@ -1,7 +1,7 @@
 // Admission: which Redis servers may follow or lead in a shard. A join empties the server, so a
 // server is admitted only if its data is known to be an old copy of the shard.
 //
-// Each function returns the objection in words that continue the server's name, or an empty string.
+// An objection is words that continue the server's name, or an empty string.
 #pragma once
 
 #include <string>
@@ -9,6 +9,9 @@
 #include "consensus/cluster/succession/sighting.h"
 
 namespace quorate::cluster {
+
+/// Returns true if the server may have the only copy of writes that its primary has lost.
+bool is_spared(const Enlisted& known, const Sighting& server);
 
 /// Objects if something else than the group decides about the server's role.
 std::string objection_to_role(const Sighting& server);

@@ -21,7 +21,8 @@ bool may_succeed(const Follower& follower) {
 }
 
 bool shares_history(const Shard& shard, const Sighting& seen) {
-  return seen.history == shard.history || seen.former_history == shard.history;
+  return !shard.history.empty() &&
+         (seen.history == shard.history || seen.former_history == shard.history);
 }
 
 void propose_reign(Desk& desk, BackendSerial backend, const Sighting& seen, uint32_t view) {
@@ -33,6 +34,25 @@ void propose_reign(Desk& desk, BackendSerial backend, const Sighting& seen, uint
   next.history.clear();
   if (has_followers(desk.pool().rules.consistency)) enlist(desk, next, backend, seen);
   desk.propose(std::move(next));
+}
+
+/// Returns true if the follower `one` should rather lead than `other`. REQUIRES: both were seen.
+bool is_better(const Desk& desk, BackendSerial one, BackendSerial other) {
+  // Offsets say nothing about a follower that has already begun to lead, but its view does.
+  const bool have_views = desk.seen(one)->view != 0 && desk.seen(other)->view != 0;
+  const auto rank = [&](BackendSerial backend) {
+    const Sighting& seen = *desk.seen(backend);
+    return std::tuple(desk.watch(backend).refusal.empty(), have_views ? seen.view : 0, seen.offset,
+                      desk.state_of(backend) == BackendState::kUp);
+  };
+  return rank(one) > rank(other);
+}
+
+/// Returns the view of the server's data. A primary that was made a replica has the newest data
+/// until its full resync, also if eviction has taken the key.
+uint32_t view_of_data(const Shard& shard, const Sighting& seen) {
+  const bool has_lost_key = seen.view == 0 && seen.has_keys && !seen.is_linked;
+  return has_lost_key && seen.run_id == shard.primary.run_id ? shard.view : seen.view;
 }
 
 /// Returns true if a follower has led in a view that the map has forgotten (`member recover`).
@@ -138,7 +158,7 @@ bool Leading::continue_with_chosen(Desk& desk) {
 Leading::Search Leading::promote_follower(Desk& desk) {
   const bool has_time = desk.now() - began_at_ < kChoosingTime;
   const Follower* best = nullptr;
-  std::tuple<bool, bool, bool, uint64_t> best_rank;
+
   Search search = Search::kNobody;
   bool must_wait = false;
   for (const Follower& follower : desk.shard().followers) {
@@ -169,20 +189,17 @@ Leading::Search Leading::promote_follower(Desk& desk) {
       block("cannot take the lead: it " + words);
     } else {
       must_wait = must_wait || (has_time && !has_come_to_rest(desk, backend, *seen));
-      const std::tuple rank{watch.refusal.empty(),
-                            !seen->is_replica && seen->view > desk.shard().view,
-                            desk.state_of(backend) == BackendState::kUp, seen->offset};
-      if (best == nullptr || rank > best_rank)
-        std::tie(best, best_rank) = std::pair(&follower, rank);
+      if (best == nullptr || is_better(desk, backend, best->server.backend)) best = &follower;
     }
   }
   if (must_wait) return Search::kBusy;
   if (best == nullptr) return search;
   hindering_ = {};
   chosen_ = best->server;
-  crown(desk, best->server.backend, *desk.seen(best->server.backend));
+  const bool is_willing = desk.watch(chosen_->backend).refusal.empty();
+  crown(desk, chosen_->backend, *desk.seen(chosen_->backend));
   // A server that refuses the lead must not keep the shard from going on with its primary.
-  return std::get<0>(best_rank) ? Search::kBusy : Search::kBlocked;
+  return is_willing ? Search::kBusy : Search::kBlocked;
 }
 
 bool Leading::has_come_to_rest(Desk& desk, BackendSerial backend, const Sighting& seen) const {
@@ -243,26 +260,27 @@ void Leading::begin_again(Desk& desk) {
   // the primary's append-only file has all that a follower has, but gives no offset.
   const auto rank = [&](BackendSerial serial, const Sighting& seen) {
     const bool has_log = serial == shard.primary.backend && seen.appends && !is_demoted_;
-    return std::tuple(seen.view, seen.has_keys, has_log, seen.has_keys ? seen.offset : 0);
+    return std::tuple(view_of_data(shard, seen), seen.has_keys, has_log,
+                      seen.has_keys ? seen.offset : 0);
   };
   const bool is_given = shard.primary.run_id.empty();  // an operator has chosen the server
   for (const BackendSerial other : desk.servers()) {
     const Sighting* seen = desk.seen(other, began_);
     const Enlisted* known = shard.find_enlisted(other);
-    if (is_given || seen == nullptr || known == nullptr || seen->view > known->spared_above)
-      continue;
+    if (is_given || seen == nullptr || known == nullptr || is_spared(*known, *seen)) continue;
     if (desk.map().backends.at(other).by_operator || !objection_to_role(*seen).empty()) continue;
-    if (seen->view == 0 && seen->run_id != known->server.run_id) continue;  // not the shard's keys
+    if (seen->view == 0 && !shares_history(shard, *seen)) continue;  // not the shard's keys
     if (rank(other, *seen) > rank(backend, *best)) std::tie(backend, best) = std::pair(other, seen);
   }
   if (best->is_replica && best->has_sentinel) return hinder(backend, objection_to_role(*best));
 
   // This is recorded first, because the next order overwrites the view that the data has.
   Shard next = shard;
+  const uint32_t view = view_of_data(shard, *best);
   for (Enlisted& one : next.enlisted) {
-    if (one.server.backend == backend || best->view >= shard.view) continue;
+    if (one.server.backend == backend || view >= shard.view) continue;
     if (!mutated(ShardMutation::kSpareNobody)) {
-      one.spared_above = std::min(one.spared_above, best->view);
+      one.spared_above = std::min(one.spared_above, view);
     }
   }
   if (next != shard) return desk.propose(std::move(next));

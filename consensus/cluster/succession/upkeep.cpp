@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "consensus/cluster/succession/admission.h"
 #include "consensus/cluster/succession/mutation.h"
 
 namespace quorate::cluster {
@@ -113,7 +114,7 @@ void release_server(Desk& desk, const Enlisted& one) {
   limits.max_lag_s = rule.max_lag_s;
   if (limits != seen->settings.limits && !mutated(ShardMutation::kKeepLimits)) {
     desk.order(backend, SetLimits{limits});
-  } else if (is_removed || seen->view <= one.spared_above) {
+  } else if (is_removed || !is_spared(one, *seen)) {
     strike_off(desk, one);
   }
 }
@@ -141,7 +142,7 @@ void keep_server(Desk& desk, const Trail& trail, const Enlisted& one) {
   const bool connects = follower != nullptr && follower->stage == FollowerStage::kJoining &&
                         seen != nullptr && !seen->is_linked;
   const bool is_usable = seen != nullptr && seen->complaint.empty() && !seen->is_loading;
-  if (is_usable && seen->is_replica && !seen->settings.is_locked && !connects && !leads &&
+  if (is_usable && seen->is_replica && !seen->settings.is_locked && !connects &&
       (follower != nullptr || seen->settings.is_ours) && !mutated(ShardMutation::kKeepPassword)) {
     desk.order(backend, Lock{});
   } else if (has_left) {
