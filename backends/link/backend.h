@@ -101,6 +101,10 @@ class Backend {
     backoff_ = limits_.reconnect_backoff;
   }
 
+  /// Returns true while the backend, a shard's primary, hands the lead to a follower.
+  bool hands_over() const { return (obstacles_ & kHandsOver) != 0; }
+  void set_hands_over(bool is_moving) { set(kHandsOver, is_moving); }
+
   /// Ends the backoff of the backend and of all its links.
   void end_backoff(base::Instant now) {
     backoff_ = limits_.reconnect_backoff;
@@ -227,6 +231,7 @@ class Backend {
   static constexpr uint8_t kEjected = 2;
   static constexpr uint8_t kRemoved = 4;
   static constexpr uint8_t kRetiring = 8;
+  static constexpr uint8_t kHandsOver = 64;
   static constexpr uint8_t kBackedUp = 128;
   void set(uint8_t obstacles, bool on) {
     obstacles_ = static_cast<uint8_t>(on ? obstacles_ | obstacles : obstacles_ & ~obstacles);

@@ -50,6 +50,8 @@ struct RedisLinkState {
   /// server has confirmed that it exists.
   Selection database = 0;
   bool follows_redirects = false;  ///< errors may be redirections that the relay follows
+  /// The first error for a queued command of a transaction that was sent as one request.
+  std::string queueing_error;
   // For replies that wait for followers (proxy/relay/echoes.h).
   bool awaits_echoes = false;  ///< the pool has keys with consistency "all"
   bool is_carry_echoed =
@@ -89,6 +91,7 @@ class Link : public Channel {
     times.progress = times.last_received = {};
     redis.database = 0;
     redis.client_id = 0;
+    redis.queueing_error.clear();
     redis.examined = 0;
   }
   /// Starts the handshake: sends `greeting` and expects `replies` replies to it.

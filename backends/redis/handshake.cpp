@@ -136,6 +136,26 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
   return verdict;
 }
 
+void ask_for_run_id(link::Greeting& handshake) {
+  wire::append_command(handshake.bytes, {"INFO", "Server"});
+  ++handshake.replies;
+}
+
+link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply,
+                                           std::string_view run_id) {
+  // Only INFO has a text as its reply.
+  if (!reply.starts_with('$') && !reply.starts_with('='))
+    return judge_greeting_reply(flavor, reply);
+  constexpr std::string_view kField = "\r\nrun_id:";
+  const size_t at = reply.find(kField);
+  link::GreetingVerdict verdict;
+  if (!run_id.empty() &&
+      (at == std::string_view::npos || first_line(reply.substr(at + kField.size())) != run_id)) {
+    verdict.refusal = "the server has restarted, and the cluster has not admitted it yet";
+  }
+  return verdict;
+}
+
 void append_select(std::string& out, uint16_t database) {
   wire::append_command(out, {"SELECT", std::to_string(database)});
 }

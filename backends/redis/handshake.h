@@ -18,6 +18,12 @@ namespace quorate::redis {
 link::Greeting greeting(link::Flavor flavor, const link::Credentials& credentials);
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply);
 
+/// Adds the question for the server's process to the handshake of a shard's server.
+void ask_for_run_id(link::Greeting& handshake);
+/// Like the function above, and refuses another process than `run_id`, unless that is empty.
+link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply,
+                                           std::string_view run_id);
+
 /// The PING of health checks. Its unusual spelling identifies it in the output of MONITOR.
 inline constexpr std::string_view kProbe = "*1\r\n$4\r\nPing\r\n";
 

@@ -36,7 +36,8 @@ RedisDialect::RedisDialect(Core& relay)
     const CommandSpec& spec = *lookup.spec;
     const uint8_t key = wire::lone_key_of(spec.id);
     const wire::CommandForm form = wire::form_of(spec.id, request_.arguments);
-    if (key != 0 && form.is_known) [[likely]] {
+    // A key that begins with '~' may be a shard's own. An empty key is followed by its line end.
+    if (key != 0 && form.is_known && *request_.arguments[key].data() != '~') [[likely]] {
       link::Backend& backend =
           relay_.backends.for_only_key(relay_.pools[session.pool], request_.arguments[key]);
       link::Link* link = backend.plain_link(session.flavor, session.id.place);
@@ -151,17 +152,23 @@ void RedisDialect::forget(Session& session) {
 bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pending& pending,
                           std::string_view reply) {
   if (pending.is_blocking) return unblocker_.replace_reply(session, pending, reply);
+  if (reply.starts_with('*')) return retries_.on_executed(session, link, reply);
   return scripts_.retry(session, link, pending, reply);
 }
 
 link::Greeting RedisDialect::greeting(const link::Link& link,
                                       const link::Credentials& credentials) {
-  return is_versioned(relay_, link) ? replica_greeting(credentials)
-                                    : redis::greeting(link.flavor(), credentials);
+  if (is_versioned(relay_, link)) return replica_greeting(credentials);
+  link::Greeting result = redis::greeting(link.flavor(), credentials);
+  if (relay_.backends.pool_of(link).plan->has_followers()) ask_for_run_id(result);
+  return result;
 }
 
 link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::string_view reply) {
-  if (!is_versioned(relay_, link)) return judge_greeting_reply(link.flavor(), reply);
+  if (!is_versioned(relay_, link)) {
+    return judge_greeting_reply(link.flavor(), reply,
+                                relay_.backends.plan_of(link.backend()).run_id);
+  }
   return replication_.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link, reply);
 }
 

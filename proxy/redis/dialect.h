@@ -75,6 +75,7 @@
 #include "proxy/redis/redirects.h"
 #include "proxy/redis/replication/replication.h"
 #include "proxy/redis/router.h"
+#include "proxy/redis/shard_retries.h"
 #include "proxy/redis/versioned/versioned_blocking.h"
 #include "proxy/redis/versioned/versioned_commands.h"
 #include "proxy/redis/versioned/versioned_scripts.h"
@@ -121,7 +122,15 @@ class RedisDialect final : public relay::Dialect {
   void unblock_for_shutdown(Session& session) override { unblocker_.unblock_for_shutdown(session); }
 
   bool redirect(link::Link& link, const link::ReplyPiece& error) override {
+    if (relay_.leads.is_in_shard(relay_.backends.of(link))) return retries_.on_error(link, error);
     return redirects_.follow(link, error);
+  }
+  void prepare_retry(Session& session, link::Link& link, const link::Pending& pending,
+                     std::string_view request) override {
+    retries_.prepare(session, link, pending, request);
+  }
+  std::string_view stand_in(const Session& session, const link::Pending& pending) const override {
+    return Transactions::stand_in(session, pending);
   }
   void on_untracked(Session& session, uint32_t slot, std::string_view request) override {
     invalidations_.on_untracked(session, slot, request);
@@ -226,6 +235,7 @@ class RedisDialect final : public relay::Dialect {
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};
+  ShardRetries retries_{relay_};
   JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
   LargeCommands large_{relay_, replies_, databases_, users_, split_};
   Router router_{relay_, replies_, forwarder_, scripts_,  keyed_,    split_, broadcasts_,

@@ -10,6 +10,7 @@
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/common/view_key.h"
 
 namespace quorate::redis {
 
@@ -136,6 +137,16 @@ Progress Dispatcher::dispatch_permitted(const Command& command) {
     return replies_.refuse_and_abort(session,
                                      "ERR channels that begin with ~q:e: belong to quorate");
   }
+  if (relay_.pools[session.pool].plan->shards.empty()) return dispatch_checked(command);
+  if (const auto error = harm_to_shard(command)) return replies_.refuse_and_abort(session, *error);
+  std::string script;
+  if (!append_hiding_script(relay_, command, command.arguments, script))
+    return dispatch_checked(command);
+  return dispatch_checked({session, command.spec, command.arguments, script});
+}
+
+inline Progress Dispatcher::dispatch_checked(const Command& command) {
+  Session& session = command.session;
   if (session.reads_replicas && replica_reads_.applies(command)) {
     return replica_reads_.send(command);
   }

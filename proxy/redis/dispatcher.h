@@ -2,7 +2,7 @@
 // order:
 //
 //   name and arity --> login --> subscriber mode --> ACL --> script guard --> CLIENT PAUSE
-//     --> versioned pool, replica read or open transaction --> Router
+//     --> versioned pool --> a shard's view key --> replica read or open transaction --> Router
 //
 // If the built-in table refuses the name or the arity, LearnedCommands asks the backends. A command
 // that they accept passes the same checks.
@@ -74,6 +74,8 @@ class Dispatcher {
   Stop check_user(const Command& command);
   Progress dispatch_with_guard(const Command& command);
   Progress dispatch_permitted(const Command& command);
+  /// In a pool with shards, `command.raw` may be a script that stands for the command.
+  [[gnu::always_inline]] inline Progress dispatch_checked(const Command& command);
 
   Core& relay_;
   OwnReplies& replies_;

@@ -8,6 +8,7 @@
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/queued_commands.h"
+#include "proxy/redis/common/view_key.h"
 
 namespace quorate::redis {
 
@@ -95,6 +96,8 @@ bool LargeCommands::must_collect(const Command& command) const {
   if (!users_.may_stream(command)) return true;
   // A Redis Cluster can redirect the command, which is then sent again.
   if (relay_.pools[session.pool].plan->by_slot) return true;
+  const auto is_own_key = [](std::string_view word) { return word.starts_with(kOwnKeyPrefix); };
+  if (std::ranges::any_of(command.arguments, is_own_key)) return true;
   // These commands may name another database.
   if (command.spec.id == RedisCommand::kCopy || command.spec.id == RedisCommand::kMove) return true;
   const bool follows_caching = session.tracking != nullptr && session.tracking->caching;
@@ -108,7 +111,8 @@ link::Backend* LargeCommands::target_of(const Command& command) {
   const auto to = wire::route_of(spec, arguments).to;
   const bool by_one_key =
       to == RouteClass::kByKey && spec.single_key != 0 && spec.single_key < arguments.size();
-  const bool any_key_will_do = pool.plan->members.size() == 1 &&
+  // In a pool with shards, every key must be seen, because one of them may be the view key.
+  const bool any_key_will_do = pool.plan->members.size() == 1 && pool.plan->shards.empty() &&
                                (to == RouteClass::kByKey || to == RouteClass::kSplitGet ||
                                 to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
   if (by_one_key) return &relay_.backends.for_key(pool, arguments[spec.single_key]);
@@ -129,6 +133,8 @@ Stop LargeCommands::try_to_split(Session& session, const session::LargeInput& la
   wire::frame_request(raw.data(), raw.data() + std::min(raw.size(), limits::kKiB), {}, start);
   const CommandSpec* spec = start.arguments.empty() ? nullptr : wire::find_command(start.name());
   if (spec == nullptr || !splits_plainly(session, *spec)) return std::nullopt;
+  const bool has_shards = !relay_.pools[session.pool].plan->shards.empty();
+  if (has_shards && raw.find(kOwnKeyPrefix) != std::string_view::npos) return std::nullopt;
   const wire::Route route = wire::route_of(spec->id);
   const uint32_t step = route.to == RouteClass::kSplitSet ? 2 : 1;
   if (large.arguments <= step || (large.arguments - 1) % step != 0) return std::nullopt;

@@ -81,6 +81,7 @@ void Clients::resume_if_possible(Session& session) {
     case Wait::kNone:
     case Wait::kSideLink:
     case Wait::kBackend:
+    case Wait::kLead:
     case Wait::kPaused:
     case Wait::kLogin:
     case Wait::kMemory:

@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "proxy/relay/delivery.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/logins.h"
 #include "proxy/relay/memory.h"
 #include "proxy/relay/pauses.h"
@@ -37,6 +38,7 @@ struct Core {
   Clients clients{chunks, dialects, turn, pools};
   Memory memory{facts, turn, clients};
   Pauses pauses{turn, clients};
+  Leads leads{turn, backends, clients};
   Logins logins{facts, turn, pools, clients};
   Output output{chunks, turn, pools, backends, clients};
 
@@ -45,18 +47,18 @@ struct Core {
   Requests requests{chunks, turn, pools, backends, clients, fences};
   Joins joins{chunks,  dialects, turn,   pools,    backends,
               clients, memory,   output, requests, receivers};
-  Links links{chunks, dialects, turn, backends, clients, memory, requests};
-  HeldRequests held{chunks, dialects, turn,   pools,    backends, clients,
-                    memory, output,   fences, requests, joins,    links};
+  Links links{chunks, dialects, turn, backends, clients, memory, requests, leads};
+  HeldRequests held{chunks, dialects, turn,     pools, backends, clients, memory,
+                    output, fences,   requests, joins, links,    leads};
 
   // The end of a request.
-  Losses losses{chunks,  random, dialects, receivers, turn,  pools, backends,
-                clients, output, fences,   requests,  joins, links, held};
+  Losses losses{chunks, random, dialects, receivers, turn,  pools, backends, clients,
+                output, fences, requests, joins,     links, held,  leads};
   LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
-  Delivery delivery{dialects, receivers, turn,  pools,  backends, clients,
-                    output,   requests,  links, losses, lent};
+  Delivery delivery{dialects, receivers, turn,   pools, backends, clients, output,
+                    requests, links,     losses, lent,  leads,    held};
   Uploads uploads{chunks, dialects, turn,     pools, backends, clients, memory,
-                  output, fences,   requests, links, losses,   lent};
+                  output, fences,   requests, links, losses,   lent,    leads};
   Unfinished unfinished{dialects, turn, pools, clients, uploads};
 };
 

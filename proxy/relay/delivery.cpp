@@ -37,7 +37,11 @@ void Delivery::retry_postponed(Session& session) {
   if (!session.slots.is_head(reads.first_slot())) return;
   for (uint32_t left = session.pacing.window(); left > 0 && !reads.empty(); --left) {
     session::PostponedReads::Read read = reads.take_first();
-    Backend& from = backends_[read.backend];
+    Backend& from = leads_.lead_of(backends_[read.backend]);
+    if (leads_.holds_commands(from)) {
+      held_.hold_unexecuted(from, read.pending, read.request);
+      continue;
+    }
     Link* link = from.available() ? &from.main_link(read.flavor, session.id.place) : nullptr;
     if (link == nullptr || !backends_.ensure_open(*link)) {
       losses_.end_request(from, read.pending, RequestEnd::kNotExecuted);

@@ -11,6 +11,7 @@
 #include "proxy/relay/backends.h"
 #include "proxy/relay/clients.h"
 #include "proxy/relay/dialect.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/lent_links.h"
 #include "proxy/relay/links.h"
 #include "proxy/relay/losses.h"
@@ -26,7 +27,7 @@ class Delivery {
  public:
   Delivery(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Backends& backends,
            Clients& clients, Output& output, Requests& requests, Links& links, Losses& losses,
-           LentLinks& lent)
+           LentLinks& lent, Leads& leads, HeldRequests& held)
       : dialects_(dialects),
         receivers_(receivers),
         turn_(turn),
@@ -37,7 +38,9 @@ class Delivery {
         requests_(requests),
         links_(links),
         losses_(losses),
-        lent_(lent) {}
+        lent_(lent),
+        leads_(leads),
+        held_(held) {}
 
   /// Delivers a piece of the reply to the link's oldest request. The last piece finishes the
   /// request.
@@ -84,6 +87,8 @@ class Delivery {
   Links& links_;
   Losses& losses_;
   LentLinks& lent_;
+  Leads& leads_;
+  HeldRequests& held_;
 };
 
 [[gnu::always_inline]] inline void Delivery::to_client(link::Link& link, link::Pending& pending,

@@ -73,7 +73,9 @@ bool Departures::has_work_left(const Session& session) {
   if (!session.is_blocked()) {
     if (session.wait != Wait::kNone) return true;
     // A command in flight may be redirected, and the retry needs the session.
-    if (pools_[session.pool].plan->follows_servers && session.slots.in_flight() != 0) return true;
+    const PoolPlan& plan = *pools_[session.pool].plan;
+    const bool is_redis_shard = plan.protocol == cluster::Protocol::kRedis && plan.has_followers();
+    if ((plan.follows_servers || is_redis_shard) && session.slots.in_flight() != 0) return true;
   }
   bool has_any = false;
   session.for_each_lent([&](Link& lent) {

@@ -124,6 +124,12 @@ class Dialect {
 
   /// Returns true if the error was a redirection and the link's oldest request is finished.
   virtual bool redirect(link::Link&, const link::ReplyPiece& /*error*/) { return false; }
+  /// Sends what a shard's primary must get before the held `request`, which follows on `link`.
+  virtual void prepare_retry(Session&, link::Link&, const link::Pending&,
+                             std::string_view /*request*/) {}
+  /// Returns the reply to a request that was not executed and has lost its pinned link, or an empty
+  /// view if the client must get an error.
+  virtual std::string_view stand_in(const Session&, const link::Pending&) const { return {}; }
   /// A request of a session with CLIENT TRACKING is sent again, on a link that tracks no keys. Its
   /// reply will fill `slot`.
   virtual void on_untracked(Session&, uint32_t /*slot*/, std::string_view /*request*/) {}

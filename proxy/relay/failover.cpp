@@ -1,6 +1,7 @@
 #include "proxy/relay/failover.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "backends/redis/redirection.h"
@@ -54,6 +55,44 @@ void Failover::on_removed(Backend& backend) {
   }
 }
 
+void Failover::on_leads_changed(const Leads::Changes& changes) {
+  for (const cluster::BackendId id : changes.dropped) {
+    losses_.refuse_waiters(backends_[id]);
+    for (Link* link : open_links_of(backends_[id])) losses_.give_up(*link);
+  }
+  if (changes.moves.empty()) return;
+  // A former primary may still refuse a command, which must then run before its client's next one.
+  clients_.for_each([](Session& session) {
+    if (session.slots.in_flight() != 0) session.keeps_order = true;
+  });
+  for (const Leads::Changes::Move& move : changes.moves) {
+    Backend& former = backends_[move.former];
+    reconnect_now(leads_.lead_of(former));
+    losses_.refuse_waiters(former);
+    for (Link* link : open_links_of(former)) {
+      if (!link->is_feed()) leave_former_primary(former, *link);
+    }
+    receivers_.notify(&Receiver::on_lead_moved, former, move.is_planned);
+  }
+}
+
+void Failover::leave_former_primary(Backend& former, Link& link) {
+  const bool is_open = link.state() == LinkState::kReady || link.state() == LinkState::kRetiring;
+  if (!is_open || former.ejected() || link.pendings().empty()) return losses_.give_up(link);
+  link::Pending& last = link.pendings().back();
+  if (last.is_blocking) {
+    if (!last.is_write && !link.partly_delivered()) return losses_.give_up(link);
+    // Only the server knows whether a pop has taken an element. It says so when it steps down.
+    last.arrival = std::min(last.arrival, turn_.now());
+    turn_.wake_at(turn_.now() + former.limits().wait_limit());
+  }
+  former.retire(link);
+  Session* owner = link.is_lent() ? clients_.find_live(link.owner) : nullptr;
+  if (owner != nullptr && owner->pin == &link && std::exchange(owner->holds_pin, false)) {
+    dialects_.of(*owner).on_pin_lost(*owner);
+  }
+}
+
 void Failover::close_waiting_links(Backend& backend) {
   std::vector<Link*> links;
   backend.for_each_link([&](Link& link) {
@@ -75,8 +114,8 @@ void Failover::look_for_readonly(Link& link, std::string_view replies) {
   if (link.pendings().empty() || link.state() != LinkState::kReady) return;
   if (link.framer.in_large_reply()) return;  // the bytes may begin in the middle of a value
   const PoolPlan& plan = *backends_.pool_of(link).plan;
-  const bool is_plain =
-      plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers && !plan.versioned();
+  const bool is_plain = plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers &&
+                        !cluster::keeps_copies(plan.consistency);
   if (!is_plain || !redis::has_replica_error(replies)) return;
   Backend& backend = backends_.of(link);
   const auto is_stale_lent = [&] {

@@ -15,6 +15,7 @@
 #include "proxy/relay/backend_news.h"
 #include "proxy/relay/backends.h"
 #include "proxy/relay/clients.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/losses.h"
 #include "proxy/relay/turn.h"
 
@@ -22,12 +23,22 @@ namespace quorate::relay {
 
 class Failover {
  public:
-  Failover(Turn& turn, Backends& backends, Clients& clients, Losses& losses)
-      : turn_(turn), backends_(backends), clients_(clients), losses_(losses) {}
+  Failover(Turn& turn, Backends& backends, Clients& clients, Losses& losses, Leads& leads,
+           Dialects& dialects, Receivers& receivers)
+      : turn_(turn),
+        backends_(backends),
+        clients_(clients),
+        losses_(losses),
+        leads_(leads),
+        dialects_(dialects),
+        receivers_(receivers) {}
 
   void on_news(cluster::BackendId id, BackendNews news);
   /// Closes the links of a backend that the plan no longer has, after their last replies.
   void on_removed(link::Backend& backend);
+  /// Closes the links to former primaries, and asks the primaries for the reads of followers that
+  /// were dropped.
+  void on_leads_changed(const Leads::Changes& changes);
   /// Closes the links that wait without a time limit. An ejected backend may be frozen with open
   /// connections, and these links would then wait for ever.
   void close_waiting_links(link::Backend& backend);
@@ -36,6 +47,9 @@ class Failover {
   void look_for_readonly(link::Link& link, std::string_view replies);
 
  private:
+  /// A former primary that is alive answers the requests that it has got: it has either executed
+  /// them before the hand-over, or refuses them. The link is closed after its last reply.
+  void leave_former_primary(link::Backend& former, link::Link& link);
   void reconnect_now(link::Backend& backend);
   /// Closes the links to an unreachable host. Such a host closes nothing itself, and the backend
   /// may never be ejected.
@@ -49,6 +63,9 @@ class Failover {
   Backends& backends_;
   Clients& clients_;
   Losses& losses_;
+  Leads& leads_;
+  Dialects& dialects_;
+  Receivers& receivers_;
 };
 
 }  // namespace quorate::relay

@@ -38,6 +38,7 @@ void Handshakes::on_ready(Backend& backend, Link& link) {
     backend.retire(link);  // the link serves only the requests that are already queued
   const bool was_down = backend.down();
   backend.on_ready();
+  leads_.on_ready(backend);
   if (was_down) backends_.report(link.backend(), LinkEvent::Kind::kUp, LinkLoss::kUnwanted);
   ++backend.counters.connects;
   ++backend.counters.connected;

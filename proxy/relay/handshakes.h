@@ -6,6 +6,7 @@
 #include "proxy/relay/backends.h"
 #include "proxy/relay/clients.h"
 #include "proxy/relay/dialect.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/links.h"
 #include "proxy/relay/losses.h"
 #include "proxy/relay/receiver.h"
@@ -16,7 +17,7 @@ namespace quorate::relay {
 class Handshakes {
  public:
   Handshakes(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
-             Backends& backends, Clients& clients, Links& links, Losses& losses)
+             Backends& backends, Clients& clients, Links& links, Losses& losses, Leads& leads)
       : chunks_(chunks),
         dialects_(dialects),
         receivers_(receivers),
@@ -24,7 +25,8 @@ class Handshakes {
         backends_(backends),
         clients_(clients),
         links_(links),
-        losses_(losses) {}
+        losses_(losses),
+        leads_(leads) {}
 
   /// Sends the greeting on a link whose socket has connected.
   void begin(link::Link& link);
@@ -42,6 +44,7 @@ class Handshakes {
   Clients& clients_;
   Links& links_;
   Losses& losses_;
+  Leads& leads_;
 };
 
 }  // namespace quorate::relay

@@ -22,11 +22,13 @@ constexpr std::chrono::milliseconds kPause{20};
 /// The start of a hold is stored in 16 bits, in this unit. kLongestHold fits into these bits.
 constexpr std::chrono::milliseconds kTick{16};
 constexpr base::Duration kLongestHold = std::chrono::minutes(15);
+/// In place of a hash slot: the request is ordered with all requests to its backend.
+constexpr uint16_t kWholeShard = UINT16_MAX - 1;
 
-/// Never returns 0, which marks a request that was not held yet.
+/// Never returns 0, which marks a request that was not held yet, nor an opcode of the dialect.
 uint16_t tick_of(base::Instant now) {
-  const auto ticks = static_cast<uint16_t>(now.time_since_epoch() / kTick);
-  return ticks == 0 ? uint16_t{1} : ticks;
+  constexpr uint16_t kFirstTick = 5;
+  return std::max(static_cast<uint16_t>(now.time_since_epoch() / kTick), kFirstTick);
 }
 
 }  // namespace
@@ -56,7 +58,10 @@ void HeldRequests::hold(Session& session, HeldRequest held) {
       queue_.size() >= limits::kHeldRequests || held_bytes_ + size > most_bytes) {
     return give_up(held);
   }
-  if (!held.key_slot) {
+  if (leads_.is_in_shard(backends_[held.backend])) {
+    held.key_slot = kWholeShard;
+    session.keeps_order = true;  // a retry may use another link than the session's next command
+  } else if (!held.key_slot) {
     std::string text(size, '\0');
     held.bytes.copy_out(0, size, text.data());
     held.key_slot = key_slot_in(session, text);
@@ -68,17 +73,37 @@ void HeldRequests::hold(Session& session, HeldRequest held) {
 }
 
 void HeldRequests::hold_for_primary(Link& link, const Pending& pending, uint64_t begin) {
-  Session* session = joins_.session_of(pending);
-  if (session == nullptr) return;
-  Backend& backend = backends_.of(link);
+  base::ByteChain bytes;
+  link.requests().copy_range(chunks_, begin, pending.end, bytes);
+  hold_unexecuted(backends_.of(link), pending, std::move(bytes));
+}
+
+void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending,
+                                   std::string_view text) {
+  base::ByteChain bytes;
+  bytes.append(chunks_, text);
+  hold_unexecuted(backend, pending, std::move(bytes));
+}
+
+void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending,
+                                   base::ByteChain bytes) {
   HeldRequest held{.pending = pending,
-                   .bytes = {},
+                   .bytes = std::move(bytes),
                    .backend = backend.number(),
                    .retry_at = turn_.now(),
                    .answer = {}};
-  link.requests().copy_range(chunks_, begin, pending.end, held.bytes);
+  Session* session = joins_.session_of(pending);
+  if (session == nullptr) return give_up(held);
   dialects_.of(*session).append_end(held.answer, backend, pending, RequestEnd::kNotExecuted);
   hold(*session, std::move(held));
+}
+
+bool HeldRequests::stand_in(const Pending& pending) {
+  const Session* session = joins_.session_of(pending);
+  if (session == nullptr) return false;
+  const std::string_view reply = dialects_.of(*session).stand_in(*session, pending);
+  if (!reply.empty()) answer(pending, reply);
+  return !reply.empty();
 }
 
 bool HeldRequests::send_again(Session& session, Backend& backend, Pending pending,
@@ -103,6 +128,11 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
   pending.is_retry = true;
   requests_.select_database(*link, pending.detail);
   const Fenced fenced(fences_, *link, pending.needs_fences);
+  if (leads_.is_in_shard(backend)) {
+    std::string text(bytes.size(), '\0');
+    bytes.copy_out(0, text.size(), text.data());
+    dialects_.of(session).prepare_retry(session, *link, pending, text);
+  }
   if (asking) {
     requests_.append(*link, kAsking);
     requests_.expect(*link, {.detail = link->redis.database, .arrival = turn_.now()});
@@ -131,7 +161,7 @@ void HeldRequests::retry(bool all) {
   auto waiting = std::exchange(queue_, {});
   held_bytes_ = 0;
   std::set<uint64_t> behind;  // clients with an earlier request that is still held
-  std::string text;
+  Askers askers;
   for (HeldRequest& held : waiting) {
     Session* session = joins_.session_of(held.pending);
     if (session == nullptr) {
@@ -147,25 +177,62 @@ void HeldRequests::retry(bool all) {
       continue;
     }
     --session->deferred;
-    text.resize(held.bytes.size());
-    held.bytes.copy_out(0, text.size(), text.data());
-    const auto key = dialects_.of(*session).first_key_of(text);
-    Backend& home = key ? backends_.for_key(pools_[session->pool], *key) : backends_[held.backend];
-    if (send_again(*session, home, held.pending, held.bytes, false)) continue;
+    if (!awaits_lead(*session, held, askers) && retry_now(*session, held)) continue;
     behind.insert(session->client_id);
     held.retry_at = turn_.now() + kPause;
     hold(*session, std::move(held));
   }
 }
 
+bool HeldRequests::awaits_lead(const Session& session, const HeldRequest& held, Askers& askers) {
+  Backend& from = backends_[held.backend];
+  if (!leads_.is_in_shard(from)) return false;
+  if (held.needs_new_lead && !leads_.is_led(from)) return true;
+  if (leads_.holds_commands(leads_.lead_of(from))) return true;
+  const auto [entry, is_new] = askers.try_emplace(held.backend);
+  std::set<uint64_t>& clients = entry->second;
+  if (is_new) {
+    from.for_each_link([&](Link& link) {
+      for (uint32_t i = 0; i < link.pendings().size(); ++i) {
+        if (const Session* asker = joins_.session_of(link.pendings()[i]))
+          clients.insert(asker->client_id);
+      }
+    });
+  }
+  return clients.contains(session.client_id);
+}
+
+bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
+  std::string text(held.bytes.size(), '\0');
+  held.bytes.copy_out(0, text.size(), text.data());
+  const auto key = dialects_.of(session).first_key_of(text);
+  Backend& from = backends_[held.backend];
+  Backend& home = key ? backends_.for_key(pools_[from.pool()], *key) : leads_.lead_of(from);
+  if (!leads_.is_in_shard(home)) return send_again(session, home, held.pending, held.bytes, false);
+  if (leads_.holds_commands(home)) return false;
+  if (home.available()) return send_again(session, home, held.pending, held.bytes, false);
+  give_up(held);  // no successor will come
+  return true;
+}
+
+void HeldRequests::sort_by_slots() {
+  std::ranges::stable_sort(queue_, {}, [this](const HeldRequest& held) {
+    const Session* session = joins_.session_of(held.pending);
+    return session != nullptr ? *joins_.slot_of(held.pending) - session->slots.head() : 0;
+  });
+}
+
 void HeldRequests::give_up(HeldRequest& held) {
   held.bytes.clear(chunks_);
-  const Pending& pending = held.pending;
+  answer(held.pending, held.answer);
+}
+
+void HeldRequests::answer(const Pending& pending, std::string_view reply) {
   if (joins_.receives(pending)) {
-    joins_.end_fragment(pending, held.answer);
+    joins_.end_fragment(pending, reply);
   } else if (Session* session = clients_.find_live(pending.owner)) {
-    const size_t size = pending.shape == kSilent ? 0 : held.answer.size();
-    output_.fill_slot(*session, pending.slot, held.answer.data(), size, true);
+    const size_t size = pending.shape == kSilent ? 0 : reply.size();
+    output_.fill_slot(*session, pending.slot, reply.data(), size, true);
   }
 }
 
@@ -181,9 +248,12 @@ std::optional<HeldRequests::Answered> HeldRequests::find_overtaking(Link& link) 
       link.front_begin() >= pending.end) {
     return std::nullopt;
   }
-  std::string text;
-  requests_.copy_front(link, pending, text);
-  const uint16_t key_slot = key_slot_in(*session, text);
+  uint16_t key_slot = kWholeShard;
+  if (!leads_.is_in_shard(backends_.of(link))) {
+    std::string text;
+    requests_.copy_front(link, pending, text);
+    key_slot = key_slot_in(*session, text);
+  }
   const auto slot = joins_.slot_of(pending);
   if (key_slot == UINT16_MAX || !slot) return std::nullopt;
   const Answered later{

@@ -90,8 +90,8 @@ bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
     losses_.give_up(link);
     return true;
   }
-  if (link.redis.follows_redirects && dialects_.of(link.flavor()).redirect(link, piece))
-    return true;
+  const bool may_retry = link.redis.follows_redirects || leads_.is_in_shard(backends_.of(link));
+  if (may_retry && dialects_.of(link.flavor()).redirect(link, piece)) return true;
   if (piece.whole()) failover_.look_for_readonly(link, piece.view());
   return false;
 }
@@ -101,6 +101,12 @@ bool LinkReader::hold_if_overtaking(Link& link, const ReplyPiece& piece) {
   const auto later = held_.find_overtaking(link);
   if (!later) return false;
   const Pending pending = link.pendings().front();
+  if (!pending.is_write && leads_.is_in_shard(backends_.of(link))) {
+    if (HeldRequests::is_bound(link, pending)) return false;
+    link.pendings().front().kind = PendingKind::kDiscard;
+    held_.hold_for_primary(link, pending, link.front_begin());
+    return false;
+  }
   if (pending.is_write || !piece.whole() || link.kind() == link::LinkKind::kPinned) {
     held_.end_overtaken(*later);
     return false;

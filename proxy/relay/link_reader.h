@@ -11,6 +11,7 @@
 #include "proxy/relay/failover.h"
 #include "proxy/relay/handshakes.h"
 #include "proxy/relay/held_requests.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/losses.h"
 #include "proxy/relay/receiver.h"
 #include "proxy/relay/reply_guard.h"
@@ -23,7 +24,7 @@ class LinkReader {
   LinkReader(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
              Backends& backends, Clients& clients, HeldRequests& held, Losses& losses,
              Delivery& delivery, Failover& failover, Handshakes& handshakes, ReplyGuard& guard,
-             Echoes& echoes)
+             Echoes& echoes, Leads& leads)
       : chunks_(chunks),
         dialects_(dialects),
         receivers_(receivers),
@@ -36,7 +37,8 @@ class LinkReader {
         failover_(failover),
         handshakes_(handshakes),
         guard_(guard),
-        echoes_(echoes) {}
+        echoes_(echoes),
+        leads_(leads) {}
 
   /// Reads new bytes. `begin` points to the link's carry, and the new bytes follow it.
   void read(link::Link& link, const char* begin, const char* end);
@@ -51,7 +53,7 @@ class LinkReader {
   bool intercept_error(link::Link& link, const link::ReplyPiece& piece);
   /// Returns true if the reply must not be delivered. A server may answer a command that its client
   /// sent after a held request on the same hash slot. Such a read is held too, and is repeated in
-  /// order. After such a write, the held request fails.
+  /// order. After such a write, the held request fails. In a shard, the keys do not matter.
   bool hold_if_overtaking(link::Link& link, const link::ReplyPiece& piece);
   void on_incomplete_reply(link::Link& link);
   /// Returns true if a client can cause a framing error on this link, by a key in a dump or by a
@@ -71,6 +73,7 @@ class LinkReader {
   Handshakes& handshakes_;
   ReplyGuard& guard_;
   Echoes& echoes_;
+  Leads& leads_;
 };
 
 }  // namespace quorate::relay

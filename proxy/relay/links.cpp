@@ -11,6 +11,10 @@ using link::LinkState;
 using link::Pending;
 
 OrWait<PinResult> Links::pin(Session& session, Backend& backend, uint32_t own) {
+  if (leads_.is_in_shard(backend)) {
+    if (leads_.holds_commands(backend)) return Wait::kLead;
+    if (session.keeps_order && session.slots.in_flight() > own) return Wait::kAnswered;
+  }
   if (session.pin != nullptr) {
     if (session.pin->backend() == backend.number()) return PinResult::kPinned;
     return Wait::kAnswered;  // the other pinned link is released after its last reply
@@ -224,6 +228,8 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
     ++backend.counters.unavailable;
     return Pick::kUnavailable;
   };
+  if (use != Use::kUrgent && leads_.holds_commands(backend)) [[unlikely]]
+    return Wait::kLead;
   const bool may_pass = use == Use::kUrgent && backend.merely_ejected();
   if (!backend.available() && !may_pass) [[unlikely]]
     return refuse();

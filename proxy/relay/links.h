@@ -21,6 +21,7 @@
 #include "proxy/relay/backends.h"
 #include "proxy/relay/clients.h"
 #include "proxy/relay/dialect.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/memory.h"
 #include "proxy/relay/pick.h"
 #include "proxy/relay/requests.h"
@@ -31,14 +32,15 @@ namespace quorate::relay {
 class Links {
  public:
   Links(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Backends& backends,
-        Clients& clients, Memory& memory, Requests& requests)
+        Clients& clients, Memory& memory, Requests& requests, Leads& leads)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
         backends_(backends),
         clients_(clients),
         memory_(memory),
-        requests_(requests) {}
+        requests_(requests),
+        leads_(leads) {}
 
   /// Chooses the link for the session's next request to `backend`.
   OrWait<Pick> pick(Session& session, link::Backend& backend, Use use, link::Link*& link);
@@ -102,6 +104,7 @@ class Links {
   Clients& clients_;
   Memory& memory_;
   Requests& requests_;
+  Leads& leads_;
   std::vector<link::Link*> offering_;
   base::SlabId resumed_waiter_{};
 };

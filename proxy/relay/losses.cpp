@@ -47,7 +47,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
     // Backend::forget_closed() frees the link when the io layer is done with it.
   } else if (!again.empty()) {
     requeue(link, again, bytes);
-  } else if (backend.available() && backend.limits().preconnect &&
+  } else if (backend.available() && backend.limits().preconnect && !leads_.is_led(backend) &&
              turn_.now() >= link.times.not_before) {
     backends_.open(link);
   }
@@ -136,6 +136,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
   cancel_partial_reply(link);
 
   const bool is_of_replica = link.redis.follows_redirects && backends_.is_replica(backend);
+  const bool moves = leads_.is_in_shard(backend) && (may_retry || waits_for_lead(backend));
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
@@ -145,13 +146,23 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
     const bool sent = pending.end <= requests.sent();
     const bool has_foreign_bytes = i == 0 && link.was_answered_early();
     const bool kept = first >= requests.kept() && !pending.is_upload && !has_foreign_bytes;
-    const bool is_wanted =
-        !pending.is_write && !pending.is_retry && joins_.session_of(pending) != nullptr;
+    // A blocking read may outlast several primaries.
+    const bool is_first = !pending.is_retry || (moves && pending.is_blocking);
+    const bool is_wanted = !pending.is_write && is_first && joins_.session_of(pending) != nullptr;
     // A client that was closed for an earlier loss may have reconnected and repeated the command.
     const bool is_abandoned = !sent && joins_.is_abandoned(pending);
     const bool repeatable = kept && joins_.is_command(pending) && !pending.is_timed_out &&
                             !is_abandoned && (!sent || is_wanted);
-    if (may_retry && repeatable && is_of_replica) {
+    const RequestEnd end =
+        sent && pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted;
+    if (moves && HeldRequests::is_bound(link, pending)) {
+      if (end == RequestEnd::kUnknown || !held_.stand_in(pending))
+        end_request(backend, pending, end);
+    } else if (moves && repeatable) {
+      Pending held = pending;
+      if (sent && held.is_blocking) held.opcode = 0;  // the time on the server was no hold
+      held_.hold_for_primary(link, held, first);
+    } else if (may_retry && repeatable && is_of_replica) {
       held_.hold_for_primary(link, pending, first);
     } else if (may_retry && repeatable) {
       requests.copy_range(chunks_, first, begin, bytes);
@@ -162,8 +173,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
         ++backend.counters.retried;
       }
     } else {
-      end_request(backend, pending,
-                  sent && pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted);
+      end_request(backend, pending, end);
     }
   }
 }
@@ -197,12 +207,20 @@ void Losses::lose_lent(Session& session, Link& lent) {
   if (session.wait != Wait::kNone && !session.dead) clients_.resume_if_possible(session);
 }
 
+bool Losses::waits_for_lead(const Backend& backend) {
+  return leads_.has_successor(backend) || leads_.waits_after_failure(backend);
+}
+
 void Losses::refuse_waiters(Backend& backend) {
   auto deferred = std::move(backend.waiters.deferred);
   backend.waiters.deferred.clear();
   for (link::DeferredAsk& ask : deferred) {
-    ask.bytes.clear(chunks_);
     if (Session* session = clients_.find_live(ask.pending.owner)) --session->deferred;
+    if (waits_for_lead(backend)) {
+      held_.hold_unexecuted(backend, ask.pending, std::move(ask.bytes));
+      continue;
+    }
+    ask.bytes.clear(chunks_);
     end_request(backend, ask.pending, RequestEnd::kNotExecuted);
   }
   auto waiters = std::move(backend.waiters.for_side);

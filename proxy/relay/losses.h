@@ -4,6 +4,8 @@
 //   a read that was sent          retried once, or failed
 //   a write that was sent         unknown: the client gets -INDETERMINATE, and nothing is retried
 //
+// In a shard, the requests that may be retried are held for its primary, whoever that will be.
+//
 // tests/conversation/relay/loss.txt shows each case. In a quorum pool, a lost request is one
 // replica's missing vote, and proxy/replicate/coordinator.h decides the client's outcome.
 #pragma once
@@ -21,6 +23,7 @@
 #include "proxy/relay/fences.h"
 #include "proxy/relay/held_requests.h"
 #include "proxy/relay/joins.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/links.h"
 #include "proxy/relay/output.h"
 #include "proxy/relay/pools.h"
@@ -34,7 +37,8 @@ class Losses {
  public:
   Losses(base::ChunkPool& chunks, base::Random& random, Dialects& dialects, Receivers& receivers,
          Turn& turn, Pools& pools, Backends& backends, Clients& clients, Output& output,
-         Fences& fences, Requests& requests, Joins& joins, Links& links, HeldRequests& held)
+         Fences& fences, Requests& requests, Joins& joins, Links& links, HeldRequests& held,
+         Leads& leads)
       : chunks_(chunks),
         random_(random),
         dialects_(dialects),
@@ -48,7 +52,8 @@ class Losses {
         requests_(requests),
         joins_(joins),
         links_(links),
-        held_(held) {}
+        held_(held),
+        leads_(leads) {}
 
   /// Closes the link and ends or retries its requests. Does nothing if the link is closed.
   void drop(link::Link& link, LinkLoss loss);
@@ -59,6 +64,9 @@ class Losses {
   /// Handles a reply that has begun and will not end. Its beginning is taken back from the slot; if
   /// the client has already been sent a part, the client is closed.
   void cancel_partial_reply(link::Link& link);
+  /// Fails the reads that wait for a side link, or holds them for the shard's primary. Resumes the
+  /// sessions that wait for a side link.
+  void refuse_waiters(link::Backend& backend);
 
  private:
   /// A connection that is lost at a lower age causes a backoff, unless it was useful.
@@ -72,8 +80,8 @@ class Losses {
   /// Opens the link again, and queues the requests from end_requests().
   void requeue(link::Link& link, const std::vector<link::Pending>& again, base::ByteChain& bytes);
   void lose_lent(Session& session, link::Link& lent);
-  /// Fails the reads and resumes the sessions that wait for a side link.
-  void refuse_waiters(link::Backend& backend);
+  /// Returns true if the requests of a shard's server wait for the shard's primary.
+  bool waits_for_lead(const link::Backend& backend);
 
   base::ChunkPool& chunks_;
   base::Random& random_;
@@ -89,6 +97,7 @@ class Losses {
   Joins& joins_;
   Links& links_;
   HeldRequests& held_;
+  Leads& leads_;
   uint32_t loss_number_ = 0;
   std::string scratch_;
 };

@@ -58,6 +58,9 @@ class Receiver {
   virtual void on_session_end(Session&) {}
   /// The pool has a new epoch, so its keys may have new owners. on_plan() follows.
   virtual void on_keys_moved(uint32_t /*pool*/) {}
+  /// Another server leads the shard of `former` (Leads::lead_of()). All links to `former` are
+  /// closed or retiring, except for its feed. on_plan() follows.
+  virtual void on_lead_moved(link::Backend& /*former*/, bool /*is_planned*/) {}
   /// The relay has adopted a new plan.
   virtual void on_plan() {}
   /// A timer event checks this backend. on_time() follows after the last backend.

@@ -26,17 +26,18 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
       client_reader_(core_.chunks, core_.dialects, core_.turn, core_.clients, core_.memory,
                      core_.pauses, core_.output, core_.delivery, core_.uploads, core_.unfinished,
                      departures_),
-      failover_(core_.turn, core_.backends, core_.clients, core_.losses),
+      failover_(core_.turn, core_.backends, core_.clients, core_.losses, core_.leads,
+                core_.dialects, core_.receivers),
       timeouts_(core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
-                core_.links, core_.losses, core_.lent),
+                core_.links, core_.losses, core_.lent, core_.leads),
       handshakes_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
-                  core_.clients, core_.links, core_.losses),
+                  core_.clients, core_.links, core_.losses, core_.leads),
       guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
              core_.joins, core_.links, core_.losses, core_.delivery),
       echoes_(core_, base::Random(seed + 1).next()),
       link_reader_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
                    core_.clients, core_.held, core_.losses, core_.delivery, failover_, handshakes_,
-                   guard_, echoes_) {}
+                   guard_, echoes_, core_.leads) {}
 
 // --- the plan ---
 
@@ -44,6 +45,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   core_.turn.set_now(now);
   core_.pools.adopt(plan);
   std::vector<cluster::BackendId> newly_ejected;
+  std::vector<link::Backend*> removed_from_shards;
   // A plan ends with its last backend, so removed backends may lie behind its end.
   const size_t backend_count = std::max(core_.backends.size(), plan->backends.size());
   for (cluster::BackendId id = 0; id < backend_count; ++id) {
@@ -51,22 +53,33 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     if (id < plan->backends.size() && plan->backends[id] != nullptr) {
       if (core_.backends.adopt(plan->backends[id])) newly_ejected.push_back(id);
     } else if (known != nullptr && !known->removed()) {
-      failover_.on_removed(*known);
+      if (core_.leads.is_in_shard(*known)) {
+        known->set_removed();
+        removed_from_shards.push_back(known);  // its clients move to the successor first
+      } else {
+        failover_.on_removed(*known);
+      }
     }
   }
   core_.backends.limit_queues(core_.memory.share(kSharedQueuesDivisor));
+  Leads::Changes changes;
   for (cluster::PoolId id = 0; id < plan->pools.size(); ++id) {
-    if (plan->pools[id] != nullptr) adopt_pool(id);
+    if (plan->pools[id] != nullptr) adopt_pool(id, changes);
   }
+  failover_.on_leads_changed(changes);
+  for (link::Backend* removed : removed_from_shards) failover_.on_removed(*removed);
   for (const auto id : newly_ejected) failover_.close_waiting_links(core_.backends[id]);
   core_.receivers.notify(&Receiver::on_plan);
+  if (!changes.moves.empty()) core_.held.sort_by_slots();
   core_.held.retry(true);
+  core_.leads.resume_all();
   run_ready_work();
 }
 
-void Relay::adopt_pool(cluster::PoolId id) {
+void Relay::adopt_pool(cluster::PoolId id, Leads::Changes& changes) {
   const auto before = core_.pools.update(id);
   const PoolPlan& plan = *core_.pools[id].plan;
+  core_.leads.adopt(before.get(), plan, changes);
   if (before != nullptr && plan.limits.max_pipeline < before->limits.max_pipeline) {
     core_.clients.for_each([&](Session& session) {
       if (session.pool == id) session.pacing.limit_window(plan.limits.max_pipeline);
@@ -181,6 +194,7 @@ void Relay::on_time(base::Instant now) {
   core_.logins.on_time();
   core_.receivers.notify(&Receiver::on_time);
   core_.held.retry(false);
+  core_.leads.on_time();
   run_ready_work();
 }
 

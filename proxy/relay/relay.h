@@ -82,7 +82,7 @@ class Relay {
   }
 
  private:
-  void adopt_pool(cluster::PoolId id);
+  void adopt_pool(cluster::PoolId id, Leads::Changes& changes);
   /// Applies a changed user list, and closes the clients that Dialect::renew_user() rejects.
   void renew_users(cluster::PoolId id);
   /// Runs the links, sessions and receivers that the current event has scheduled.

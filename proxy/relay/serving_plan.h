@@ -96,6 +96,8 @@ struct PoolPlan {
   std::vector<ShardPlan> shards;
 
   bool versioned() const { return cluster::versioned(consistency); }
+  /// Returns true if a follower may take the lead of a shard.
+  bool has_followers() const { return !shards.empty() && cluster::has_followers(consistency); }
   /// Returns true if some key of the pool has consistency "all", so that replies wait for
   /// followers.
   bool may_hold_replies() const {

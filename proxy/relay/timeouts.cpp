@@ -65,6 +65,12 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
       live = true;
       break;
     }
+    if (!pending.is_retry && rules.request_timeout == base::Duration::zero() &&
+        leads_.has_successor(backend)) {
+      // The group is about to replace a primary that is silent for so long: the reads move on.
+      backend.on_timeout();
+      return losses_.drop(link, LinkLoss::kStuck);
+    }
     expired = true;
     const bool sent = pending.end <= link.requests().sent();
     all_sent = all_sent && sent;

@@ -7,6 +7,7 @@
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends.h"
 #include "proxy/relay/clients.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/lent_links.h"
 #include "proxy/relay/links.h"
 #include "proxy/relay/losses.h"
@@ -18,7 +19,7 @@ namespace quorate::relay {
 class Timeouts {
  public:
   Timeouts(base::ChunkPool& chunks, Receivers& receivers, Turn& turn, Backends& backends,
-           Clients& clients, Links& links, Losses& losses, LentLinks& lent)
+           Clients& clients, Links& links, Losses& losses, LentLinks& lent, Leads& leads)
       : chunks_(chunks),
         receivers_(receivers),
         turn_(turn),
@@ -26,7 +27,8 @@ class Timeouts {
         clients_(clients),
         links_(links),
         losses_(losses),
-        lent_(lent) {}
+        lent_(lent),
+        leads_(leads) {}
 
   /// Ends everything that is overdue at this backend, and requests the next timer event.
   void check(link::Backend& backend);
@@ -49,6 +51,7 @@ class Timeouts {
   Links& links_;
   Losses& losses_;
   LentLinks& lent_;
+  Leads& leads_;
   std::vector<link::Link*> open_links_;  // of the backend that is being checked
 };
 

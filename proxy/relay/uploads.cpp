@@ -12,6 +12,13 @@ using link::LinkState;
 using link::Pending;
 using link::PendingKind;
 
+namespace {
+
+/// An upload up to this size is kept until its reply, so that it outlasts a hand-over.
+constexpr size_t kKeptUploadBytes = 16 * limits::kMiB;
+
+}  // namespace
+
 void Uploads::begin(Session& session, Link& link, std::string_view bytes, RequestTraits traits) {
   if (!link.is_lent()) {
     session::LargeInput& large = *session.large;
@@ -26,8 +33,9 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
                      .is_write = traits.is_write};
     return;
   }
+  session.large->is_kept = leads_.has_successor(backends_.of(link));
   // An upload keeps no sent bytes, so the link's earlier requests cannot be retried either.
-  link.requests().release_sent(chunks_);
+  if (!session.large->is_kept) link.requests().release_sent(chunks_);
   requests_.append(link, bytes);
   traits.is_upload = true;
   link.fences.ran_unknown = true;  // the command's options have not arrived yet
@@ -108,6 +116,8 @@ void Uploads::send(Session& session, const char* bytes, size_t count) {
   session.last_input = turn_.now();  // the bytes may have waited for the backend, unread
   if (!large.answered)
     link.pendings().back().arrival = turn_.now();  // progress restarts the timeout
+  large.is_kept = large.is_kept && large.received <= kKeptUploadBytes && !memory_.is_tight();
+  if (large.is_kept) return requests_.append(link, {bytes, count});
   link.requests().release_sent(chunks_);
   if (turn_.may_borrow(count) && link.state() == LinkState::kReady &&
       link.requests().unsent() == 0) {
@@ -164,9 +174,13 @@ void Uploads::finish(Session& session) {
       if (!large.answered) {
         link.pendings().back().end = link.requests().end();
         link.pendings().back().arrival = turn_.now();
+        link.pendings().back().is_upload = !large.is_kept;
+        link.pendings().back().needs_fences = large.is_kept;
         backends_.of(link).counters.request_bytes += large.received;
       }
       session.large.reset();
+      // A former primary must not get the last bytes: by now it may take writes again.
+      if (leads_.is_led(backends_.of(link))) return losses_.give_up(link);
       lent_.release_if_idle(session, link);
       return;
     }

@@ -10,6 +10,7 @@
 #include "proxy/relay/backends.h"
 #include "proxy/relay/clients.h"
 #include "proxy/relay/dialect.h"
+#include "proxy/relay/leads.h"
 #include "proxy/relay/lent_links.h"
 #include "proxy/relay/losses.h"
 #include "proxy/relay/memory.h"
@@ -24,7 +25,7 @@ class Uploads {
  public:
   Uploads(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
           Clients& clients, Memory& memory, Output& output, Fences& fences, Requests& requests,
-          Links& links, Losses& losses, LentLinks& lent)
+          Links& links, Losses& losses, LentLinks& lent, Leads& leads)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -37,7 +38,8 @@ class Uploads {
         requests_(requests),
         links_(links),
         losses_(losses),
-        lent_(lent) {}
+        lent_(lent),
+        leads_(leads) {}
 
   /// Sends the beginning of a large command on a lent link. consume() sends the rest. A main link
   /// cannot wait for one client, so a memcached command for such a link is gathered first.
@@ -75,6 +77,7 @@ class Uploads {
   Links& links_;
   Losses& losses_;
   LentLinks& lent_;
+  Leads& leads_;
 };
 
 }  // namespace quorate::relay

@@ -48,6 +48,7 @@ enum class Wait : uint8_t {
   kOutput,    ///< until the unsent replies are at the low water mark (pacing.h)
   kSideLink,  ///< until a side connection is free
   kBackend,   ///< until a backend connection has sent its queued requests
+  kLead,      ///< until the shard has a primary that takes commands (relay/leads.h)
   kPaused,    ///< until CLIENT PAUSE is over
   kLogin,     ///< until the delay for wrong passwords is over (relay/logins.h)
   kQuestion,  ///< until a backend answers a request that the proxy made for this command
@@ -85,6 +86,7 @@ struct Transaction {
   size_t queue_length = 0;
   size_t reads = 0;      ///< the reads at the start of `queued` (connection/read_transactions.h)
   std::string read_key;  ///< the first key of these reads
+  std::optional<std::string> shard_key;  ///< the first key of `queued`, in a pool with followers
   std::vector<std::string> queued;  ///< commands without keys, before a key has chosen the backend
   std::set<std::string> scripts;    ///< names of the scripts that `queued` calls
   size_t held_bytes = 0;            ///< size of `own` and `queued`
@@ -136,6 +138,7 @@ struct LargeInput {
   uint64_t received = 0;           ///< bytes behind the command's first read
   bool complete = false;           ///< kHold, kGather: the command is complete and awaits dispatch
   bool may_stream = false;         ///< kHold: the command is held only while it stays moderate
+  bool is_kept = false;            ///< kLink: the link keeps the sent bytes, for another primary
   bool echoes = false;             ///< kNowhere, memcached text: every line is answered ERROR
   std::string held;                ///< kHold, kGather
   std::vector<uint8_t> key_sizes;  ///< kHold, memcached text: the size of each key in `held`

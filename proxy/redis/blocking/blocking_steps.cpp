@@ -55,7 +55,8 @@ void BlockingSteps::next(Session& session) {
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout) return end_waiting(session);
   if (!blocked.is_wait) return next_of_pop(session);
   if (blocked.next == blocked.backends.size()) return end_waiting(session);
-  if (pin(session, relay_.backends[blocked.backends[blocked.next]])) send_wait(session);
+  if (pin(session, relay_.leads.lead_of(relay_.backends[blocked.backends[blocked.next]])))
+    send_wait(session);
 }
 
 void BlockingSteps::next_of_pop(Session& session) {
@@ -73,7 +74,12 @@ void BlockingSteps::next_of_pop(Session& session) {
 }
 
 bool BlockingSteps::pin(Session& session, link::Backend& backend) {
-  const auto result = relay_.links.pin(session, backend, 1).result;
+  const auto [result, wait] = relay_.links.pin(session, backend, 1);
+  if (wait == Wait::kLead ||
+      (result == PinResult::kUnavailable && relay_.leads.waits_after_failure(backend))) {
+    relay_.leads.schedule_soon(session);
+    return false;
+  }
   if (result != PinResult::kPinned && result != PinResult::kWait) refuse(session, backend, result);
   return result == PinResult::kPinned;
 }
@@ -127,6 +133,7 @@ RoundPart BlockingSteps::on_reply(Session& session, const link::Pending& pending
       blocked.next = blocked.polled_end;
       break;
     case kReplicas:
+      if (is_from_former_primary(session, reply)) break;  // the next step asks the new primary
       if (!keep_lowest(reply, blocked.least)) return {.is_reply = true};
       ++blocked.next;
       break;
@@ -161,6 +168,10 @@ void BlockingSteps::send_poll(Session& session) {
 bool BlockingSteps::follow(Session& session, std::string_view error) {
   using Kind = Redirection::Kind;
   BlockedCommand& blocked = *session.blocked;
+  if (is_from_former_primary(session, error)) {
+    ++blocked.next;  // the next round tries the key again
+    return true;
+  }
   const Redirection to = redirection_of(error);
   const bool is_torn = error.starts_with("-TRYAGAIN");
   const bool is_redirected = is_torn || to.kind == Kind::kMoved || to.kind == Kind::kAsk;
@@ -178,6 +189,11 @@ bool BlockingSteps::follow(Session& session, std::string_view error) {
                     .is_asking = to.kind == Kind::kAsk,
                     .redirections = static_cast<uint8_t>(redirections + 1)};
   return true;
+}
+
+bool BlockingSteps::is_from_former_primary(const Session& session, std::string_view reply) const {
+  return reply.starts_with('-') && redirection_of(reply).kind == Redirection::Kind::kPrimary &&
+         relay_.leads.has_successor(relay_.backends.of(*session.pin));
 }
 
 void BlockingSteps::try_database(Session& session) {

@@ -60,6 +60,8 @@ class BlockingSteps {
   /// Asks whether the backend has the session's database. While the command slept, the backend may
   /// have restarted, or a key may have got a new owner.
   void try_database(Session& session);
+  /// Returns true if the server of the session's pinned link has handed over its shard's lead.
+  bool is_from_former_primary(const Session& session, std::string_view reply) const;
   void send_wait(Session& session);
   /// Appends the blocked command with only the keys of its poll.
   static void append_part(const session::BlockedCommand& blocked, std::string& out);

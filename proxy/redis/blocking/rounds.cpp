@@ -97,6 +97,9 @@ void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::Repl
 void Rounds::on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd outcome) {
   Session* session = relay_.clients.find_live(pending.owner);
   if (session == nullptr || session->blocked == nullptr) return;
+  if (outcome == RequestEnd::kNotExecuted && relay_.leads.has_successor(backend)) {
+    return relay_.leads.schedule_soon(*session);  // the step is repeated
+  }
   ++relay_.pools[session->pool].counters.own_errors;
   if (relay_.clients.hang_up(*session)) return;
   std::string error;

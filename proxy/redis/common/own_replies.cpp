@@ -71,6 +71,11 @@ Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& b
     return refuse(session,
                   "ERR all side_connections to backend " + backend.label() + " are in use");
   }
+  if ((!failed_.has(session) || failed_.is_lost(session)) &&
+      relay_.leads.waits_after_failure(backend)) {
+    failed_.end_command(session);
+    return Wait::kLead;
+  }
   if (auto failure = failed_.take(session)) {
     text_ = std::move(failure->reply);
     if (failure->is_lost && relay_.clients.hang_up(session, true)) return kDone;

@@ -50,6 +50,17 @@ std::string keys_of_clients(std::string_view line, size_t answered, size_t serve
   return std::string(kKeys) + std::to_string(keys) + ",expires=0,avg_ttl=0";
 }
 
+/// Takes the view key of each of the `answered` shards out of the line "db0:keys=75,…".
+void hide_view_keys(InfoText& info, size_t answered) {
+  constexpr std::string_view kKeys = "keys=";
+  std::string* line = info.find("db0");
+  if (line == nullptr || !line->starts_with(kKeys)) return;
+  const size_t digits = std::min(line->find(','), line->size()) - kKeys.size();
+  const auto all = base::parse_integer<uint64_t>(line->substr(kKeys.size(), digits)).value_or(0);
+  if (all <= answered) return info.remove("db0");
+  line->replace(kKeys.size(), digits, std::to_string(all - answered));
+}
+
 }  // namespace
 
 Progress InfoCommand::send(const Command& command) {
@@ -116,6 +127,7 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
           keys_of_clients(*line, texts.size(), plan.holders.size(), plan.replica_table->replicas());
     }
   }
+  if (!plan.shards.empty()) hide_view_keys(info, texts.size());
   info.put("Server", "quorate_version", facts.version);
   for (const std::string_view name : {"redis_mode", "server_mode"}) {  // Valkey has the second name
     info.set(name, plan.emulates_cluster ? "cluster" : "standalone");

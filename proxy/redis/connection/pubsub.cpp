@@ -113,6 +113,7 @@ Stop PubSub::add_topics(Session& session, TopicKind kind, Arguments names) {
   switch (subscriptions_.prepare(session, kind, names)) {
     case Subscriptions::Verdict::kWait: return Wait::kQuestion;
     case Subscriptions::Verdict::kFull: return Wait::kBackend;
+    case Subscriptions::Verdict::kNoLead: return Wait::kLead;
     case Subscriptions::Verdict::kRefused:
       return replies_.refuse(session, subscriptions_.refusal());
     case Subscriptions::Verdict::kLost:

@@ -101,7 +101,7 @@ Progress Transactions::enqueue(const Command& command) {
   }
   bool crosses = false;
   link::Backend* backend = backend_of_keys(relay_, command, crosses);
-  link::Backend* home = reads_.backend_of(session);
+  link::Backend* home = home_of(session);
   crosses = crosses || (home != nullptr && backend != nullptr && backend != home);
   if (backend != nullptr && !crosses && reads_.takes(command)) return hold(command);
   if (backend == nullptr && home != nullptr) {
@@ -115,6 +115,11 @@ Progress Transactions::enqueue(const Command& command) {
   const bool elsewhere =
       backend != nullptr && session.holds_pin && session.pin->backend() != backend->number();
   if (crosses || elsewhere) return replies_.refuse_and_abort(session, kCrossSlot);
+  if (is_sent_whole(session)) {
+    if (!keys.empty() && !transaction.shard_key)
+      transaction.shard_key = command.arguments[keys.front()];
+    return hold(command);
+  }
   if (backend == nullptr || transaction.aborted || transaction.watch_lost) return hold(command);
   const Stop stop = queue_on(command, *backend);
   if (stop && stop->is_done()) transaction.aborted = true;  // the command was refused
@@ -210,7 +215,7 @@ Progress Transactions::exec(const Command& command) {
   }
   if (transaction.watch_lost) {
     relay_.output.reply(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
-    end(session);
+    drop(session);  // a later WATCH may have reached a server
     return kDone;
   }
   if (!session.holds_pin && transaction.queued.empty()) {
@@ -219,6 +224,7 @@ Progress Transactions::exec(const Command& command) {
     exec_replies_.send(session, "*0\r\n", own);
     return kDone;
   }
+  if (is_sent_whole(session)) return exec_whole(command);
   link::Backend* home = reads_.backend_of(session);
   if (home != nullptr && transaction.reads == transaction.queue_length) {
     const Progress progress = reads_.exec(session, *home);

@@ -10,6 +10,9 @@
 //
 // In a Redis Cluster, the proxy also holds the reads of a tracking client (read_transactions.h).
 //
+// In a pool with followers, the proxy holds all commands until EXEC, and then sends them as one
+// request. So a transaction outlasts a change of the primary (proxy/redis/shard_retries.h).
+//
 // WATCH pins the link too. If the link is lost, the watched keys count as changed and EXEC replies
 // nil. If the link is lost after the backend got MULTI, EXEC is refused. Neither case executes
 // anything.
@@ -52,6 +55,10 @@ class Transactions {
   /// The Pending::opcode of WATCH, and of a command that a server queues.
   static constexpr uint16_t kWatching = 1;
   static constexpr uint16_t kQueued = 2;
+  /// For a transaction that is one request: the replies before that of EXEC, and an EXEC that
+  /// follows WATCH.
+  static constexpr uint16_t kBeforeExec = 3;
+  static constexpr uint16_t kWatchedExec = 4;
 
   /// Runs one of the five commands, or any command inside MULTI.
   Progress run(const Command& command);
@@ -67,12 +74,24 @@ class Transactions {
   void on_pin_moved(Session& session);
   /// Makes EXEC fail, because the transaction's state on the server is lost.
   static void on_pin_lost(Session& session);
+  /// Returns the reply to WATCH, or to the EXEC behind it, if the server has not executed that
+  /// request. The watched keys count as changed. Returns an empty view for other requests.
+  static std::string_view stand_in(const Session& session, const link::Pending& pending);
+  /// Expects `count` replies that nobody gets. The bytes of the whole transaction must follow.
+  static void expect_before_exec(Core& relay, link::Link& link, link::Selection selection,
+                                 size_t count);
 
  private:
   Progress watch(const Command& command);
   Progress unwatch(Session& session);
   Progress discard(Session& session);
   Progress exec(const Command& command);
+  /// Sends the held commands from MULTI to EXEC as one request.
+  Progress exec_whole(const Command& command);
+  /// Returns true if the session's transaction is held until EXEC.
+  bool is_sent_whole(const Session& session) const;
+  /// Returns the backend that the held commands have chosen, or nullptr.
+  link::Backend* home_of(const Session& session);
   /// Sends an empty MULTI and EXEC for an aborted transaction that reached no server, so that
   /// MONITOR shows the transaction as a server would.
   void show_as_empty(Session& session, std::string_view exec);

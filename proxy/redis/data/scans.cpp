@@ -7,6 +7,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/hash.h"
+#include "proxy/redis/common/view_key.h"
 
 namespace quorate::redis {
 
@@ -31,6 +32,26 @@ uint64_t number_of(const link::Backend& primary) {
   return hash_of(cluster::HashKind::kXxh3, primary.label()) % kNumbers;
 }
 
+constexpr uint64_t kShardPlaces = kPlaces >> 10;
+
+/// Returns a number from 1 to 1023 that changes with the shard's primary.
+uint32_t tag_of(const relay::ShardPlan& shard) {
+  constexpr uint64_t kTags = 1023;
+  const uint64_t of_name = hash_of(cluster::HashKind::kXxh3, shard.name) % kTags;
+  return static_cast<uint32_t>(1 + (of_name + shard.since) % kTags);
+}
+
+/// Returns the client's cursor, after a shard has answered with `place`.
+uint64_t cursor_in_shards(const PoolPlan& pool, const Join& join, uint64_t place) {
+  const size_t shard = join.opcode;
+  // A new primary may have answered to the cursor of the former one. The old tag then restarts.
+  const bool is_stale = shard >= pool.shards.size() || tag_of(pool.shards[shard]) != join.opaque;
+  if (place != 0 || is_stale)
+    return cursor_of(shard, join.opaque * kShardPlaces + place % kShardPlaces);
+  if (shard + 1 == pool.shards.size()) return 0;
+  return cursor_of(shard + 1, tag_of(pool.shards[shard + 1]) * kShardPlaces);
+}
+
 }  // namespace
 
 Progress Scans::send(const Command& command) {
@@ -38,27 +59,50 @@ Progress Scans::send(const Command& command) {
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
   const PoolPlan& plan = *pool.plan;
+  if (!plan.shards.empty()) return send_to_shard(command);
   const bool may_be_replaced = plan.follows_servers && !plan.by_slot;
   if (plan.members.size() == 1 && !may_be_replaced) {
     return forwarder_.send(command, relay_.backends.any(pool, session));
   }
-  std::vector<std::string_view> words(arguments.begin(), arguments.end());
   const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
   if (!cursor) return replies_.refuse(session, "ERR invalid cursor");
   const uint64_t number = *cursor < kPlaces ? 0 : *cursor / kPlaces - 1;
   const auto member = may_be_replaced ? plan.members.front() : backend_from(plan, number);
   if (!member) return replies_.send(session, "*2\r\n$1\r\n0\r\n*0\r\n");
   link::Backend& backend = relay_.backends[*member];
-  link::Link* link = nullptr;
-  if (const Stop stop = databases_.pick(session, backend, Use::kShared, link)) return *stop;
   // If the cursor's backend was skipped, the next backend starts at position 0.
   const uint64_t own = may_be_replaced ? number_of(backend) : *member;
   const bool goes_on = *cursor < kPlaces || own == number;
-  const std::string place = std::to_string(goes_on ? *cursor % kPlaces : 0);
-  words[1] = place;
+  return send_part(command, backend, goes_on ? *cursor % kPlaces : 0);
+}
+
+Progress Scans::send_to_shard(const Command& command) {
+  const auto cursor = base::parse_integer<uint64_t>(command.arguments[1]);
+  if (!cursor) return replies_.refuse(command.session, "ERR invalid cursor");
+  const auto& shards = relay_.pools[command.session.pool].plan->shards;
+  // A SCAN inside MULTI returns the cursors of the server, which have no tag.
+  const bool is_plain = *cursor < kShardPlaces;
+  const uint64_t named = *cursor / kPlaces - 1;
+  const bool goes_on =
+      named < shards.size() && *cursor % kPlaces / kShardPlaces == tag_of(shards[named]);
+  const auto shard = static_cast<uint16_t>(goes_on ? named : 0);
+  return send_part(command, relay_.backends[shards[shard].primary],
+                   goes_on || is_plain ? *cursor % kShardPlaces : 0, shard, tag_of(shards[shard]));
+}
+
+Progress Scans::send_part(const Command& command, link::Backend& backend, uint64_t place,
+                          uint16_t shard, uint32_t tag) {
+  Session& session = command.session;
+  link::Link* link = nullptr;
+  if (const Stop stop = databases_.pick(session, backend, Use::kShared, link)) return *stop;
+  std::vector<std::string_view> words(command.arguments.begin(), command.arguments.end());
+  const std::string own_cursor = std::to_string(place);
+  words[1] = own_cursor;
   text_.clear();
-  wire::append_command(text_, words);
+  if (!append_hiding_script(relay_, command, words, text_)) wire::append_command(text_, words);
   Join& join = relay_.joins.open(session, JoinKind::kScan, 1, false);
+  join.opcode = shard;
+  join.opaque = tag;
   const wire::CommandForm form = command.form();
   const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
   relay_.requests.append(*link, text_);
@@ -82,7 +126,9 @@ bool Scans::render(const Join& join, std::string& out) {
   uint64_t cursor = 0;
   const cluster::BackendId member = fragment.backend;
   const PoolPlan& plan = *relay_.pools[relay_.backends[member].pool()].plan;
-  if (plan.follows_servers && !plan.by_slot) {
+  if (join.opaque != 0) {
+    cursor = cursor_in_shards(plan, join, *place);
+  } else if (plan.follows_servers && !plan.by_slot) {
     if (*place != 0) cursor = cursor_of(number_of(relay_.backends[member]), *place);
   } else if (*place != 0) {
     cursor = cursor_of(member, *place);

@@ -12,6 +12,9 @@
 // With one backend, cursors pass unchanged. The exception is Sentinel, where a new primary has its
 // keys in another order. There the number is a hash of the address, so a failover restarts the
 // SCAN.
+//
+// In a pool with shards, the number is the shard's place, and the top ten of the 43 bits are a tag
+// of its name and its primary's reign. A cursor with another tag restarts the SCAN.
 #pragma once
 
 #include <string>
@@ -35,6 +38,11 @@ class Scans {
   bool render(const Join& join, std::string& out);
 
  private:
+  Progress send_to_shard(const Command& command);
+  /// Sends the command with the backend's own cursor. The join gets `shard` and `tag`.
+  Progress send_part(const Command& command, link::Backend& backend, uint64_t place,
+                     uint16_t shard = 0, uint32_t tag = 0);
+
   Core& relay_;
   OwnReplies& replies_;
   Databases& databases_;

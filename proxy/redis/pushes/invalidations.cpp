@@ -7,6 +7,7 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/common/view_key.h"
 #include "proxy/relay/process_facts.h"
 
 namespace quorate::redis {
@@ -306,6 +307,7 @@ void Invalidations::on_untracked(Session& session, uint32_t slot, std::string_vi
   const auto lookup = is_framed ? wire::look_up_command(framed.arguments) : wire::CommandLookup{};
   if (!is_framed || lookup.error != wire::CommandError::kNone) return queue_.add(session, slot, {});
   const wire::CommandSpec& spec = *lookup.spec;
+  if (spec.id == wire::RedisCommand::kMulti) return queue_.add(session, slot, {});
   const bool reads = spec.flags.has(wire::CommandFlag::kReadonly) ||
                      spec.categories.has(wire::AclCategory::kScripting);
   if (!reads) return;
@@ -343,6 +345,11 @@ void Invalidations::on_invalidation(Link& link, const link::ReplyPiece& piece) {
   if (!session->tracking->is_on) return;  // the client's later reads are newer than this change
   message.remove_prefix(kInvalidate.size());
   const bool names_keys = message.starts_with('*') && !message.starts_with("*-1");
+  std::string visible;
+  if (names_keys && remove_view_key(*relay_.backends.pool_of(link).plan, message, visible)) {
+    if (visible.empty()) return;
+    message = visible;
+  }
   if (names_keys && session->versioned()) return broadcasts_.on_reported(*session, link, message);
   queue_.add(*session, slot_behind(*source), names_keys ? message : std::string_view{});
 }
@@ -400,6 +407,7 @@ void Invalidations::revive() {
     const Backend& backend = relay_.backends[entry.second];
     if (session == nullptr || session->dead || session->tracking == nullptr) return true;
     if (!session->tracking->options.broadcasts || backend.removed()) return true;
+    if (relay_.leads.is_led(backend)) return true;
     if (!backend.available()) return false;  // revive() runs again when the backend is ready
     is_any_available = true;
     if (session->tracking->change != nullptr) return false;

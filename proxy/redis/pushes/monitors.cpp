@@ -4,6 +4,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/common/view_key.h"
 #include "proxy/relay/process_facts.h"
 
 namespace quorate::redis {
@@ -24,6 +25,9 @@ constexpr std::string_view kOwnWords[] = {
     "\"CLIENT\" \"IMPORT-SOURCE\"",
     "\"COMMAND\" \"INFO\"",
     "\"Ping\"",
+    "\"INFO\" \"Server\"",
+    "\"SUBSCRIBE\" \"~q:e:",
+    "\"UNSUBSCRIBE\" \"~q:e:",
     "\"mULTI\"",
     "\"eXEC\"",
     "\"wATCH\"",
@@ -43,8 +47,9 @@ bool is_proxy_request(std::string_view line) {
   const size_t at = line.find(kBehindAddress);
   if (at == std::string_view::npos) return false;
   line.remove_prefix(at + kBehindAddress.size());
-  return std::ranges::any_of(kOwnWords,
-                             [line](std::string_view words) { return line.starts_with(words); });
+  return is_about_view_key(line) || std::ranges::any_of(kOwnWords, [line](std::string_view words) {
+           return line.starts_with(words);
+         });
 }
 
 }  // namespace
@@ -156,6 +161,7 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   feeds.erase(feed);
   const Backend& backend = relay_.backends[link.backend()];
   if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;
+  if (relay_.leads.is_led(backend) && backend.available()) return;  // a hand-over: see revive()
   std::string error;
   wire::append_error(
       error, "ERR backend " + backend.label() + " lost: what it is told is not shown any more");

@@ -9,6 +9,7 @@
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/common/view_key.h"
 
 namespace quorate::redis {
 
@@ -183,6 +184,10 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
       subscriber.wanted.push_back(topic.number);
     }
   }
+  if (moves_.any_in(session.pool)) {
+    relay_.leads.resume_soon();
+    return Verdict::kNoLead;
+  }
   const auto refuse = [&](std::string_view error) {
     refusal_ = error;
     release_wanted(subscriber);
@@ -196,6 +201,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
       const Topic& topic = *by_number_[number];
       if (!is_open) {
         if (!has_home(topic, backend)) continue;
+        if (relay_.leads.waits_after_failure(backend)) return Verdict::kNoLead;
         refuse("ERR backend " + backend.label() + " unavailable");
         return Verdict::kLost;
       }
@@ -387,6 +393,7 @@ bool Subscriptions::remove_orphans(size_t most) {
 }
 
 void Subscriptions::on_time() {
+  moves_.on_time();
   const bool had_room = remove_orphans(limits::kTopicsAtOnce);
   if (!orphans_.empty()) relay_.turn.wake_in(had_room ? kBetweenSteps : kWhileFeedIsFull);
 }
@@ -504,7 +511,8 @@ void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
   feed = Feed{};
   feed.lost_at = relay_.turn.now();
   for (const auto& [number, id] : waiters) relay_.clients.on_answer(id);
-  if (misses) close_affected_subscribers(backend);
+  moves_.on_feed_lost(backend);
+  if (misses && !relay_.leads.is_led(backend)) close_affected_subscribers(backend);
   if (!backend.available()) return;
   constexpr base::Duration kSoon = std::chrono::milliseconds(1);
   relay_.turn.wake_in(std::max(backend.feed().times.not_before - relay_.turn.now(), kSoon));
@@ -514,7 +522,8 @@ void Subscriptions::close_affected_subscribers(const Backend& backend) {
   const std::string error =
       "ERR backend " + backend.label() + " lost: messages may have been missed";
   for_each_topic(backend.pool(), [&](const Topic& topic) {
-    if (!topic.subscribers.empty() && has_home(topic, backend)) end_subscribers(topic, error);
+    if (!topic.subscribers.empty() && has_home(topic, relay_.leads.lead_of(backend)))
+      end_subscribers(topic, error);
   });
 }
 
@@ -577,9 +586,14 @@ void Subscriptions::on_feed_reply(Feed& feed, Backend& backend, std::string_view
                                          : Kind::kShard;
   if (kind == Kind::kShard && what != "smessage") return on_answered(feed, {});
   const std::string_view name = reader.next();
+  if (moves_.takes(backend, name)) return;
   if (kind != Kind::kShard) {
     const std::string_view channel = kind == Kind::kPattern ? reader.next() : name;
     if (is_broadcast(backend.pool(), channel, backend)) return;
+    if (is_keyspace_channel(channel) &&
+        is_event_of_view_key(*relay_.pools[backend.pool()].plan, channel, reader.next())) {
+      return;
+    }
     if (relay_.pools[backend.pool()].plan->is_echo_channel(channel)) return;
   }
   if (const Topic* topic = find(backend.pool(), kind, name)) deliver(backend.feed(), *topic, reply);
@@ -599,6 +613,7 @@ void Subscriptions::on_answered(Feed& feed, std::string_view error) {
     feed.waiters.pop_front();
     relay_.clients.on_answer(id);
   }
+  moves_.on_answered();
 }
 
 void Subscriptions::deliver(link::Link& feed, const Topic& topic, std::string_view message) {

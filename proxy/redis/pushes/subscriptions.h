@@ -40,6 +40,7 @@
 #include "consensus/base/short_list.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/fan_out.h"
+#include "proxy/redis/pushes/feed_moves.h"
 #include "proxy/relay/subscriber_counts.h"
 #include "proxy/session/session.h"
 
@@ -55,6 +56,7 @@ class Subscriptions final : public Receiver {
     kReady,    ///< the backends send messages of all topics
     kWait,     ///< the command must return Wait::kQuestion
     kFull,     ///< the command must return Wait::kBackend
+    kNoLead,   ///< the command must return Wait::kLead
     kRefused,  ///< refusal() has the error, without its "-"
     kLost,     ///< a backend is unavailable; refusal() has the error
   };
@@ -86,10 +88,28 @@ class Subscriptions final : public Receiver {
   /// Removes all subscriptions of a session that has closed or sent RESET.
   void forget(Session& session);
 
+  // For FeedMoves.
+  /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
+  void revive(link::Backend& backend);
+  /// Sends a command about a channel of the proxy on the backend's open feed.
+  void send_own(link::Backend& backend, std::string_view command, std::string_view channel) {
+    send(backend, feed_of(backend), {command, channel});
+  }
+  /// Returns true if the backend has confirmed all topics.
+  bool is_confirmed(const link::Backend& backend) {
+    const Feed& feed = feed_of(backend);
+    return feed.asked != 0 && feed.answered == feed.asked && !feed.behind;
+  }
+  /// Closes the subscribers that may have missed messages of the backend, or of its shard.
+  void close_affected_subscribers(const link::Backend& backend);
+
   /// Takes everything that arrives on a feed.
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_feed_lost(link::Backend& backend, bool misses) override;
   void on_backend_ready(link::Backend& backend, const link::Link& link) override;
+  void on_lead_moved(link::Backend& former, bool is_planned) override {
+    moves_.begin(former, is_planned);
+  }
   void on_plan() override;
   void check_timeouts(link::Backend& backend) override;
   void on_time() override;
@@ -162,8 +182,6 @@ class Subscriptions final : public Receiver {
   bool is_used(uint32_t pool) const;
 
   void on_piece(link::Link& feed, const link::ReplyPiece& piece);
-  /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
-  void revive(link::Backend& backend);
   /// Subscribes to the topics that the feed lacks, as far as its queue has room.
   void catch_up(link::Backend& backend, Feed& feed);
   Feed& feed_of(const link::Backend& backend);
@@ -182,7 +200,6 @@ class Subscriptions final : public Receiver {
   void on_answered(Feed& feed, std::string_view error);
   void on_feed_reply(Feed& feed, link::Backend& backend, std::string_view reply);
   void deliver(link::Link& feed, const Topic& topic, std::string_view message);
-  void close_affected_subscribers(const link::Backend& backend);
   void end_subscribers(const Topic& topic, std::string_view error);
 
   Core& relay_;
@@ -193,6 +210,7 @@ class Subscriptions final : public Receiver {
   std::vector<std::unique_ptr<Feed>> feeds_;  // by backend
   std::deque<Orphan> orphans_;
   FanOut fan_out_{relay_};
+  FeedMoves moves_{relay_, *this};
   std::string bytes_;
   std::string refusal_;
 };

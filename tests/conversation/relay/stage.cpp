@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/replication/versioned_links.h"
 
@@ -322,6 +323,10 @@ bool Stage::act(std::string_view who, std::string_view what) {
       replicas_->hold(static_cast<uint32_t>(who[0] - 'A'), key, meta, what);
       return true;
     }
+    if (verb == "restarts") {
+      ++restarts_[who[0]];
+      return true;
+    }
     if (verb == "refuses" || verb == "accepts" || verb == "hangs" || verb == "is") {
       welcomes_[who[0]] = verb == "refuses"   ? Welcome::kRefuses
                           : verb == "accepts" ? Welcome::kAccepts
@@ -467,12 +472,16 @@ void Stage::answer_greetings() {
     const char letter = static_cast<char>('A' + socket.backend);
     const bool silent = welcomes_.contains(letter) && welcomes_.at(letter) == Welcome::kSilent;
     if (silent || socket.link->state() != link::LinkState::kHandshake) return;
-    socket.from_relay.clear();
+    const bool asks_run_id = std::exchange(socket.from_relay, {}).ends_with("Server\r\n");
+    const uint32_t replies = socket.link->greeting_replies_left() - (asks_run_id ? 1 : 0);
     const bool is_versioned = redis::is_versioned(loop_->core(), *socket.link);
-    socket.to_relay += greeting_replies(socket.link->flavor(),
-                                        is_versioned ? 1 : socket.link->greeting_replies_left(),
+    socket.to_relay += greeting_replies(socket.link->flavor(), is_versioned ? 1 : replies,
                                         100 + socket.number, redis_version_);
     if (is_versioned) socket.to_relay += Replicas::greeting_replies();
+    if (asks_run_id) {
+      const std::string run_id = letter + std::string(restarts_[letter], '\'');
+      wire::append_bulk(socket.to_relay, "# Server\r\nrun_id:" + run_id + "\r\n");
+    }
   });
 }
 

@@ -12,6 +12,7 @@
 //   A< +OK | FENCE 1              with fences=shown: the right reply to the first fence in flight
 //   1 ends · breaks · takes 100 · takes nothing · takes all        A likewise
 //   A refuses · hangs · accepts · is silent    the outcome of the next connections to A
+//   A restarts                    the next connections to A reach another process
 //   news A answers · unreachable · readonly · replaced    from the control thread (BackendNews)
 //   A holds k META VALUE          with quorum=yes: the state that replica A gives to direct reads
 //   reconfigure · out of touch    with quorum=yes: a slot changes its replicas; the group is lost
@@ -93,6 +94,7 @@ class Stage {
   std::map<uint64_t, Seen> seen_;         // by the socket's number
   std::map<uint64_t, FenceAnswers> fences_;
   std::map<char, Welcome> welcomes_;
+  std::map<char, size_t> restarts_;
   std::vector<simulation::Dial> waiting_;
   bool together_ = false;
   bool shows_fences_ = false;

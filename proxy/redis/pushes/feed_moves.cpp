@@ -1,0 +1,122 @@
+#include "proxy/redis/pushes/feed_moves.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "backends/wire/resp_write.h"
+#include "consensus/cluster/shard.h"
+#include "proxy/redis/pushes/subscriptions.h"
+
+namespace quorate::redis {
+
+namespace {
+
+/// A former primary follows its successor for at least this long.
+constexpr std::chrono::seconds kLongestFeedMove{2};
+
+bool has_open_feed(link::Backend& backend) {
+  return backend.feed().state() != link::LinkState::kClosed;
+}
+
+}  // namespace
+
+void FeedMoves::begin(link::Backend& former, bool is_planned) {
+  link::Backend& successor = relay_.leads.lead_of(former);
+  // The lead has moved again before the feed has arrived.
+  const auto earlier = std::ranges::find(moves_, &former, &Move::successor);
+  if (earlier != moves_.end()) {
+    Move overtaken = std::move(*earlier);
+    moves_.erase(earlier);
+    is_planned = is_planned && overtaken.is_complete();
+    end(overtaken);
+  }
+  if (!has_open_feed(former)) return;
+  if (is_planned) subscriptions_.revive(successor);
+  if (!is_planned || !has_open_feed(successor)) {
+    relay_.losses.give_up(former.feed());
+    return subscriptions_.close_affected_subscribers(former);
+  }
+  Move move{
+      .former = &former,
+      .successor = &successor,
+      .channel = std::string(cluster::kEchoPrefix) + "m" + std::to_string(relay_.random.next()),
+      .deadline = relay_.turn.now() + kLongestFeedMove};
+  subscriptions_.send_own(former, "SUBSCRIBE", move.channel);
+  subscriptions_.send_own(successor, "SUBSCRIBE", move.channel);
+  relay_.turn.wake_at(move.deadline);
+  moves_.push_back(std::move(move));
+}
+
+bool FeedMoves::any_in(uint32_t pool) const {
+  return std::ranges::any_of(moves_,
+                             [pool](const Move& move) { return move.former->pool() == pool; });
+}
+
+void FeedMoves::on_answered() {
+  for (Move& move : moves_) {
+    if (move.is_published || !subscriptions_.is_confirmed(*move.former) ||
+        !subscriptions_.is_confirmed(*move.successor)) {
+      continue;
+    }
+    link::Link* link = relay_.links.for_question(*move.successor);
+    if (link == nullptr) continue;
+    move.is_published = true;
+    std::string bytes;
+    wire::append_command(bytes, {"PUBLISH", move.channel, "mark"});
+    relay_.requests.append(*link, bytes);
+    relay_.requests.expect(*link, {.detail = link->redis.database, .arrival = relay_.turn.now()});
+  }
+}
+
+bool FeedMoves::judge(const link::Backend& backend, std::string_view topic) {
+  const auto move = std::ranges::find_if(
+      moves_, [&](const Move& one) { return one.former == &backend || one.successor == &backend; });
+  if (move == moves_.end()) return false;
+  const bool is_former = move->former == &backend;
+  if (topic != move->channel) return is_former ? move->former_has_mark : !move->is_complete();
+  (is_former ? move->former_has_mark : move->successor_has_mark) = true;
+  if (move->is_complete()) {
+    move->deadline = relay_.turn.now();  // a link cannot be closed while it is being read
+    relay_.turn.wake_at(move->deadline);
+  } else if (!is_former) {
+    move->is_paused = true;
+    move->successor->feed().wants_reading = false;
+    relay_.turn.attend(move->successor->feed());
+  }
+  return true;
+}
+
+void FeedMoves::on_feed_lost(const link::Backend& backend) {
+  for (Move& move : moves_) {
+    if (move.successor != &backend && (move.former != &backend || move.former_has_mark)) continue;
+    move.deadline = relay_.turn.now();
+    relay_.turn.wake_at(move.deadline);
+  }
+}
+
+void FeedMoves::on_time() {
+  for (Move& move : std::exchange(moves_, {})) {
+    if (move.deadline <= relay_.turn.now()) {
+      end(move);
+    } else {
+      relay_.turn.wake_at(move.deadline);
+      moves_.push_back(std::move(move));
+    }
+  }
+}
+
+void FeedMoves::end(const Move& move) {
+  relay_.losses.give_up(move.former->feed());
+  if (!move.is_complete()) subscriptions_.close_affected_subscribers(*move.former);
+  if (!has_open_feed(*move.successor)) return;
+  subscriptions_.send_own(*move.successor, "UNSUBSCRIBE", move.channel);
+  link::Link& feed = move.successor->feed();
+  if (!move.is_paused) return;
+  feed.wants_reading = true;
+  relay_.turn.attend(feed);
+  relay_.backends.resume_later(feed);
+  relay_.turn.set_ready_work(true);
+}
+
+}  // namespace quorate::redis

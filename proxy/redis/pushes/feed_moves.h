@@ -1,0 +1,65 @@
+// FeedMoves: moves a worker's feed from a former primary to its successor. After a planned
+// hand-over, no message is lost, repeated or out of order.
+//
+// The former primary follows its successor for a moment, so both send the same messages in the same
+// order. The worker subscribes at both to a channel of its own, and publishes one mark there:
+//
+//   former primary    m1 m2 m3 MARK m4 …      delivered up to the mark
+//   successor            m2 m3 MARK m4 …      delivered from the mark on, after m3 has left
+//
+// If the move was not planned, or a mark does not arrive in time, messages may have been missed.
+// The affected subscribers are then closed, as for any lost feed (subscriptions.h).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/redis/common/relay_names.h"
+
+namespace quorate::redis {
+
+class Subscriptions;
+
+class FeedMoves {
+ public:
+  FeedMoves(Core& relay, Subscriptions& subscriptions)
+      : relay_(relay), subscriptions_(subscriptions) {}
+
+  void begin(link::Backend& former, bool is_planned);
+  /// Returns true if a feed of the pool moves. The former primary would lack a new subscription.
+  bool any_in(uint32_t pool) const;
+  /// Returns true if a message of this backend's feed must not be delivered. `topic` is its channel
+  /// or pattern.
+  bool takes(const link::Backend& backend, std::string_view topic) {
+    return !moves_.empty() && judge(backend, topic);
+  }
+  /// Publishes the marks of the moves whose subscriptions are all confirmed.
+  void on_answered();
+  void on_feed_lost(const link::Backend& backend);
+  void on_time();
+
+ private:
+  struct Move {
+    link::Backend* former;
+    link::Backend* successor;
+    std::string channel;
+    base::Instant deadline;
+    bool is_published = false;
+    bool former_has_mark = false;
+    bool successor_has_mark = false;
+    bool is_paused = false;  ///< the successor's feed is not read, because its mark came first
+
+    bool is_complete() const { return former_has_mark && successor_has_mark; }
+  };
+
+  bool judge(const link::Backend& backend, std::string_view topic);
+  void end(const Move& move);
+
+  Core& relay_;
+  Subscriptions& subscriptions_;
+  std::vector<Move> moves_;
+};
+
+}  // namespace quorate::redis
