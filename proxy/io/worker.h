@@ -154,8 +154,9 @@ class Worker {
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
   redis::RedisDialect redis_{core_};
-  memcached::TextDialect memcached_text_{core_};
-  memcached::BinaryDialect memcached_binary_{core_};
+  memcached::Followers memcached_followers_{core_};
+  memcached::TextDialect memcached_text_{core_, memcached_followers_};
+  memcached::BinaryDialect memcached_binary_{core_, memcached_followers_};
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   std::vector<ListenHandle*> listeners_;
   std::vector<std::unique_ptr<const std::string>> addresses_;  // sessions point to these

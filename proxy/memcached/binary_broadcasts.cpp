@@ -74,6 +74,7 @@ Progress BinaryBroadcasts::send(Session& session, const wire::BinaryRequest& req
   join.opaque = request.opaque;
   join.memory.keys = request.key;
   broadcast.send(session, join, bytes, has_odd_topic(request));
+  broadcast.tell_followers(followers_, request);
   return kDone;
 }
 

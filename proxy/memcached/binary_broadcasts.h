@@ -6,12 +6,14 @@
 #include <string_view>
 
 #include "proxy/memcached/binary_replies.h"
+#include "proxy/memcached/followers.h"
 
 namespace quorate::memcached {
 
 class BinaryBroadcasts {
  public:
-  BinaryBroadcasts(relay::Core& relay, BinaryReplies& replies) : relay_(relay), replies_(replies) {}
+  BinaryBroadcasts(relay::Core& relay, BinaryReplies& replies, Followers& followers)
+      : relay_(relay), replies_(replies), followers_(followers) {}
 
   /// Sends `bytes`, the forwarded form of `request`, to all backends.
   Progress send(Session& session, const wire::BinaryRequest& request, std::string_view bytes);
@@ -21,6 +23,7 @@ class BinaryBroadcasts {
  private:
   relay::Core& relay_;
   BinaryReplies& replies_;
+  Followers& followers_;
 };
 
 }  // namespace quorate::memcached

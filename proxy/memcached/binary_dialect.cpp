@@ -62,7 +62,15 @@ Progress BinaryDialect::begin_large(Session& session) {
   text_.clear();
   wire::append_loud(request_, text_);
   relay_.uploads.begin(session, *link, text_, traits());
+  if (link->is_lent() && followers_.wants(false)) followers_.on_request(*link, request_);
   return kDone;
+}
+
+void BinaryDialect::on_gathered(link::Link& link, std::string_view request) {
+  if (!followers_.wants(false)) return;
+  const wire::MemcachedLimits limits{.value = INT32_MAX};
+  wire::frame_binary_request(request.data(), request.data() + request.size(), limits, request_);
+  followers_.on_request(link, request_);
 }
 
 relay::Dialect::LargePart BinaryDialect::feed_large(Session& session, const char* begin,
@@ -120,6 +128,9 @@ Progress BinaryDialect::to_one(Session& session, link::Backend& backend, const c
   const std::string_view bytes = forwarded_form(frame);
   const relay::Fenced fenced(relay_.fences, *link, has_odd_topic(request_));
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits());
+  if (followers_.wants(request_.loud == BinaryOpcode::kGet || request_.loud == BinaryOpcode::kGetK))
+      [[unlikely]]
+    followers_.on_request(*link, request_);
   return kDone;
 }
 

@@ -11,17 +11,20 @@
 #include "proxy/memcached/binary_broadcasts.h"
 #include "proxy/memcached/binary_replies.h"
 #include "proxy/memcached/common_dialect.h"
+#include "proxy/memcached/followers.h"
 #include "proxy/memcached/sasl_logins.h"
 
 namespace quorate::memcached {
 
 class BinaryDialect final : public CommonDialect {
  public:
-  explicit BinaryDialect(relay::Core& relay) : CommonDialect(relay), relay_(relay) {}
+  BinaryDialect(relay::Core& relay, Followers& followers)
+      : CommonDialect(relay), relay_(relay), followers_(followers) {}
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session&) override { return kDone; }
+  void on_gathered(link::Link& link, std::string_view request) override;
   void refuse_held(Session&, link::ClientLimit) override {}
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
@@ -42,12 +45,13 @@ class BinaryDialect final : public CommonDialect {
   relay::RequestTraits traits() const;
 
   relay::Core& relay_;
+  Followers& followers_;
   wire::BinaryRequest request_;  // the request being dispatched
   std::string text_;
   uint32_t last_opaque_ = 0;
   BinaryReplies replies_{relay_};
   SaslLogins logins_{relay_, replies_};
-  BinaryBroadcasts broadcasts_{relay_, replies_};
+  BinaryBroadcasts broadcasts_{relay_, replies_, followers_};
 };
 
 }  // namespace quorate::memcached

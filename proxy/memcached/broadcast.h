@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/memcached/followers.h"
 #include "proxy/relay/core.h"
 #include "proxy/relay/join.h"
 
@@ -27,6 +28,12 @@ class Broadcast {
   /// Returns a new join for the replies. REQUIRES: pick() returned kLink.
   relay::Join& open(Session& session, relay::JoinKind kind, bool is_write, bool is_silent);
   void send(Session& session, relay::Join& join, std::string_view bytes, bool needs_fences);
+  /// Tells the followers of every recipient, if the request is a write. REQUIRES: send() has run.
+  void tell_followers(Followers& followers, const auto& request) const {
+    for (const Recipient& one : recipients_) {
+      if (one.link != nullptr && followers.wants(false)) followers.on_request(*one.link, request);
+    }
+  }
 
  private:
   struct Recipient {

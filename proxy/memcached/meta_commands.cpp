@@ -54,6 +54,8 @@ Progress MetaCommands::send(Session& session, const wire::TextRequest& request, 
     checked.detail = static_cast<unsigned char>(flag);
   }
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), checked);
+  if (followers_.wants(false)) [[unlikely]]
+    followers_.on_request(*link, request);
   return kDone;
 }
 

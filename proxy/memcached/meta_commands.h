@@ -8,13 +8,15 @@
 #include <string>
 
 #include "backends/wire/memcached_text.h"
+#include "proxy/memcached/followers.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {
 
 class MetaCommands {
  public:
-  MetaCommands(relay::Core& relay, TextReplies& replies) : relay_(relay), replies_(replies) {}
+  MetaCommands(relay::Core& relay, TextReplies& replies, Followers& followers)
+      : relay_(relay), replies_(replies), followers_(followers) {}
 
   /// Sends the command to the backend that owns its key. `frame` points to the client's bytes.
   Progress send(Session& session, const wire::TextRequest& request, const char* frame);
@@ -22,6 +24,7 @@ class MetaCommands {
  private:
   relay::Core& relay_;
   TextReplies& replies_;
+  Followers& followers_;
   std::string text_;
   uint32_t last_opaque_ = 0;
 };

@@ -63,6 +63,8 @@ Progress MultiGets::send(Session& session, std::string_view head,
   if (part_count_ == 1) {
     relay_.requests.forward(session, *parts_[0].link, parts_[0].line.data(), parts_[0].line.size(),
                             {});
+    if (followers_.are_used()) [[unlikely]]
+      tell_followers(head, keys);
     return kDone;
   }
   relay::Join& join = relay_.joins.open(session, relay::JoinKind::kTextValues,
@@ -78,7 +80,17 @@ Progress MultiGets::send(Session& session, std::string_view head,
     relay_.requests.append(*parts_[i].link, parts_[i].line);
     relay_.joins.forward_fragment(session, *parts_[i].link, join, i, false);
   }
+  if (followers_.are_used()) [[unlikely]]
+    tell_followers(head, keys);
   return kDone;
+}
+
+void MultiGets::tell_followers(std::string_view head, const std::vector<std::string_view>& keys) {
+  const bool touches = head.starts_with("gat");
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (followers_.wants(!touches))
+      followers_.on_retrieval(*parts_[part_of_key_[i]].link, keys[i], touches);
+  }
 }
 
 bool MultiGets::render(const relay::Join& join, std::string& out) {

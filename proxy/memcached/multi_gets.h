@@ -7,13 +7,15 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/memcached/followers.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {
 
 class MultiGets {
  public:
-  MultiGets(relay::Core& relay, TextReplies& replies) : relay_(relay), replies_(replies) {}
+  MultiGets(relay::Core& relay, TextReplies& replies, Followers& followers)
+      : relay_(relay), replies_(replies), followers_(followers) {}
 
   /// Splits and sends a retrieval. `head` is the command's line up to its keys.
   Progress send(Session& session, std::string_view head, const std::vector<std::string_view>& keys);
@@ -32,9 +34,12 @@ class MultiGets {
 
   Progress split(Session& session, std::string_view head,
                  const std::vector<std::string_view>& keys);
+  /// REQUIRES: split() has just sent the keys.
+  void tell_followers(std::string_view head, const std::vector<std::string_view>& keys);
 
   relay::Core& relay_;
   TextReplies& replies_;
+  Followers& followers_;
   std::vector<Part> parts_;
   size_t part_count_ = 0;          // parts in use; the remaining parts keep their memory
   std::vector<uint32_t> part_of_;  // by backend: the part that takes its next key

@@ -92,6 +92,7 @@ Progress TextBroadcasts::send(Session& session, const wire::TextRequest& request
   relay::Join& join = broadcast.open(session, kind, may_write(request), request.noreply);
   if (!request.words.empty()) join.memory.keys = request.words[0];
   broadcast.send(session, join, forwarded_form(request, frame, text_), is_fenced);
+  broadcast.tell_followers(followers_, request);
   return kDone;
 }
 

@@ -6,13 +6,15 @@
 #include <string>
 
 #include "backends/wire/memcached_text.h"
+#include "proxy/memcached/followers.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {
 
 class TextBroadcasts {
  public:
-  TextBroadcasts(relay::Core& relay, TextReplies& replies) : relay_(relay), replies_(replies) {}
+  TextBroadcasts(relay::Core& relay, TextReplies& replies, Followers& followers)
+      : relay_(relay), replies_(replies), followers_(followers) {}
 
   /// Returns true if the command has words that are passed on unchecked, or if its reply shows raw
   /// keys. Such a command must use send() even in a pool with one backend.
@@ -25,6 +27,7 @@ class TextBroadcasts {
  private:
   relay::Core& relay_;
   TextReplies& replies_;
+  Followers& followers_;
   std::string text_;
 };
 

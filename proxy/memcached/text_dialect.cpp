@@ -99,7 +99,15 @@ Progress TextDialect::begin_large(Session& session) {
   text_.clear();
   wire::append_canonical(request_, text_);
   relay_.uploads.begin(session, *link, text_, traits_of(request_));
+  if (link->is_lent() && followers_.wants(false)) followers_.on_request(*link, request_);
   return kDone;
+}
+
+void TextDialect::on_gathered(link::Link& link, std::string_view request) {
+  if (!followers_.wants(false)) return;
+  const wire::MemcachedLimits limits{.value = INT32_MAX};
+  wire::frame_text_request(request.data(), request.data() + request.size(), limits, request_);
+  followers_.on_request(link, request_);
 }
 
 relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* begin,
@@ -233,6 +241,8 @@ Progress TextDialect::to_one(Session& session, link::Backend& backend, const cha
   }
   const std::string_view bytes = forwarded_form(request_, frame, text_);
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits_of(request_));
+  if (followers_.wants(request_.verb <= TextVerb::kGets)) [[unlikely]]
+    followers_.on_request(*link, request_);
   return kDone;
 }
 

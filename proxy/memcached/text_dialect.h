@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "proxy/memcached/common_dialect.h"
+#include "proxy/memcached/followers.h"
 #include "proxy/memcached/key_dumps.h"
 #include "proxy/memcached/meta_commands.h"
 #include "proxy/memcached/multi_gets.h"
@@ -20,11 +21,13 @@ namespace quorate::memcached {
 
 class TextDialect final : public CommonDialect {
  public:
-  explicit TextDialect(relay::Core& relay) : CommonDialect(relay), relay_(relay) {}
+  TextDialect(relay::Core& relay, Followers& followers)
+      : CommonDialect(relay), relay_(relay), followers_(followers) {}
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session& session) override;
+  void on_gathered(link::Link& link, std::string_view request) override;
   void refuse_held(Session& session, link::ClientLimit limit) override;
   std::string_view last_words(link::ClientLimit limit) const override;
   void next_step(Session& session) override { dumps_.next_step(session); }
@@ -47,13 +50,14 @@ class TextDialect final : public CommonDialect {
   bool may_operate(const Session& session);
 
   relay::Core& relay_;
+  Followers& followers_;
   wire::TextRequest request_;  // the command being dispatched
   std::string text_;
   std::vector<std::string_view> keys_;  // the keys of a large retrieval
   TextReplies replies_{relay_};
-  MultiGets multi_gets_{relay_, replies_};
-  MetaCommands meta_{relay_, replies_};
-  TextBroadcasts broadcasts_{relay_, replies_};
+  MultiGets multi_gets_{relay_, replies_, followers_};
+  MetaCommands meta_{relay_, replies_, followers_};
+  TextBroadcasts broadcasts_{relay_, replies_, followers_};
   KeyDumps dumps_{relay_, replies_};
 };
 

@@ -485,6 +485,7 @@ void Process::on_tick() {
   }
   upkeep_.on_tick();
   following_->on_tick();
+  if (phase_ == Phase::kServing) cache_following_.step(*membership_);
 }
 
 /// Shares the state of the group with the workers.
@@ -646,6 +647,7 @@ void Process::stop(std::string_view why) {
   evidence_.close();
   upkeep_.close();
   if (following_) following_->close();
+  cache_following_.close();
   discoverer_.close();
   if (admin_) admin_->close();
   if (admin_socket_) admin::remove_token(admin_socket_->port());

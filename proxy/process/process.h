@@ -34,6 +34,7 @@
 #include "proxy/process/memory_keeper.h"
 #include "proxy/process/operator_steps.h"
 #include "proxy/process/replica_upkeep.h"
+#include "proxy/process/shards/cache_following.h"
 #include "proxy/process/shards/following.h"
 #include "proxy/process/stray_job.h"
 #include "proxy/process/topology.h"
@@ -136,6 +137,7 @@ class Process final : private admin::Commands {
   Evidence evidence_;
   ReplicaUpkeep upkeep_;
   std::optional<Following> following_;
+  CacheFollowing cache_following_{&loop_, buffer_, topology_};
 
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;

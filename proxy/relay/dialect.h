@@ -65,6 +65,8 @@ class Dialect {
   /// Dispatches a large command that was collected whole. An incomplete command comes here only if
   /// it has LargeInput::may_stream and is no longer moderate. That command then starts to stream.
   virtual Progress step_held(Session& session) = 0;
+  /// A large command that was gathered for a main link has just been queued there.
+  virtual void on_gathered(link::Link&, std::string_view /*request*/) {}
 
   // --- limits ---
 

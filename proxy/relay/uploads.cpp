@@ -60,12 +60,15 @@ Wait Uploads::send_gathered(Session& session) {
     losses_.end_request(backend, request, RequestEnd::kNotExecuted);
     return Wait::kNone;
   }
-  const Fenced fenced(fences_, *link, true);  // as for an upload, nobody has checked the form
-  requests_.forward(session, *link, large->held.data(), large->held.size(),
-                    {.is_write = request.is_write,
-                     .shape = request.shape,
-                     .opcode = request.opcode,
-                     .detail = request.detail});
+  {
+    const Fenced fenced(fences_, *link, true);  // as for an upload, nobody has checked the form
+    requests_.forward(session, *link, large->held.data(), large->held.size(),
+                      {.is_write = request.is_write,
+                       .shape = request.shape,
+                       .opcode = request.opcode,
+                       .detail = request.detail});
+  }
+  dialects_.of(session).on_gathered(*link, large->held);
   return Wait::kNone;
 }
 

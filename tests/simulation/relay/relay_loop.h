@@ -140,8 +140,9 @@ class RelayLoop {
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
   redis::RedisDialect redis_{core_};
-  memcached::TextDialect memcached_text_{core_};
-  memcached::BinaryDialect memcached_binary_{core_};
+  memcached::Followers memcached_followers_{core_};
+  memcached::TextDialect memcached_text_{core_, memcached_followers_};
+  memcached::BinaryDialect memcached_binary_{core_, memcached_followers_};
   size_t next_resident_ = 0;
   uint64_t last_number_ = 0;
   uint64_t last_client_id_ = 0;

@@ -1,0 +1,38 @@
+#include "proxy/memcached/copies/cache_order.h"
+
+#include "proxy/memcached/copies/marks.h"
+
+namespace quorate::memcached {
+
+size_t append_order(std::string& out, Speech speech, const CacheOrder& order) {
+  append_stats(out, speech);
+  if (order.flushes) append_flush(out, speech, 0);
+  if (order.licence != 0) {
+    append_set(out, speech, kLicenceMark, std::to_string(order.licence), kMarkSeconds);
+  } else {
+    append_delete(out, speech, kLicenceMark);
+  }
+  if (order.view != 0) append_set(out, speech, kViewMark, std::to_string(order.view), kMarkSeconds);
+  for (const cluster::BackendSerial follower : order.reports) {
+    append_get(out, speech, report_mark(follower));
+  }
+  return 2 + (order.flushes ? 1 : 0) + (order.view != 0 ? 1 : 0) + order.reports.size();
+}
+
+CacheSight read_sight(const CacheOrder& order, std::span<const std::string> replies) {
+  CacheSight sight{.run_id = process_in(replies[0])};
+  if (sight.run_id.empty()) return {.failure = "its stats lack pid, time or uptime"};
+  if (order.flushes && !is_done(replies[1])) {
+    return {.failure = "refuses flush_all: start it without -F"};
+  }
+  // A full server with -M may refuse to store a mark. That only stops the copies.
+  if (order.licence == 0 && !is_done(replies[order.flushes ? 2 : 1])) {
+    return {.failure = "refuses delete"};
+  }
+  for (const std::string& reply : replies.last(order.reports.size())) {
+    sight.reports.emplace_back(value_in(reply).value_or(""));
+  }
+  return sight;
+}
+
+}  // namespace quorate::memcached

@@ -1,0 +1,31 @@
+// Marks: the small items through which the group's leader and the proxies talk at the servers of a
+// memcached shard. They reach a proxy that has lost touch with the group, too. A mark may vanish at
+// any time, as every item may; a missing mark never permits anything.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "consensus/cluster/topology.h"
+
+namespace quorate::memcached {
+
+/// The licence, at a follower that counts: Shard::since of the primary from which proxies may copy.
+/// The leader deletes it before another server leads.
+inline constexpr std::string_view kLicenceMark = "~q:follows";
+
+/// At the primary: a view that every proxy should know. A proxy with an older view may not know all
+/// followers.
+inline constexpr std::string_view kViewMark = "~q:view";
+
+/// A report, at the primary: a proxy could not tell this follower about a write. Serial 0 stands
+/// for all followers. Each report has a new value, and makes the leader flush the follower.
+inline std::string report_mark(cluster::BackendSerial follower) {
+  return "~q:untold:" + std::to_string(cluster::number(follower));
+}
+
+/// The lifetime of a view mark and of a report.
+inline constexpr uint32_t kMarkSeconds = 10;
+
+}  // namespace quorate::memcached

@@ -1,0 +1,17 @@
+// What a client's request may change at a memcached server, as far as followers must know it. A new
+// lifetime is a change, too: a follower must not keep an item longer than the primary does.
+#pragma once
+
+#include <optional>
+
+#include "backends/wire/memcached_binary.h"
+#include "backends/wire/memcached_text.h"
+#include "proxy/memcached/copies/shard_copies.h"
+
+namespace quorate::memcached {
+
+/// Returns nullopt if the request changes no item. REQUIRES: the request has at most one key.
+std::optional<Write> write_of(const wire::TextRequest& request);
+std::optional<Write> write_of(const wire::BinaryRequest& request);
+
+}  // namespace quorate::memcached

@@ -1,0 +1,102 @@
+#include "proxy/process/shards/cache_following.h"
+
+#include <chrono>
+#include <utility>
+
+#include "backends/memcached/handshake.h"
+#include "proxy/io/clock.h"
+
+namespace quorate::process {
+
+namespace {
+
+constexpr base::Duration kCacheOrderTimeout = std::chrono::seconds(1);
+/// A connection without an order ends after this time.
+constexpr base::Duration kCacheLineIdle = std::chrono::seconds(5);
+
+}  // namespace
+
+void CacheFollowing::step(member::Membership& membership) {
+  membership_ = &membership;
+  if (!membership.standing().leads) {
+    succession_.reset();
+    for (const auto& [serial, line] : std::exchange(lines_, {})) visitor_.end(line.visit);
+    return;
+  }
+  if (!succession_) succession_.emplace();
+  const auto map = membership.map();
+  std::erase_if(lines_, [&](const auto& entry) {
+    return !map->backends.contains(entry.first) && !visitor_.is_open(entry.second.visit);
+  });
+  auto output = succession_->step(*map, io::monotonic_now());
+  for (const memcached::CacheOrder& order : output.orders) give(order);
+  // The map shows the outcome. A change that is lost is decided again.
+  for (cluster::SetShard& change : output.changes) {
+    membership.request(cluster::Change(std::move(change)), [](const group::Outcome&) {});
+  }
+}
+
+std::string CacheFollowing::objection_to(cluster::BackendSerial server) const {
+  return succession_ ? succession_->objection_to(server) : std::string();
+}
+
+void CacheFollowing::close() {
+  succession_.reset();
+  visitor_.close();
+}
+
+void CacheFollowing::give(const memcached::CacheOrder& order) {
+  const auto id = topology_.backend_of(order.server);
+  if (!id) {
+    return succession_->on_sight(order.server, {.failure = "the leader's file lacks the pool"},
+                                 io::monotonic_now());
+  }
+  Line& line = lines_[order.server];
+  if (!visitor_.is_open(line.visit)) dial(*topology_.plan().backends[*id], line);
+  line.has_order = true;
+  std::string requests;
+  const size_t count = memcached::append_order(requests, line.speech, order);
+  visitor_.set_timeout(line.visit, kCacheOrderTimeout);
+  visitor_.ask(line.visit, requests, count, [this, order](const Visitor::Replies& replies) {
+    visitor_.set_timeout(lines_[order.server].visit, kCacheLineIdle);
+    end_order(order.server, memcached::read_sight(order, replies));
+  });
+}
+
+void CacheFollowing::dial(const relay::BackendPlan& server, Line& line) {
+  using memcached::Speech;
+  if (line.visit != VisitId{} && !line.is_greeted && !server.password.empty()) {
+    line.speech = line.speech == Speech::kText ? Speech::kBinary : Speech::kText;
+  }
+  line.is_greeted = false;
+  const link::Flavor flavor = memcached::flavor_of(line.speech);
+  const cluster::BackendSerial serial = server.serial;
+  line.visit = visitor_.open(server, flavor, kCacheOrderTimeout,
+                             [this, serial](const std::string& why) { fail(serial, why); });
+  const link::Greeting greeting =
+      memcached::greeting(flavor, {.user = server.user, .password = server.password});
+  const auto on_replies = [this, serial, flavor](const Visitor::Replies& replies) {
+    for (const std::string& reply : replies) {
+      const std::string refusal = memcached::judge_greeting_reply(flavor, reply).refusal;
+      if (!refusal.empty()) return fail(serial, refusal);
+    }
+    lines_[serial].is_greeted = true;
+  };
+  visitor_.ask(line.visit, greeting.bytes, greeting.replies, on_replies);
+}
+
+void CacheFollowing::fail(cluster::BackendSerial server, const std::string& why) {
+  const Line& line = lines_[server];
+  visitor_.end(line.visit);
+  if (line.has_order) end_order(server, {.failure = why});
+}
+
+void CacheFollowing::end_order(cluster::BackendSerial server, const memcached::CacheSight& sight) {
+  lines_[server].has_order = false;
+  if (!succession_) return;
+  succession_->on_sight(server, sight, io::monotonic_now());
+  // A step looks at every shard, so it comes early only if a shard waits for a primary.
+  if (succession_->has_vacancy()) step(*membership_);
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,52 @@
+// CacheFollowing: carries out what memcached::CacheSuccession decides, while this member leads the
+// group. Each server has one connection, which ends at its first failure.
+//
+// Runs on the control loop. Process calls step() ten times a second.
+#pragma once
+
+#include <uv.h>
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "proxy/member/membership.h"
+#include "proxy/memcached/copies/cache_succession.h"
+#include "proxy/process/topology.h"
+#include "proxy/process/visitor.h"
+
+namespace quorate::process {
+
+class CacheFollowing {
+ public:
+  /// `topology` must outlive this object.
+  CacheFollowing(uv_loop_t* loop, io::ReadBuffer& buffer, const Topology& topology)
+      : visitor_(loop, buffer), topology_(topology) {}
+
+  void step(member::Membership& membership);
+  /// Returns why the server cannot lead or follow, or "". Only the group's leader knows that.
+  std::string objection_to(cluster::BackendSerial server) const;
+  void close();
+
+ private:
+  struct Line {
+    VisitId visit{};
+    /// A server with a password accepts the login in only one protocol.
+    memcached::Speech speech = memcached::Speech::kText;
+    bool is_greeted = false;
+    bool has_order = false;
+  };
+
+  void give(const memcached::CacheOrder& order);
+  void dial(const relay::BackendPlan& server, Line& line);
+  void fail(cluster::BackendSerial server, const std::string& why);
+  void end_order(cluster::BackendSerial server, const memcached::CacheSight& sight);
+
+  Visitor visitor_;
+  const Topology& topology_;
+  member::Membership* membership_ = nullptr;
+  std::optional<memcached::CacheSuccession> succession_;  ///< only while this member leads
+  std::map<cluster::BackendSerial, Line> lines_;
+};
+
+}  // namespace quorate::process

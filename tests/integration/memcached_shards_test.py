@@ -1,0 +1,319 @@
+"""memcached pools with followers, on real servers: what a follower has, and what clients see when it
+takes the lead."""
+
+import base64
+import struct
+import threading
+import time
+
+from harness import connect, main, wait_until
+from links import Links
+from shards import ShardsTest
+
+SET, DELETE, INCREMENT, FLUSH, GET, NOOP, SETQ, DELETEQ, TOUCH, SASL = (
+    0x01, 0x04, 0x05, 0x08, 0x00, 0x0A, 0x11, 0x14, 0x1C, 0x21)
+
+
+class Cache:
+    """A connection in the text protocol, or in the binary protocol."""
+
+    def __init__(self, test, address):
+        self.socket = connect(address)
+        self.file = self.socket.makefile("rb")
+        test.addCleanup(self.socket.close)
+        test.addCleanup(self.file.close)
+
+    def line(self):
+        line = self.file.readline()
+        if not line:
+            raise ConnectionError("closed")
+        return line.rstrip(b"\r\n")
+
+    def ask(self, request):
+        """Returns the lines of all replies to `request`, which may be quiet."""
+        self.socket.sendall(request + b"\r\nmn\r\n")
+        return list(iter(self.line, b"MN"))
+
+    def set(self, key, value, seconds=0):
+        return self.ask(b"set %s 0 %d %d\r\n%s" % (key, seconds, len(value), value))
+
+    def get(self, keys):
+        """Returns {key: value} of the hits."""
+        lines = self.ask(b"get " + b" ".join(keys))
+        assert lines[-1] == b"END", lines[-1]
+        return {head.split()[1]: value for head, value in zip(lines[:-1:2], lines[1::2])}
+
+    def item(self, key):
+        """Returns (value, flags, seconds to live), or None."""
+        lines = self.ask(b"mg %s b v f t u" % base64.b64encode(key))
+        if not lines[0].startswith(b"VA"):
+            return None
+        flags = {word[:1]: word[1:] for word in lines[0].split()[2:]}
+        return lines[1], int(flags[b"f"]), int(flags[b"t"])
+
+    def binary(self, opcode, key=b"", extras=b"", value=b""):
+        """Returns the (status, value) of each reply to the request, which may be quiet."""
+        def packet(code, key=b"", extras=b"", value=b""):
+            body = extras + key + value
+            return struct.pack(">BBHBBHIIQ", 0x80, code, len(key), len(extras), 0, 0, len(body), 0,
+                               0) + body
+        self.socket.sendall(packet(opcode, key, extras, value) + packet(NOOP))
+        replies = []
+        while True:
+            _, code, key_size, extras_size, _, status, size, _, _ = struct.unpack(
+                ">BBHBBHIIQ", self.file.read(24))
+            body = self.file.read(size)
+            if code == NOOP:
+                return replies
+            replies.append((status, body[key_size + extras_size:]))
+
+
+class Writer(threading.Thread):
+    """Sets its keys to rising numbers, in pipelines, and keeps the last acknowledged numbers."""
+
+    def __init__(self, test, member, keys):
+        super().__init__(daemon=True)
+        self.cache = Cache(test, member.proxy.address())
+        self.keys = keys
+        self.acknowledged = {}
+        self.errors = []
+        self.rounds = 0
+        self.ended = threading.Event()
+        test.addCleanup(self.end)
+        self.start()
+
+    def run(self):
+        try:
+            while not self.ended.wait(0.002):
+                value = b"%d" % (self.rounds + 1)
+                replies = self.cache.ask(b"\r\n".join(
+                    b"set %s 0 0 %d\r\n%s" % (key, len(value), value) for key in self.keys))
+                for key, reply in zip(self.keys, replies):
+                    if reply == b"STORED":
+                        self.acknowledged[key] = self.rounds + 1
+                    else:
+                        self.errors.append(reply)
+                self.rounds += 1
+        except OSError as error:
+            self.errors.append(error)
+
+    def go_on(self, rounds=50):
+        goal = self.rounds + rounds
+        wait_until(lambda: self.rounds >= goal, "the writer to go on")
+
+    def end(self):
+        self.ended.set()
+        self.join()
+
+
+class MemcachedShards(ShardsTest):
+    def start(self, names="a", count=2, options=(), **pool):
+        """Returns the members and the servers of a pool with one shard."""
+        servers = [self.memcached(*options) for _ in range(count)]
+        return self.found_with_shards([servers], "async", names, protocol="memcached", **pool), servers
+
+    def cache(self, where):
+        return Cache(self, where.proxy.address() if hasattr(where, "proxy") else where.address)
+
+    def warm(self, proxy, follower, values):
+        """Writes `values` until the follower has checked copies of all."""
+        def is_warm():
+            cold = [key for key in values if follower.item(key) != (values[key], 0, -1)]
+            for key in cold:
+                self.assertEqual(proxy.set(key, values[key]), [b"STORED"])
+            time.sleep(0.1 if cold else 0)
+            return not cold
+        wait_until(is_warm, "the follower to be warm", 60)
+
+    def wait_for_lead(self, members, server):
+        for member in members:
+            wait_until(lambda: server.address in [one["primary"] for one in self.shards(member)],
+                       "the lead to move")
+
+    def wait_for_same(self, proxy, primary, follower, key):
+        """Waits until the follower has the primary's item, with no longer a life."""
+        def is_same():
+            copy, original = follower.item(key), primary.item(key)
+            if copy is None or original is None:
+                if original is not None:  # the follower may have been flushed on a slow machine
+                    proxy.ask(b"\r\n".join([b"mg %s b q" % base64.b64encode(key)] * 20))
+                return copy == original
+            ends_alike = copy[2] == -1 if original[2] == -1 else 3 < copy[2] <= original[2] + 1
+            return copy[:2] == original[:2] and ends_alike
+        wait_until(is_same, f"the follower to have {key!r} as the primary has it")
+
+    def test_every_writing_command_reaches_the_follower(self):
+        (member,), servers = self.start(options=("-I", "4m"))
+        proxy, primary, follower = map(self.cache, (member, *servers))
+        binary = self.cache(member)
+        large = b"x" * 300_000
+        text = [b"set k 5 0 1\r\n8", b"set k 0 100 1 noreply\r\n8", b"replace k 0 0 1\r\n8",
+                b"append k 0 0 1\r\n8", b"prepend k 0 0 1 noreply\r\n8", b"incr k 1", b"decr k 1 noreply",
+                b"touch k 100", b"gat 100 k", b"gats 100 j k l", b"delete k", b"delete k noreply",
+                b"ms k 1 F9 q\r\n8", b"ms k 1 MA\r\n8", b"ms aw== 1 b\r\n8", b"ma k q", b"md k q",
+                b"mg k T100", b"flush_all", b"flush_all noreply", b"flush_all 0",
+                b"set k 0 %d 1\r\n8" % (time.time() + 10_000_000),
+                b"set k 0 0 %d\r\n%s" % (len(large), large),
+                b"ms k %d q\r\n%s" % (len(large), large)]
+        packets = [(SET, b"k", bytes(8), b"8"), (SETQ, b"k", bytes(8), large), (DELETE, b"k"),
+                   (DELETEQ, b"k"), (INCREMENT, b"k", struct.pack(">QQI", 1, 0, 0)),
+                   (TOUCH, b"k", struct.pack(">I", 100)), (FLUSH,)]
+        for request in text + packets:
+            with self.subTest(request=repr(request)[:40]):
+                self.warm(proxy, follower, {b"k": b"7"})
+                if request in text:
+                    proxy.ask(request)
+                else:
+                    binary.binary(*request)
+                self.assertNotEqual(primary.item(b"k"), (b"7", 0, -1))
+                self.wait_for_same(proxy, primary, follower, b"k")
+
+        # A key of the binary protocol may have any bytes, and may be too long for base64.
+        binary.binary(SET, b"a key\r\n", bytes(8), b"1")
+        self.wait_for_same(proxy, primary, follower, b"a key\r\n")
+        direct = self.cache(servers[1])
+        for key in b"a key\r\n", b" " * 250:
+            direct.binary(SET, key, bytes(8), b"old")
+            binary.binary(DELETE, key)
+            wait_until(lambda: direct.binary(GET, key)[0][0] == 1, "the follower to forget the key")
+
+        # A stale item is not copied, and the right to recache it stays with the clients.
+        self.warm(proxy, follower, {b"k": b"7"})
+        proxy.ask(b"set k 0 0 1\r\n8\r\nmd k I")
+        self.warm(proxy, follower, {b"later": b"1"})
+        self.assertIsNone(follower.item(b"k"))
+        wait_until(lambda: b"W" in proxy.ask(b"mg k")[0].split(), "a client to win the item")
+
+        # The pool shows its primaries only.
+        self.assertIn(b"STAT limit_maxbytes %d" % (64 << 20), proxy.ask(b"stats"))
+
+    def test_a_failover_keeps_the_hits_and_shows_no_old_value(self):
+        members, servers = self.start("abc")
+        proxy, follower = self.cache(members[0]), self.cache(servers[1])
+        values = {b"quiet%d" % i: b"%d" % i for i in range(500)}
+        self.warm(proxy, follower, values)
+        writers = [Writer(self, one, [b"%s%d" % (one.name.encode(), i) for i in range(20)])
+                   for one in members]
+        for writer in writers:
+            writer.go_on()
+        servers[0].kill()
+        for writer in writers:
+            writer.end()
+        self.wait_for_lead(members, servers[1])
+        for writer in writers:
+            for key, value in proxy.get(writer.keys).items():
+                self.assertGreaterEqual(int(value), writer.acknowledged[key])
+        self.assertEqual(proxy.get(list(values)), values)
+
+        # The old primary is flushed when it is back, and reads warm it.
+        servers[0].start()
+        returned = self.cache(servers[0])
+        returned.set(b"stranger", b"1")
+        self.wait_for_copies(members[0], [servers])
+        self.assertIsNone(returned.item(b"stranger"))
+        some = list(values)[:10]
+        wait_until(lambda: proxy.get(some * 20) and len(returned.get(some)) == len(some),
+                   "hits to warm the follower")
+
+    def test_a_primary_that_restarts_empty_yields_to_its_follower(self):
+        self.TIMES = {**self.TIMES, "probe_failures": 0}  # nobody ejects the primary
+        (member,), servers = self.start()
+        self.warm(self.cache(member), self.cache(servers[1]), {b"k": b"1"})
+        servers[0].kill()
+        servers[0].start()
+        self.wait_for_lead([member], servers[1])
+        proxy = self.cache(member)
+        wait_until(lambda: proxy.get([b"k"]) == {b"k": b"1"}, "the hit")
+        self.wait_for_copies(member, [servers])
+
+    def test_a_hot_key_ends_alike_and_a_killed_proxy_leaves_nothing_old(self):
+        members, servers = self.start("abc")
+        proxy, primary, follower = map(self.cache, (members[0], *servers))
+        keys = [b"k%d" % i for i in range(200)]
+        self.warm(proxy, follower, {key: b"0" for key in keys})
+        hot = [Writer(self, one, [b"hot"]) for one in members]
+        doomed = Writer(self, members[2], keys)
+        doomed.go_on(20)
+        members[2].kill()
+        for writer in hot[:2]:
+            writer.go_on()
+            writer.end()
+            self.assertEqual(writer.errors, [])
+        doomed.end()
+        self.wait_for_same(proxy, primary, follower, b"hot")
+        wait_until(lambda: all(int(value) >= doomed.acknowledged[key]
+                               for key, value in follower.get(keys).items()),
+                   "the unchecked copies to die")
+
+    def test_a_drain_shows_no_error_and_a_pool_goes_back_to_none(self):
+        members, servers = self.start("ab")
+        proxy = self.cache(members[1])
+        self.warm(proxy, self.cache(servers[1]), {b"k": b"1"})
+        writers = [Writer(self, one, [b"%s%d" % (one.name.encode(), i) for i in range(20)])
+                   for one in members]
+        self.ok(members[0].cli("backend", "drain", servers[0].address, "-p", "p", "--yes"))
+        self.wait_for_lead(members, servers[1])
+        wait_until(lambda: not self.shards(members[0])[0]["followers"], "the old primary to leave")
+        for writer in writers:
+            writer.go_on()
+            writer.end()
+            self.assertEqual(writer.errors, [])
+        self.assertEqual(proxy.get([b"k"]), {b"k": b"1"})
+
+        self.ok(members[0].cli("backend", "ready", servers[0].address, "-p", "p", "--yes"))
+        self.wait_for_copies(members[0], [servers])
+        self.ok(members[0].cli("pool", "set", "p", "consistency=none", "--yes"))
+        wait_until(lambda: not self.shards(members[1])[0]["followers"], "the follower to leave")
+        self.assertEqual(proxy.get([b"k"]), {b"k": b"1"})
+
+    def test_a_proxy_that_cannot_reach_the_follower_has_it_flushed(self):
+        (member,), servers = self.start(options=("-c", "100"))
+        follower = self.cache(servers[1])
+        self.warm(self.cache(member), follower, {b"k": b"1"})
+        # The follower takes no new connection, and so only the older proxy reaches it.
+        pool = {key: value for key, value in member.pools["p"].items() if key != "listen"}
+        self.fill_connections(servers[1])
+        late = self.join("late", [member], pool, role="observer")
+        late.proxy.wait_until_ready()
+        self.wait_for_copies(late, [servers])
+        self.assertEqual(self.cache(late).set(b"k", b"2"), [b"STORED"])
+        wait_until(lambda: follower.get([b"k"]) != {b"k": b"1"}, "the old value to go")
+
+    def fill_connections(self, server):
+        for _ in range(200):
+            try:
+                self.cache(server).ask(b"version")
+            except OSError:
+                return
+        self.fail("the server takes any number of connections")
+
+    def test_a_proxy_with_an_old_map_has_the_new_follower_flushed(self):
+        links = Links()
+        self.addCleanup(links.close)
+        servers = [self.memcached(), self.memcached()]
+        servers[1].kill()
+        pool = {"protocol": "memcached", "consistency": "async",
+                "backends": [[one.address for one in servers]]}
+        members = self.found("abc", pool, links)
+        wait_until(lambda: self.shards(members[2]), "the shard to be known")
+        links.isolate("c", "ab")
+        servers[1].start()
+        self.wait_for_copies(members[0], [servers])
+        follower = self.cache(servers[1])
+        self.warm(self.cache(members[0]), follower, {b"k": b"1"})
+        self.assertEqual(self.shards(members[2])[0]["followers"], [])
+        self.assertEqual(self.cache(members[2]).set(b"k", b"2"), [b"STORED"])
+        wait_until(lambda: follower.item(b"k") is None, "the old value to go")
+
+    def test_a_value_that_is_too_large_for_the_follower_stays_a_miss(self):
+        servers = [self.memcached(), self.memcached("-I", "128k", "-o", "slab_chunk_max=16384")]
+        (member,) = self.found_with_shards([servers], "async", protocol="memcached")
+        proxy, follower = self.cache(member), self.cache(servers[1])
+        self.warm(proxy, follower, {b"k": b"1"})
+        self.assertEqual(proxy.set(b"k", b"x" * 200_000), [b"STORED"])
+        self.warm(proxy, follower, {b"later": b"1"})
+        self.assertIsNone(follower.item(b"k"))
+
+
+if __name__ == "__main__":
+    main()
