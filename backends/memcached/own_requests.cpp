@@ -175,7 +175,6 @@ MetaReply read_meta_reply(std::string_view reply) {
   std::string_view line = take_until(reply, "\r\n");
   const std::string_view kind = take_until(line, " ");
   MetaReply result;
-  result.is_error = kind.ends_with("ERROR");
   result.is_hit = kind == "HD" || kind == "VA";
   if (!result.is_hit) return result;
   if (kind == "VA") {

@@ -58,7 +58,6 @@ void begin_meta(std::string& out, std::string_view verb, std::string_view key,
 /// The reply to a meta command. The value points into the reply.
 struct MetaReply {
   bool is_hit = false;                    ///< HD or VA
-  bool is_error = false;                  ///< ERROR, CLIENT_ERROR or SERVER_ERROR
   bool is_won = false;                    ///< W: this request has got the right to recache the item
   bool is_stale = false;                  ///< W, X or Z: the item is about to be replaced
   uint64_t token = 0;                     ///< c; always 0 from a server with -C

@@ -262,7 +262,7 @@ class MemcachedShards(ShardsTest):
 
         self.ok(members[0].cli("backend", "ready", servers[0].address, "-p", "p", "--yes"))
         self.wait_for_copies(members[0], [servers])
-        self.ok(members[0].cli("pool", "set", "p", "consistency=none", "--yes"))
+        self.ok(members[0].cli("pool", "set", "-p", "p", "--consistency", "none", "--yes"))
         wait_until(lambda: not self.shards(members[1])[0]["followers"], "the follower to leave")
         self.assertEqual(proxy.get([b"k"]), {b"k": b"1"})
 

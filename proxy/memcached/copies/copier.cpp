@@ -215,8 +215,9 @@ void Copier::on_stored(Item& item, const MetaReply& reply) {
   if (!item.is_open) return;
   item.copy = reply.token;
   item.is_open = reply.is_hit && reply.token != 0;
-  // An error means that the follower has no room for the value. A follower with -C has no tokens.
-  if (reply.is_error || (reply.is_hit && !item.is_open)) undo(item);
+  // A follower with -C has no tokens. One without room for the value has stored nothing, and has
+  // forgotten the old value with the write.
+  if (reply.is_hit && !item.is_open) undo(item);
 }
 
 // --- requests ---
