@@ -48,7 +48,12 @@ void drop_old_losses(Pool& pool) {
 void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next) {
   if (before.primary == next.primary || before.primary.run_id.empty()) return;
   const LossCause cause = cause_of_change(before, next.primary);
-  if (cause == LossCause::kTakeover && before.heir == next.primary.backend) return;
+  // A memcached primary that drains needs no heir, because no command waits for the hand-over.
+  const bool is_planned =
+      before.heir == next.primary.backend ||
+      (pool.rules.protocol == Protocol::kMemcached &&
+       map.backends.at(before.primary.backend).state == BackendState::kDraining);
+  if (cause == LossCause::kTakeover && is_planned) return;
   add_to_sum(pool.losses.count, 1);
   pool.losses.records.push_back(
       {.number = pool.losses.count,

@@ -2,11 +2,14 @@
 takes the lead."""
 
 import base64
+import os
+import socket
 import struct
 import threading
 import time
+import unittest.mock
 
-from harness import connect, main, wait_until
+from harness import connect, main, run, wait_until
 from links import Links
 from shards import ShardsTest
 
@@ -304,6 +307,28 @@ class MemcachedShards(ShardsTest):
         self.assertEqual(self.shards(members[2])[0]["followers"], [])
         self.assertEqual(self.cache(members[2]).set(b"k", b"2"), [b"STORED"])
         wait_until(lambda: follower.item(b"k") is None, "the old value to go")
+
+    def test_servers_with_sasl_forget_and_fail_over(self):
+        database = self.path("sasldb")
+        self.write("memcached.conf", f"mech_list: plain\nsasldb_path: {database}\n")
+        self.ok(run("sh", "-c", f"echo secret | /usr/sbin/saslpasswd2 -p -c -f {database} "
+                                f"-a memcached -u {socket.gethostname()} me"))
+        self.env = {**self.env, "SASL_CONF_PATH": self.folder}
+        with unittest.mock.patch.dict(os.environ, SASL_CONF_PATH=self.folder):
+            servers = [self.memcached("-S") for _ in range(2)]
+        backends = [[{"address": one.address, "user": "me", "password": "secret"} for one in servers]]
+        (member,) = self.found("a", {"protocol": "memcached", "consistency": "async",
+                                     "backends": backends})
+        self.wait_for_copies(member, [servers])
+        proxy, follower = self.cache(member), self.cache(servers[1])
+        self.assertEqual(follower.binary(SASL, b"PLAIN", value=b"\0me\0secret")[0][0], 0)
+        self.assertEqual(follower.binary(SET, b"k", bytes(8), b"old"), [(0, b"")])
+        wait_until(lambda: proxy.binary(SET, b"k", bytes(8), b"new") == [(0, b"")], "the write")
+        wait_until(lambda: follower.binary(GET, b"k")[0][0] == 1, "the follower to forget the key")
+        servers[0].kill()
+        self.wait_for_lead([member], servers[1])
+        wait_until(lambda: proxy.binary(SET, b"k", bytes(8), b"3") == [(0, b"")], "the next write")
+        self.assertEqual(follower.binary(GET, b"k"), [(0, b"3")])
 
     def test_a_value_that_is_too_large_for_the_follower_stays_a_miss(self):
         servers = [self.memcached(), self.memcached("-I", "128k", "-o", "slab_chunk_max=16384")]

@@ -52,8 +52,10 @@ class ShardCopies {
     size_t most_bytes = 0;  ///< for each follower's keys and values
   };
 
-  /// `seed` makes this worker's reports differ from all others.
-  explicit ShardCopies(uint64_t seed) : last_report_(seed) {}
+  /// `seed` makes the reports differ from those of other workers, and the tags from those of an
+  /// earlier object for this shard, whose replies may still arrive.
+  explicit ShardCopies(uint64_t seed)
+      : last_number_(static_cast<uint32_t>(seed >> 33)), last_report_(seed) {}
   ShardCopies(const ShardCopies&) = delete;
   ShardCopies& operator=(const ShardCopies&) = delete;
 
@@ -99,7 +101,7 @@ class ShardCopies {
   Outbox out_;
   std::vector<Server> servers_;  // the primary first
   uint32_t view_ = 0;
-  uint32_t last_number_ = 0;
+  uint32_t last_number_;
   uint64_t last_report_;
   bool needs_view_ = false;  // a write has ended since the view was last asked for
   bool awaits_view_ = false;
