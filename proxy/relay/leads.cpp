@@ -16,8 +16,8 @@ constexpr std::chrono::milliseconds kLookForLead{50};
 }  // namespace
 
 void Leads::adopt(const PoolPlan* before, const PoolPlan& plan, Changes& changes) {
-  if (plan.protocol != cluster::Protocol::kRedis) return;
   seats_.resize(backends_.size());
+  if (plan.protocol != cluster::Protocol::kRedis) return adopt_cache(before, plan);
   for (size_t place = 0; before != nullptr && place < before->shards.size(); ++place) {
     const ShardPlan& old = before->shards[place];
     seats_[old.primary].has_successor = false;
@@ -37,6 +37,15 @@ void Leads::adopt(const PoolPlan* before, const PoolPlan& plan, Changes& changes
     seats_[shard.primary].has_successor = shard.has_successor;
     backends_[shard.primary].set_hands_over(shard.hands_over);
     for (const cluster::BackendId follower : shard.followers) seats_[follower].lead = shard.primary;
+  }
+}
+
+void Leads::adopt_cache(const PoolPlan* before, const PoolPlan& plan) {
+  for (size_t place = 0; before != nullptr && place < before->shards.size(); ++place) {
+    seats_[before->shards[place].primary].is_followed_cache = false;
+  }
+  for (const ShardPlan& shard : plan.shards) {
+    seats_[shard.primary].is_followed_cache = shard.has_successor && plan.has_followers();
   }
 }
 

@@ -54,7 +54,10 @@ class Leads {
   /// Returns true if a new command for the backend must return Wait::kLead.
   bool holds_commands(const link::Backend& backend) {
     if (backend.hands_over()) return wait(backend);
-    return !backend.available() && waits_after_failure(backend);
+    if (backend.available()) return false;
+    const bool is_followed_cache =
+        backend.number() < seats_.size() && seats_[backend.number()].is_followed_cache;
+    return is_followed_cache ? wait(backend) : waits_after_failure(backend);
   }
   /// Returns true if a command that cannot reach the backend must return Wait::kLead, not an error.
   bool waits_after_failure(const link::Backend& backend);
@@ -73,11 +76,14 @@ class Leads {
   struct Seat {
     std::optional<cluster::BackendId> lead;
     bool has_successor = false;
+    /// A memcached primary with a successor. New commands wait for it, but no request moves.
+    bool is_followed_cache = false;
     base::Instant new_until{};  ///< this worker may still have to connect to a new primary
     base::Instant deadline{};   ///< the end of the current wait
     base::Instant last_asked{};
   };
 
+  void adopt_cache(const PoolPlan* before, const PoolPlan& plan);
   void move(const ShardPlan& before, cluster::BackendId successor, Changes& changes);
   /// Returns false if the shard's deadline has passed.
   bool wait(const link::Backend& backend);

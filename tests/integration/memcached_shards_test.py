@@ -313,7 +313,6 @@ class MemcachedShards(ShardsTest):
         self.write("memcached.conf", f"mech_list: plain\nsasldb_path: {database}\n")
         self.ok(run("sh", "-c", f"echo secret | /usr/sbin/saslpasswd2 -p -c -f {database} "
                                 f"-a memcached -u {socket.gethostname()} me"))
-        self.env = {**self.env, "SASL_CONF_PATH": self.folder}
         with unittest.mock.patch.dict(os.environ, SASL_CONF_PATH=self.folder):
             servers = [self.memcached("-S") for _ in range(2)]
         backends = [[{"address": one.address, "user": "me", "password": "secret"} for one in servers]]
