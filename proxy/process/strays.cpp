@@ -103,7 +103,8 @@ bool StrayFinder::covers(uint32_t database) const {
 }
 
 bool StrayFinder::count(std::string_view key, StrayCount& counts) const {
-  if (key == cluster::kViewKey) return false;
+  // The cluster keeps keys of its own on the servers of a shard.
+  if (!now_.pool->shards.empty() && key.starts_with("~q:")) return false;
   ++counts.keys;
   const bool is_own = now_.has(key);
   if (is_own != after_.has(key)) ++(is_own ? counts.leaving : counts.returning);
