@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <ostream>
 
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/shard_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/exit_code.h"
 
@@ -34,27 +36,36 @@ std::string slots_of(const Json& backend) {
   return held == wanted ? held : held + "/" + wanted;
 }
 
-void add_backends(Table& table, const Json& pool) {
-  for (const Json& backend : pool.at("backends")) {
-    table.add({at(pool, "name"), at(backend, "name"), at(backend, "address"),
-               backend_state(backend), at(backend, "weight"), at(backend, "zone"),
-               at(pool, "epoch"), at(backend, "connections"), slots_of(backend),
-               at(backend, "version")});
+Table backend_table(const Json& status) {
+  std::vector<std::string> heading = {"POOL", "NAME",  "ADDRESS",     "STATE", "WEIGHT",
+                                      "ZONE", "EPOCH", "CONNECTIONS", "SLOTS", "VERSION"};
+  std::ranges::move(shard_headings(status), std::back_inserter(heading));
+  Table table(heading);
+  for (const Json& pool : status.at("pools")) {
+    for (const Json& backend : pool.at("backends")) {
+      std::vector<std::string> row = {at(pool, "name"),       at(backend, "name"),
+                                      at(backend, "address"), backend_state(backend),
+                                      at(backend, "weight"),  at(backend, "zone"),
+                                      at(pool, "epoch"),      at(backend, "connections"),
+                                      slots_of(backend),      at(backend, "version")};
+      std::ranges::move(shard_cells(backend), std::back_inserter(row));
+      row.resize(heading.size());
+      table.add(std::move(row));
+    }
+  }
+  return table;
+}
+
+void write_warnings(const Json& owner, std::ostream& err) {
+  for (const Json& line : owner.value("warnings", Json::array())) {
+    err << "warning: " << shown(line) << "\n";
   }
 }
 
-Table backend_table() {
-  return Table({"POOL", "NAME", "ADDRESS", "STATE", "WEIGHT", "ZONE", "EPOCH", "CONNECTIONS",
-                "SLOTS", "VERSION"});
-}
-
-/// Warns of mixed server versions and failing copies in replicated pools.
+/// Warns of problems with the copies of keys: in replicated pools, and in pools with shards.
 void write_replica_warnings(const Json& status, std::ostream& err) {
   for (const Json& pool : status.at("pools")) {
-    if (!pool.contains("replication")) continue;
-    for (const Json& line : pool.at("replication").value("warnings", Json::array())) {
-      err << "warning: " << shown(line) << "\n";
-    }
+    write_warnings(pool.contains("replication") ? pool.at("replication") : pool, err);
   }
 }
 
@@ -145,10 +156,9 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
              at(cluster, "term"), at(cluster, "applied"), at(cluster, "behind"),
              at(cluster, "epoch"), at(status, "version"), at(cluster, "rules")});
   table.write(options.form, out);
-  Table backends = backend_table();
-  for (const Json& pool : status.at("pools")) add_backends(backends, pool);
   out << "\n";
-  backends.write(options.form, out);
+  backend_table(status).write(options.form, out);
+  write_shards(status, options.form, out);
   write_replication(status, options.form, out);
   if (status.contains("memory")) write_memory(status.at("memory"), options.form, out);
   write_replica_warnings(status, err);
@@ -166,17 +176,15 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
     return problem;
   }
-  Table table = backend_table();
   Json rows = Json::array();
   for (const Json& pool : answer.body.at("pools")) {
-    add_backends(table, pool);
     for (Json backend : pool.at("backends")) {
       backend["pool"] = pool.at("name");
       backend["epoch"] = pool.at("epoch");
       rows.push_back(std::move(backend));
     }
   }
-  write(table, rows, options.form, out);
+  write(backend_table(answer.body), rows, options.form, out);
   write_replica_warnings(answer.body, err);
   return quorum_of(answer.body, err);
 }
@@ -197,19 +205,21 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
     const auto time = [&](const char* key) {
       return rules.contains(key) ? at(rules, key) + "ms" : "-";
     };
-    table.add({at(pool, "name"), at(pool, "protocol"), at(rules, "consistency"),
-               at(rules, "replicas"), fmt::format("{}/{}", up, backends.size()),
-               at(rules, "min_up"), at(rules, "on_eject"), time("probe_interval_ms"),
-               time("probe_timeout_ms"), at(rules, "probe_failures"), at(rules, "readmit_after"),
-               at(pool, "epoch")});
     Json row = {{"name", pool.at("name")}, {"protocol", pool.at("protocol")}};
     row.update(rules);
     row["up"] = up;
     row["backends"] = backends.size();
     row["epoch"] = pool.at("epoch");
+    const std::string replicas =
+        pool.contains("shards") ? add_copies(pool, row) : at(rules, "replicas");
+    table.add({at(pool, "name"), at(pool, "protocol"), at(rules, "consistency"), replicas,
+               fmt::format("{}/{}", up, backends.size()), at(rules, "min_up"),
+               at(rules, "on_eject"), time("probe_interval_ms"), time("probe_timeout_ms"),
+               at(rules, "probe_failures"), at(rules, "readmit_after"), at(pool, "epoch")});
     rows.push_back(std::move(row));
   }
   write(table, rows, options.form, out);
+  for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
   return quorum_of(answer.body, err);
 }
 

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <span>
 
+#include "proxy/control/metrics_page.h"
+
 namespace quorate::control {
 
 namespace {
@@ -92,20 +94,6 @@ constexpr Figure<BackendCounters> kBackendFigures[] = {
      &BackendCounters::repeated_rounds},
 };
 
-/// Returns `text` escaped as a Prometheus label value.
-std::string escaped(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '\\' || c == '"') out.push_back('\\');
-    if (c == '\n') {
-      out.append("\\n");
-    } else {
-      out.push_back(c);
-    }
-  }
-  return out;
-}
-
 struct PoolSum {
   std::string labels;
   PoolCounters counters;
@@ -142,27 +130,7 @@ void add(BackendCounters& sum, const BackendCounters& more) {
   sum.latency.sum_us += more.latency.sum_us;
 }
 
-class Page {
- public:
-  void family(std::string_view name, std::string_view type, std::string_view help) {
-    name_ = name;
-    fmt::format_to(out(), "# HELP {} {}\n# TYPE {} {}\n", name, help, name, type);
-  }
-  template <class Value>
-  void sample(std::string_view labels, Value value, std::string_view suffix = {}) {
-    if (labels.empty()) {
-      fmt::format_to(out(), "{}{} {}\n", name_, suffix, value);
-    } else {
-      fmt::format_to(out(), "{}{}{{{}}} {}\n", name_, suffix, labels, value);
-    }
-  }
-  std::string take() { return std::move(text_); }
-
- private:
-  std::back_insert_iterator<std::string> out() { return std::back_inserter(text_); }
-  std::string text_;
-  std::string_view name_;
-};
+using Page = MetricsPage;
 
 void render_histogram(Page& page, const std::string& labels,
                       const link::LatencyHistogram& histogram) {

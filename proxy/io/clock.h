@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include <chrono>
+#include <cstdint>
 
 #include "consensus/base/time.h"
 
@@ -17,6 +18,10 @@ inline base::Instant monotonic_now() {
 inline base::WallTime wall_now() {
   return std::chrono::duration_cast<base::WallTime>(
       std::chrono::system_clock::now().time_since_epoch());
+}
+
+inline uint64_t unix_seconds() {
+  return static_cast<uint64_t>(std::chrono::floor<std::chrono::seconds>(wall_now()).count());
 }
 
 }  // namespace quorate::io

@@ -66,6 +66,14 @@ std::string ServerConnection::receive() {
   return {};
 }
 
+std::string ServerConnection::receive_bytes(size_t most) {
+  input_.erase(0, std::exchange(taken_, 0));
+  if (socket_ && ok() && input_.empty()) problem_ = socket_->receive_more(input_);
+  std::string bytes = ok() ? input_.substr(0, most) : std::string();
+  taken_ = bytes.size();
+  return bytes;
+}
+
 std::string ServerConnection::ask(std::initializer_list<std::string_view> command) {
   std::string bytes;
   wire::append_command(bytes, command);

@@ -4,6 +4,8 @@
 
 #include "proxy/control/metrics.h"
 #include "proxy/control/seed.h"
+#include "proxy/control/shard_report.h"
+#include "proxy/io/clock.h"
 #include "proxy/member/joining.h"
 #include "proxy/process/pages.h"
 #include "proxy/process/process_usage.h"
@@ -69,6 +71,10 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
   lines.push_back((ready ? "[+]pool " : "[-]pool ") + pool.name + ": " + std::to_string(answering) +
                   " of " + std::to_string(count) + " backends answer");
   if (agreed == nullptr) return ready;  // a pool with discovery
+  for (std::string& line :
+       control::shard_readiness(from_.topology.map(), *agreed, io::unix_seconds())) {
+    lines.push_back(std::move(line));
+  }
   const auto motion = all_motions.find(agreed->serial);
   if (motion == all_motions.end()) return ready;
   for (const std::string& warning : from_.copy_alarms.warnings(from_.topology.map(), *agreed)) {
@@ -113,6 +119,7 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
                                          .outdated = !now.outdated.empty()};
         answer(control::render_metrics(from_.topology.plan(), reports, group, motions(), usage,
                                        kVersion) +
+               control::render_shard_metrics(from_.topology.map(), from_.progress) +
                control::render_refusals(from_.gate.refusals().counts(), membership_->refusals()));
       });
 }
@@ -127,6 +134,7 @@ void AdminPages::status(std::function<void(std::string)> answer) {
                         .standing = standing(),
                         .health = from_.health,
                         .copies = from_.copy_alarms,
+                        .shards = {from_.topology.map(), from_.progress, io::unix_seconds()},
                         .reports = reports,
                         .motions = motions(),
                         .objections = {},

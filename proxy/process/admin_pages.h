@@ -11,6 +11,7 @@
 
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/admin/admin_api.h"
+#include "proxy/control/progress_book.h"
 #include "proxy/member/timekeeper.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/replica_upkeep.h"
@@ -30,6 +31,7 @@ class AdminPages final : public admin::Pages {
     const Admission& admission;
     const CopyAlarms& copy_alarms;
     const SlotAlarms& slot_alarms;
+    const control::ProgressBook& progress;
     const admin::Gate& gate;
   };
 

@@ -107,6 +107,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
         json["objection"] = objection->second;
       }
     }
+    page.shards.describe(backend, json);
     if (!backend.run_id.empty()) json["run_id"] = backend.run_id;
     const auto place = page.map.backends.find(backend.stands_in_for);
     if (place != page.map.backends.end()) json["stands_in_for"] = place->second.rules.name;
@@ -187,21 +188,6 @@ Json rules_json(const cluster::PoolRules& rules, bool alone) {
   return json;
 }
 
-Json shard_json(const cluster::ClusterMap& map, const cluster::Shard& shard) {
-  const auto address_of = [&](cluster::BackendSerial serial) {
-    return map.backends.at(serial).rules.address;
-  };
-  Json followers = Json::array();
-  for (const cluster::Follower& follower : shard.followers) {
-    followers.push_back(
-        {{"address", address_of(follower.server.backend)}, {"stage", to_string(follower.stage)}});
-  }
-  return {{"name", shard.name},
-          {"view", shard.view},
-          {"primary", address_of(shard.primary.backend)},
-          {"followers", std::move(followers)}};
-}
-
 Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   Json json;
   json["name"] = pool.name;
@@ -222,9 +208,9 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
     if (page.motions.contains(agreed->serial)) {
       json["replication"] = replication_json(page, *agreed, pool.id);
     }
-    for (const cluster::Shard& shard : agreed->shards) {
-      json["shards"].push_back(shard_json(page.map, shard));
-    }
+    // The number of copies is not a rule of a pool with shards.
+    if (!agreed->shards.empty()) json["rules"].erase("replicas");
+    page.shards.describe(*agreed, json);
   }
   std::vector<const relay::BackendPlan*> backends;
   for (const auto& backend : page.plan.backends) {

@@ -12,6 +12,7 @@
 #include "proxy/member/membership.h"
 #include "proxy/process/copy_alarms.h"
 #include "proxy/process/operator_command.h"
+#include "proxy/process/shard_pages.h"
 #include "proxy/relay/process_facts.h"
 #include "proxy/relay/serving_plan.h"
 
@@ -25,6 +26,7 @@ struct StatusPage {
   member::Standing standing;
   const control::Health& health;
   const CopyAlarms& copies;
+  ShardPages shards;
   const std::vector<control::WorkerReport>& reports;
   std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< replicated pools only
   std::map<cluster::BackendSerial, std::string> objections;    ///< reasons against admission

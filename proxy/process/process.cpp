@@ -125,8 +125,11 @@ Process::Process(RunOptions options)
       discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
       evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_),
       upkeep_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
+      shard_watch_(&loop_, buffer_, settings_, topology_, facts_,
+                   [this](cluster::BackendSerial server) { return following_->report_of(server); }),
       pages_({phase_, settings_, facts_, topology_, evidence_.health(), discoverer_,
-              upkeep_.admission(), upkeep_.copy_alarms(), upkeep_.slot_alarms(), admin_gate_},
+              upkeep_.admission(), upkeep_.copy_alarms(), upkeep_.slot_alarms(),
+              shard_watch_.progress(), admin_gate_},
              queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
@@ -484,6 +487,7 @@ void Process::on_tick() {
     timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
   }
   upkeep_.on_tick();
+  if (phase_ != Phase::kStopping) shard_watch_.on_tick(*membership_);
   following_->on_tick();
   if (phase_ == Phase::kServing) cache_following_.step(*membership_);
 }
@@ -646,6 +650,7 @@ void Process::stop(std::string_view why) {
   if (last_map_) last_map_->close();
   evidence_.close();
   upkeep_.close();
+  shard_watch_.close();
   if (following_) following_->close();
   cache_following_.close();
   discoverer_.close();

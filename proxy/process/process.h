@@ -38,6 +38,7 @@
 #include "proxy/process/shards/following.h"
 #include "proxy/process/stray_job.h"
 #include "proxy/process/topology.h"
+#include "proxy/process/watch/shard_watch.h"
 #include "proxy/process/worker_queries.h"
 
 namespace quorate::process {
@@ -136,6 +137,7 @@ class Process final : private admin::Commands {
   Discoverer discoverer_;
   Evidence evidence_;
   ReplicaUpkeep upkeep_;
+  ShardWatch shard_watch_;
   std::optional<Following> following_;
   CacheFollowing cache_following_{&loop_, buffer_, topology_};
 

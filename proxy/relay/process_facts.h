@@ -14,6 +14,7 @@
 #include "proxy/relay/login_failures.h"
 #include "proxy/relay/memory_budget.h"
 #include "proxy/relay/script_shelf.h"
+#include "proxy/relay/shard_facts.h"
 #include "proxy/relay/subscriber_counts.h"
 
 namespace quorate::relay {
@@ -45,6 +46,8 @@ struct ProcessFacts {
   /// The control thread replaces the whole value. Never nullptr.
   std::atomic<std::shared_ptr<const GroupFacts>> group{std::make_shared<const GroupFacts>()};
   std::atomic<bool> in_touch{true};  ///< a copy of group->in_touch that is cheap to read
+  /// The control thread replaces the whole value. Never nullptr.
+  std::atomic<std::shared_ptr<const ShardFacts>> shards{std::make_shared<const ShardFacts>()};
 
   std::atomic<uint64_t> connections_received{0};
   std::atomic<uint64_t> commands_processed{0};

@@ -41,6 +41,7 @@ quorate_fuzz_target(memcached_binary_reply)
 quorate_fuzz_target(cluster_codec)
 quorate_fuzz_target(peer_connection quorate_peer)
 quorate_fuzz_target(replicated_command)
+quorate_fuzz_target(stream_tail)
 quorate_fuzz_target(joined_reply quorate_decides)
 # The rest of proxy/control would need proxy/config.
 target_sources(joined_reply_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/proxy/control/discovery.cpp)

@@ -31,7 +31,6 @@ void Following::on_tick() {
   const uint64_t before = term_;
   if (is_closed_ || !follow_term()) return;
   if (term_ != before) wake();
-  log_obstacles();
 }
 
 void Following::close() {
@@ -49,7 +48,6 @@ bool Following::follow_term() {
   const uint64_t term = standing.leads && standing.stopped.empty() ? standing.term : 0;
   if (std::exchange(term_, term) != term) {
     errands_.forget_all();
-    obstacles_.clear();
     succession_ = term != 0 ? std::make_unique<cluster::Succession>(member::random_nonce) : nullptr;
   }
   return term != 0;
@@ -86,24 +84,6 @@ void Following::propose(const cluster::ShardProposal& proposal) {
         succession_->settled(ticket, is_applied, io::monotonic_now());
         wake();
       });
-}
-
-void Following::log_obstacles() {
-  const auto map = membership_.map();
-  std::map<cluster::BackendSerial, std::string> obstacles;
-  for (const auto& [serial, backend] : map->backends) {
-    const cluster::Pool& pool = map->pools.at(backend.pool);
-    if (pool.shards.empty()) continue;
-    std::string obstacle = report_of(serial).obstacle;
-    if (obstacle.empty()) continue;
-    if (obstacles_[serial] != obstacle) {
-      io::log_warn(
-          "server cannot take its place in its shard",
-          {{"pool", pool.rules.name}, {"backend", backend.rules.address}, {"why", obstacle}});
-    }
-    obstacles[serial] = std::move(obstacle);
-  }
-  obstacles_ = std::move(obstacles);
 }
 
 }  // namespace quorate::process

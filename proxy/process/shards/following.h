@@ -13,9 +13,7 @@
 #include <uv.h>
 
 #include <cstdint>
-#include <map>
 #include <memory>
-#include <string>
 
 #include "consensus/cluster/succession/succession.h"
 #include "proxy/config/settings.h"
@@ -32,7 +30,7 @@ class Following {
 
   /// Takes a step in the next turn of the loop. Called for each new map.
   void wake();
-  /// Notices that this proxy has begun or ceased to lead, and logs new obstacles.
+  /// Notices that this proxy has begun or ceased to lead.
   void on_tick();
   /// The loop must keep running until the handles are closed.
   void close();
@@ -46,7 +44,6 @@ class Following {
   void step();
   void step_after(uint64_t wait_ms);
   void propose(const cluster::ShardProposal& proposal);
-  void log_obstacles();
 
   member::Membership& membership_;
   uv_timer_t timer_{};
@@ -54,7 +51,6 @@ class Following {
   uint64_t term_ = 0;  ///< the term of `succession_`, or 0
   std::unique_ptr<cluster::Succession> succession_;
   Errands errands_;
-  std::map<cluster::BackendSerial, std::string> obstacles_;  ///< as logged last
 };
 
 }  // namespace quorate::process

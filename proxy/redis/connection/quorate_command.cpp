@@ -1,6 +1,7 @@
 #include "proxy/redis/connection/quorate_command.h"
 
 #include <charconv>
+#include <chrono>
 #include <vector>
 
 #include "backends/wire/resp_write.h"
@@ -75,7 +76,9 @@ void QuorateCommand::append_status(const Session& session) {
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   const bool resp3 = is_resp3(session);
   MapWriter answer(text_, resp3);
-  answer.open(12);
+  const auto shards = facts.shards.load();
+  const auto sharded = shards->pools.find(pool.name);
+  answer.open(sharded != shards->pools.end() ? 15 : 12);
   answer.add("version", facts.version);
   answer.add("role", group->role);
   answer.add("cluster", group->cluster);
@@ -87,6 +90,13 @@ void QuorateCommand::append_status(const Session& session) {
   answer.add("trails_by", group->behind);
   answer.add("pool", pool.name);
   answer.add("epoch", pool.epoch);
+  if (sharded != shards->pools.end()) {
+    answer.add("failovers", sharded->second.failovers);
+    answer.add("last_loss", sharded->second.last_loss);
+    wire::append_bulk(text_, "warnings");
+    wire::append_array(text_, sharded->second.warnings.size());
+    for (const std::string& warning : sharded->second.warnings) wire::append_bulk(text_, warning);
+  }
   wire::append_bulk(text_, "backends");
   std::vector<const relay::BackendPlan*> backends;
   for (const auto& backend : relay_.pools.plan().backends) {
@@ -98,13 +108,22 @@ void QuorateCommand::append_status(const Session& session) {
 
 void QuorateCommand::append_backends(std::span<const relay::BackendPlan* const> backends,
                                      bool resp3) {
+  const auto shards = relay_.facts.shards.load();
   wire::append_array(text_, backends.size());
   for (const relay::BackendPlan* backend : backends) {
     MapWriter one(text_, resp3);
-    one.open(3);
+    const auto found = shards->servers.find(backend->serial);
+    const auto* server = found != shards->servers.end() ? &found->second : nullptr;
+    one.open(server == nullptr ? 3 : server->lag ? 7 : 5);
     one.add("name", backend->name);
     one.add("address", backend->label);
     one.add("state", word_for(backend->state));
+    if (server == nullptr) continue;
+    one.add("shard", server->shard);
+    one.add("role", server->role);
+    if (!server->lag) continue;
+    one.add("lag_bytes", server->lag->bytes);
+    one.add("lag_ms", static_cast<uint64_t>(server->lag->time / std::chrono::milliseconds(1)));
   }
 }
 

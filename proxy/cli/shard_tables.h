@@ -1,0 +1,27 @@
+// The tables and columns that `status`, `backend list` and `pool list` print for pools with shards.
+// Every argument is a part of the status page.
+#pragma once
+
+#include <iosfwd>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "proxy/cli/output_form.h"
+
+namespace quorate::cli {
+
+/// Returns the headings that a table of backends gets at its end; none if no pool has shards.
+std::vector<std::string> shard_headings(const nlohmann::ordered_json& status);
+/// Returns a backend's cells below those headings.
+std::vector<std::string> shard_cells(const nlohmann::ordered_json& backend);
+
+/// Adds "shards", "fewest_copies" and "most_copies" to a pool's row, and returns the copies that
+/// its shards have now, as "2" or "1-2". REQUIRES: the pool has shards.
+std::string add_copies(const nlohmann::ordered_json& pool, nlohmann::ordered_json& row);
+
+/// Prints the shards and the newest failovers, if there are any.
+void write_shards(const nlohmann::ordered_json& status, OutputForm form, std::ostream& out);
+
+}  // namespace quorate::cli

@@ -1,0 +1,49 @@
+// MetricsPage: writes metrics in Prometheus' text format. Pure.
+#pragma once
+
+#include <fmt/format.h>
+
+#include <iterator>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace quorate::control {
+
+/// Returns `text` escaped as a Prometheus label value.
+inline std::string escaped(std::string_view text) {
+  std::string out;
+  for (const char c : text) {
+    if (c == '\\' || c == '"') out.push_back('\\');
+    if (c == '\n') {
+      out.append("\\n");
+    } else {
+      out.push_back(c);
+    }
+  }
+  return out;
+}
+
+class MetricsPage {
+ public:
+  void family(std::string_view name, std::string_view type, std::string_view help) {
+    name_ = name;
+    fmt::format_to(out(), "# HELP {} {}\n# TYPE {} {}\n", name, help, name, type);
+  }
+  template <class Value>
+  void sample(std::string_view labels, Value value, std::string_view suffix = {}) {
+    if (labels.empty()) {
+      fmt::format_to(out(), "{}{} {}\n", name_, suffix, value);
+    } else {
+      fmt::format_to(out(), "{}{}{{{}}} {}\n", name_, suffix, labels, value);
+    }
+  }
+  std::string take() { return std::move(text_); }
+
+ private:
+  std::back_insert_iterator<std::string> out() { return std::back_inserter(text_); }
+  std::string text_;
+  std::string_view name_;
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,98 @@
+#include "proxy/process/watch/shard_watch.h"
+
+#include <chrono>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "proxy/control/shard_report.h"
+#include "proxy/io/clock.h"
+#include "proxy/replicate/copy_problems.h"
+
+namespace quorate::process {
+
+namespace {
+
+/// The leader looks at each tick, because its last look bounds the error of an estimate.
+constexpr base::Duration kLeaderLookInterval = std::chrono::milliseconds(50);
+constexpr base::Duration kMemberLookInterval = std::chrono::seconds(1);
+/// A cluster may have thousands of observers.
+constexpr base::Duration kObserverLookInterval = std::chrono::seconds(5);
+/// A reason that keeps changing adds one entry to the log in this time.
+constexpr base::Duration kObstaclePause = std::chrono::seconds(1);
+constexpr size_t kObstacleBytes = 512;
+
+}  // namespace
+
+ShardWatch::ShardWatch(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+                       const Topology& topology, relay::ProcessFacts& facts, ReportOf report_of)
+    : topology_(topology),
+      facts_(facts),
+      report_of_(std::move(report_of)),
+      progress_(loop, buffer),
+      losses_(settings, topology, progress_.book()) {}
+
+void ShardWatch::on_tick(member::Membership& membership) {
+  const member::Standing standing = membership.standing();
+  const base::Instant now = io::monotonic_now();
+  has_caught_up_ = has_caught_up_ || (standing.in_touch && standing.behind.value_or(0) == 0 &&
+                                      topology_.map().cluster);
+  if (has_caught_up_) log_.on_map(topology_.map());
+  progress_.on_tick(topology_,
+                    standing.leads                ? kLeaderLookInterval
+                    : standing.role == "observer" ? kObserverLookInterval
+                                                  : kMemberLookInterval,
+                    now);
+  publish_facts(now);
+  if (!standing.leads) {
+    not_leading_at_ = now;
+    return losses_.on_not_leading();
+  }
+  losses_.on_tick(membership, now, io::unix_seconds());
+  // A new leader has not looked at the servers yet, and would take the obstacles out of the map.
+  if (now - not_leading_at_ >= kObstaclePause) note_obstacles(membership, now, io::unix_seconds());
+}
+
+void ShardWatch::publish_facts(base::Instant now) {
+  const cluster::ClusterMap& map = topology_.map();
+  if (map.index == facts_index_ && now < next_facts_) return;
+  facts_index_ = map.index;
+  next_facts_ = now + kMemberLookInterval;
+  facts_.shards = std::make_shared<const relay::ShardFacts>(
+      control::shard_facts(map, progress_.book(), io::unix_seconds()));
+}
+
+void ShardWatch::note_obstacles(member::Membership& membership, base::Instant now,
+                                uint64_t unix_seconds) {
+  std::erase_if(next_notes_, [&](const auto& entry) { return entry.second <= now; });
+  std::vector<cluster::NoteObstacle> notes;
+  for (const auto& [serial, backend] : topology_.map().backends) {
+    if (topology_.map().pools.at(backend.pool).shards.empty() || next_notes_.contains(serial)) {
+      continue;
+    }
+    const cluster::ServerReport report = report_of_(serial);
+    cluster::Obstacle obstacle{replicate::printable(report.obstacle, kObstacleBytes),
+                               report.failed_joins};
+    if (report.next_attempt != base::kNever && report.next_attempt > now) {
+      const auto wait = std::chrono::ceil<std::chrono::seconds>(report.next_attempt - now);
+      obstacle.next_attempt = unix_seconds + static_cast<uint64_t>(wait.count());
+    }
+    // The time of the next attempt changes only with the number of failures.
+    if (obstacle.text == backend.obstacle.text &&
+        obstacle.failed_joins == backend.obstacle.failed_joins) {
+      continue;
+    }
+    next_notes_[serial] = now + kObstaclePause;
+    notes.push_back({serial, std::move(obstacle)});
+  }
+  for (cluster::NoteObstacle& note : notes) {
+    membership.request(cluster::Change(std::move(note)), [](const group::Outcome&) {});
+  }
+}
+
+void ShardWatch::close() {
+  progress_.close();
+  losses_.close();
+}
+
+}  // namespace quorate::process
