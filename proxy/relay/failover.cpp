@@ -41,6 +41,7 @@ void Failover::on_removed(Backend& backend) {
   std::vector<Link*> links;
   backend.for_each_link([&links](Link& link) { links.push_back(&link); });
   for (Link* link : links) {
+    if (link->is_feed() && leads_.is_led(backend)) continue;  // the feed moves to the successor
     if (link->pendings().empty()) {
       losses_.drop(*link, LinkLoss::kUnwanted);
     } else if (!link->is_lent() && link->state() == LinkState::kReady) {

@@ -91,7 +91,8 @@ void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending,
                    .bytes = std::move(bytes),
                    .backend = backend.number(),
                    .retry_at = turn_.now(),
-                   .answer = {}};
+                   .answer = {},
+                   .is_lost = true};
   Session* session = joins_.session_of(pending);
   if (session == nullptr) return give_up(held);
   dialects_.of(*session).append_end(held.answer, backend, pending, RequestEnd::kNotExecuted);
@@ -224,7 +225,17 @@ void HeldRequests::sort_by_slots() {
 
 void HeldRequests::give_up(HeldRequest& held) {
   held.bytes.clear(chunks_);
-  answer(held.pending, held.answer);
+  const Pending& pending = held.pending;
+  if (!held.is_lost) return answer(pending, held.answer);
+  Backend& backend = backends_[held.backend];
+  ++backend.counters.unavailable;
+  if (joins_.receives(pending)) {
+    return static_cast<Receiver&>(joins_).on_no_reply(backend, pending, RequestEnd::kNotExecuted);
+  }
+  Session* session = clients_.find_live(pending.owner);
+  if (session == nullptr) return;
+  ++pools_[backend.pool()].counters.own_errors;
+  if (pending.shape == kSilent || !clients_.hang_up(*session)) answer(pending, held.answer);
 }
 
 void HeldRequests::answer(const Pending& pending, std::string_view reply) {

@@ -24,7 +24,14 @@ void Leads::adopt(const PoolPlan* before, const PoolPlan& plan, Changes& changes
     backends_[old.primary].set_hands_over(false);
     const auto shard = std::ranges::find(plan.shards, old.name, &ShardPlan::name);
     if (shard == plan.shards.end()) continue;
-    if (shard->primary != old.primary) move(old, shard->primary, changes);
+    if (shard->primary != old.primary) {
+      move(old, shard->primary, changes);
+    } else if (shard->since != old.since && backends_[old.primary].down()) {
+      // The group has admitted a new process of the primary, which this worker has refused so far.
+      seats_[old.primary].new_until = turn_.now() + plan.limits.wait_limit();
+      seats_[old.primary].last_asked = {};
+      turn_.wake_at(turn_.now());
+    }
     if (shard->hands_over != old.hands_over) seats_[old.primary].last_asked = {};
     for (const cluster::BackendId reader : before->replicas[place]) {
       if (reader != shard->primary && std::ranges::count(shard->awaited, reader) == 0) {

@@ -47,7 +47,9 @@ std::optional<std::string> sort_pattern_error(const PoolPlan& pool, const Comman
 
 link::Backend& first_backend(Core& relay, PoolRuntime& pool) {
   for (const cluster::BackendId member : pool.plan->members) {
-    if (relay.backends[member].available()) return relay.backends[member];
+    // A shard keeps its data while its primary is replaced.
+    if (relay.backends[member].available() || pool.plan->has_followers())
+      return relay.backends[member];
   }
   return relay.backends[pool.plan->members.front()];
 }

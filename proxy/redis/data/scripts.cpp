@@ -107,6 +107,15 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
   return true;
 }
 
+void Scripts::load_at_followers(const Command& command) {
+  for (const relay::ShardPlan& shard : relay_.pools[command.session.pool].plan->shards) {
+    for (const cluster::BackendId follower : shard.followers) {
+      link::Link* link = relay_.links.for_question(relay_.backends[follower]);
+      if (link != nullptr && link->takes_commands()) ask_for_nobody(*link, command.raw);
+    }
+  }
+}
+
 void Scripts::update_shelf(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;

@@ -60,6 +60,11 @@ class Scripts final : public QuestionReceiver {
   /// Returns true if a server accepts these arguments of SCRIPT FLUSH.
   static bool is_valid_flush(std::span<const std::string_view> arguments);
 
+  /// A server that does not lead may restart unnoticed, so its notes must not last.
+  void on_lead_moved(link::Backend&, bool) override { loaded_scripts_.clear(); }
+  /// Sends SCRIPT LOAD to the followers too, because a primary does not replicate it. A proxy
+  /// without the script on its shelf can then still call it after a change of the lead.
+  void load_at_followers(const Command& command);
   void end_command(const Session& session) { loading_.erase(session); }
 
  private:

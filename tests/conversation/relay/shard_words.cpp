@@ -36,6 +36,7 @@ std::vector<simulation::BackendSpec> ShardWords::read(const std::vector<std::str
     const simulation::BackendSpec primary = servers.emplace_back(take_server(word));
     relay::ShardPlan& shard = pool.shards.emplace_back();
     shard.name = "shard" + std::to_string(place + 1);
+    servers.back().shard = shard.name;
     shard.primary = id_of(primary);
     shard.view = before[place].view;
     shard.since = before[place].since;

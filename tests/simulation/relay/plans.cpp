@@ -41,7 +41,7 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
     if (spec.on_ring) pool->holders.insert(backend->id);
     // fnv1a_64 of "a", "b", "c", "d" modulo 4 is 0, 1, 2, 3: three backends share four slots.
     const bool takes_two = member_count == 3 && members.size() == 2;
-    members.push_back({.name = backend->label,
+    members.push_back({.name = spec.shard.empty() ? backend->label : spec.shard,
                        .weight = takes_two ? 2u : 1u,
                        .on_ring = spec.on_ring,
                        .zone = {}});
