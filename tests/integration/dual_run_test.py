@@ -12,6 +12,7 @@ import harness
 from harness import effort
 from redis_workload import SCRIPTS, TYPES, Workload, same
 from resp import Resp, encode
+from shards import ShardsTest
 
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
 BATCH = 40
@@ -25,7 +26,7 @@ class DualRun:
     def setUp(self):
         super().setUp()
         self.plain = self.redis()
-        self.proxy, self.servers = self.redis_pool(self.count)
+        self.proxy = self.start_proxy()
         with Resp(self.plain.address) as server:
             self.shas = [server.ask("SCRIPT", "LOAD", script).decode() for script in SCRIPTS[:4]]
             dumps = []
@@ -35,6 +36,9 @@ class DualRun:
             self.dumps = dumps
             server.ask("FLUSHALL")
             server.ask("SCRIPT", "FLUSH")
+
+    def start_proxy(self):
+        return self.redis_pool(self.count)[0]
 
     def run_type(self, kind, protocol):
         count = effort(4000)
@@ -100,6 +104,20 @@ class OverOneBackend(DualRun, harness.Test):
 @add_tests
 class OverThreeBackends(DualRun, harness.Test):
     count = 3
+
+
+class OverOneShard(DualRun, ShardsTest):
+    """A pool with followers sends transactions, and the commands about all keys, in its own way."""
+
+    count = 1
+
+    def start_proxy(self):
+        return self.found_with_shards(self.shard_servers(), "async")[0].proxy
+
+    def test_every_type_over_a_shard(self):
+        for number, kind in enumerate(TYPES):
+            with self.subTest(kind):
+                self.run_type(kind, 2 + number % 2)
 
 
 if __name__ == "__main__":
