@@ -168,7 +168,9 @@ void BlockingSteps::send_poll(Session& session) {
 bool BlockingSteps::follow(Session& session, std::string_view error) {
   using Kind = Redirection::Kind;
   BlockedCommand& blocked = *session.blocked;
-  if (is_from_former_primary(session, error)) {
+  const bool lacks_follower = error.starts_with("-NOREPLICAS ") &&
+                              relay_.backends.pool_of(*session.pin).plan->has_followers();
+  if (lacks_follower || is_from_former_primary(session, error)) {
     ++blocked.next;  // the next round tries the key again
     return true;
   }

@@ -457,7 +457,8 @@ void RelayLoop::check_invariants() {
       connected += link.state() == LinkState::kReady || link.state() == LinkState::kRetiring;
       if (link.state() == LinkState::kClosed) ASSERT(link.pendings().empty());
       if (!link.is_lent()) {
-        ASSERT(link.wants_reading);
+        // The feed of a new primary may wait for the feed of the former one.
+        ASSERT(link.wants_reading || (link.is_feed() && core_.leads.is_in_shard(*backend)));
       } else if (!lent.contains(&link)) {
         ASSERT(link.owner == base::SlabId{} && link.wants_reading && link.carry.empty());
         ASSERT(link.pendings().empty());
