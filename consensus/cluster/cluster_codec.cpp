@@ -72,7 +72,8 @@ struct Format {
     io(m.server, m.address, m.own, m.spared_above);
   }
   static void fields(auto& io, Is<Shard> auto& m) {
-    io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted);
+    io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted,
+       m.veterans);
   }
   static void fields(auto& io, Is<LossFindings> auto& m) {
     io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,

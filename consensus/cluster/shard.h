@@ -105,6 +105,8 @@ struct Shard {
   /// Redis only: the primary's replication id when a follower last began to count.
   std::string history{};
   std::vector<Enlisted> enlisted{};  ///< Redis only
+  /// Redis only: the backends that have ever been enlisted. A view in their data is this shard's.
+  std::vector<BackendSerial> veterans{};
 
   bool is_open() const { return view != 0; }
   const Follower* find_follower(BackendSerial backend) const {

@@ -50,7 +50,7 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
     return fits(one.server.run_id) && fits(one.address);
   };
   if (!fits(shard.history) || shard.enlisted.size() > kMaxEnlisted ||
-      !std::ranges::all_of(shard.enlisted, is_short)) {
+      shard.veterans.size() > kMaxShardServers || !std::ranges::all_of(shard.enlisted, is_short)) {
     return "the notes about the servers of the shard are too long";
   }
   return std::nullopt;

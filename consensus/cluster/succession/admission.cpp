@@ -1,5 +1,7 @@
 #include "consensus/cluster/succession/admission.h"
 
+#include <algorithm>
+
 #include "consensus/cluster/succession/mutation.h"
 
 namespace quorate::cluster {
@@ -18,6 +20,14 @@ std::string objection_to_memory(const Settings& primary, const Settings& server)
          primary.policy + ")";
 }
 
+/// Returns true if the data of one server has come from the other, or both from a third.
+bool are_related(const Sighting& one, const Sighting& other) {
+  const auto is_shared = [&](const std::string& history) {
+    return !history.empty() && (history == other.history || history == other.former_history);
+  };
+  return is_shared(one.history) || is_shared(one.former_history);
+}
+
 std::string objection_to_data(const Shard& shard, const Sighting& primary, BackendSerial backend,
                               const Sighting& server) {
   if (!server.has_keys) return {};
@@ -32,7 +42,10 @@ std::string objection_to_data(const Shard& shard, const Sighting& primary, Backe
     return "has keys of a newer view than this shard has reached, so they may be newer than the "
            "primary's: save what you need, then empty it (FLUSHALL)";
   }
-  if (server.view != 0 || mutated(ShardMutation::kAdmitStranger)) return {};
+  // Every shard has a view, so a view alone does not show whose keys these are.
+  const bool is_of_shard =
+      std::ranges::count(shard.veterans, backend) > 0 || are_related(primary, server);
+  if ((server.view != 0 && is_of_shard) || mutated(ShardMutation::kAdmitStranger)) return {};
   return "has other keys, which a join would delete: use an empty server, or empty it (FLUSHALL)";
 }
 

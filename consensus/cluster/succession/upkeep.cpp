@@ -156,6 +156,10 @@ void keep_server(Desk& desk, const Trail& trail, const Enlisted& one) {
 }  // namespace
 
 void enlist(const Desk& desk, Shard& next, BackendSerial backend, const Sighting& seen) {
+  std::erase_if(next.veterans, [&](BackendSerial one) {
+    return one == backend || std::ranges::count(desk.servers(), one) == 0;
+  });
+  next.veterans.push_back(backend);
   for (Enlisted& one : next.enlisted) {
     if (one.server.backend != backend) continue;
     one.server.run_id = seen.run_id;

@@ -172,12 +172,12 @@ void Errands::on_failure(Server& server, const std::string& why) {
 void Errands::end_order(Server& server, const redis::OrderResult& result) {
   const std::string text =
       std::visit(DeedText(), std::get<cluster::Order>(server.errand.what).deed);
-  const bool is_news = result.end != OrderEnd::kOvertaken &&
-                       std::exchange(server.logged, text + result.error) != text + result.error;
-  if (is_news && result.end == OrderEnd::kDone) {
+  if (result.end == OrderEnd::kDone) {
+    server.last_failure.clear();
     io::log_info("server obeyed",
                  {{"pool", server.pool}, {"backend", server.address}, {"order", text}});
-  } else if (is_news) {
+  } else if (result.end != OrderEnd::kOvertaken &&
+             std::exchange(server.last_failure, result.error) != result.error) {
     io::log_warn(result.end == OrderEnd::kRefused ? "server refused an order"
                                                   : "server did not answer an order",
                  {{"pool", server.pool},

@@ -45,7 +45,7 @@ class Errands {
     bool is_watched = false;  ///< the WATCH of the last look still stands
     bool is_asked = false;    ///< `errand` has no answer yet
     cluster::Errand errand;
-    std::string logged;  ///< the last order in the log, with its end; a repetition is not logged
+    std::string last_failure;  ///< of an order; a repetition is not logged
   };
 
   void find_server(Server& server, const cluster::Errand& errand, const cluster::ClusterMap& map);
