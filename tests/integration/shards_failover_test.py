@@ -1,0 +1,260 @@
+"""A shard goes on when a server dies, hangs, is cut off or restarts, and keeps what it promised."""
+
+
+import harness
+from harness import run, wait_until
+from shard_faults import VIEW, FaultsTest, ask, info, restart_empty, setting
+
+
+class Failing(FaultsTest):
+    def test_the_follower_leads_when_the_primary_is_killed_and_the_old_primary_follows(self):
+        (first, second), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        adder = self.adder(member)
+        for old, new in ((first, second), (second, first)):
+            self.wait_until_follows(member, new, old)
+            view = self.shards(member)[0]["view"]
+            old.kill()
+            adder.goes_on()
+            self.assertEqual(self.stage(member, new), "primary")
+            self.assertGreater(int(ask(new, "GET", VIEW)), view)
+            old.start()
+        self.wait_until_follows(member, second, first)
+        self.assert_nothing_lost(member, adder)
+
+    def test_writes_go_on_when_the_follower_is_killed_and_it_is_filled_again(self):
+        (primary, follower), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        adder = self.adder(member)
+        follower.kill()
+        adder.goes_on()
+        self.assertIsNone(self.stage(member, follower))
+        self.fill(member)
+        follower.start()
+        self.wait_until_follows(member, follower, primary)
+        self.assert_filled(follower)
+        self.assert_nothing_lost(member, adder)
+
+    def test_a_frozen_primary_is_replaced_and_follows_when_it_thaws(self):
+        (old, new), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards, busy_timeout="1s")
+        adder = self.adder(member)
+        self.wait_until_follows(member, new, old)
+        old.freeze()
+        self.wait_for_stage(member, new, "primary")
+        adder.goes_on()
+        old.thaw()
+        self.wait_until_follows(member, old, new)
+        self.assert_nothing_lost(member, adder)
+
+    def test_a_frozen_follower_is_dropped_and_joins_when_it_thaws(self):
+        (primary, follower), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        follower.freeze()
+        self.fill(member)
+        self.assertNotIn(self.stage(member, follower), ("awaited", "counts"))
+        follower.thaw()
+        self.wait_until_follows(member, follower, primary)
+        self.assert_filled(follower)
+
+    def test_a_follower_that_is_cut_off_from_its_primary_is_dropped_until_the_link_heals(self):
+        (primary, follower), = self.shard_servers()
+        member, links = self.found_with_links([primary, follower])
+        self.assertNotEqual(int(info(follower)["master_port"]), primary.port)
+        links.cut_both("", primary.address)
+        self.fill(member)
+        self.assertNotIn(self.stage(member, follower), ("awaited", "counts"))
+        links.heal()
+        self.wait_until_follows(member, follower, primary)
+        self.assert_filled(follower)
+
+    def test_two_followers_survive_two_primaries(self):
+        servers, = shards = self.shard_servers(copies=3)
+        member, = self.found_with_shards(shards)
+        adder = self.adder(member)
+        for _ in range(2):
+            primary = self.primary_of(member, servers)
+            servers.remove(primary)
+            for one in servers:
+                self.wait_until_follows(member, one, primary)
+            primary.kill()
+            adder.goes_on()
+        self.assert_nothing_lost(member, adder)
+
+    def test_a_whole_zone_fails_with_its_servers_and_its_proxy(self):
+        shards = self.shard_servers(count=3)
+        zones = [["east", "west"], ["west", "east"], ["east", "west"]]
+        backends = [[{"address": one.address, "zone": zone} for one, zone in zip(*pair)]
+                    for pair in zip(shards, zones)]
+        members = self.found("abc", {"consistency": "all", "backends": backends})
+        self.wait_for_copies(members[0], shards)
+        leader = self.leader(members)
+        other = next(one for one in members if one is not leader)
+        adders = [self.adder(other, f"added{n}") for n in range(12)]
+        self.wait_for_copies(leader, shards)
+        leader.kill()
+        for servers, names in zip(shards, zones):
+            servers[names.index("east")].kill()
+        for servers, names in zip(shards, zones):
+            self.wait_for_stage(other, servers[names.index("west")], "primary")
+        for adder in adders:
+            self.assert_nothing_lost(other, adder)
+
+    def test_bounded_loss_stops_a_primary_that_has_no_follower_and_no_group(self):
+        (primary, follower), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards, "async", bounded_loss=True)
+        wait_until(lambda: setting(primary, "min-replicas-to-write") == "1", "the bound")
+        self.assertEqual(setting(primary, "min-replicas-max-lag"), "3")
+        member.proxy.freeze()
+        follower.kill()
+        wait_until(lambda: ask(primary, "SET", "k", "v").startswith(b"NOREPLICAS"), "writes to stop")
+        member.proxy.thaw()
+        self.fill(member)
+        follower.start()
+        self.wait_until_follows(member, follower, primary)
+        wait_until(lambda: setting(primary, "min-replicas-to-write") == "1", "the bound again")
+        primary.kill()
+        self.wait_for_stage(member, follower, "primary")
+        self.through(member, "SET", "k", "v")
+        self.assert_filled(follower)
+
+
+class Restarting(FaultsTest):
+    def test_a_primary_that_comes_back_empty_never_empties_its_follower(self):
+        """A primary that comes back empty never empties its follower, even after CONFIG REWRITE."""
+        servers = [self.server_with_file() for _ in range(2)]
+        old, new = servers
+        member, = self.found_with_shards([servers])
+        self.fill(member)
+        self.wait_until_follows(member, new, old)
+        for one in servers:
+            self.assertEqual(ask(one, "CONFIG", "REWRITE"), b"OK")
+        member.proxy.freeze()  # nobody protects the follower now
+        restart_empty(old)
+        wait_until(lambda: ask(old, "ACL", "LOG"), "the follower to be refused")
+        self.assert_filled(new)
+        member.proxy.thaw()
+        self.wait_until_follows(member, old, new)
+        self.assert_filled(old)
+
+    def test_a_primary_that_comes_back_with_an_old_file_does_not_lead(self):
+        (old, new), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        self.through(member, "SET", "k", "old")
+        self.assertEqual(ask(old, "SAVE"), b"OK")
+        self.through(member, "SET", "k", "new")
+        self.wait_until_follows(member, new, old)
+        member.proxy.freeze()
+        old.kill()
+        old.start()
+        member.proxy.thaw()
+        self.assertEqual(self.through(member, "GET", "k"), b"new")
+        self.wait_until_follows(member, old, new)
+        self.assertEqual(ask(old, "GET", "k"), b"new")
+
+    def test_a_follower_that_restarts_with_its_rewritten_file_joins_again(self):
+        primary, follower = servers = [self.server_with_file() for _ in range(2)]
+        member, = self.found_with_shards([servers])
+        self.assertEqual(ask(follower, "CONFIG", "REWRITE"), b"OK")
+        follower.kill()
+        self.fill(member)
+        follower.start()
+        self.wait_until_follows(member, follower, primary)
+        self.assert_filled(follower)
+
+    def test_a_shard_serves_again_after_all_its_servers_have_restarted(self):
+        servers, = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        self.fill(member)
+        self.wait_until_follows(member, servers[1], servers[0])
+        member.proxy.freeze()
+        for one in servers:
+            self.assertEqual(ask(one, "SAVE"), b"OK")
+            one.kill()
+            one.start()
+        member.proxy.thaw()
+        self.assertEqual(self.through(member, "GET", "k7"), b"7")
+        primary = self.primary_of(member, servers)
+        self.wait_until_follows(member, next(one for one in servers if one is not primary), primary)
+
+
+class Draining(FaultsTest):
+    def test_a_drained_primary_hands_over_without_an_error_at_any_client(self):
+        for consistency in ("async", "all"):
+            with self.subTest(consistency):
+                self.hands_over(consistency)
+
+    def hands_over(self, consistency):
+        (old, new), = shards = self.shard_servers()
+        names = [consistency + letter for letter in "abc"]
+        members = self.found_with_shards(shards, consistency, names, request_timeout="30s")
+        adders = [self.adder(one, one.name) for one in members]
+        self.ok(members[0].cli("backend", "drain", old.address, "--yes"))
+        for member, adder in zip(members, adders):
+            self.wait_for_stage(member, new, "primary")
+            self.assert_nothing_lost(member, adder)
+            self.assertEqual(adder.errors, [])
+        self.ok(members[0].cli("backend", "ready", old.address))
+        self.wait_until_follows(members[0], old, new)
+        for member in members:
+            member.end()
+
+
+class LosingTheLeader(FaultsTest):
+    def test_the_next_leader_ends_a_join(self):
+        primary, follower = servers = [self.shard_server("--rdb-key-save-delay", "1000000")
+                                       for _ in range(2)]
+        ask(primary, "MSET", *(word for n in range(2) for word in (f"k{n}", n)))
+        members = self.found_with_shards([servers], names="abc", wait=False)
+        wait_until(lambda: info(follower)["role"] == "slave", "the join to begin")
+        leader = self.leader(members)
+        leader.kill()
+        other = next(one for one in members if one is not leader)
+        self.wait_until_follows(other, follower, primary)
+        self.assert_filled(follower, 2)
+        wait_until(lambda: setting(follower, "masterauth") == "forgotten", "the password to be forgotten")
+
+    def test_the_next_leader_ends_a_failover_whose_follower_was_promoted(self):
+        (old, new), = shards = self.shard_servers()
+        members = self.found_with_shards(shards, names="abc")
+        leader = self.leader(members)
+        others = [one for one in members if one is not leader]
+        adder = self.adder(others[0])
+        self.wait_until_follows(leader, new, old)
+        # The orders of a leader that dies before it commits.
+        view = self.shards(leader)[0]["view"]
+        for one in members:
+            one.proxy.freeze()
+        leader.kill()
+        old.kill()
+        self.assertEqual(ask(new, "REPLICAOF", "NO", "ONE"), b"OK")
+        self.assertEqual(ask(new, "SET", VIEW, view + 1), b"OK")
+        for one in others:
+            one.proxy.thaw()
+        self.wait_for_stage(others[0], new, "primary")
+        self.assert_nothing_lost(others[0], adder)
+
+    def test_a_recovered_group_uses_views_above_all_that_it_has_missed(self):
+        (old, new), = shards = self.shard_servers()
+        survivor, *others = members = self.found_with_shards(shards, names="abc")
+        self.fill(survivor)
+        survivor.kill()
+        self.leader(members)
+        self.wait_until_follows(others[0], new, old)
+        new.kill()
+        self.wait_for_stage(others[0], new, None)
+        new.start()
+        self.wait_until_follows(others[0], new, old)
+        for one in others:
+            one.kill()
+        missed = int(ask(old, "GET", VIEW))
+        self.ok(run(harness.QUORATE, "member", "recover", "--force", "--config", survivor.config))
+        survivor.start()
+        wait_until(lambda: int(ask(new, "GET", VIEW) or 0) > missed, "a higher view")
+        self.wait_until_follows(survivor, new, old)
+        self.assertEqual(self.through(survivor, "GET", "k7"), b"7")
+        self.through(survivor, "SET", "k", "v")
+
+
+if __name__ == "__main__":
+    harness.main()

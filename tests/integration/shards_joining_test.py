@@ -1,0 +1,256 @@
+"""Which servers may join a shard, what a join does to them, and what an operator can break."""
+
+import os
+
+import harness
+from harness import HOST, free_port, newer_redis, valkey, wait_until
+from resp import Error, Resp
+from shard_faults import VIEW, FaultsTest, ask, info, setting
+
+RIGHTS = ("+@all", "-@admin", "+config|get", "+config|set", "+replicaof", "+failover",
+          "+replconf", "+psync", "+acl|setuser", "+client|kill", "~*", "&*")
+
+
+class Joining(FaultsTest):
+    def test_the_first_primary_keeps_its_keys_and_the_follower_forgets_the_password(self):
+        (primary, follower), = shards = self.shard_servers()
+        ask(primary, "SET", "k", "v")
+        member, = self.found_with_shards(shards)
+        self.assertEqual(ask(follower, "GET", "k"), b"v")
+        self.assertEqual(setting(follower, "masteruser"), "quorate-follower")
+        wait_until(lambda: setting(follower, "masterauth") == "forgotten", "the password to be forgotten")
+        wait_until(lambda: int(ask(follower, "GET", VIEW)) == self.shards(member)[0]["view"],
+                   "the view of the map")
+        self.assertNotRegex(member.proxy.log(), "\\b[0-9a-f]{32}\\b")
+
+    def test_servers_with_a_user_that_has_only_the_documented_rights_fail_over(self):
+        (old, new), = shards = self.shard_servers(options=(
+            "--user", "default", "off", "--user", "proxy", "on", ">secret", *RIGHTS,
+            "--user", "test", "on", ">test", "+@all", "~*"))
+        old.login = new.login = ("test", "test")
+        backends = [[{"address": one.address, "user": "proxy", "password": "secret"}
+                     for one in (old, new)]]
+        member, = self.found("a", {"consistency": "all", "backends": backends})
+        self.wait_for_copies(member, shards)
+        self.fill(member)
+        self.ok(member.cli("backend", "drain", old.address, "--yes"))
+        self.wait_for_stage(member, new, "primary")
+        self.ok(member.cli("backend", "ready", old.address))
+        self.wait_until_follows(member, old, new)
+        new.kill()
+        self.wait_for_stage(member, old, "primary")
+        self.assert_filled(old)
+
+    def test_servers_on_unix_sockets_reach_each_other_by_replicate_from(self):
+        servers = [self.shard_server("--unixsocket", self.path(f"{n}.sock")) for n in range(2)]
+        backends = [[{"address": "unix:" + self.path(f"{n}.sock"), "replicate_from": one.address}
+                     for n, one in enumerate(servers)]]
+        member, = self.found("a", {"consistency": "all", "backends": backends})
+        self.fill(member)
+        wait_until(lambda: len(self.counting(member)) == 2, "the follower to count")
+        self.assert_filled(servers[1])
+
+    def test_a_full_noeviction_server_joins_and_leads_with_its_own_limit(self):
+        (old, new), = shards = self.shard_servers()
+        ask(old, "SETRANGE", "large", 8 << 20, "x")
+        for one in (old, new):
+            ask(one, "CONFIG", "SET", "maxmemory", "4mb")
+        member, = self.found_with_shards(shards)
+        self.wait_until_follows(member, new, old)
+        old.kill()
+        self.wait_for_stage(member, new, "primary")
+        self.assertEqual(self.through(member, "STRLEN", "large"), (8 << 20) + 1)
+        self.assertEqual(setting(new, "maxmemory"), str(4 << 20))
+        self.assertTrue(ask(new, "SET", "k", "v").startswith(b"OOM"))
+
+    def test_a_follower_with_a_full_disk_says_so_and_stops_no_write(self):
+        primary, follower = self.shard_server(), self.shard_server()
+        os.rmdir(follower.folder)
+        member, = self.found_with_shards([[primary, follower]], wait=False)
+        self.fill(member)
+        wait_until(lambda: self.objection(member, follower), "an objection", 40)
+        self.assertNotIn(self.stage(member, follower), ("awaited", "counts"))
+        self.through(member, "SET", "k", "v")
+
+    def test_a_primary_with_a_full_disk_is_replaced(self):
+        (old, new), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        self.fill(member)
+        self.wait_until_follows(member, new, old)
+        self.break_disk(old)
+        self.wait_for_stage(member, new, "primary")
+        self.assertEqual(self.through(member, "GET", "k7"), b"7")
+        self.through(member, "SET", "k", "v")
+
+
+class Refusing(FaultsTest):
+    def refused(self, primary, other, words):
+        member, = self.found_with_shards([[primary, other]], wait=False)
+        self.wait_for_objection(member, other, words)
+        self.fill(member)
+        self.assertIn(words, member.proxy.log())
+        self.assertEqual(info(other)["role"], "master")
+        return member
+
+    def test_a_server_with_keys_in_any_database_joins_only_after_flushall(self):
+        (primary, other), = self.shard_servers()
+        with Resp(other.address) as client:
+            client.ask_all([("SELECT", 5), ("SET", "precious", 1)])
+            member = self.refused(primary, other, "keys")
+            self.assertEqual(client.ask_all([("GET", "precious"), ("FLUSHALL",)]), [b"1", b"OK"])
+        self.wait_until_follows(member, other, primary)
+        wait_until(lambda: not self.objection(member, other), "the objection to end")
+
+    def test_a_server_with_the_keys_of_another_shard_is_refused(self):
+        (primary, other), = self.shard_servers()
+        ask(primary, "SET", "k", "v")
+        ask(other, "MSET", VIEW, 1, "precious", 1)
+        self.refused(primary, other, "keys")
+        self.assertEqual(ask(other, "GET", "precious"), b"1")
+
+    def test_a_node_of_redis_cluster_is_refused(self):
+        other = self.shard_server("--cluster-enabled", "yes", "--cluster-port", str(free_port()))
+        self.refused(self.shard_server(), other, "cluster-enabled")
+
+    def test_a_server_that_a_sentinel_watches_is_refused(self):
+        (primary, other), = self.shard_servers()
+        port = free_port()
+        file = self.write("sentinel.conf", f"bind {HOST}\nport {port}\n"
+                                           f"sentinel monitor m {HOST} {other.port} 1\n")
+        sentinel = self.spawn(["redis-server", file, "--sentinel"], self.path("sentinel.log"))
+        wait_until(lambda: ask(other, "PUBSUB", "NUMSUB", "__sentinel__:hello")[1], "the Sentinel")
+        member = self.refused(primary, other, "Sentinel")
+        sentinel.kill()
+        self.wait_until_follows(member, other, primary)
+
+    def test_a_server_with_less_memory_is_refused(self):
+        self.refused(self.shard_server("--maxmemory", "200mb"),
+                     self.shard_server("--maxmemory", "100mb"), "maxmemory")
+
+    def test_a_server_with_another_eviction_policy_is_refused(self):
+        self.refused(self.shard_server("--maxmemory", "200mb"),
+                     self.shard_server("--maxmemory", "200mb", "--maxmemory-policy", "allkeys-lru"),
+                     "policy")
+
+    def test_a_server_without_a_right_is_refused_with_the_name_of_the_command(self):
+        other = self.shard_server("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-replicaof")
+        self.refused(self.shard_server(), other, "replicaof")
+
+    def test_a_server_without_config_is_refused(self):
+        self.refused(self.shard_server(), self.shard_server("--rename-command", "CONFIG", ""), "CONFIG")
+
+
+class Meddling(FaultsTest):
+    def setUp(self):
+        super().setUp()
+        acl = self.write("users.acl", "user default on nopass ~* &* +@all\n")
+        (self.primary, self.follower), = shards = self.shard_servers(options=("--aclfile", acl))
+        self.proxy, = self.found_with_shards(shards)
+        self.fill(self.proxy)
+        self.wait_until_follows(self.proxy, self.follower, self.primary)
+
+    def assert_mended(self):
+        """The shard takes writes, and survives its primary."""
+        self.through(self.proxy, "SET", "later", 1)
+        wait_until(lambda: ask(self.follower, "GET", "later") == b"1", "the follower to be filled", 40)
+        self.wait_until_follows(self.proxy, self.follower, self.primary)
+        self.primary.kill()
+        self.wait_for_stage(self.proxy, self.follower, "primary")
+        self.assertEqual(self.through(self.proxy, "GET", "later"), b"1")
+
+    def test_acl_load_at_the_primary_ends_the_link_and_the_follower_joins_again(self):
+        self.assertEqual(ask(self.primary, "ACL", "LOAD"), b"OK")
+        self.assert_mended()
+        self.assert_filled(self.follower)
+
+    def test_a_follower_that_an_operator_has_promoted_joins_again(self):
+        self.assertEqual(ask(self.follower, "REPLICAOF", "NO", "ONE"), b"OK")
+        self.assert_mended()
+        self.assert_filled(self.follower)
+
+    def test_a_follower_that_an_operator_has_given_another_primary_does_not_lead(self):
+        stranger = self.shard_server()
+        ask(stranger, "SET", VIEW, self.shards(self.proxy)[0]["view"])
+        self.proxy.proxy.freeze()
+        ask(self.follower, "CONFIG", "SET", "masteruser", "", "masterauth", "")
+        ask(self.follower, "REPLICAOF", HOST, stranger.port)
+        wait_until(lambda: ask(self.follower, "GET", "k7") is None, "the follower to be emptied")
+        self.primary.kill()
+        self.proxy.proxy.thaw()
+        self.wait_for_objection(self.proxy, self.primary, "no follower counts")
+        with Resp(self.proxy.proxy.address()) as client:
+            self.assertIsInstance(client.ask("GET", "k7"), Error)
+        self.assertEqual(self.stage(self.proxy, self.primary), "primary")
+
+    def test_a_primary_that_an_operator_has_made_a_replica_does_not_stop_the_shard(self):
+        self.assertEqual(ask(self.primary, "REPLICAOF", HOST, free_port()), b"OK")
+        self.through(self.proxy, "SET", "later", 1)
+        self.assertEqual(self.through(self.proxy, "GET", "k7"), b"7")
+        self.wait_for_copies(self.proxy, [[self.primary, self.follower]])
+
+    def wait_for_view(self, least):
+        wait_until(lambda: int(ask(self.primary, "GET", VIEW) or 0) >= least, "the view to return")
+
+    def test_a_view_that_swapdb_has_taken_away_or_set_back_is_written_again(self):
+        view = int(ask(self.primary, "GET", VIEW))
+        with Resp(self.primary.address) as client:
+            self.assertEqual(client.ask("SWAPDB", 0, 1), b"OK")
+            self.wait_for_view(view)
+            client.ask_all([("SELECT", 1), ("SET", VIEW, view - 1), ("SWAPDB", 0, 1)])
+        self.wait_for_view(view)
+        self.assert_mended()
+        self.assert_filled(self.follower)
+
+    def test_writes_go_on_while_eviction_takes_the_view(self):
+        for one in (self.primary, self.follower):
+            ask(one, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory-eviction-tenacity", 100)
+        for _ in range(3):
+            view = int(ask(self.primary, "GET", VIEW))
+            with Resp(self.primary.address) as client:
+                client.ask_all([("CONFIG", "SET", "maxmemory", 1), ("GET", VIEW),
+                                ("CONFIG", "SET", "maxmemory", 0)])
+            self.through(self.proxy, "SET", "k", "v")
+            self.wait_for_view(view)
+        self.assertGreater(int(info(self.primary)["evicted_keys"]), 100)
+        self.assert_mended()
+
+    def test_a_follower_leads_although_the_view_was_evicted_just_before(self):
+        self.proxy.proxy.freeze()
+        self.assertEqual(ask(self.primary, "DEL", VIEW), 1)
+        wait_until(lambda: ask(self.follower, "GET", VIEW) is None, "the follower to lose the view")
+        self.primary.kill()
+        self.proxy.proxy.thaw()
+        self.assertEqual(self.through(self.proxy, "GET", "k7"), b"7")
+
+
+class NewerServers(FaultsTest):
+    def goes_through_all_steps(self, program, *options):
+        (first, second), = shards = self.shard_servers(options=options, program=program)
+        member, = self.found_with_shards(shards, request_timeout="30s")
+        adder = self.adder(member)
+        self.ok(member.cli("backend", "drain", first.address, "--yes"))
+        self.wait_for_stage(member, second, "primary")
+        self.ok(member.cli("backend", "ready", first.address))
+        self.wait_until_follows(member, first, second)
+        self.assertEqual(adder.errors, [])
+        second.kill()
+        adder.goes_on()
+        second.start()
+        self.wait_until_follows(member, second, first)
+        self.assert_nothing_lost(member, adder)
+
+    def test_redis_7_4_joins_hands_over_and_fails_over(self):
+        self.goes_through_all_steps(newer_redis("7.4"))
+
+    def test_redis_8_8_joins_hands_over_and_fails_over(self):
+        self.goes_through_all_steps(newer_redis("8.8"))
+
+    def test_valkey_joins_hands_over_and_fails_over(self):
+        self.goes_through_all_steps(valkey())
+
+    def test_valkey_with_two_channels_joins_hands_over_and_fails_over(self):
+        self.goes_through_all_steps(valkey(), "--dual-channel-replication-enabled", "yes")
+
+
+if __name__ == "__main__":
+    harness.main()
