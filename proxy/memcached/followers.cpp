@@ -26,6 +26,18 @@ Tag tag_of(const link::Pending& pending) {
 // --- the plan ---
 
 void Followers::on_plan() {
+  adopt_shards();
+  // A silent server that no longer leads would keep its clients until their timeouts.
+  std::vector<link::Link*> links;
+  for (cluster::BackendId id = 0; id < servers_.size(); ++id) {
+    const ShardCopies* shard = shard_of(id);
+    if (shard == nullptr || shard->primary().id == id || !relay_.backends[id].ejected()) continue;
+    relay_.backends[id].for_each_link([&links](link::Link& link) { links.push_back(&link); });
+  }
+  for (link::Link* link : links) relay_.losses.give_up(*link);
+}
+
+void Followers::adopt_shards() {
   const relay::ServingPlan& plan = relay_.pools.plan();
   std::vector<const relay::PoolPlan*> pools;
   size_t followers = 0;
@@ -87,7 +99,7 @@ void Followers::on_backend_ready(link::Backend& backend, const link::Link& link)
   } else if (!speech && !relay_.backends.plan_of(id).password.empty()) {
     speech = Speech::kBinary;
   }
-  if (speech.value_or(Speech::kMeta) != before.value_or(Speech::kMeta)) on_plan();
+  if (speech.value_or(Speech::kMeta) != before.value_or(Speech::kMeta)) adopt_shards();
   if (ShardCopies* shard = shard_of(id)) {
     shard->on_connected(id, relay_.turn.now());
     carry_out(*shard);

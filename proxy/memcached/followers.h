@@ -60,6 +60,7 @@ class Followers final : public relay::Receiver {
     std::deque<std::pair<uint32_t, Write>> writes{};
   };
 
+  void adopt_shards();
   ShardCopies* shard_of(cluster::BackendId server) const;
   ShardMember member_of(cluster::BackendId id, bool counts) const;
   void on_write(link::Link& link, Write write);

@@ -329,10 +329,14 @@ class MemcachedShards(ShardsTest):
         wait_until(lambda: proxy.binary(SET, b"k", bytes(8), b"3") == [(0, b"")], "the next write")
         self.assertEqual(follower.binary(GET, b"k"), [(0, b"3")])
 
-    def test_a_value_that_is_too_large_for_the_follower_stays_a_miss(self):
+    def test_large_values_are_forgotten_also_if_they_are_gathered_or_not_copied(self):
         servers = [self.memcached(), self.memcached("-I", "128k", "-o", "slab_chunk_max=16384")]
-        (member,) = self.found_with_shards([servers], "async", protocol="memcached")
+        (member,) = self.found_with_shards([servers], "async", protocol="memcached", side_connections=1)
         proxy, follower = self.cache(member), self.cache(servers[1])
+        # A stalled upload takes the only side connection, so the next large value is gathered.
+        self.warm(proxy, follower, {b"stalled": b"1"})
+        self.cache(member).socket.sendall(b"set stalled 0 0 900000\r\n" + b"x" * 100_000)
+        wait_until(lambda: follower.item(b"stalled") is None, "the upload to begin")
         self.warm(proxy, follower, {b"k": b"1"})
         self.assertEqual(proxy.set(b"k", b"x" * 200_000), [b"STORED"])
         self.warm(proxy, follower, {b"later": b"1"})

@@ -1,5 +1,6 @@
 # A seed determines a whole simulation. The programs link neither libuv nor hiredis nor libmemcached,
 # so the linker checks that the pure libraries do not use them.
+add_subdirectory(copies)
 add_subdirectory(raft)
 add_subdirectory(group)
 add_subdirectory(relay)

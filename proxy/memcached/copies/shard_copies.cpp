@@ -57,7 +57,7 @@ void ShardCopies::on_sent(const Write& write, cluster::BackendId server, base::I
 
 void ShardCopies::on_ended(const Write& write, cluster::BackendId server, base::Instant now) {
   if (!mutated(Mutation::kForgetOnce)) forget(write, server, now);
-  needs_view_ = !mutated(Mutation::kNoViewCheck);
+  if (!mutated(Mutation::kNoViewCheck)) unchecked_view_ = std::min(unchecked_view_, view_);
   if (write.kind != Write::Kind::kChange) return;
   for (const Server& one : servers_) {
     if (one.copier != nullptr) one.copier->add(write.key, write.size, now);
@@ -106,10 +106,10 @@ void ShardCopies::on_reply(const Tag& tag, std::string_view reply, base::Instant
 
 void ShardCopies::on_own_reply(const Tag& tag, std::string_view reply, base::Instant now) {
   if (tag.purpose == Purpose::kView) {
-    awaits_view_ = false;
+    const uint32_t known = std::exchange(checking_view_, kNoView);
     const auto view = base::parse_integer<uint32_t>(value_in(reply).value_or(""));
-    needs_view_ = needs_view_ || !view;
-    needs_report_of_all_ = needs_report_of_all_ || view > view_;
+    if (!view) unchecked_view_ = std::min(unchecked_view_, known);
+    needs_report_of_all_ = needs_report_of_all_ || view > known;
     return;
   }
   const bool has_failed = !is_done(reply);
@@ -163,7 +163,7 @@ void ShardCopies::on_time(base::Instant now) {
 }
 
 bool ShardCopies::has_chores() const {
-  return (needs_view_ && !awaits_view_) || needs_report_of_all_ ||
+  return needs_view() || needs_report_of_all_ ||
          std::ranges::any_of(
              servers_, [](const Server& one) { return one.is_owed_flush || one.needs_report; });
 }
@@ -177,8 +177,8 @@ void ShardCopies::do_chores(base::Instant now) {
     }
   }
   if (std::exchange(needs_report_of_all_, false)) report({}, 0);
-  if (awaits_view_ || !std::exchange(needs_view_, false)) return;
-  awaits_view_ = true;
+  if (!needs_view()) return;
+  checking_view_ = std::exchange(unchecked_view_, kNoView);
   append_get(out_.bytes, primary().speech, kViewMark);
   out_.close(primary(), {Purpose::kView});
 }

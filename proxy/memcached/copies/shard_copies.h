@@ -74,9 +74,12 @@ class ShardCopies {
   void on_time(base::Instant now);
   base::Instant next_deadline() const;
 
+  const ShardMember& primary() const { return servers_.front().member; }
   Outbox& out() { return out_; }
 
  private:
+  static constexpr uint32_t kNoView = UINT32_MAX;
+
   struct Server {
     ShardMember member;
     uint32_t number = 0;  ///< the Tag::owner of its requests
@@ -96,15 +99,17 @@ class ShardCopies {
   void report(cluster::BackendSerial follower, uint32_t owner);
   void do_chores(base::Instant now);
   bool has_chores() const;
-  const ShardMember& primary() const { return servers_.front().member; }
+  bool needs_view() const { return unchecked_view_ != kNoView && checking_view_ == kNoView; }
 
   Outbox out_;
   std::vector<Server> servers_;  // the primary first
   uint32_t view_ = 0;
   uint32_t last_number_;
   uint64_t last_report_;
-  bool needs_view_ = false;  // a write has ended since the view was last asked for
-  bool awaits_view_ = false;
+  // The oldest view under which a write has ended that still needs a look at the view mark, and
+  // the same for the look in progress. A map that arrives meanwhile does not tell these writes.
+  uint32_t unchecked_view_ = kNoView;
+  uint32_t checking_view_ = kNoView;
   bool needs_report_of_all_ = false;
   base::Instant next_chores_{};
 };
