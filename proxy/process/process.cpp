@@ -126,7 +126,12 @@ Process::Process(RunOptions options)
       evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_),
       upkeep_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
       shard_watch_(&loop_, buffer_, settings_, topology_, facts_,
-                   [this](cluster::BackendSerial server) { return following_->report_of(server); }),
+                   [this](cluster::BackendSerial server) {
+                     cluster::ServerReport report = following_->report_of(server);
+                     if (report.obstacle.empty())
+                       report.obstacle = cache_following_.objection_to(server);
+                     return report;
+                   }),
       pages_({phase_, settings_, facts_, topology_, evidence_.health(), discoverer_,
               upkeep_.admission(), upkeep_.copy_alarms(), upkeep_.slot_alarms(),
               shard_watch_.progress(), admin_gate_},

@@ -299,6 +299,15 @@ class Watching(LossesTest):
         wait_until(lambda: member.proxy.events("only one copy"), "news in the new log")
         self.assertEqual(member.proxy.events("failover"), [])
 
+    def test_a_memcached_pool_shows_its_failover_and_why_a_server_cannot_follow(self):
+        primary, follower = servers = [self.memcached(), self.memcached()]
+        member, = self.found_with_shards([servers], "async", protocol="memcached")
+        primary.kill()
+        self.assertIn("are misses", self.failover(member, "harmless")["lost"])
+        self.assertIn(f"has only one copy, on {follower.address}", member.cli("status").stderr)
+        self.assertEqual(member.proxy.metric("quorate_shard_only_one_copy"), 1)
+        wait_until(lambda: self.objection(member, primary), "the reason")
+
     def test_an_observer_shows_why_a_server_is_not_admitted_and_then_its_lag(self):
         (_, follower), = shards = self.shard_servers()
         ask(follower, "SET", "precious", 1)
