@@ -100,13 +100,10 @@ double ProgressBook::Track::writes_at(double offset) const {
                                 real(high.offset - low.offset);
 }
 
-/// Returns how long the server has probably worked after the last look. A killed process closes its
-/// connections at once. A server that fell silent did so at any time before the next look.
-base::Duration ProgressBook::Track::unseen_time() const {
+/// Returns the time between the last two looks.
+base::Duration ProgressBook::Track::pause() const {
   if (samples.size() < 2) return {};
-  const base::Instant last = samples.back().asked;
-  const base::Duration pause = last - samples[samples.size() - 2].asked;
-  return missed != base::kNever && missed - last < 2 * pause ? missed - last : pause / 2;
+  return samples.back().asked - samples[samples.size() - 2].asked;
 }
 
 void ProgressBook::estimate_tail(const cluster::ShardServer& former,
@@ -116,9 +113,12 @@ void ProgressBook::estimate_tail(const cluster::ShardServer& former,
   const Sample& last = track->samples.back();
   auto first = track->samples.end() - 1;
   while (first != track->samples.begin() && last.asked - first->asked < kRateWindow) --first;
-  const double share = first->asked < last.asked ? seconds_in(track->unseen_time()) /
-                                                       seconds_in(last.asked - first->asked)
-                                                 : 0;
+  // A killed process closes its connections at once. A server that fell silent did so at any time
+  // before the next look.
+  const bool is_end_known = track->missed < last.asked + 2 * track->pause();
+  const base::Duration unseen = is_end_known ? track->missed - last.asked : track->pause() / 2;
+  const double share =
+      first->asked < last.asked ? seconds_in(unseen) / seconds_in(last.asked - first->asked) : 0;
   const double unseen_bytes = share * real(last.offset - first->offset);
   const double unseen_writes = share * real(last.writes - first->writes);
   const double shipped = real(findings.offset) - 1;
@@ -126,8 +126,8 @@ void ProgressBook::estimate_tail(const cluster::ShardServer& former,
   double writes = 0;
   if (shipped <= real(last.offset)) {
     writes = real(last.writes) + unseen_writes - track->writes_at(shipped);
-  } else if (bytes > unseen_bytes / 2) {
-    // The link worked after the last look, so a smaller rest is only the error of the rate.
+  } else if (is_end_known && bytes > unseen_bytes / 2) {
+    // The link worked after the last look, so a smaller rest is only the error of the guess.
     writes = unseen_writes * bytes / unseen_bytes;
   }
   findings.has_size = true;

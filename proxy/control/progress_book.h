@@ -54,7 +54,7 @@ class ProgressBook {
     base::Instant missed = base::kNever;
 
     double writes_at(double offset) const;
-    base::Duration unseen_time() const;
+    base::Duration pause() const;
   };
   struct Server {
     Track current;

@@ -65,6 +65,8 @@ TEST_CASE("the estimate adds the writes between the last look and the end of the
 
 TEST_CASE("a primary that fell silent has worked for half of the time between two looks") {
   CHECK(BusyShard().loss_after(1'000'000).writes == 500);
+  // The follower has bytes from after the last look, which tell the end better than a guess.
+  CHECK(BusyShard().loss_after(1'005'000).writes == 0);
 }
 
 TEST_CASE("the estimate survives a restart of the primary, and many later looks") {
