@@ -78,7 +78,9 @@ struct Enlisted {
   /// The value of `spared_above` for a server whose data may be replaced.
   static constexpr uint32_t kNotSpared = UINT32_MAX;
 
-  ShardServer server;   ///< the process that was admitted last; the backend may be gone
+  /// The process that was admitted last. The backend may be gone. The run_id is empty for a server
+  /// of a removed shard, which this shard only releases.
+  ShardServer server;
   std::string address;  ///< outlives the backend
   ServerLimits own;     ///< the operator's settings
   /// The server is never emptied while it holds a view above this one: the primary began again

@@ -26,6 +26,20 @@ bool forget_removed_servers(const ClusterMap& map, const Pool& pool, Shard& shar
   return is_server_of(map, pool, shard, shard.primary.backend);
 }
 
+/// Lets other shards release the servers of a shard that goes, as far as their lists have room.
+void bequeath_enlisted(Pool& pool, const std::string& name) {
+  for (Enlisted one : pool.find_shard(name)->enlisted) {
+    const auto other = std::ranges::find_if(pool.shards, [&](const Shard& shard) {
+      return shard.name != name && shard.enlisted.size() < kMaxEnlisted &&
+             shard.index < kMaxShardNumber;
+    });
+    if (other == pool.shards.end()) return;
+    one.server.run_id.clear();
+    other->enlisted.push_back(std::move(one));
+    ++other->index;
+  }
+}
+
 }  // namespace
 
 std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
@@ -151,6 +165,7 @@ Verdict check(const ClusterMap& map, const RemoveShard& change) {
 
 Applied carry_out(ClusterMap& map, const RemoveShard& change) {
   const uint64_t epoch = change_ring(map, change.pool, [&] {
+    bequeath_enlisted(map.pools.at(change.pool), change.name);
     std::erase_if(map.backends, [&](const auto& entry) {
       const Backend& backend = entry.second;
       return backend.pool == change.pool && shard_name_of(backend.rules) == change.name;

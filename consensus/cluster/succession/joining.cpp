@@ -62,6 +62,7 @@ void Joining::admit(Desk& desk, bool may_begin) {
   const Shard& shard = desk.shard();
   const Sighting* primary = desk.sound_primary();
   if (primary == nullptr || desk.state_of(shard.primary.backend) == BackendState::kEjected) return;
+  BackendSerial first{};
   for (const BackendSerial backend : desk.servers()) {
     if (backend == shard.primary.backend || shard.find_follower(backend) != nullptr) continue;
     if (desk.state_of(backend) != BackendState::kUp) continue;
@@ -76,11 +77,19 @@ void Joining::admit(Desk& desk, bool may_begin) {
     // A dropped follower's last sighting may be the one before it fell silent.
     if (watch.silent_from != base::kNever) continue;
     if (has_unread_writes(desk.pool(), {backend, seen->run_id})) continue;
-    Shard next = shard;
-    next.followers.push_back({{backend, seen->run_id}});
-    enlist(desk, next, backend, *seen);
-    desk.propose(std::move(next));
+    // What it is receiving from a former primary may have to be spared.
+    const Enlisted* known = shard.find_enlisted(backend);
+    if (seen->is_syncing && known != nullptr && known->spared_above != Enlisted::kNotSpared)
+      continue;
+    // A replica joins quickly, and until then a primary that comes back empty would empty it.
+    if (first == BackendSerial{} || (seen->is_replica && !desk.seen(first)->is_replica))
+      first = backend;
   }
+  if (first == BackendSerial{}) return;
+  Shard next = shard;
+  next.followers.push_back({{first, desk.seen(first)->run_id}});
+  enlist(desk, next, first, *desk.seen(first));
+  desk.propose(std::move(next));
 }
 
 void Joining::pursue(Desk& desk, const Follower& follower, Attempt& attempt) {

@@ -97,7 +97,10 @@ bool Leading::step(Desk& desk) {
     // Nothing fails over, but proxies accept only the process that the map names.
     *this = {};
     const Sighting* seen = desk.seen(primary);
-    if (shard.is_open() && seen != nullptr && seen->run_id != shard.primary.run_id) {
+    if (!shard.is_open() || seen == nullptr || seen->run_id == shard.primary.run_id) return false;
+    if (seen->is_replica && seen->settings.is_ours) {
+      crown(desk, primary, *seen);
+    } else {
       propose_reign(desk, primary, *seen, std::max(shard.view, seen->view) + 1);
     }
     return false;
@@ -136,7 +139,7 @@ bool Leading::is_primary_lost(const Desk& desk) {
     is_demoted_ = seen->is_replica || has_foreign_data;
   }
   const bool has_restarted = !watch.run_id.empty() && watch.run_id != shard.primary.run_id;
-  return shard.primary.run_id.empty() || has_restarted || is_demoted_;
+  return shard.primary.run_id.empty() || has_restarted || is_demoted_ || begins_again_;
 }
 
 bool Leading::continue_with_chosen(Desk& desk) {
@@ -263,7 +266,9 @@ void Leading::begin_again(Desk& desk) {
     return std::tuple(view_of_data(shard, seen), seen.has_keys, has_log,
                       seen.has_keys ? seen.offset : 0);
   };
-  const bool is_given = shard.primary.run_id.empty();  // an operator has chosen the server
+  // Without a process in the map, an operator has chosen the server.
+  const bool is_given =
+      shard.primary.run_id.empty() || mutated(ShardMutation::kRestartedPrimaryStays);
   for (const BackendSerial other : desk.servers()) {
     const Sighting* seen = desk.seen(other, began_);
     const Enlisted* known = shard.find_enlisted(other);
@@ -284,6 +289,7 @@ void Leading::begin_again(Desk& desk) {
     }
   }
   if (next != shard) return desk.propose(std::move(next));
+  begins_again_ = true;
   crown(desk, backend, *best);
 }
 

@@ -77,7 +77,8 @@ void strike_off(Desk& desk, const Enlisted& one) {
 bool pass_on_address(Desk& desk, const Enlisted& one) {
   for (const auto& [serial, other] : desk.map().backends) {
     if (other.state == BackendState::kRemoved || other.rules.address != one.address) continue;
-    if (shard_of(desk.map(), other) != &desk.shard() || desk.shard().find_enlisted(serial)) {
+    if (one.server.run_id.empty() || shard_of(desk.map(), other) != &desk.shard() ||
+        desk.shard().find_enlisted(serial)) {
       strike_off(desk, one);
       return true;
     }
@@ -101,9 +102,10 @@ void release_server(Desk& desk, const Enlisted& one) {
     return;
   }
   if (seen->is_loading || desk.now() - desk.reign_seen_at() < kBeforeRelease) return;
-  if (is_removed && seen->run_id != one.server.run_id && !seen->settings.is_ours) {
-    return strike_off(desk, one);
-  }
+  if (has_unread_writes(desk.pool(), {backend, seen->run_id})) return;
+  const bool has_restarted = !one.server.run_id.empty() && seen->run_id != one.server.run_id;
+  const bool is_untouched = !seen->settings.is_ours && seen->settings.limits.sync_delay_s != 0;
+  if (is_removed && has_restarted && is_untouched) return strike_off(desk, one);
   if (seen->settings.is_ours) {
     if (desk.clear(backend)) desk.order(backend, Release{});
     return;
@@ -114,9 +116,11 @@ void release_server(Desk& desk, const Enlisted& one) {
   limits.max_lag_s = rule.max_lag_s;
   if (limits != seen->settings.limits && !mutated(ShardMutation::kKeepLimits)) {
     desk.order(backend, SetLimits{limits});
-  } else if (is_removed || !is_spared(one, *seen)) {
-    strike_off(desk, one);
+    return;
   }
+  // A drained server stays on the list, because it may have to be spared.
+  const bool copies = has_followers(desk.pool().rules.consistency);
+  if (is_removed || (!copies && !is_spared(one, *seen))) strike_off(desk, one);
 }
 
 void keep_server(Desk& desk, const Trail& trail, const Enlisted& one) {

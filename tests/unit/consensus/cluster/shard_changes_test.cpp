@@ -121,6 +121,19 @@ TEST_CASE("a follower that is removed follows no more") {
   CHECK(refused(map, late) == RefusalKind::kConflict);
 }
 
+TEST_CASE("the servers of a removed shard are left to another shard, which releases them") {
+  ClusterMap map = map_with_shards();
+  const BackendSerial follower = named(map, "b2");
+  SetShard change = led_by(map, "b", "b2");
+  change.next.enlisted = {{.server = {follower, "run-b2"}, .address = "b:2"}};
+  done(map, change);
+  const SetShard late = led_by(map, "a2", "");
+  done(map, RemoveShard{change.pool, "b"});
+  REQUIRE(shard_named(map, "a").find_enlisted(follower) != nullptr);
+  CHECK(shard_named(map, "a").find_enlisted(follower)->address == "b:2");
+  CHECK(refused(map, late) == RefusalKind::kConflict);
+}
+
 TEST_CASE("a whole zone can be ejected if the followers are in another one") {
   ClusterMap map = map_with_shards();
   done(map, eject(map, "a"));

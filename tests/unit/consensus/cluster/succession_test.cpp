@@ -1,0 +1,83 @@
+// The parts of succession whose words and figures an operator sees. Its decisions are tested in
+// tests/simulation/shards.
+#include <doctest/doctest.h>
+
+#include <string>
+
+#include "consensus/cluster/succession/admission.h"
+#include "consensus/cluster/succession/trail.h"
+
+namespace quorate::cluster {
+namespace {
+
+struct Applicant {
+  static constexpr BackendSerial kBackend{2};
+
+  Shard shard{.name = "a", .view = 5, .since = 4, .primary = {BackendSerial{1}, "p"}};
+  Sighting primary{.run_id = "p", .has_keys = true, .view = 5, .history = "of p"};
+  Sighting server{.run_id = "s", .history = "of s"};
+
+  std::string objection() const { return objection_to_join(shard, primary, kBackend, server); }
+  bool is_refused_with(const std::string& words) const {
+    return objection().find(words) != std::string::npos;
+  }
+};
+
+TEST_CASE_FIXTURE(Applicant, "a server with keys joins only if they are a copy of the shard") {
+  CHECK(objection().empty());
+  server.has_keys = true;
+  CHECK(is_refused_with("has other keys"));
+  server.view = 6;
+  CHECK(is_refused_with("newer view"));
+  server.is_replica = true;
+  server.history = primary.history;
+  CHECK(objection().empty());
+}
+
+TEST_CASE_FIXTURE(Applicant, "a server is spared if it may have writes that its primary lost") {
+  shard.enlisted.push_back({.server = {kBackend, "s"}, .spared_above = 2});
+  CHECK(objection().empty());
+  server.has_keys = true;
+  for (const uint32_t view : {0U, 3U}) {
+    server.view = view;
+    CHECK(is_refused_with("lost in a restart"));
+  }
+  server.view = 2;
+  CHECK(objection().empty());
+}
+
+TEST_CASE_FIXTURE(Applicant, "a follower must be able to keep all that its primary keeps") {
+  server.settings = {.max_memory = 100, .policy = "allkeys-lru"};
+  CHECK(is_refused_with("smaller maxmemory (100) than its primary (no limit)"));
+  primary.settings = {.max_memory = 101, .policy = "noeviction"};
+  CHECK(is_refused_with("smaller maxmemory"));
+  primary.settings.max_memory = 100;
+  CHECK(is_refused_with("another maxmemory-policy"));
+  server.settings.max_memory = 0;
+  CHECK(objection().empty());
+}
+
+TEST_CASE_FIXTURE(Applicant, "nobody else may decide about the roles of a shard's servers") {
+  primary.has_sentinel = true;
+  CHECK(is_refused_with("has a primary that is managed by a Sentinel"));
+  server.is_cluster = true;
+  CHECK(is_refused_with("cluster-enabled"));
+  server.run_id = primary.run_id;
+  CHECK(is_refused_with("the same server"));
+}
+
+TEST_CASE("a follower lags since the first offset of the primary that it lacks") {
+  const auto at = [](int ms) { return base::Instant(std::chrono::milliseconds(ms)); };
+  Trail trail;
+  for (int i = 1; i <= 1'000; ++i) trail.note(static_cast<uint64_t>(i) * 10, at(i * 100));
+  CHECK(trail.lag_of(10'000, at(100'000)).bytes == 0);
+  CHECK(trail.lag_of(9'975, at(100'050)).bytes == 25);
+  CHECK(trail.lag_of(9'975, at(100'050)).time == std::chrono::milliseconds(250));
+  // The primary was seen again after the follower, which says nothing against the follower.
+  CHECK(trail.lag_of(9'990, at(99'950)).time == base::Duration{});
+  CHECK(trail.lag_of(0, at(100'000)).time == std::chrono::milliseconds(99'900));
+  CHECK(trail.bytes_per_second() == 100);
+}
+
+}  // namespace
+}  // namespace quorate::cluster
