@@ -1,6 +1,6 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build test check soak format sim group-sim replicate-sim mutations suites \
-  copies-sim record-release bench bench-cluster bench-quorum deps deps-test clean
+  copies-sim shards-sim record-release bench bench-cluster bench-quorum deps deps-test clean
 
 define HELP
 make run            build quickly (unoptimized), start real servers behind a proxy, show it working
@@ -11,7 +11,8 @@ make soak           long simulations and fault injection, for hours (ONLY: a par
 make format         format the sources
 make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, replicate-sim (MIX=name)
 make copies-sim SEED=n   replay one simulation of a memcached shard (VERBOSE=1)
-make mutations      plant bugs in Raft, storage and replication, and show which tests find them
+make shards-sim SEED=n   replay one simulation of a Redis shard (VERBOSE=1, MIX=name)
+make mutations      plant bugs in Raft, storage, replication and shards, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
                     through quorate (70 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
@@ -45,11 +46,12 @@ format:
 	@git ls-files '*.h' '*.cpp' | xargs clang-format -i
 sim:
 	@$(RELEASE) raft_simulation >&2 && build/raft_simulation $(SIMULATE)
-group-sim replicate-sim copies-sim: %-sim:
+group-sim replicate-sim copies-sim shards-sim: %-sim:
 	@$(RELEASE) $*_simulation >&2 && build/$*_simulation $(SIMULATE)
 mutations: deps-test
 	$(RELEASE) mutations replicate_mutations && build/mutations && build/replicate_mutations
 	$(RELEASE) copies_mutations && build/copies_mutations
+	$(RELEASE) shards_mutations && build/shards_mutations
 suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \

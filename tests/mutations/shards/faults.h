@@ -1,0 +1,64 @@
+// The planted faults of shards. Each entry describes the fault and names the family of simulated
+// worlds that tests it (tests/simulation/shards/mix.h).
+#pragma once
+
+#include <array>
+#include <string_view>
+
+#include "consensus/cluster/succession/mutation.h"
+#include "proxy/relay/mutation.h"
+
+namespace quorate::mutations {
+
+struct ShardFault {
+  constexpr ShardFault(auto mutation, std::string_view its_name, std::string_view its_effect,
+                       std::string_view its_mix)
+      : number(static_cast<int>(mutation)), name(its_name), what(its_effect), mix(its_mix) {}
+
+  int number;
+  std::string_view name;
+  std::string_view what;
+  std::string_view mix;
+};
+
+inline constexpr auto kShardFaults = [] {
+  using enum cluster::ShardMutation;
+  using Echo = relay::Mutation;
+  return std::to_array<ShardFault>({
+      {Echo::kReplyBeforeEcho, "M1", "a reply leaves before the echo", "lagging"},
+      {Echo::kReadsDoNotWait, "M2", "reads are not held", "lagging"},
+      {kJoiningFollowerLeads, "M3", "a joining follower may lead", "joins"},
+      {Echo::kIgnoreView, "M4", "the view in the primary's data is ignored", "sleepers"},
+      {Echo::kIgnoreReign, "M5", "a second reign of a server is taken for its first", "sleepers"},
+      {Echo::kSkipLostFollower, "M6", "a proxy stops waiting for a follower by itself", "lagging"},
+      {kCountWithoutView, "M7", "a follower counts before it shows the view", "joins"},
+      {kOrderWithoutCondition, "M8", "a former leader's orders are unconditional", "leaders"},
+      {kKeepPassword, "M9", "a follower reconnects to a restarted primary", "restarts"},
+      {kIgnoreProcess, "M10", "a restarted follower is taken for the process it was", "restarts"},
+      {Echo::kOneEchoIsEnough, "M11", "the echo of one of two followers is enough", "lagging"},
+      {kFlushedFollowerLeads, "M12", "a follower leads after a full resync", "operators"},
+      {kRewriteViewAtOnce, "M18", "a missing view is written without a commit", "leaders"},
+      {Echo::kEchoOfAnyRound, "echo_of_any_round",
+       "the view of one round is paired with the echo of a later one", "sleepers"},
+      {kAwaitInSameView, "await_in_same_view", "a follower is awaited without a new view", "joins"},
+      {kRestartedPrimaryStays, "restarted_primary_stays",
+       "a restarted primary is preferred to a follower that counts", "restarts"},
+      {kDropWithoutPrimary, "drop_without_primary",
+       "a follower is dropped because its primary has died", "single"},
+      {kSpareNobody, "spare_nobody", "a server that was away joins an emptied primary", "restarts"},
+      {kAdmitStranger, "admit_stranger", "a server with other keys is admitted", "single"},
+      {kKeepLimits, "keep_limits", "a released server keeps the group's settings", "operators"},
+      {kNeverAbortHandOver, "never_abort_hand_over", "a FAILOVER that hangs is left alone",
+       "single"},
+  });
+}();
+
+static_assert(kShardFaults.size() == static_cast<size_t>(cluster::ShardMutation::kEnd) -
+                                         static_cast<size_t>(cluster::ShardMutation::kNone) +
+                                         static_cast<size_t>(relay::Mutation::kEnd) -
+                                         static_cast<size_t>(relay::Mutation::kNone) - 2,
+              "each one is described");
+static_assert(static_cast<int>(relay::Mutation::kEnd) <
+              static_cast<int>(cluster::ShardMutation::kNone));
+
+}  // namespace quorate::mutations

@@ -1,0 +1,15 @@
+# The simulation runs the production succession and echo ledger. Debug and sanitizer builds are many
+# times slower, so they run fewer seeds.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
+  set(seeds 200 --allow-zero)
+  set(again 20)
+else()
+  set(seeds 20000)
+  set(again 500)
+endif()
+file(GLOB sources CONFIGURE_DEPENDS *.cpp)
+quorate_test_program(shards_simulation ${sources})
+target_link_libraries(shards_simulation PRIVATE quorate_decides)
+add_test(NAME simulation/shards COMMAND shards_simulation --seeds ${seeds})
+add_test(NAME simulation/shards/twice
+         COMMAND shards_simulation --seeds ${again} --from 50000 --twice --allow-zero)

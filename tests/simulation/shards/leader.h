@@ -1,0 +1,60 @@
+// Leader: one leader of the group, with the production Succession and its connections to the
+// servers. A deposed leader keeps its old map, and goes on giving orders until it is stopped.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+
+#include "consensus/cluster/succession/succession.h"
+#include "tests/simulation/shards/site.h"
+
+namespace quorate::shard_simulation {
+
+class Leader {
+ public:
+  Leader(Site& site, size_t number);
+
+  void on_commit();
+  void depose() { is_deposed_ = true; }
+  /// What the leader has sent may still arrive.
+  void stop() { is_stopped_ = true; }
+  void freeze(Instant until) { frozen_until_ = until; }
+  void cut(const Server& server, Instant until) { cut_until_[server.number()] = until; }
+  cluster::ServerReport report_of(cluster::BackendSerial backend) const {
+    return succession_.report_of(backend);
+  }
+
+ private:
+  struct Connection {
+    Server& server;
+    uint64_t process;
+    uint64_t watched = 0;  // the server's touches at the last WATCH
+    cluster::Ticket ticket{};
+    bool is_open = true;
+  };
+
+  void step();
+  /// Runs `action` and a step when the leader next runs after `delay`.
+  void hear(Duration delay, Action action);
+  void propose(cluster::ShardProposal proposal);
+  void send(cluster::Errand errand);
+  void arrive(Connection& connection, const cluster::Errand& errand, Server* named,
+              Instant deadline);
+  void end_unanswered(Connection& connection, bool is_look, Duration delay);
+
+  Site& site_;
+  Agenda& agenda_;
+  size_t number_;
+  cluster::Succession succession_;
+  Map map_;
+  std::deque<Connection> connections_;
+  std::map<cluster::BackendSerial, Connection*> current_;
+  std::vector<Instant> cut_until_;
+  Instant frozen_until_{};
+  Instant wake_ = base::kNever;
+  bool is_deposed_ = false;
+  bool is_stopped_ = false;
+};
+
+}  // namespace quorate::shard_simulation

@@ -1,0 +1,36 @@
+// The program `shards_simulation`: the production succession, cluster map and echo ledger among
+// failing Redis servers, former leaders and proxies with old plans. See ../seeds.h for its options.
+//
+//   --mix NAME     only worlds of this family (mix.h); otherwise the seed chooses
+#include <algorithm>
+#include <string>
+
+#include "tests/simulation/seeds.h"
+#include "tests/simulation/shards/world.h"
+
+int main(int argc, char** argv) {
+  using namespace quorate;                    // NOLINT
+  using namespace quorate::shard_simulation;  // NOLINT
+  const Mix* chosen = nullptr;
+  seeds::Simulation simulation{.names = kCountNames, .repeat = "make shards-sim"};
+  simulation.options = " [--mix NAME]";
+  simulation.run = [&](uint64_t seed, bool is_verbose) {
+    Agenda agenda(seed, is_verbose);
+    World world(agenda, chosen != nullptr ? *chosen : all_mixes()[seed % all_mixes().size()]);
+    world.run();
+    return seeds::Outcome{world.setting(),
+                          agenda.violation(),
+                          agenda.trace(),
+                          agenda.events(),
+                          {agenda.counts().begin(), agenda.counts().end()}};
+  };
+  simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
+    if (option != "--mix" || value == nullptr) return false;
+    const auto found = std::ranges::find(all_mixes(), value, &Mix::name);
+    if (found == all_mixes().end()) return false;
+    chosen = &*found;
+    simulation.repeat += " MIX=" + std::string(value);
+    return took_value = true;
+  };
+  return seeds::Program(simulation).run(argc, argv);
+}

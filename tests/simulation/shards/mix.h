@@ -1,0 +1,128 @@
+// Mix: a family of worlds. A rare mistake needs a world with many faults of a few kinds, so each
+// mix names its faults, and a fault that is named twice is twice as likely.
+#pragma once
+
+#include <array>
+#include <string_view>
+#include <vector>
+
+#include "tests/simulation/shards/agenda.h"
+
+namespace quorate::shard_simulation {
+
+enum class Fault : uint8_t {
+  kKill,  ///< the server comes back empty, or with its file
+  kKillPrimary,
+  kKillUnseen,  ///< a follower restarts with an old file while its primary is frozen
+  kKillHeir,    ///< in the middle of a hand-over
+  kFreeze,
+  kCutLink,  ///< between a follower and its primary
+  kBreakLink,
+  kCutLinkOfJoiner,  ///< at a chosen stage of the next join; then the primary is ejected
+  kEjectPrimary,     ///< the voters cannot reach it, but some proxies can
+  kEvictView,
+  kFillDisk,
+  kSave,
+  kRewriteConfig,
+  kLoadUsers,
+  kReplicaOfNoOne,
+  kReplicaOfStranger,
+  kDrain,
+  kReplace,        ///< a server is removed, and added again as a new backend
+  kGiveUpPrimary,  ///< an operator lets another server lead with whatever it has
+  kChangeMode,
+  kKillLeader,
+  kDeposeLeader,
+  kFreezeLeader,
+  kCutLeader,
+  kDeafenProxy,
+  kFreezeProxy,
+  kLoseLink,
+  kLoseFeeds,
+  kRecover,  ///< after a failover the group goes back to the map before it
+};
+
+inline const char* to_string(Fault fault) {
+  static constexpr std::array kNames = {
+      "kill",           "kill primary",  "kill unseen",       "kill heir",
+      "freeze",         "cut link",      "break link",        "cut link of joiner",
+      "eject primary",  "evict view",    "fill disk",         "save",
+      "rewrite config", "load users",    "replica of no one", "replica of stranger",
+      "drain",          "replace",       "give up primary",   "change mode",
+      "kill leader",    "depose leader", "freeze leader",     "cut leader",
+      "deafen proxy",   "freeze proxy",  "lose link",         "lose feeds",
+      "recover"};
+  static_assert(kNames.size() == static_cast<size_t>(Fault::kRecover) + 1);
+  return kNames.at(static_cast<size_t>(fault));
+}
+
+struct Mix {
+  std::string_view name;
+  std::vector<Fault> faults;
+  size_t least_servers = 2;
+  size_t most_servers = 3;
+  /// The shard has time to mend after each fault. No write may be lost, and a failover is timed.
+  bool is_one_at_a_time = false;
+};
+
+inline const std::vector<Mix>& all_mixes() {
+  using enum Fault;
+  static const std::vector<Mix> mixes = {
+      {"storm",
+       {kKill,
+        kKillPrimary,
+        kFreeze,
+        kCutLink,
+        kBreakLink,
+        kEjectPrimary,
+        kEvictView,
+        kFillDisk,
+        kSave,
+        kRewriteConfig,
+        kLoadUsers,
+        kReplicaOfNoOne,
+        kReplicaOfStranger,
+        kDrain,
+        kReplace,
+        kChangeMode,
+        kKillLeader,
+        kDeposeLeader,
+        kFreezeLeader,
+        kCutLeader,
+        kDeafenProxy,
+        kFreezeProxy,
+        kLoseLink,
+        kLoseFeeds},
+       2,
+       4},
+      {"single",
+       {kKillPrimary, kKillPrimary, kKill, kFreeze, kCutLink, kEjectPrimary, kEvictView, kLoadUsers,
+        kReplicaOfNoOne, kReplicaOfStranger, kDrain, kReplace, kKillHeir, kRecover},
+       2,
+       3,
+       true},
+      {"sleepers",
+       {kEjectPrimary, kEjectPrimary, kEjectPrimary, kDeafenProxy, kDeafenProxy, kBreakLink},
+       2,
+       2},
+      {"lagging",
+       {kCutLink, kCutLink, kEjectPrimary, kKillPrimary, kKill, kLoseFeeds, kDeafenProxy,
+        kCutLeader}},
+      {"joins", {kBreakLink, kCutLinkOfJoiner, kCutLinkOfJoiner, kEjectPrimary, kDeafenProxy}},
+      {"restarts",
+       {kKill, kKill, kKillPrimary, kKillUnseen, kSave, kRewriteConfig, kEjectPrimary,
+        kKillLeader}},
+      {"leaders",
+       {kDeposeLeader, kDeposeLeader, kFreezeLeader, kCutLeader, kEjectPrimary, kBreakLink,
+        kEvictView, kEvictView, kDeafenProxy}},
+      {"operators",
+       {kReplicaOfStranger, kReplicaOfNoOne, kEjectPrimary, kEvictView, kKillLeader, kChangeMode,
+        kReplace, kLoadUsers, kGiveUpPrimary, kKillPrimary}},
+      {"drains",
+       {kDrain, kDrain, kDrain, kKill, kFreeze, kCutLink, kDeposeLeader, kKillLeader, kDeafenProxy,
+        kChangeMode}},
+  };
+  return mixes;
+}
+
+}  // namespace quorate::shard_simulation

@@ -1,0 +1,220 @@
+// The faults of a world. Each fault ends by itself, at the latest at World::faults_end_.
+#include <algorithm>
+#include <utility>
+
+#include "tests/simulation/shards/world.h"
+
+namespace quorate::shard_simulation {
+
+Duration World::fault_length() {
+  return agenda_.one_in(2) ? agenda_.between(1ms, 400ms) : agenda_.between(400ms, 2s);
+}
+
+void World::strike(Fault fault) {
+  if (!agenda_.violation().empty()) return;
+  const Instant until = agenda_.now() + fault_length();
+  faults_end_ = std::max(faults_end_, until);
+  const bool is_at_primary = fault == Fault::kKillPrimary || fault == Fault::kEjectPrimary ||
+                             fault == Fault::kEvictView ||
+                             (fault == Fault::kDrain && !agenda_.one_in(4));
+  Server& server = is_at_primary ? site_.primary() : *site_.servers[agenda_.below(server_count_)];
+  const size_t number = agenda_.below(proxies_.size());
+  Proxy& proxy = proxies_[number];
+  agenda_.say("FAULT %s, server %zu or proxy %zu, for %lld ms", to_string(fault), server.number(),
+              number, static_cast<long long>((until - agenda_.now()) / 1ms));
+  switch (fault) {
+    case Fault::kDrain: return drain(server, until, false);
+    case Fault::kReplace: return drain(server, until, true);
+    case Fault::kChangeMode:
+      return define_pool(static_cast<cluster::Consistency>(agenda_.below(3)));
+    case Fault::kKillLeader:
+    case Fault::kDeposeLeader:
+    case Fault::kFreezeLeader:
+    case Fault::kCutLeader: return strike_leader(fault, server, until);
+    case Fault::kDeafenProxy: {
+      const Instant end = until + fault_length();
+      faults_end_ = std::max(faults_end_, end);
+      return proxy.deafen(end);
+    }
+    case Fault::kFreezeProxy: proxy.deafen(until); return proxy.freeze(until);
+    case Fault::kLoseLink: return proxy.lose_link();
+    case Fault::kLoseFeeds: return proxy.lose_feeds();
+    case Fault::kCutLinkOfJoiner: return ambush_joiner(server);
+    case Fault::kKillUnseen: return kill_unseen(server);
+    case Fault::kKillHeir: return kill_heir();
+    case Fault::kGiveUpPrimary: return give_up_primary(server);
+    case Fault::kRecover: return recover();
+    default: return strike_server(fault, server, until);
+  }
+}
+
+void World::strike_server(Fault fault, Server& server, Instant until) {
+  if (server.process() == 0) return;
+  switch (fault) {
+    case Fault::kKill:
+    case Fault::kKillPrimary:
+      server.kill();
+      agenda_.at(until, [this, &server] {
+        const bool with_file = agenda_.one_in(2);
+        agenda_.say("server %zu starts %s", server.number(), with_file ? "with its file" : "empty");
+        server.start(with_file);
+      });
+      if (mix_.is_one_at_a_time && &server == &site_.primary()) time_failover();
+      return;
+    case Fault::kFreeze: return server.freeze(until);
+    case Fault::kCutLink: return server.cut(until);
+    case Fault::kBreakLink: return server.break_link();
+    case Fault::kEjectPrimary:
+      health_[server.number()] = {2, until};
+      site_.commit(cluster::EjectBackend{site_.backend_of(server)->serial,
+                                         cluster::Cause::kEvidence,
+                                         false,
+                                         {cluster::MemberId{1}}});
+      return;
+    case Fault::kEvictView: return server.evict_view();
+    case Fault::kFillDisk: return server.fill_disk(until);
+    case Fault::kSave: return server.save();
+    case Fault::kRewriteConfig:
+      // The operator has made the group's settings the server's own.
+      may_keep_settings_ = true;
+      return server.rewrite_config();
+    case Fault::kLoadUsers: return server.load_users();
+    case Fault::kReplicaOfNoOne: return server.replicate(nullptr);
+    case Fault::kReplicaOfStranger:
+      // The group does not open a shard whose first server is a stranger's replica.
+      if (!shard_in(site_.map).is_open()) return;
+      site_.oracle.forget_original();
+      site_.oracle.protect(nullptr);
+      // A follower that is detached twice cannot show any more where its data is from.
+      if (!server.is_replica() && &server != &site_.primary()) server.spoil();
+      site_.review();
+      return server.replicate(site_.servers.back());
+    default: ASSERT(false);
+  }
+}
+
+void World::strike_leader(Fault fault, const Server& server, Instant until) {
+  Leader& leader = leaders_.back();
+  if (fault == Fault::kFreezeLeader) return leader.freeze(until);
+  if (fault == Fault::kCutLeader) return leader.cut(server, until);
+  leader.depose();
+  // SetLimits has no condition, so it may arrive after a release.
+  may_keep_settings_ = may_keep_settings_ || fault == Fault::kDeposeLeader;
+  if (fault == Fault::kKillLeader) leader.stop();
+  if (agenda_.one_in(2)) leader.freeze(agenda_.now() + (until - agenda_.now()) * 3 / 4);
+  agenda_.at(until, [&leader] { leader.stop(); });
+  elect();
+  leaders_.back().freeze(agenda_.now() + agenda_.between({}, 300ms));
+}
+
+void World::drain(const Server& server, Instant until, bool replaces) {
+  const cluster::Backend* backend = site_.backend_of(server);
+  if (backend == nullptr) return;
+  const cluster::BackendSerial serial = backend->serial;
+  const bool leads = &server == &site_.primary();
+  if (!site_.commit(cluster::DrainBackend{serial})) return;
+  if (mix_.is_one_at_a_time && leads) {
+    agenda_.run_for(500ms);
+    if (&server == &site_.primary()) agenda_.violate("a drain has not moved the lead");
+    if (!pool_in(site_.map).losses.records.empty() &&
+        pool_in(site_.map).losses.records.back().view == shard_in(site_.map).since) {
+      agenda_.violate("a drain has ended as a failover");
+    }
+  }
+  agenda_.at(until, [=, this, &server] {
+    if (!replaces || !site_.commit(cluster::RemoveBackend{serial})) {
+      site_.commit(cluster::ReadyBackend{serial, cluster::Cause::kOperator});
+      return;
+    }
+    // The operator has given up whatever only this server had.
+    site_.oracle.forget_original();
+    const Instant back = agenda_.now() + fault_length();
+    faults_end_ = std::max(faults_end_, back);
+    agenda_.at(back, [this, &server] {
+      site_.commit(cluster::AddBackend{pool_in(site_.map).serial, Site::rules_of(server)});
+    });
+  });
+}
+
+void World::ambush_joiner(Server& server) {
+  if (&server == &site_.primary() || site_.backend_of(server) == nullptr) return;
+  const cluster::BackendSerial backend = site_.backend_of(server)->serial;
+  const auto stage = static_cast<cluster::FollowerStage>(agenda_.below(3));
+  server.break_link();
+
+  // The proxy that falls asleep knows the shard without the follower.
+  bool was_dropped = false;
+  for (Duration waited{}; waited < 500ms; waited += 1ms) {
+    agenda_.run_for(1ms);
+    const cluster::Follower* follower = shard_in(site_.map).find_follower(backend);
+    if (follower == nullptr) continue;
+    if (follower->stage == cluster::FollowerStage::kJoining && !std::exchange(was_dropped, true))
+      strike(Fault::kDeafenProxy);
+    if (was_dropped && follower->stage == stage) break;
+  }
+  strike_server(Fault::kCutLink, server, agenda_.now() + 500ms);
+  for (Proxy& proxy : proxies_) begin_command(proxy);
+  agenda_.run_for(agenda_.between({}, 50ms));
+  strike(Fault::kEjectPrimary);
+}
+
+void World::kill_unseen(Server& server) {
+  strike_server(Fault::kSave, server, agenda_.now());
+  agenda_.run_for(200ms);
+  faults_end_ = std::max(faults_end_, agenda_.now() + 1s);
+  strike_server(Fault::kFreeze, site_.primary(), agenda_.now() + 1s);
+  strike_server(Fault::kKill, server, agenda_.now() + 100ms);
+}
+
+void World::kill_heir() {
+  Server& primary = site_.primary();
+  const cluster::BackendSerial serial = site_.backend_of(primary)->serial;
+  if (!site_.commit(cluster::DrainBackend{serial})) return;
+  for (Duration waited{}; waited < 1s && !primary.is_replica(); waited += 100us)
+    agenda_.run_for(100us);
+  if (primary.look().is_handing_over) {
+    faults_end_ = std::max(faults_end_, agenda_.now() + 5s);
+    strike_server(Fault::kKill, site_.server_of(site_.map, shard_in(site_.map).heir), faults_end_);
+    agenda_.run_for(4s);
+    if (site_.primary().is_replica()) agenda_.violate("a shard waits for an heir that is dead");
+  }
+  site_.commit(cluster::ReadyBackend{serial, cluster::Cause::kOperator});
+}
+
+void World::give_up_primary(const Server& successor) {
+  const cluster::Backend* backend = site_.backend_of(successor);
+  cluster::Shard next = shard_in(site_.map);
+  if (backend == nullptr || &successor == &site_.primary() || !next.is_open()) return;
+  site_.oracle.forget_original();
+  site_.oracle.protect(nullptr);
+  next.primary = {backend->serial};
+  next.followers.clear();
+  next.heir = {};
+  next.since = ++next.view;
+  site_.commit(cluster::SetShard{pool_in(site_.map).serial, next});
+}
+
+void World::time_failover() {
+  const uint32_t since = shard_in(site_.map).since;
+  // The health checks take up to 400 ms of this.
+  agenda_.run_for(650ms);
+  if (shard_in(site_.map).since == since) agenda_.violate("a failover takes too long");
+}
+
+void World::recover() {
+  const Map earlier = site_.map;
+  const Instant until = agenda_.now() + 500ms + fault_length();
+  faults_end_ = std::max(faults_end_, until);
+  strike_server(agenda_.one_in(2) ? Fault::kEjectPrimary : Fault::kKillPrimary, site_.primary(),
+                until);
+  agenda_.run_for(fault_length());
+  // All members are stopped for a recovery.
+  leaders_.back().stop();
+  for (Proxy& proxy : proxies_) proxy.freeze(agenda_.now() + 50ms);
+  agenda_.run_for(50ms);
+  for (Proxy& proxy : proxies_) proxy.lose_link();
+  site_.recover(earlier);
+  elect();
+}
+
+}  // namespace quorate::shard_simulation

@@ -1,0 +1,87 @@
+// Proxy: one worker of a proxy, with the production EchoLedger. It has a link to the primary of its
+// plan, and a feed at each follower that the plan awaits. Its plan may be very old.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "proxy/relay/echo_ledger.h"
+#include "tests/simulation/shards/site.h"
+
+namespace quorate::shard_simulation {
+
+class Proxy {
+ public:
+  Proxy(Site& site, size_t number);
+
+  /// Sends a write of `element`, or a read.
+  void begin(std::optional<size_t> element);
+  /// Returns the time at which the last acknowledged write had begun.
+  Instant last_written() const { return last_written_; }
+
+  void on_commit();
+  void on_published(const Server& server, uint64_t round);
+  void on_died(const Server& server);
+
+  /// The proxy learns no map before `until`, and then only the newest.
+  void deafen(Instant until);
+  void freeze(Instant until) { frozen_until_ = until; }
+  void lose_link();
+  void lose_feeds();
+  /// Ends all commands, as their timeouts do.
+  void time_out();
+
+ private:
+  using Round = relay::EchoLedger::Round;
+
+  struct Command {
+    uint64_t number;
+    std::optional<size_t> element;
+    bool waits;
+    bool is_on_side_link;  // its reply belongs to the next round that is sent after the reply
+    uint32_t since;
+    Instant began;
+    Elements before;
+    std::optional<Elements> reply{};
+    Round round = 0;
+  };
+  struct Link {
+    Server& server;
+    uint64_t process;
+    Pipe out;
+  };
+  struct Feed {
+    cluster::ShardServer named;
+    const Server* server;
+    uint64_t subscription = 0;  // 0 until it is subscribed
+  };
+
+  void adopt(const Map& map);
+  bool dial();
+  void subscribe_later();
+  void on_reply(uint64_t number, std::optional<Elements> reply);
+  void send_round();
+  void release();
+
+  Site& site_;
+  Agenda& agenda_;
+  size_t number_;
+  Map plan_;
+  relay::EchoLedger ledger_;
+  std::vector<Command> commands_;
+  uint64_t numbers_ = 0;
+  Pipe replies_;
+  Pipe echoes_;
+  std::deque<Link> links_;
+  Link* link_ = nullptr;
+  std::vector<Feed> feeds_;
+  bool will_subscribe_ = false;
+  Instant round_at_ = base::kNever;
+  uint32_t repeats_ = 0;
+  Instant deaf_until_{};
+  Instant frozen_until_{};
+  Instant last_written_{};
+};
+
+}  // namespace quorate::shard_simulation

@@ -1,0 +1,340 @@
+#include "tests/simulation/shards/server.h"
+
+#include <algorithm>
+#include <variant>
+
+namespace quorate::shard_simulation {
+namespace {
+
+/// Offsets count entries, and begin here. A replica that has lost its stream shows 1.
+constexpr uint64_t kFirstOffset = 100;
+
+template <class... Cases>
+struct Deeds : Cases... {
+  using Cases::operator()...;
+};
+template <class... Cases>
+Deeds(Cases...) -> Deeds<Cases...>;
+
+uint64_t new_history(Agenda& agenda) { return 1 + agenda.below(1'000'000'000'000); }
+
+}  // namespace
+
+Server::Server(Agenda& agenda, const std::vector<Server*>& all, const Listeners& listeners,
+               size_t number)
+    : agenda_(agenda), all_(all), listeners_(listeners), number_(number) {}
+
+// ---- Commands.
+
+void Server::execute(const Entry& entry) {
+  if (entry.kind == Entry::kAdd) data_.elements.set(entry.value);
+  if (entry.kind == Entry::kSetView) {
+    data_.view = static_cast<uint32_t>(entry.value);
+    ++touches_;
+  }
+  if (entry.proxy != Entry::kNobody) listeners_.published(*this, entry);
+  backlog_.push_back(entry);
+  ++data_.offset;
+  for (Server* other : all_) {
+    if (other->config_.source == this) other->pull();
+  }
+}
+
+size_t Server::linked_replicas() const {
+  return static_cast<size_t>(std::ranges::count_if(all_, [&](const Server* other) {
+    return other->config_.source == this && other->link_ == Link::kUp;
+  }));
+}
+
+bool Server::add(size_t element) {
+  if (is_replica() || linked_replicas() < config_.limits.min_replicas) return false;
+  execute({Entry::kAdd, element});
+  return true;
+}
+
+void Server::publish(size_t proxy, uint64_t round) {
+  if (!is_replica()) execute({Entry::kPublish, round, proxy});
+}
+
+cluster::Sighting Server::look() const {
+  const bool hides =
+      is_loading() || (is_replica() && link_ != Link::kUp && !config_.limits.serves_stale);
+  return {.run_id = run_id_,
+          .is_loading = is_loading(),
+          .appends = appends_,
+          .has_keys = data_.elements.any() || data_.view != 0,
+          .view = hides ? 0 : data_.view,
+          .hides_view = hides,
+          .is_replica = is_replica(),
+          .is_linked = link_ == Link::kUp,
+          .is_syncing = link_ == Link::kSyncing || is_loading(),
+          .is_handing_over = heir_ != nullptr,
+          .history = std::to_string(data_.history),
+          .former_history = former_history_ == 0 ? "" : std::to_string(former_history_),
+          .offset = data_.offset,
+          .settings = {.limits = config_.limits,
+                       .max_memory = uint64_t{1} << 32,
+                       .is_ours = config_.is_ours,
+                       .is_locked = config_.is_ours && !config_.password}};
+}
+
+std::string Server::obey(const cluster::Order& order, Server* named) {
+  using namespace cluster;  // NOLINT
+  if (const auto* set = std::get_if<SetLimits>(&order.deed)) {
+    config_.limits = set->limits;
+    return {};
+  }
+  if (is_full_ && !is_replica() && order.max_memory == 0) return "OOM";
+  const auto change_role = [&](Server* source) -> std::string {
+    if (is_loading()) return "LOADING";
+    if (heir_ != nullptr) return "ERR REPLICAOF not allowed while failing over";
+    source != nullptr ? follow(source) : promote();
+    return {};
+  };
+  const auto log_in_with = [&](bool is_ours, Nonce password) {
+    config_.is_ours = is_ours;
+    config_.password = password;
+    return std::string();
+  };
+  return std::visit(
+      Deeds{
+          [&](const WriteView& deed) -> std::string {
+            if (is_replica()) return "READONLY";
+            if (disk_full_until_ > agenda_.now()) return "MISCONF";
+            if (order.min_replicas == 0 && linked_replicas() < config_.limits.min_replicas) {
+              return "NOREPLICAS";
+            }
+            if (deed.view < std::exchange(written_view_, deed.view)) {
+              agenda_.violate("an order has set a server's view back");
+            }
+            is_spoiled_ = false;
+            execute({Entry::kSetView, deed.view});
+            return {};
+          },
+          [&](const SetLimits&) { return std::string(); },
+          [&](const Invite& deed) {
+            config_.accepted = deed.password;
+            return std::string();
+          },
+          [&](const Follow& deed) { return log_in_with(true, deed.password), change_role(named); },
+          [&](const Lock&) { return log_in_with(true, {}); },
+          [&](const Detach&) { return change_role(nullptr); },
+          [&](const HandOver& deed) -> std::string {
+            log_in_with(true, deed.password);
+            if (is_replica() || heir_ != nullptr || named->config_.source != this ||
+                named->link_ != Link::kUp) {
+              return "ERR FAILOVER target HOST and PORT is not a replica";
+            }
+            heir_ = named;
+            continue_hand_over(++hand_overs_,
+                               agenda_.now() + std::chrono::milliseconds(deed.timeout_ms));
+            return {};
+          },
+          [&](const AbortHandOver&) -> std::string {
+            if (std::exchange(heir_, nullptr) == nullptr) return "ERR No failover in progress";
+            promote();
+            return {};
+          },
+          [&](const Release&) { return log_in_with(false, {}), change_role(nullptr); }},
+      order.deed);
+}
+
+void Server::continue_hand_over(uint64_t attempt, Instant deadline) {
+  agenda_.at(std::max(frozen_until_, agenda_.now() + 10ms), [=, this] {
+    if (heir_ == nullptr || attempt != hand_overs_) return;
+    if (heir_->config_.source == this && heir_->link_ == Link::kUp &&
+        heir_->data_.offset == data_.offset) {
+      follow(heir_);  // from here on there is no timeout
+    } else if (agenda_.now() >= deadline) {
+      heir_ = nullptr;
+    } else {
+      continue_hand_over(attempt, deadline);
+    }
+  });
+}
+
+// ---- Replication.
+
+void Server::promote() {
+  if (!is_replica()) return;
+  config_.source = nullptr;
+  break_link();
+  break_links_of_replicas();
+  former_history_ = std::exchange(data_.history, new_history(agenda_));
+  former_end_ = data_.offset;
+}
+
+void Server::follow(Server* source) {
+  config_.source = source;
+  link_ = Link::kDown;
+  ++link_number_;
+  pulled_to_ = 0;
+  on_link(agenda_.between(200us, 20ms), &Server::connect);
+}
+
+void Server::break_link() {
+  link_ = Link::kDown;
+  ++link_number_;
+  pulled_to_ = 0;
+  if (is_replica()) on_link(agenda_.between(1ms, 1s), &Server::connect);
+}
+
+void Server::break_links_of_replicas() {
+  for (Server* other : all_) {
+    if (other->config_.source == this && other->link_ != Link::kDown) other->break_link();
+  }
+}
+
+void Server::on_link(Duration delay, void (Server::*step)()) {
+  agenda_.after(delay, [this, step, link = link_number_] {
+    if (link != link_number_ || !is_replica()) return;
+    const Instant open = std::max({frozen_until_, cut_until_, config_.source->frozen_until_});
+    if (open > agenda_.now()) return on_link(open - agenda_.now(), step);
+    (this->*step)();
+  });
+}
+
+void Server::connect() {
+  Server& source = *config_.source;
+  const bool is_let_in =
+      !config_.is_ours || (config_.password && config_.password == source.config_.accepted);
+  const bool is_reached = source.process_ != 0 && is_let_in && !source.is_loading();
+  if (heir_ != nullptr) {
+    // PSYNC FAILOVER. An answer that refuses it ends the attempt; a dead heir is dialled for ever.
+    if (source.process_ == 0) return on_link(1s, &Server::connect);
+    heir_ = nullptr;
+    if (!is_reached || source.data_.history != data_.history) return promote();
+    source.promote();
+  }
+  if (!is_reached || (source.is_replica() && source.link_ != Link::kUp)) {
+    return on_link(1s, &Server::connect);
+  }
+  const bool is_related =
+      data_.history == source.data_.history ||
+      (data_.history == source.former_history_ && data_.offset <= source.former_end_);
+  if (is_related && data_.offset >= kFirstOffset && data_.offset <= source.data_.offset &&
+      source.data_.offset - data_.offset <= source.backlog_.size()) {
+    agenda_.count(kPartialResyncs);
+    if (data_.history != source.data_.history) {
+      former_history_ = std::exchange(data_.history, source.data_.history);
+      former_end_ = data_.offset;
+      break_links_of_replicas();
+    }
+    link_ = Link::kUp;
+    return pull();
+  }
+  if (!source.is_replica() && !std::exchange(source.has_backlog_, true)) {
+    source.data_.history = new_history(agenda_);
+  }
+  link_ = Link::kSyncing;
+  snapshot_ = source.data_;
+  on_link(agenda_.between(1ms, 60ms), &Server::begin_load);
+}
+
+void Server::replace_data(const Data& data) {
+  // Redis breaks a WATCH only for a key that it deletes, and not for one that it loads.
+  if (data_.view != 0) ++touches_;
+  data_ = data;
+  backlog_.clear();
+}
+
+void Server::begin_load() {
+  agenda_.count(kFullResyncs);
+  agenda_.say("server %zu empties itself for server %zu", number_, config_.source->number_);
+  is_spoiled_ = is_spoiled_ || config_.source == all_.back() || !config_.is_ours;
+  break_links_of_replicas();
+  listeners_.empties(*this, *config_.source);
+  replace_data({.history = data_.history, .offset = 1});
+  link_ = Link::kLoading;
+  on_link(agenda_.between(1ms, 60ms), &Server::end_load);
+}
+
+void Server::end_load() {
+  replace_data(snapshot_);
+  has_backlog_ = true;
+  former_history_ = 0;
+  is_spoiled_ = config_.source == all_.back();
+  link_ = Link::kUp;
+  pull();
+}
+
+void Server::pull() {
+  if (link_ != Link::kUp || pulled_to_ != 0 || data_.offset == config_.source->data_.offset) return;
+  pulled_to_ = config_.source->data_.offset;
+  on_link(agenda_.latency(), &Server::receive);
+}
+
+void Server::receive() {
+  const Server& source = *config_.source;
+  while (data_.offset < pulled_to_) {
+    execute(source.backlog_.at(source.backlog_.size() - (source.data_.offset - data_.offset)));
+  }
+  pulled_to_ = 0;
+  pull();
+}
+
+// ---- Operators and faults.
+
+void Server::set_up(bool appends, bool is_full, bool serves_stale) {
+  appends_ = appends;
+  is_full_ = is_full;
+  saved_config_.limits.serves_stale = serves_stale;
+  start(false);
+}
+
+void Server::replicate(Server* source) {
+  if (process_ == 0 || is_loading() || heir_ != nullptr) return;
+  if (source == nullptr) return promote();
+  config_.is_ours = false;
+  config_.password = {};
+  follow(source);
+}
+
+void Server::flush_all() {
+  replicate(nullptr);
+  if (is_replica()) return;
+  break_links_of_replicas();
+  replace_data({.history = new_history(agenda_), .offset = kFirstOffset});
+}
+
+void Server::evict_view() {
+  if (process_ != 0 && !is_replica() && heir_ == nullptr) execute({Entry::kSetView, 0});
+}
+
+void Server::load_users() {
+  config_.accepted = saved_config_.accepted;
+  break_links_of_replicas();
+}
+
+void Server::kill() {
+  if (process_ == 0) return;
+  if (appends_) save();
+  process_ = 0;
+  config_.source = heir_ = nullptr;
+  frozen_until_ = {};
+  break_link();
+  break_links_of_replicas();
+  listeners_.died(*this);
+}
+
+void Server::start(bool with_file) {
+  process_ = ++starts_;
+  run_id_ = std::to_string(number_) + "." + std::to_string(process_);
+  if (!with_file) file_ = {};
+  replace_data(file_);
+  // An append-only file does not keep the place in the stream.
+  const bool knows_place = data_.offset >= kFirstOffset && !appends_;
+  if (!knows_place) data_ = {data_.elements, data_.view, new_history(agenda_), kFirstOffset};
+  config_ = saved_config_;
+  former_history_ = 0;
+  if (knows_place && !is_replica()) {
+    former_history_ = std::exchange(data_.history, new_history(agenda_));
+    former_end_ = data_.offset;
+  }
+  has_backlog_ = knows_place;
+  written_view_ = 0;
+  is_spoiled_ = false;
+  break_link();
+}
+
+}  // namespace quorate::shard_simulation

@@ -1,0 +1,57 @@
+// Site: what the leaders and proxies of a world share: the servers of one shard, the committed
+// maps, and the oracle. The Raft log is taken as correct, so a commit is one call of the production
+// apply(). Leaders and proxies learn of it late, or never.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "consensus/cluster/cluster_change.h"
+#include "tests/simulation/shards/oracle.h"
+#include "tests/simulation/shards/server.h"
+
+namespace quorate::shard_simulation {
+
+using Map = std::shared_ptr<const cluster::ClusterMap>;
+
+inline const cluster::Pool& pool_in(const Map& map) { return map->pools.begin()->second; }
+inline const cluster::Shard& shard_in(const Map& map) { return pool_in(map).shards.front(); }
+
+class Site {
+ public:
+  Site(Agenda& of_world, size_t server_count);
+
+  /// Returns the settings under which a server is a backend of the shard.
+  static cluster::BackendRules rules_of(const Server& server);
+  Server& server_at(const std::string& address) { return *servers[std::stoul(address)]; }
+  Server& server_of(const Map& in, cluster::BackendSerial backend) {
+    return server_at(in->backends.at(backend).rules.address);
+  }
+  Server& primary() { return server_of(map, shard_in(map).primary.backend); }
+  /// Returns nullptr if the server is not in the pool.
+  const cluster::Backend* backend_of(const Server& server) const;
+
+  /// Returns false if the map refuses the change.
+  bool commit(const cluster::Change& change);
+  /// Goes back to an earlier map, as `member recover` does on a member that was behind.
+  void recover(const Map& earlier);
+  /// Tells the oracle whether a server is left that must have all writes.
+  void review();
+
+  Agenda& agenda;
+  Oracle oracle;
+  Server::Listeners listeners;
+  std::vector<Server*> servers;  ///< those of the shard, then a stranger
+  Map map;
+  std::function<void()> on_commit;
+
+ private:
+  void announce(Map next);
+
+  std::deque<Server> storage_;
+};
+
+}  // namespace quorate::shard_simulation

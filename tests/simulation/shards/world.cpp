@@ -1,0 +1,256 @@
+#include "tests/simulation/shards/world.h"
+
+#include <algorithm>
+
+namespace quorate::shard_simulation {
+namespace {
+
+using cluster::BackendState;
+using cluster::Consistency;
+
+constexpr Duration kBetweenProbes = 200ms;
+/// Enough for several failed joins with their pauses.
+constexpr Duration kLongestMending = 200s;
+constexpr size_t kElementsForProofs = 40;
+
+}  // namespace
+
+World::World(Agenda& agenda, const Mix& mix)
+    : agenda_(agenda),
+      mix_(mix),
+      server_count_(mix.least_servers + agenda.below(mix.most_servers - mix.least_servers + 1)),
+      site_(agenda, server_count_),
+      health_(server_count_) {
+  site_.listeners = {
+      .published =
+          [this](Server& server, const Entry& entry) {
+            proxies_[entry.proxy].on_published(server, entry.value);
+          },
+      .died =
+          [this](Server& server) {
+            for (Proxy& proxy : proxies_) proxy.on_died(server);
+            site_.review();
+          },
+      .empties = [this](Server& server, const Server& source) { on_emptying(server, source); }};
+  site_.on_commit = [this] {
+    for (Leader& leader : leaders_) leader.on_commit();
+    for (Proxy& proxy : proxies_) proxy.on_commit();
+  };
+  set_up_servers();
+  rules_.name = "p";
+  rules_.bounded_loss = agenda.one_in(4);
+  define_pool(Consistency::kAll);
+  for (size_t i = 0; i < 3; ++i) proxies_.emplace_back(site_, i);
+  elect();
+}
+
+std::string World::setting() const {
+  return std::string(mix_.name) + ", " + std::to_string(server_count_) + " servers";
+}
+
+void World::set_up_servers() {
+  const bool appends = agenda_.one_in(3);
+  for (Server* server : site_.servers) {
+    server->set_up(appends, agenda_.one_in(4), !agenda_.one_in(4));
+    own_limits_.push_back(server->limits());
+  }
+  site_.servers.front()->add(kOriginalKeys);
+  site_.servers.back()->add(kForeignKeys);
+  if (agenda_.one_in(16)) {
+    site_.servers[1]->add(kForeignKeys);
+    site_.oracle.protect(site_.servers[1]);
+  } else if (agenda_.one_in(8)) {
+    // The first two servers have been a primary and its replica, perhaps in another group.
+    const size_t source = agenda_.below(2);
+    site_.servers[source]->add(kOriginalKeys);
+    if (agenda_.one_in(2)) site_.servers[source]->obey({cluster::WriteView{7}, 1}, nullptr);
+    site_.servers[1 - source]->replicate(site_.servers[source]);
+    agenda_.run_for(200ms);
+  }
+}
+
+void World::define_pool(Consistency mode) {
+  rules_.consistency = mode;
+  if (mode == Consistency::kNone) site_.oracle.forget_original();
+  cluster::DefinePool change{rules_};
+  change.rules.bounded_loss = rules_.bounded_loss && mode == Consistency::kAsync;
+  for (size_t i = 0; i < server_count_; ++i) {
+    if (!site_.map->pools.empty() && site_.backend_of(*site_.servers[i]) == nullptr) continue;
+    change.backends.push_back(Site::rules_of(*site_.servers[i]));
+  }
+  if (!site_.commit(change)) agenda_.violate("the pool cannot be defined");
+}
+
+void World::on_emptying(const Server& server, const Server& source) {
+  if (site_.map->pools.empty()) return;
+  // A server has the password from its order to follow until its link is up. If an operator saves
+  // the password at the source in that time, and the source restarts, nothing protects the server.
+  const cluster::Backend* backend = site_.backend_of(server);
+  const cluster::Follower* follower =
+      backend == nullptr ? nullptr : shard_in(site_.map).find_follower(backend->serial);
+  const bool counts = follower != nullptr && follower->stage == cluster::FollowerStage::kCounts;
+  if (source.has_password_from_file() && !counts) site_.oracle.forget_original();
+  // The group cannot guard a server that an operator has made a replica.
+  const bool is_guarded = server.look().settings.is_ours && &source != site_.servers.back();
+  if (is_guarded) site_.oracle.judge_emptying(server, source);
+  site_.review();
+}
+
+void World::elect() { leaders_.emplace_back(site_, leaders_.size()); }
+
+void World::check_health() {
+  agenda_.after(kBetweenProbes, [this] { check_health(); });
+  for (size_t i = 0; i < server_count_; ++i) {
+    const Server& server = *site_.servers[i];
+    Health& health = health_[i];
+    const bool answers = server.process() != 0 &&
+                         std::max(server.reads_at(), health.suspected_until) <= agenda_.now();
+    health.failures = answers ? 0 : health.failures + 1;
+    const cluster::Backend* backend = site_.backend_of(server);
+    if (backend == nullptr) continue;
+    const bool waits =
+        backend->state == BackendState::kEjected || backend->state == BackendState::kJoining;
+    const std::vector witnesses{cluster::MemberId{1}};
+    if (answers && waits) {
+      site_.commit(cluster::ReadyBackend{backend->serial, cluster::Cause::kEvidence, witnesses});
+    } else if (health.failures >= 2 && !waits) {
+      site_.commit(
+          cluster::EjectBackend{backend->serial, cluster::Cause::kEvidence, false, witnesses});
+    }
+  }
+  const Map map = site_.map;
+  for (const cluster::Loss& loss : pool_in(map).losses.records) {
+    if (loss.findings.is_final()) continue;
+    Server& former = site_.server_at(loss.former_address);
+    if (former.run_id() == loss.former.run_id && &former != &site_.primary() &&
+        shard_in(map).find_enlisted(loss.former.backend) != nullptr)
+      former.refuse_writes();
+    site_.commit(cluster::NoteLoss{
+        pool_in(map).serial, loss.number, {.stage = cluster::LossStage::kEstimated}});
+  }
+}
+
+void World::send_command() {
+  if (!has_clients_) return;
+  agenda_.after(agenda_.between(1ms, 90ms), [this] { send_command(); });
+  begin_command(proxies_[agenda_.below(proxies_.size())]);
+}
+
+void World::begin_command(Proxy& proxy) {
+  const bool writes = !agenda_.one_in(3) && next_element_ + kElementsForProofs < Elements().size();
+  proxy.begin(writes ? std::optional(next_element_++) : std::nullopt);
+}
+
+void World::run() {
+  check_health();
+  send_command();
+  if (mix_.is_one_at_a_time || !agenda_.one_in(4)) mend();
+  const Duration pause = agenda_.one_in(2) ? 150ms : 600ms;
+  const size_t faults = mix_.is_one_at_a_time ? 2 : 4 + agenda_.below(10);
+  for (size_t i = 0; i < faults; ++i) {
+    // A third of the faults follow closely on the last one, or on what the leader makes of it.
+    agenda_.run_for(agenda_.between({}, agenda_.one_in(3) ? 20ms : pause));
+    strike(mix_.faults[agenda_.below(mix_.faults.size())]);
+    if (!mix_.is_one_at_a_time) continue;
+    mend();
+    if (!site_.oracle.has_promise()) agenda_.violate("one fault has left no whole copy");
+  }
+  agenda_.run_for(std::max<Duration>(faults_end_ - agenda_.now(), {}) + 100ms);
+  has_clients_ = false;
+  if (rules_.consistency == Consistency::kNone) agenda_.count(kEndedWithoutCopies);
+  mend();
+  prove_service();
+}
+
+void World::mend() {
+  agenda_.run_for(std::max<Duration>(faults_end_ - agenda_.now(), {}));
+  const Instant deadline = agenda_.now() + kLongestMending;
+  while (agenda_.violation().empty()) {
+    agenda_.run_for(50ms);
+    const char* found = flaw();
+    if (found == nullptr) return;
+    if (agenda_.now() >= deadline) return agenda_.violate(std::string("after the calm ") + found);
+    act_on_obstacles();
+  }
+}
+
+/// Empties the servers for which the leader's report asks an operator to do so.
+void World::act_on_obstacles() {
+  for (size_t i = 0; i < server_count_; ++i) {
+    Server& server = *site_.servers[i];
+    const cluster::Backend* backend = site_.backend_of(server);
+    if (backend == nullptr || &server == &site_.primary() || !server.look().has_keys) continue;
+    if (shard_in(site_.map).find_follower(backend->serial) != nullptr) continue;
+    if (leaders_.back().report_of(backend->serial).obstacle.find("FLUSHALL") == std::string::npos) {
+      continue;
+    }
+    agenda_.say("an operator empties server %zu", i);
+    agenda_.count(kFlushedByOperator);
+    if (i == 1) site_.oracle.protect(nullptr);
+    server.flush_all();
+  }
+}
+
+const char* World::flaw() {
+  const cluster::Shard& shard = shard_in(site_.map);
+  const Server& primary = site_.primary();
+  if (rules_.consistency == Consistency::kNone) {
+    if (shard.is_open() && primary.run_id() != shard.primary.run_id) return "nobody leads";
+    if (!shard.followers.empty()) return "a pool without copies has followers";
+  } else if (primary.run_id() != shard.primary.run_id || primary.is_replica() ||
+             primary.view() != shard.view) {
+    return "nobody leads";
+  }
+  if (shard.heir != cluster::BackendSerial{}) return "a hand-over has not ended";
+  if (primary.writes_at() > agenda_.now()) return "the primary holds writes back";
+  for (size_t i = 0; i < server_count_; ++i) {
+    if (const char* found = flaw_of(*site_.servers[i])) return found;
+  }
+  return nullptr;
+}
+
+const char* World::flaw_of(const Server& server) {
+  const cluster::Backend* backend = site_.backend_of(server);
+  if (backend == nullptr || backend->state != BackendState::kUp) return "a server is not up";
+  const cluster::Sighting seen = server.look();
+  if (rules_.consistency == Consistency::kNone) {
+    if (shard_in(site_.map).find_enlisted(backend->serial) == nullptr) {
+      const bool is_own = server.limits() == own_limits_[server.number()] && !seen.settings.is_ours;
+      return is_own || may_keep_settings_ ? nullptr : "a server has kept the group's settings";
+    }
+    const bool is_spared = shard_in(site_.map).find_enlisted(backend->serial)->spared_above !=
+                           cluster::Enlisted::kNotSpared;
+    return is_spared && !seen.settings.is_ours ? nullptr : "a server is not released";
+  }
+  if (&server == &site_.primary()) {
+    const uint32_t wanted = pool_in(site_.map).rules.bounded_loss ? 1 : 0;
+    return server.limits().min_replicas == wanted ? nullptr : "min-replicas-to-write is wrong";
+  }
+  const cluster::Follower* follower = shard_in(site_.map).find_follower(backend->serial);
+  const bool counts = follower != nullptr && follower->stage == cluster::FollowerStage::kCounts &&
+                      follower->server.run_id == server.run_id();
+  return counts && seen.is_linked && seen.history == site_.primary().look().history
+             ? nullptr
+             : "a server does not count";
+}
+
+void World::prove_service() {
+  site_.oracle.judge_primary(site_.primary());
+  // Without copies an operator's REPLICAOF stands.
+  if (rules_.consistency == Consistency::kNone) return;
+  const Instant began = agenda_.now();
+  for (Proxy& proxy : proxies_) {
+    for (size_t tries = 0; proxy.last_written() < began && agenda_.violation().empty(); ++tries) {
+      if (tries == 10) return agenda_.violate("after the calm a proxy cannot write");
+      if (tries > 0) {
+        agenda_.run_for(300ms);
+        mend();
+      }
+      proxy.begin(next_element_++);
+      agenda_.run_for(20ms);
+    }
+  }
+  site_.oracle.judge_primary(site_.primary());
+}
+
+}  // namespace quorate::shard_simulation

@@ -1,0 +1,73 @@
+// World: one shard of a Redis pool, with leaders, proxies, clients and faults, from one seed.
+//
+// A world has a time of faults (nemesis.cpp), and then a calm. In the calm the shard must mend by
+// itself: every server counts again, or is released if the pool has no copies any more.
+// The health checks and the reading of lost writes are modelled only by the changes that they make.
+#pragma once
+
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "tests/simulation/shards/leader.h"
+#include "tests/simulation/shards/mix.h"
+#include "tests/simulation/shards/proxy.h"
+
+namespace quorate::shard_simulation {
+
+class World {
+ public:
+  World(Agenda& agenda, const Mix& mix);
+
+  void run();
+  std::string setting() const;
+
+ private:
+  struct Health {
+    uint32_t failures = 0;
+    Instant suspected_until{};
+  };
+
+  void set_up_servers();
+  void define_pool(cluster::Consistency mode);
+  void on_emptying(const Server& server, const Server& source);
+  void elect();
+  void check_health();
+  void send_command();
+  void begin_command(Proxy& proxy);
+  /// Returns what keeps the shard from being whole, or nullptr.
+  const char* flaw();
+  const char* flaw_of(const Server& server);
+  void mend();
+  void act_on_obstacles();
+  void prove_service();
+
+  // nemesis.cpp
+  void strike(Fault fault);
+  void strike_server(Fault fault, Server& server, Instant until);
+  void strike_leader(Fault fault, const Server& server, Instant until);
+  void drain(const Server& server, Instant until, bool replaces);
+  void ambush_joiner(Server& server);
+  void kill_unseen(Server& server);
+  void kill_heir();
+  void give_up_primary(const Server& successor);
+  void time_failover();
+  void recover();
+  Duration fault_length();
+
+  Agenda& agenda_;
+  const Mix& mix_;
+  size_t server_count_;
+  Site site_;
+  cluster::PoolRules rules_;
+  std::vector<Health> health_;
+  std::vector<cluster::ServerLimits> own_limits_;
+  std::deque<Leader> leaders_;
+  std::deque<Proxy> proxies_;
+  size_t next_element_ = kForeignKeys + 1;
+  Instant faults_end_{};
+  bool has_clients_ = true;
+  bool may_keep_settings_ = false;  // a released server may have the group's settings
+};
+
+}  // namespace quorate::shard_simulation
