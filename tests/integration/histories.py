@@ -1,4 +1,4 @@
-"""Runs many clients against a quorum pool and records each key's history for linearizable.py.
+"""Runs many clients against a replicated pool and records each key's history for linearizable.py.
 
 Every write has a unique value. An operation that was certainly not applied (-TRYAGAIN,
 -CLUSTERDOWN, a failed connect) is counted and left out. An operation with an unknown outcome
@@ -76,7 +76,7 @@ class Client(threading.Thread):
         if command[0] == "HGETALL" and isinstance(result, list):
             result = dict(zip(result[::2], result[1::2]))
         outcome = "acknowledged"
-        if isinstance(result, Error) and result.startswith(CERTAINLY_NOT):
+        if isinstance(result, Error) and result.startswith(record.refusals):
             outcome = "refused"
         elif isinstance(result, Error) and not result.startswith(b"INDETERMINATE"):
             raise AssertionError(f"{command} on {key}: {result!r}")
@@ -90,7 +90,8 @@ class Record:
     """The running clients and their recorded operations."""
 
     def __init__(self, addresses, clients=8, keys=40, seed=1, pause=0.002, client_timeout=8,
-                 new_keys_every=5.0):
+                 new_keys_every=5.0, refusals=CERTAINLY_NOT):
+        self.refusals = refusals
         self.addresses = addresses
         self.seed = seed
         self.pause = pause
