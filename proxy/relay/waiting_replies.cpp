@@ -76,9 +76,14 @@ WaitingReplies::Entry& WaitingReplies::add(Link& link, const ReplyPiece& piece,
   ++primary_->counters.waiting_replies;
   const size_t cost = sizeof(Entry) + piece.size;
   cost_ += cost;
-  return entries_.push_back({.pending = link.pendings().front(),
+  const Pending& pending = link.pendings().front();
+  const base::Instant deadline = pending.is_blocking
+                                     ? core_.turn.now() + primary_->limits().wait_limit()
+                                     : core_.backends.deadline_of(pending, link);
+  return entries_.push_back({.pending = pending,
                              .round = round,
                              .since = core_.turn.now(),
+                             .deadline = deadline,
                              .gated = nullptr,
                              .opening = link.opening(),
                              .reply_size = reply.size(),
@@ -168,14 +173,6 @@ void WaitingReplies::lose() {
   while (!empty()) end_front(false);
   entries_.trim(kKeptWaitingEntries);
   update_back_pressure();
-}
-
-base::Instant WaitingReplies::deadline() const {
-  const Entry& entry = entries_.front();
-  const link::PoolLimits& rules = primary_->limits();
-  const bool counts_from_arrival =
-      rules.request_timeout > base::Duration::zero() && !entry.pending.is_blocking;
-  return (counts_from_arrival ? entry.pending.arrival : entry.since) + rules.wait_limit();
 }
 
 void WaitingReplies::expire() {

@@ -49,13 +49,14 @@ class WaitingReplies {
   /// Returns the time at which the oldest reply began to wait. REQUIRES: not empty().
   base::Instant since() const { return entries_.front().since; }
   /// Returns the time for the next expire(). REQUIRES: not empty().
-  base::Instant deadline() const;
+  base::Instant deadline() const { return entries_.front().deadline; }
 
  private:
   struct Entry {
     link::Pending pending;
     Round round;
     base::Instant since;
+    base::Instant deadline;
     link::Link* gated;    ///< nullptr for a reply from a main link
     uint64_t opening;     ///< identifies the connection of `gated`
     size_t reply_size;    ///< the reply's bytes in bytes_

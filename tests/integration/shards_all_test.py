@@ -29,14 +29,16 @@ class AllTest(ShardsTest):
 class WithoutTheGroup(AllTest):
     """The clients use an observer, and the only voter is frozen. So nobody drops a follower."""
 
-    def start(self, count=1, **pool):
+    def start(self, count=1, database=0, **pool):
         self.groups = self.shard_servers(count)
-        pool = {"busy_timeout": "120s", **pool}
-        (self.voter,) = self.found_with_shards(self.groups, **pool)
-        self.observer = self.join("o", [self.voter], self.voter.pools["p"] | {
-            "listen": f"{harness.HOST}:{harness.free_port()}"}, role="observer")
+        backends = [[{"address": server.address, "db": database} for server in servers]
+                    for servers in self.groups]
+        pool = {"consistency": "all", "backends": backends, "busy_timeout": "120s", **pool}
+        (self.voter,) = self.found("a", pool)
+        self.observer = self.join("o", [self.voter], pool, role="observer")
         self.observer.proxy.wait_until_ready()
         self.addCleanup(self.voter.proxy.thaw)
+        self.wait_for_copies(self.observer, self.groups)
 
     def freeze_followers(self):
         wanted = {server.address for servers in self.groups for server in servers}
@@ -126,7 +128,7 @@ class WithoutTheGroup(AllTest):
         self.assertEqual(flush.result(), b"OK")
 
     def test_early_reads_do_not_wait_and_a_pool_may_have_its_own_database(self):
-        self.start(reads="early", db=2, connections=3)
+        self.start(reads="early", database=2, connections=3)
         self.freeze_followers()
         writes = [self.held(self.client(self.observer), ("SET", f"k{number}", number))
                   for number in range(4)]
@@ -199,7 +201,7 @@ class WithTheGroup(AllTest):
         self.assertIn(stages, ([], ["joining"]))
 
     def test_clients_see_no_echoes(self):
-        (member,) = self.found_with_shards(self.shard_servers())
+        (member,) = self.found_with_shards(self.shard_servers(), users="user default on nopass ~* &* +@all")
         client, subscriber, monitor = (self.client(member) for _ in range(3))
         self.assertEqual(subscriber.ask("PSUBSCRIBE", "*"), [b"psubscribe", b"*", 1])
         self.assertEqual(monitor.ask("MONITOR"), b"OK")
@@ -228,7 +230,7 @@ class WithTheGroup(AllTest):
                 done[0] += 2
         loading = self.in_background(load)
         for promise in ("all", "async", "all", "none"):
-            self.ok(member.cli("pool", "set", "--consistency", promise))
+            self.ok(member.cli("pool", "set", "--consistency", promise, "--yes"))
             wanted = done[0] + 40
             wait_until(lambda: loading.done() or done[0] >= wanted, "more commands")
         stop.set()
