@@ -5,6 +5,7 @@
 
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard.h"
+#include "proxy/relay/waiting_replies.h"
 
 namespace quorate::relay {
 
@@ -62,7 +63,12 @@ bool Echoes::takes(Link& link, const ReplyPiece& piece) {
         !pending.is_write && (plan.reads_from_replicas || core_.backends.is_replica(backend));
     if (is_read_of_replica || backend.removed()) return false;
   }
-  core_.losses.give_up(link);  // no follower will confirm a former primary
+  // No follower will confirm a former primary. Only this request ends, because the server may still
+  // refuse the later ones, which are then certainly not executed.
+  WaitingReplies unconfirmed(core_);
+  unconfirmed.set_primary(core_.backends.of(link), limits::kWaitingReplyBytes);
+  unconfirmed.hold(link, *session, piece, 0);
+  unconfirmed.lose();
   return true;
 }
 

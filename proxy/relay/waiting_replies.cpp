@@ -30,6 +30,11 @@ void WaitingReplies::set_primary(link::Backend& primary, size_t most_bytes) {
 void WaitingReplies::hold(Link& link, Session& session, const ReplyPiece& piece, Round round) {
   if (link.is_lent()) {
     add(link, piece, piece.view(), round).gated = &link;
+    // A pop that has timed out has taken nothing, so the loss of its reply leaves no doubt.
+    Pending& pending = link.pendings().front();
+    const bool is_nil = piece.view() == "*-1\r\n" || piece.view() == "_\r\n";
+    if (pending.is_blocking && piece.first && is_nil && !link.fences.ran_unknown)
+      pending.is_write = false;
     link.is_gated = true;
     link.wants_reading = false;
     core_.turn.attend(link);
