@@ -165,15 +165,14 @@ class WithoutTheGroup(AllTest):
         self.assertRegex(read, b"^ERR backend")
 
     def test_a_shard_takes_no_commands_while_too_many_replies_wait(self):
-        self.top = {"max_memory": "512MiB" if harness.SANITIZED else "128MiB"}
+        self.top = {"max_memory": "4GiB" if harness.SANITIZED else "128MiB"}
         self.start()
         value = b"v" * 30_000
         self.assertEqual(self.client(self.observer).ask("SET", "a", value), b"OK")
         self.freeze_followers()
-        # Each client has 16 commands in flight, and the bound is an eighth of max_memory.
+        # Each client has 16 commands in flight, and the bound is an eighth of max_memory or 64 MiB.
         count = (64 if harness.SANITIZED else 16) * 2**20 // (16 * len(value)) + 1
-        reads = [self.held(self.client(self.observer), *[("GET", "a")] * 16) for _ in range(count - 1)]
-        reads.append(self.in_background(self.client(self.observer).ask_all, [("GET", "a")] * 16))
+        reads = [self.held(self.client(self.observer), *[("GET", "a")] * 16) for _ in range(count)]
         wait_until(lambda: self.observer.proxy.metric(WAITING) == 16 * count, "a full queue")
         late = self.client(self.observer)
         late.send_raw(encode("PING") + encode("SET", "late", "1"))
@@ -183,7 +182,7 @@ class WithoutTheGroup(AllTest):
             self.assertIsNone(primary.ask("GET", "late"))
         self.thaw_followers()
         self.assertEqual(late.read(), b"OK")
-        self.assertTrue(all(read.result() in (value, [value] * 16) for read in reads))
+        self.assertTrue(all(read.result() == value for read in reads))
 
 
 class WithTheGroup(AllTest):
