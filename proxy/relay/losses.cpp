@@ -90,7 +90,10 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
   switch (end) {
     case RequestEnd::kNotExecuted: ++backend.counters.unavailable; break;
     case RequestEnd::kTimedOut: ++backend.counters.timed_out; break;
-    case RequestEnd::kUnknown: ++backend.counters.unknown; break;
+    case RequestEnd::kUnknown:
+      ++backend.counters.unknown;
+      if (pending.is_blocking) ++backend.counters.unknown_pops;
+      break;
   }
   if (pending.kind == PendingKind::kDiscard) return;
   if (pending.kind == PendingKind::kReceiver) {
