@@ -76,8 +76,8 @@ class Links:
 
     def front(self, name, address, dialers=None):
         """Returns the address to dial for member `name`, whose peer port is at `address`. If
-        `dialers` ({host: name}) is given, the source host identifies the dialer instead of a
-        hello."""
+        `dialers` is given, it identifies the dialer instead of a hello. It is {source host: name},
+        or a function that returns the name for an accepted socket."""
         listener = socket.socket()
         # A proxy may listen here later, while closed connections are still in TIME_WAIT.
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -124,15 +124,22 @@ class Links:
             pass
 
     def _run(self):
+        self.selector.register(self.woken, selectors.EVENT_READ)
         while not self.closing:
-            self._watch()
+            ready = set()
             for key, _ in self.selector.select():
                 if key.fileobj is self.woken:
                     self._drain_nudges()
-                elif key.fileobj in self.owners:
-                    self._accept(key.fileobj)
-            for pair in list(self.pairs):
+                    self._watch_listeners()
+                    ready |= self.pairs
+                elif key.data is None:
+                    ready.add(self._accept(key.fileobj))
+                else:
+                    ready.add(key.data)
+            for pair in ready - {None}:
                 self._pump(pair)
+                if pair in self.pairs:
+                    self._watch(pair)
         for pair in list(self.pairs):
             self._end(pair)
         for listener in self.owners:
@@ -150,35 +157,38 @@ class Links:
         with self.lock:
             return pair.names(way) in self.cuts
 
-    def _watch(self):
-        """Watches the sockets that may be read and the sockets that have bytes to write."""
-        wanted = {self.woken: selectors.EVENT_READ}
+    def _watch_listeners(self):
         with self.lock:
             listeners = list(self.owners)
         for listener in listeners:
-            wanted[listener] = selectors.EVENT_READ
-        for pair in self.pairs:
-            for way in pair.ways:
-                if self._is_cut(pair, way):
-                    continue
-                if len(way.pending) < HELD and not way.ended:
-                    wanted[way.source] = wanted.get(way.source, 0) | selectors.EVENT_READ
-                if way.pending and pair.dialer is not None:
-                    wanted[way.target] = wanted.get(way.target, 0) | selectors.EVENT_WRITE
-        known = {key.fileobj: key.events for key in self.selector.get_map().values()}
-        for one in known.keys() - wanted.keys():
-            self.selector.unregister(one)
+            if listener not in self.selector.get_map():
+                self.selector.register(listener, selectors.EVENT_READ)
+
+    def _watch(self, pair):
+        """Watches the sockets that may be read and the sockets that have bytes to write."""
+        wanted = {way.source: 0 for way in pair.ways}
+        for way in pair.ways:
+            if self._is_cut(pair, way):
+                continue
+            if len(way.pending) < HELD and not way.ended:
+                wanted[way.source] |= selectors.EVENT_READ
+            if way.pending and pair.dialer is not None:
+                wanted[way.target] |= selectors.EVENT_WRITE
         for one, events in wanted.items():
-            if one not in known:
-                self.selector.register(one, events)
-            elif known[one] != events:
-                self.selector.modify(one, events)
+            known = self.selector.get_map().get(one)
+            if known is None and events:
+                self.selector.register(one, events, pair)
+            elif known is not None and not events:
+                self.selector.unregister(one)
+            elif known is not None and known.events != events:
+                self.selector.modify(one, events, pair)
 
     def _accept(self, listener):
+        """Returns the new pair, or None."""
         try:
             dialed, (dialer, _) = listener.accept()
         except OSError:
-            return
+            return None
         name, address, dialers = self.owners[listener]
         host, port = address.rsplit(":", 1)
         owner = socket.socket()
@@ -187,14 +197,15 @@ class Links:
         except OSError:
             owner.close()
             dialed.close()
-            return
+            return None
         for one in (dialed, owner):
             one.setblocking(False)
             one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         pair = Pair(dialed, name, owner)
         if dialers is not None:
-            pair.dialer = dialers.get(dialer, "")
+            pair.dialer = dialers(dialed) if callable(dialers) else dialers.get(dialer, "")
         self.pairs.add(pair)
+        return pair
 
     def _pump(self, pair):
         for way in pair.ways:
