@@ -135,6 +135,17 @@ class Record:
             if client.is_alive():
                 self.failures.append(f"client {client.number} does not end")
 
+    def read_every_key(self):
+        """Ends each history with a read, which shows a lost last write. Call it after stop()."""
+        with Resp(self.addresses[0]) as client:
+            for key, operations in self.operations.items():
+                name = "HGETALL" if key.startswith("hash") else "GET"
+                call = time.monotonic()
+                result = client.ask(name, key)
+                if isinstance(result, list):
+                    result = dict(zip(result[::2], result[1::2]))
+                operations.append(Operation(call, time.monotonic(), (name,), result))
+
     def longest_pause(self, begin, end):
         """Returns the longest time within [begin, end] without an acknowledged operation."""
         marks = sorted(one for _, one, outcome in self.times

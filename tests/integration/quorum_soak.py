@@ -29,6 +29,34 @@ class Faults(MovesTest):
         return [self.server_dies, self.server_freezes, self.proxy_dies, self.proxy_freezes,
                 self.proxy_is_cut_off, self.backend_is_replaced]
 
+    def suffer(self, wait_until_healed):
+        """Causes one fault after the other. Returns the beginning and the end of each."""
+        faults = self.faults()
+        counts = {fault.__name__: 0 for fault in faults}
+        windows = []
+        end = time.monotonic() + SECONDS
+        while time.monotonic() < end and not self.load.failures:
+            fault = self.draw.choice(faults)
+            counts[fault.__name__] += 1
+            began = time.monotonic()
+            fault()
+            wait_until_healed()
+            windows.append((began, time.monotonic()))
+            self.go_on(self.load, 1)
+        print("      " + ", ".join(f"{count} times {name.replace('_', ' ')}"
+                                   for name, count in counts.items()))
+        return windows
+
+    def judge_availability(self, windows, unknown_each=2):
+        """Each client may have `unknown_each` unknown outcomes for each fault."""
+        outside = [how for call, finish, how in self.load.times
+                   if not any(began <= finish and call <= over for began, over in windows)]
+        calm = outside.count("acknowledged") / max(1, len(outside))
+        print(f"      outside of faults {calm:.2%} of {len(outside)} acknowledged, "
+              f"{self.load.count('unknown')} unknown in {len(windows)} faults")
+        self.assertGreaterEqual(calm, 0.99)
+        self.assertLessEqual(self.load.count("unknown"), CLIENTS * unknown_each * len(windows))
+
     def server_dies(self):
         server = self.draw.choice(self.servers)
         server.kill()
@@ -82,28 +110,9 @@ class Soak(Faults):
                                       "consistency": "quorum", "replicas": 3}, self.links)
         wait_until(lambda: all(self.serves(one) for one in self.all), "the pool to serve", 30)
         self.load = self.record(self.all, clients=CLIENTS)
-        faults = self.faults()
-        counts = {fault.__name__: 0 for fault in faults}
-        windows = []
-        end = time.monotonic() + SECONDS
-        while time.monotonic() < end and not self.load.failures:
-            fault = self.draw.choice(faults)
-            counts[fault.__name__] += 1
-            began = time.monotonic()
-            fault()
-            self.wait_until_settled(self.all, 120)
-            windows.append((began, time.monotonic()))
-            self.go_on(self.load, 1)
-        print("      " + ", ".join(f"{count} times {name.replace('_', ' ')}"
-                                   for name, count in counts.items()))
+        windows = self.suffer(lambda: self.wait_until_settled(self.all, 120))
         self.judge(self.load, self.all, 0.9)
-        outside = [how for call, finish, how in self.load.times
-                   if not any(began <= finish and call <= over for began, over in windows)]
-        calm = outside.count("acknowledged") / max(1, len(outside))
-        print(f"      outside of faults {calm:.2%} of {len(outside)} acknowledged, "
-              f"{self.load.count('unknown')} unknown in {len(windows)} faults")
-        self.assertGreaterEqual(calm, 0.99)
-        self.assertLessEqual(self.load.count("unknown"), CLIENTS * 2 * len(windows))
+        self.judge_availability(windows)
         self.wait_until_the_same(self.servers, seconds=120)
 
 

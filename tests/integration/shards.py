@@ -48,6 +48,13 @@ class ShardsTest(ClusterTest):
         wanted = {server.address for servers in shards for server in servers}
         wait_until(lambda: self.counting(member, pool) >= wanted, "every follower to count", 40)
 
+    def readmit(self, member, servers):
+        """Puts the ejected ones of `servers` back into service, as an operator can. By itself the
+        cluster waits twice as long after each ejection of a server."""
+        for server in servers:
+            if member.state(server.address) == "ejected":
+                member.change(**{"do": "backend ready", "name": server.address})
+
     def primary_of(self, member, servers, pool="p"):
         """Returns the one of a shard's `servers` that leads."""
         leading = {shard["primary"] for shard in self.shards(member, pool)}

@@ -1,0 +1,124 @@
+"""A cluster with shards in which any process can be cut off from any other. All traffic to servers
+and between members passes the relay of links.py; only clients reach their proxies directly.
+
+A member's name in a cut is its own name, and a server's name is its own address. All processes dial
+from the same host, so the relay asks the kernel which process owns the dialing socket.
+"""
+
+import os
+import socket
+import struct
+import time
+
+from harness import wait_until
+from links import Links
+from resp import Resp
+from shards import ShardsTest
+
+NETLINK_SOCK_DIAG = 4
+SOCK_DIAG_BY_FAMILY = 20
+NLM_F_REQUEST = 1
+INODE_AT = 84  # of idiag_inode in the reply
+
+
+def inode_of_dialer(accepted):
+    """Returns the inode of the other end of a loopback connection, or 0. See sock_diag(7)."""
+    try:
+        (source, source_port), (target, target_port) = accepted.getpeername(), accepted.getsockname()
+    except OSError:
+        return 0
+    request = (struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1)
+               + struct.pack("!HH16s16s", source_port, target_port, socket.inet_aton(source),
+                             socket.inet_aton(target))
+               + struct.pack("=Iq", 0, -1))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as kernel:
+        kernel.send(struct.pack("=IHHII", 16 + len(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, 0, 0)
+                    + request)
+        reply = kernel.recv(4096)
+    is_found = struct.unpack_from("=H", reply, 4)[0] == SOCK_DIAG_BY_FAMILY
+    return struct.unpack_from("=I", reply, INODE_AT)[0] if is_found else 0
+
+
+def has_socket(pid, inode):
+    try:
+        descriptors = os.listdir(f"/proc/{pid}/fd")
+    except OSError:  # the process has ended
+        return False
+    for descriptor in descriptors:
+        try:
+            if os.readlink(f"/proc/{pid}/fd/{descriptor}") == f"socket:[{inode}]":
+                return True
+        except OSError:  # the descriptor was closed meanwhile
+            continue
+    return False
+
+
+class Fronted:
+    """A server that others know by the `address` of its relay. `direct` is its own address."""
+
+    def __init__(self, server, links, dialers):
+        self.server = server
+        self.direct = self.name = server.address
+        self.address = links.front(self.name, self.direct, dialers)
+        self.port = int(self.address.rsplit(":", 1)[1])
+
+    def __getattr__(self, name):
+        return getattr(self.server, name)
+
+
+class NetworkTest(ShardsTest):
+    def found_behind_links(self, count, copies=2, options=(), **pool):
+        """Sets `links`, `groups` (the servers of each of `count` shards), `servers` and `members`.
+        All followers count on return."""
+        self.links = Links()
+        self.addCleanup(self.links.close)
+        self.members, self.servers = [], []
+        self.groups = [[Fronted(server, self.links, self.name_of_dialer) for server in servers]
+                       for servers in self.shard_servers(count, copies, options)]
+        self.servers = [server for servers in self.groups for server in servers]
+        backends = [[server.address for server in servers] for servers in self.groups]
+        self.members = self.found("abc", {"backends": backends, **pool}, self.links)
+        self.wait_until_whole()
+
+    def name_of_dialer(self, accepted):
+        inode = inode_of_dialer(accepted)
+        # The members are not known yet while they start, but their files have their names.
+        running = [(os.path.basename(one.config).removesuffix(".toml"), one) for one in self.proxies]
+        running += [(one.name, one.child) for one in self.servers]
+        return next((name for name, child in running if has_socket(child.pid, inode)), "")
+
+    def cut_off(self, *processes):
+        """Cuts these members and servers off from all others. They still reach each other."""
+        inside = {one.name for one in processes}
+        outside = {one.name for one in (*self.members, *self.servers)} - inside
+        for name in inside:
+            self.links.isolate(name, outside)
+
+    def restart_empty(self, server):
+        for file in os.listdir(server.folder):
+            os.remove(os.path.join(server.folder, file))
+        server.start()
+
+    def wait_until_whole(self):
+        """Waits until every member knows that every server leads or counts, and the servers agree."""
+        wanted = {server.address for server in self.servers}
+
+        def whole():
+            time.sleep(0.05)  # status pages cost CPU that the load needs
+            self.readmit(self.members[0], self.servers)
+            return (all(self.counting(member) >= wanted for member in self.members)
+                    and all(self.are_linked(servers) for servers in self.groups))
+        try:
+            wait_until(whole, "every follower to count", 90)
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n" + "\n".join(
+                f"{one.name}: {self.shards(one)}\n{one.proxy.log()[-3000:]}"
+                for one in self.members)) from None
+
+    @staticmethod
+    def are_linked(servers):
+        linked = 0
+        for server in servers:
+            with Resp(server.direct) as client:
+                linked += b"master_link_status:up" in client.ask("INFO", "replication")
+        return linked == len(servers) - 1
