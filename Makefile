@@ -1,6 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build test check soak format sim group-sim replicate-sim mutations suites \
-  copies-sim shards-sim record-release bench bench-cluster bench-quorum deps deps-test clean
+  copies-sim shards-sim record-release bench bench-cluster bench-quorum bench-shards deps \
+  deps-test clean
 
 define HELP
 make run            build quickly (unoptimized), start real servers behind a proxy, show it working
@@ -14,12 +15,13 @@ make copies-sim SEED=n   replay one simulation of a memcached shard (VERBOSE=1)
 make shards-sim SEED=n   replay one simulation of a Redis shard (VERBOSE=1, MIX=name)
 make mutations      plant bugs in Raft, storage, replication and shards, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
-                    through quorate (70 min)
+                    through quorate (80 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
 make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 min;
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
 make bench-quorum   measure a replicated pool: cost, failover times, lost writes (35 min)
+make bench-shards   measure pools with followers: lost writes, cost, failover times (12 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef
@@ -56,13 +58,14 @@ suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; \
-	QUORATE=$(CURDIR)/build/quorate $(PYTHON) tests/suites/applications_suite.py && exit $$failed
+	for suite in applications queues; do QUORATE=$(CURDIR)/build/quorate \
+	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
 record-release: deps-test build
 	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py
 bench: deps-test
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
-bench-cluster bench-quorum: bench-%: deps-test
-	$(RELEASE) quorate replicated_load && $(PYTHON) bench/$* $(MEASURE)
+bench-cluster bench-quorum bench-shards: bench-%: deps-test
+	$(RELEASE) quorate replicated_load memcached_load && $(PYTHON) bench/$* $(MEASURE)
 deps:
 	@.ci/install build
 deps-test: deps

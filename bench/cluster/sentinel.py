@@ -7,19 +7,20 @@ NAME = "mymaster"
 
 
 class Sentinel:
-    """A ready deployment: all three sentinels know each other and both replicas."""
+    """A ready deployment: all three sentinels know each other and the replicas."""
 
-    def __init__(self, on, down_after_ms, failover_timeout_ms):
+    def __init__(self, on, down_after_ms, failover_timeout_ms, replicas=2):
         self.on = on
         self.master = self._server()
         self.servers = [self.master] + [
-            self._server("--replicaof", HOST, self.master.port) for _ in range(2)]
+            self._server("--replicaof", HOST, self.master.port) for _ in range(replicas)]
         self.sentinels = [self._sentinel(down_after_ms, failover_timeout_ms) for _ in range(3)]
         # A sentinel polls the primary for its replicas every ten seconds.
-        wait_until(self._complete, "the sentinels to know each other and the replicas", 60)
+        wait_until(self.is_complete, "the sentinels to know each other and the replicas", 60)
 
     def _server(self, *options):
-        return self.on.redis("--replica-announce-ip", HOST, *(str(one) for one in options))
+        return self.on.redis("--replica-announce-ip", HOST, "--repl-diskless-sync-delay", "0",
+                             *(str(one) for one in options))
 
     def _sentinel(self, down_after_ms, failover_timeout_ms):
         port = free_port()
@@ -33,7 +34,7 @@ class Sentinel:
         child.address = f"{HOST}:{port}"
         return child
 
-    def _complete(self):
+    def is_complete(self):
         for one in self.sentinels:
             try:
                 with Resp(one.address) as asked:
@@ -44,7 +45,7 @@ class Sentinel:
             except (OSError, EOFError):
                 return False
             whole = (master[b"flags"] == b"master" and master[b"num-other-sentinels"] == b"2"
-                     and len(replicas) == 2
+                     and len(replicas) == len(self.servers) - 1
                      and all(row[b"master-link-status"] == b"ok" and row[b"flags"] == b"slave"
                              for row in replicas))
             if not whole:

@@ -10,8 +10,8 @@ class Stage(ClusterTest):
 
 
 @contextlib.contextmanager
-def stage():
-    it = Stage()
+def stage(kind=Stage):
+    it = kind()
     it.setUp()
     try:
         yield it

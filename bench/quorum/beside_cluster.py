@@ -9,6 +9,7 @@ empty. A kill hits any server or proxy. A partition hits a Redis Cluster server 
 because the servers behind quorate have no links to each other.
 """
 import binascii
+import contextlib
 import random
 import socket
 import threading
@@ -23,12 +24,13 @@ RATE = 1000
 CLIENTS = 10
 SETS = 60
 PERIOD = 5.0   # from one fault to the next
+BEFORE = 0.3   # a fault may lose the writes of this time before it
 LASTS = 3.5    # each fault
 PATIENCE = 2.0  # a client's timeout
 NODES = 6
 SLOTS = 16384
 REFUSALS = (b"CLUSTERDOWN", b"TRYAGAIN", b"MOVED", b"ASK", b"LOADING", b"READONLY", b"MASTERDOWN",
-            b"MISCONF", b"NOREPLICAS")
+            b"MISCONF", b"NOREPLICAS", b"ERR backend")
 
 
 class Adder(threading.Thread):
@@ -265,37 +267,71 @@ def measure(seconds):
     """Returns {who: {figure: count}}."""
     found = {}
     for who, store in (("quorum pool", Quorum()), ("Redis Cluster", RedisCluster())):
-        store.setUp()
-        try:
-            store.begin()
-            found[who] = torment(store, seconds)
-            print(f"{who}: {found[who]}", flush=True)
-        finally:
-            store.doCleanups()
+        with running(store):
+            periods, there = torment(store, seconds, kills_and_cuts(store))
+        names = [name for name, _ in periods]
+        found[who] = {"killed": names.count("killed"), "cut off": names.count("cut off"),
+                      **outcomes([end for _, ends in periods for end in ends], there)}
+        print(f"{who}: {found[who]}", flush=True)
     return found
 
 
-def torment(store, seconds):
+@contextlib.contextmanager
+def running(store):
+    store.setUp()
+    try:
+        store.begin()
+        yield store
+    finally:
+        store.doCleanups()
+
+
+def kills_and_cuts(store):
+    return [("killed", store.kill), ("cut off", store.cut)]
+
+
+def torment(store, seconds, faults):
+    """Causes the `faults`, [(name, function)], in turn, and each at least once. Returns [(name of
+    a fault, the additions that ended from shortly before it until the next)], and the final sets."""
     draw = random.Random(1)
     adders = [Adder(number, store) for number in range(CLIENTS)]
-    faults = {"killed": 0, "cut off": 0}
+    names, marks = [], [[0] * CLIENTS]
     end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        begin = time.monotonic()
-        name = "killed" if sum(faults.values()) % 2 == 0 else "cut off"
-        faults[name] += 1
-        (store.kill if name == "killed" else store.cut)(draw)
-        store.wait_until_healed()
-        time.sleep(max(0.0, begin + PERIOD - time.monotonic()))
-    for one in adders:
-        one.stopping = True
-    for one in adders:
-        one.join()
+    try:
+        while time.monotonic() < end or len(names) < len(faults):
+            begin = time.monotonic()
+            name, fault = faults[len(names) % len(faults)]
+            names.append(name)
+            time.sleep(BEFORE)
+            fault(draw)
+            store.wait_until_healed()
+            time.sleep(max(0.0, begin + PERIOD - time.monotonic()))
+            marks.append([len(one.ends) for one in adders])
+    finally:
+        for one in adders:
+            one.stopping = True
+        for one in adders:
+            one.join()
+    marks[-1] = [len(one.ends) for one in adders]
     store.wait_until_healed()
-    there = {name: set(store.read(name)) for name in {f"set:{i}" for i in range(SETS)}}
-    ends = [end for one in adders for end in one.ends]
+    periods = [(name, [end for one, first, last in zip(adders, firsts, lasts)
+                       for end in one.ends[first:last]])
+               for name, firsts, lasts in zip(names, marks, marks[1:])]
+    return periods, read_sets(store.read)
+
+
+def read_sets(read):
+    """Returns {set: its values}."""
+    there = {f"set:{number}": read(f"set:{number}") for number in range(SETS)}
+    for name, values in there.items():
+        if isinstance(values, Error):
+            raise AssertionError(f"{name} could not be read: {values!r}")
+    return {name: set(values) for name, values in there.items()}
+
+
+def outcomes(ends, there):
     told = {how: sum(end[2] == how for end in ends) for how in ("acknowledged", "refused", "unknown")}
-    return {**faults, "additions": len(ends), **told,
+    return {"additions": len(ends), **told,
             "lost": sum(how == "acknowledged" and value not in there[name]
                         for name, value, how in ends),
             "there though refused": sum(how == "refused" and value in there[name]

@@ -11,9 +11,9 @@ TARGETS = {"GET": 2.5, "SET": 5.0}  # times the CPU of a pool without replicas, 
 class Measured:
     """The saved results. A part that never ran in this build folder is None."""
 
-    def __init__(self, kept):
+    def __init__(self, kept, parts):
         self.loads = {}
-        for part in SECTIONS:
+        for part in parts:
             path = os.path.join(kept, part + ".json")
             setattr(self, part, None)
             if not os.path.exists(path):
@@ -32,15 +32,21 @@ def middle(values):
 
 
 def write(folder, kept):
-    it = Measured(kept)
     lines = ["# A pool with consistency = \"quorum\": cost and failover times", "",
              f"All processes ran on loopback of a shared machine with {os.cpu_count()} cores. Times "
              "vary between runs, so compare only rows of the same table, which were measured in "
              "turn. The pool has three servers and three replicas, each proxy has one worker, and "
              "values have 100 bytes.", ""]
-    page = os.path.join(folder, "quorum.md")
+    write_page(os.path.join(folder, "quorum.md"), lines, SECTIONS, kept)
+
+
+def write_page(page, lines, sections, kept):
+    """Writes `lines`, and then the `sections`: {part: (title, function)}. A part without saved
+    results keeps the section that the page has."""
+    it = Measured(kept, sections)
+    folder = os.path.dirname(page)
     before = _sections(page)
-    for part, (title, section) in SECTIONS.items():
+    for part, (title, section) in sections.items():
         if getattr(it, part) is not None:
             lines += [f"## {title}", "", *section(folder, it), it.note(part), ""]
         elif title in before:

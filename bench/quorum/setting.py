@@ -33,9 +33,9 @@ class Setting(ClusterTest):
         return self.quorum_servers if pool == "p" else self.none_servers
 
 
-def serves(member):
+def serves(member, pool="p"):
     try:
-        with Resp(member.proxy.address(), 5) as client:
+        with Resp(member.proxy.address(pool), 5) as client:
             return all(client.ask("SET", f"~{member.name}{i}", "x") == b"OK" for i in range(50))
     except (OSError, EOFError):
         return False
