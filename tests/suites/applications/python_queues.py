@@ -1,0 +1,57 @@
+"""Celery and RQ for queues_suite.py, which describes the command line."""
+
+import importlib.metadata
+import itertools
+import sys
+import time
+
+import redis
+
+NAME, ROLE, HOST, PORT, FILE = sys.argv[1:6]
+PREFIX = sys.argv[6] if len(sys.argv) > 6 else ""
+URL = f"redis://{HOST}:{PORT}/0"
+
+
+def note(number):
+    with open(FILE, "a") as file:
+        file.write(f"{number}\n")
+
+
+def add_for_ever(add, errors, pause):
+    for number in itertools.count(1):
+        try:
+            add(number)
+            note(number)
+        except errors as error:
+            print(error, flush=True)
+        time.sleep(pause)
+
+
+def run_celery():
+    import celery
+    import kombu
+
+    app = celery.Celery("queues", broker=URL)
+    # The times are short, so that a job that a worker has fetched and dropped comes back soon.
+    app.conf.broker_transport_options = {"global_keyprefix": PREFIX, "visibility_timeout": 2,
+                                         "unacked_mutex_expire": 2}
+    app.conf.task_acks_late = True
+    task = app.task(name="note")(note)
+    if ROLE == "add":
+        add_for_ever(task.delay, (redis.RedisError, kombu.exceptions.OperationalError), 0.01)
+    app.worker_main(["worker", "--pool=solo", "--loglevel=warning", "--without-mingle",
+                     "--without-gossip"])
+
+
+def run_rq():
+    import rq
+
+    queue = rq.Queue(connection=redis.Redis.from_url(URL))
+    if ROLE == "add":  # a worker forks for each job, so it is slower than the others
+        add_for_ever(lambda number: queue.enqueue("python_queues.note", number), redis.RedisError, 0.05)
+    rq.Worker([queue], connection=queue.connection).work(logging_level="WARNING")
+
+
+if __name__ == "__main__":
+    print(importlib.metadata.version(NAME), flush=True)
+    {"Celery": run_celery, "RQ": run_rq}[NAME]()
