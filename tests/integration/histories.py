@@ -5,6 +5,7 @@ Every write has a unique value. An operation that was certainly not applied (-TR
 (-INDETERMINATE, a lost connection, no reply) stays open. Any other error fails the test.
 """
 
+import collections
 import random
 import threading
 import time
@@ -104,6 +105,7 @@ class Record:
         self.lock = threading.Lock()
         self.operations = {}
         self.times = []  # (call, end, outcome)
+        self.counts = collections.Counter()
         self.clients = [Client(number, self) for number in range(clients)]
         for client in self.clients:
             client.start()
@@ -119,6 +121,7 @@ class Record:
         with self.lock:
             self.times.append((operation.call, operation.end if operation.end != float("inf")
                                else time.monotonic(), outcome))
+            self.counts[outcome] += 1
             reads = operation.command[0] in ("GET", "HGETALL")
             if outcome == "refused" or (outcome == "unknown" and reads):
                 return
@@ -126,7 +129,7 @@ class Record:
 
     def count(self, outcome=None):
         with self.lock:
-            return sum(1 for *_, one in self.times if outcome in (None, one))
+            return len(self.times) if outcome is None else self.counts[outcome]
 
     def stop(self):
         self.stopping.set()

@@ -5,9 +5,11 @@ A member's name in a cut is its own name, and a server's name is its own address
 from the same host, so the relay asks the kernel which process owns the dialing socket.
 """
 
+import ctypes
 import os
 import socket
 import struct
+import sys
 import time
 
 from harness import wait_until
@@ -19,6 +21,8 @@ NETLINK_SOCK_DIAG = 4
 SOCK_DIAG_BY_FAMILY = 20
 NLM_F_REQUEST = 1
 INODE_AT = 84  # of idiag_inode in the reply
+LARGEST_GAP = 64  # between two open descriptors of a process
+LIBC = ctypes.PyDLL(None)
 
 
 def inode_of_dialer(accepted):
@@ -40,16 +44,16 @@ def inode_of_dialer(accepted):
 
 
 def has_socket(pid, inode):
-    try:
-        descriptors = os.listdir(f"/proc/{pid}/fd")
-    except OSError:  # the process has ended
-        return False
-    for descriptor in descriptors:
-        try:
-            if os.readlink(f"/proc/{pid}/fd/{descriptor}") == f"socket:[{inode}]":
+    """Each call of the module `os` lets other threads run, and the relay would wait for them."""
+    wanted, link = b"socket:[%d]" % inode, ctypes.create_string_buffer(32)
+    descriptor = last_open = 0
+    while descriptor < last_open + LARGEST_GAP:
+        size = LIBC.readlink(b"/proc/%d/fd/%d" % (pid, descriptor), link, len(link))
+        if size > 0:
+            if link.raw[:size] == wanted:
                 return True
-        except OSError:  # the descriptor was closed meanwhile
-            continue
+            last_open = descriptor
+        descriptor += 1
     return False
 
 
@@ -70,6 +74,8 @@ class NetworkTest(ShardsTest):
     def found_behind_links(self, count, copies=2, options=(), **pool):
         """Sets `links`, `groups` (the servers of each of `count` shards), `servers` and `members`.
         All followers count on return."""
+        self.addCleanup(sys.setswitchinterval, sys.getswitchinterval())
+        sys.setswitchinterval(0.0002)  # a busy thread of the test must not delay the relay
         self.links = Links()
         self.addCleanup(self.links.close)
         self.members, self.servers = [], []
@@ -85,7 +91,8 @@ class NetworkTest(ShardsTest):
         # The members are not known yet while they start, but their files have their names.
         running = [(os.path.basename(one.config).removesuffix(".toml"), one) for one in self.proxies]
         running += [(one.name, one.child) for one in self.servers]
-        return next((name for name, child in running if has_socket(child.pid, inode)), "")
+        return next((name for name, child in running
+                     if inode and child.process.returncode is None and has_socket(child.pid, inode)), "")
 
     def cut_off(self, *processes):
         """Cuts these members and servers off from all others. They still reach each other."""
