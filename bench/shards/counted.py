@@ -46,7 +46,7 @@ def count(on, mode, workload, requests):
     return {name: total / requests for name, total in zip(("instructions", "calls"), max(threads))}
 
 
-def measure(build, rounds, share):
+def measure(build, share):
     """Returns [{operation, connections, pipeline, modes: {mode: {instructions, calls}}}]. `share`
     scales the requests."""
     rows = []
@@ -57,17 +57,17 @@ def measure(build, rounds, share):
                               f"--vgdb-prefix='{on.path('vgdb')}' "
                               f"--callgrind-out-file='{on.path('callgrind.out')}' '{QUORATE}' \"$@\"\n")
         os.chmod(on.program, 0o700)
-        on.begin(build, modes=MODES, count=1, connect_timeout="10s")
+        on.begin(build, modes=MODES, count=1, connect_timeout="10s", busy_timeout="60s")
         for mode in MODES:
             on.fill(mode)
         for workload in LOADS:
             batch = workload.connections * workload.pipeline
-            requests = max(int(share * (1000 if batch == 1 else 10_000)) // batch, 1) * batch
+            requests = max(int(share * (500 if workload.operation == "MGET" else
+                                        4000 if batch == 1 else 24_000)) // batch, 1) * batch
             modes = tuple(mode for mode in modes_of(workload) if mode in MODES)
             for mode in modes:
                 on.load(mode, workload, 4 * batch)  # buffers and tables grow
-            found = medians(on, modes, 1 if workload.connections == 1 else rounds,
-                            lambda mode: count(on, mode, workload, requests))
+            found = medians(on, modes, 1, lambda mode: count(on, mode, workload, requests))
             rows.append({"operation": workload.operation, "connections": workload.connections,
                          "pipeline": workload.pipeline, "modes": found})
             print(f"{workload.operation}, {workload.connections} clients, pipeline {workload.pipeline}: "
