@@ -93,7 +93,7 @@ RulesVersion rules_needed(const DefinePool& change) {
   RulesVersion needed = std::max({rules_needed(pool.protocol), rules_needed(pool.consistency),
                                   rules_needed(pool.on_eject), rules_needed(pool.placement.hash),
                                   rules_needed(pool.placement.distribution)});
-  if (pool.bounded_loss) needed = std::max<RulesVersion>(needed, 3);
+  if (pool.bounded_loss || !pool.prefixes.empty()) needed = std::max<RulesVersion>(needed, 3);
   for (const BackendRules& backend : change.backends) {
     needed = std::max(needed, rules_needed(backend));
   }

@@ -47,10 +47,11 @@ struct Format {
     io(m.interval_ms, m.deadline_ms, m.count, m.readmit_count, m.backoff_ms, m.backoff_max_ms,
        m.steady_ms);
   }
+  static void fields(auto& io, Is<PrefixRule> auto& m) { io(m.prefix, m.consistency, m.pool); }
   static void fields(auto& io, Is<PoolRules> auto& m) {
     io(m.name, m.protocol, m.consistency, m.on_eject, m.replicas, m.min_up, m.placement,
        m.detection);
-    if (io.version() >= 3) io(m.bounded_loss);
+    if (io.version() >= 3) io(m.bounded_loss, m.prefixes);
   }
   static void fields(auto& io, Is<SlotRun> auto& m) {
     io(m.first, m.count, m.configuration, m.owner, m.phase, m.members, m.next, m.only_onward);

@@ -21,6 +21,7 @@
 #include "consensus/base/result.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/loss.h"
+#include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/rules.h"
 #include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
@@ -112,6 +113,7 @@ struct PoolRules {
   DetectionRules detection;
   /// With kAsync: a primary refuses writes while the follower that counts is silent.
   bool bounded_loss = false;
+  std::vector<PrefixRule> prefixes{};  ///< ascending by prefix
 
   bool versioned() const { return cluster::versioned(consistency); }
   bool operator==(const PoolRules&) const = default;

@@ -78,6 +78,34 @@ std::optional<std::string> followers_problem(const PoolRules& rules) {
   return std::nullopt;
 }
 
+std::optional<std::string> prefix_rule_problem(const PoolRules& pool, const PrefixRule& rule) {
+  if (auto problem = prefix_problem(rule.prefix)) return "a prefix " + *problem;
+  if (rule.pool.empty() ? !has_followers(rule.consistency)
+                        : rule.consistency != Consistency::kNone || !is_pool_name(rule.pool)) {
+    return R"(a rule needs either consistency "async" or "all", or the name of a pool)";
+  }
+  if (rule.pool == pool.name) return "a rule cannot name its own pool";
+  if (rule.pool.empty() &&
+      (pool.protocol != Protocol::kRedis || !has_followers(pool.consistency))) {
+    return "the rule for " + to_string(rule) +
+           R"( needs a Redis pool with consistency "async" or "all")";
+  }
+  return std::nullopt;
+}
+
+/// The pool that a rule names need not be in the map: pools with discovery never are.
+std::optional<std::string> prefixes_problem(const PoolRules& pool) {
+  const std::vector<PrefixRule>& rules = pool.prefixes;
+  if (rules.size() > kMaxPrefixRules) return "a pool can have at most 64 rules";
+  for (size_t i = 0; i < rules.size(); ++i) {
+    if (auto problem = prefix_rule_problem(pool, rules[i])) return problem;
+    if (i > 0 && rules[i - 1].prefix >= rules[i].prefix) {
+      return "the rules of a pool must have different prefixes, in ascending order";
+    }
+  }
+  return std::nullopt;
+}
+
 bool is_sane(const BackendRules& rules) {
   return is_name(rules.name) && is_name(rules.address) && fits(rules.zone) && fits(rules.shard) &&
          fits(rules.replicate_from);
@@ -117,6 +145,7 @@ std::optional<std::string> problem_with(const PoolRules& rules) {
     return "min_up = 0 needs on_eject = \"keep\"";
   }
   if (auto problem = followers_problem(rules)) return problem;
+  if (auto problem = prefixes_problem(rules)) return problem;
   return problem_with(rules.detection);
 }
 

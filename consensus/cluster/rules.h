@@ -7,7 +7,7 @@
 //   2       0.2.0     NoteRelease, Member::release, Distribution::kLibmemcachedConsistent,
 //                     forwarded ZRANK and ZREVRANK with WITHSCORE (backends/redis/newer_forms.h)
 //   3       0.3.0     shards: Consistency::kAsync and kAll, SetShard, RemoveShard, Pool::shards,
-//                     BackendRules::shard and replicate_from, PoolRules::bounded_loss
+//                     BackendRules::shard and replicate_from, PoolRules::bounded_loss and prefixes
 //                     NoteLoss, Pool::losses, NoteObstacle, Backend::obstacle
 //
 // The rules of a release never change afterwards. To add something in the next release:

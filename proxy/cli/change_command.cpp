@@ -39,6 +39,8 @@ Json body_of(const ChangeOptions& options, bool dry_run) {
   if (!options.shard.empty()) body["shard"] = options.shard;
   if (!options.replicate_from.empty()) body["replicate_from"] = options.replicate_from;
   if (!options.consistency.empty()) body["consistency"] = options.consistency;
+  if (!options.prefix.empty()) body["prefix"] = options.prefix;
+  if (!options.to_pool.empty()) body["to_pool"] = options.to_pool;
   if (options.bounded_loss) body["bounded_loss"] = *options.bounded_loss;
   if (options.whole_shard) body["whole_shard"] = true;
   body["weight"] = options.weight;

@@ -29,6 +29,8 @@ struct ChangeOptions {
   std::map<std::string, unsigned> figures;  ///< pool settings, by their names in the admin API
   std::string on_eject;
   std::string consistency;
+  std::string prefix;
+  std::string to_pool;
   std::optional<bool> bounded_loss;
   std::vector<std::string> without;  ///< backends that are gone for good
   OutputForm form = OutputForm::kLines;

@@ -8,6 +8,7 @@
 
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/prefix_table.h"
 #include "proxy/cli/shard_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/exit_code.h"
@@ -210,6 +211,7 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
     row["up"] = up;
     row["backends"] = backends.size();
     row["epoch"] = pool.at("epoch");
+    if (pool.contains("prefixes")) row["prefixes"] = pool.at("prefixes");
     const std::string replicas =
         pool.contains("shards") ? add_copies(pool, row) : at(rules, "replicas");
     table.add({at(pool, "name"), at(pool, "protocol"), at(rules, "consistency"), replicas,
@@ -219,6 +221,7 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
     rows.push_back(std::move(row));
   }
   write(table, rows, options.form, out);
+  write_prefixes(rows, options.form, out);
   for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
   return quorum_of(answer.body, err);
 }

@@ -97,7 +97,10 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
   const auto json = std::make_shared<std::string>();
   command->add_option("-o,--output", *json, "print one line of JSON for each step")
       ->check(CLI::IsMember({"json"}));
-  const std::string words = noun.get_name() + " " + verb;
+  std::string words = verb;
+  for (const CLI::App* above = &noun; above->get_parent() != nullptr; above = above->get_parent()) {
+    words.insert(0, above->get_name() + " ");
+  }
   command->callback([&options, &result, command, words, dangerous, json] {
     options.moves_keys = command->get_option_no_throw("--drop-strays") != nullptr;
     options.form = output_form(*json);
@@ -185,7 +188,24 @@ void add_strays_command(CLI::App& backend, ChangeOptions& change, std::string& f
   });
 }
 
+void add_rule_commands(CLI::App& pool, ChangeOptions& change, int& result) {
+  auto* rule = pool.add_subcommand("rule", "change the rules for keys that begin with a prefix");
+  rule->require_subcommand(1);
+  auto* add = add_change(*rule, "add", "give keys another promise, or put them in another pool",
+                         true, change, result);
+  auto* remove = add_change(*rule, "remove", "remove the rule for a prefix", true, change, result);
+  for (CLI::App* command : {add, remove}) {
+    command->add_option("prefix", change.prefix, "the start of the keys")->required();
+    command->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
+  }
+  add->add_option("--consistency", change.consistency, "the promise for these keys")
+      ->check(CLI::IsMember({"async", "all"}));
+  add->add_option("--to-pool", change.to_pool, "the pool that has these keys from now on");
+  add->add_flag("--force", change.force, "accept a pool that the cluster does not have");
+}
+
 void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
+  add_rule_commands(pool, change, result);
   auto* replicas =
       add_change(pool, "replicas", "change the number of copies of each key", true, change, result);
   replicas->add_option("replicas", change.replicas, "3 or 5")->required();

@@ -31,6 +31,7 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
     ring.name = pool.name;
     ring.rules = pool.placement_rules();
     ring.replicas = pool.replicas;
+    ring.prefixes = pool.prefix_rules();
     for (const cluster::PlacementMember& member : pool.ring_members()) {
       if (!member.on_ring) continue;
       // The file knows only which server of a shard leads at the beginning.
@@ -61,6 +62,9 @@ PoolRing ring_of(const nlohmann::ordered_json& pool) {
                             .on_ring = member.at("on_ring"),
                             .zone = member.at("zone")});
     ring.servers.push_back({member.at("server"), member.at("address"), member.at("state")});
+  }
+  for (const auto& rule : pool.value("prefixes", nlohmann::ordered_json::array())) {
+    ring.prefixes.push_back({.prefix = rule.at("prefix"), .pool = rule.value("pool", "")});
   }
   if (!pool.contains("slots")) return ring;
   ring.replicas = pool.at("replicas");

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "consensus/cluster/placement.h"
+#include "consensus/cluster/prefix_rule.h"
 
 namespace quorate::cli {
 
@@ -33,6 +34,7 @@ struct PoolRing {
   cluster::Placement placement;
   uint32_t replicas = 1;           ///< copies of each key
   std::vector<SlotHolders> slots;  ///< kSlots entries if replicated, otherwise empty
+  std::vector<cluster::PrefixRule> prefixes;
 
   /// Returns the slot of a key. REQUIRES: replicas > 1.
   uint16_t slot_of(const std::string& key) const;

@@ -78,6 +78,22 @@ Whereabouts whereabouts_of(const PoolRing& ring, const std::string& key,
   return found;
 }
 
+/// Adds the line for a key that a client of pool `asked` names, and that `ring` has.
+void add_whereabouts(const std::string& asked, const PoolRing& ring, const std::string& key,
+                     Table& table, Json& json) {
+  const auto how = ring.placement.explain(key);
+  const std::string hash = fmt::format("{}:{:x}", cluster::name_of(ring.rules.hash), how.hash);
+  const Whereabouts found = whereabouts_of(ring, key, how);
+  const bool is_own = asked == ring.name;
+  table.add({is_own ? asked : asked + "->" + ring.name, key, std::string(how.hashed), hash,
+             found.token, found.backends, found.addresses});
+  Json line = {{"pool", ring.name}, {"key", key}, {"hashed", how.hashed}, {"hash", hash}};
+  line.update(found.json);
+  if (ring.epoch) line["epoch"] = *ring.epoch;
+  if (!is_own) line["by_rule_of"] = asked;
+  json.push_back(std::move(line));
+}
+
 }  // namespace
 
 int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& err) {
@@ -85,18 +101,24 @@ int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& 
   const auto rings = load_rings(options.source, exit_code, err);
   Table table({"POOL", "KEY", "HASHED", "HASH", "TOKEN", "BACKEND", "ADDRESS"});
   Json json = Json::array();
-  for (const PoolRing& ring : rings) {
-    const std::string hash_name(cluster::name_of(ring.rules.hash));
+  std::vector<PoolRing> all;  // loaded when a rule names another pool
+  for (const PoolRing& asked : rings) {
     for (const std::string& key : options.keys) {
-      const auto how = ring.placement.explain(key);
-      const std::string hash = fmt::format("{}:{:x}", hash_name, how.hash);
-      const Whereabouts found = whereabouts_of(ring, key, how);
-      table.add({ring.name, key, std::string(how.hashed), hash, found.token, found.backends,
-                 found.addresses});
-      Json line = {{"pool", ring.name}, {"key", key}, {"hashed", how.hashed}, {"hash", hash}};
-      line.update(found.json);
-      if (ring.epoch) line["epoch"] = *ring.epoch;
-      json.push_back(std::move(line));
+      const cluster::PrefixRule* rule = cluster::rule_for(asked.prefixes, key);
+      if (rule == nullptr || rule->pool.empty()) {
+        add_whereabouts(asked.name, asked, key, table, json);
+        continue;
+      }
+      if (all.empty()) {
+        all = load_rings({options.source.config_file, options.source.admin, {}}, exit_code, err);
+      }
+      if (const auto ring = std::ranges::find(all, rule->pool, &PoolRing::name);
+          ring != all.end()) {
+        add_whereabouts(asked.name, *ring, key, table, json);
+      } else {  // the servers of a pool with discovery place their keys themselves
+        table.add({asked.name + "->" + rule->pool, key, "-", "-", "-", "-", "-"});
+        json.push_back({{"pool", rule->pool}, {"key", key}, {"by_rule_of", asked.name}});
+      }
     }
   }
   if (exit_code == kExitOk) write(table, json, options.form, out);

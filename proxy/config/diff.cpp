@@ -4,6 +4,7 @@
 #include <type_traits>
 #include <variant>
 
+#include "proxy/config/reload.h"
 #include "proxy/config/text_of.h"
 
 namespace quorate::config {
@@ -44,6 +45,11 @@ std::string description(const BackendSettings& backend, Distribution distributio
   return details.empty() ? text : text + " (" + details + ")";
 }
 
+std::string description(const RuleSettings& rule) {
+  if (!rule.secrets.names.empty()) return std::string(kSecret);
+  return to_string(cluster::PrefixRule{rule.prefix, rule.consistency, rule.pool});
+}
+
 class Comparison {
  public:
   std::vector<Change> run(const Settings& before, const Settings& after);
@@ -65,6 +71,8 @@ class Comparison {
                       const Line& line);
   void compare_member(const PoolSettings& before, const PoolSettings& after,
                       std::vector<BackendSettings> PoolSettings::*member, const Line& line);
+  void compare_member(const PoolSettings& before, const PoolSettings& after,
+                      std::vector<RuleSettings> PoolSettings::*member, const Line& line);
   void compare_pools(const Settings& before, const Settings& after);
 
   void add(const std::string& path, std::string what, Reload reload, bool moves_keys = false) {
@@ -72,6 +80,7 @@ class Comparison {
   }
 
   std::vector<Change> changes_;
+  const Settings* running_ = nullptr;
 };
 
 template <class Owner>
@@ -148,6 +157,23 @@ void Comparison::compare_member(const PoolSettings& before, const PoolSettings& 
   if (kept_before != kept_after) add(path, "order changed", Reload::kLive);
 }
 
+void Comparison::compare_member(const PoolSettings& before, const PoolSettings& after,
+                                std::vector<RuleSettings> PoolSettings::*, const Line& line) {
+  if (before.rules == after.rules) return;
+  const Reload reload = names_new_pool(*running_, after) ? kPoolAddedOrRemoved : Reload::kLive;
+  const size_t changes = changes_.size();
+  const auto add_missing = [&](const char* sign, const PoolSettings& in,
+                               const PoolSettings& other) {
+    for (const RuleSettings& rule : in.rules) {
+      if (std::ranges::count(other.rules, rule) != 0) continue;
+      add(line.path, sign + description(rule), reload, line.traits.moves_keys);
+    }
+  };
+  add_missing("- ", before, after);
+  add_missing("+ ", after, before);
+  if (changes_.size() == changes) add(line.path, "order changed", Reload::kLive);
+}
+
 void Comparison::compare_pools(const Settings& before, const Settings& after) {
   const auto summary = [](const PoolSettings& pool) {
     std::string listen = pool.secrets.contains("listen") ? std::string(kSecret) : "";
@@ -157,8 +183,8 @@ void Comparison::compare_pools(const Settings& before, const Settings& after) {
       }
     }
     const size_t count = pool.backends.size();
-    return text_of(pool.protocol) + " on " + listen + ", " + std::to_string(count) +
-           (count == 1 ? " backend" : " backends");
+    return text_of(pool.protocol) + (listen.empty() ? "" : " on " + listen) + ", " +
+           std::to_string(count) + (count == 1 ? " backend" : " backends");
   };
   std::vector<std::string> kept_before;
   std::vector<std::string> kept_after;
@@ -181,6 +207,7 @@ void Comparison::compare_pools(const Settings& before, const Settings& after) {
 }
 
 std::vector<Change> Comparison::run(const Settings& before, const Settings& after) {
+  running_ = &before;
   compare(before, after, "");
   compare(before.log, after.log, "log.");
   compare(before.admin, after.admin, "admin.");

@@ -10,6 +10,7 @@
 #include "proxy/config/cluster_checks.h"
 #include "proxy/config/pool_checks.h"
 #include "proxy/config/replication_checks.h"
+#include "proxy/config/rule_checks.h"
 #include "proxy/config/units.h"
 
 namespace quorate::config {
@@ -122,6 +123,7 @@ void check_meaning(const Settings& settings, const Places& places, Findings& fin
   const bool is_alone = !settings.cluster.grouped() && places.is_sound("cluster.member");
   for (const PoolSettings& pool : settings.pools) {
     const TableFindings table("pool." + pool.name, places, findings);
+    check_rules(settings, pool, table);
     check_pool(pool, table);
     check_replication(pool, table, is_alone);
     if (!findings.has_errors()) check_ring_builds(pool, table);

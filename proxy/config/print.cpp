@@ -73,8 +73,25 @@ std::string shown_member(const PoolSettings& pool, std::vector<BackendSettings> 
   return text + "]";
 }
 
+std::string shown_member(const PoolSettings& pool, std::vector<RuleSettings> PoolSettings::*list,
+                         const Key<PoolSettings>&) {
+  std::string text = "[\n";
+  for (const RuleSettings& rule : pool.*list) {
+    const auto entry = [&rule](const std::string& key, const auto& value) {
+      return key + " = " + shown(value, {}, rule.secrets.contains(key));
+    };
+    text +=
+        "  { " + entry("prefix", rule.prefix) + ", " +
+        (rule.pool.empty() ? entry("consistency", rule.consistency) : entry("pool", rule.pool)) +
+        " },\n";
+  }
+  return text + "]";
+}
+
 bool applies(const auto& key, const auto&) { return !key.traits.only; }
 bool applies(const Key<PoolSettings>& key, const PoolSettings& pool) {
+  if (key.name == "listen") return !pool.listen.empty();
+  if (key.name == "rule") return !pool.rules.empty();
   return !key.traits.only || *key.traits.only == pool.protocol;
 }
 

@@ -93,6 +93,8 @@ class SettingsReader {
             std::vector<BackendSettings>& target);
   void read(const Value& value, const Slot& slot, SecretKeys& secrets,
             std::vector<Founder>& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+            std::vector<RuleSettings>& target);
   template <class Enumeration>
   requires std::is_enum_v<Enumeration>
   void read(const Value& value, const Slot& slot, SecretKeys& secrets, Enumeration& target);
@@ -157,6 +159,7 @@ void SettingsReader::read_entry(const Entry& entry, const Key<Owner>& key, Owner
         std::string example;
         if constexpr (!std::is_same_v<T, std::vector<Address>> &&
                       !std::is_same_v<T, std::vector<Founder>> &&
+                      !std::is_same_v<T, std::vector<RuleSettings>> &&
                       !std::is_same_v<T, std::vector<BackendSettings>>) {
           const Owner defaults{};
           example = toml_of(field_of(defaults, member));
@@ -543,6 +546,20 @@ void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&,
     if (servers->empty()) fail(element, slot, "a shard needs at least one server");
     shard_lists_.push_back({.first = target.size(), .count = servers->size()});
     for (const Value& server : *servers) add(server);
+  }
+}
+
+void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&,
+                          std::vector<RuleSettings>& target) {
+  const std::string wanted = "tables, each written [[" + slot.path + "]]";
+  const Array* list = value.array();
+  if (list == nullptr) return refuse_type(value, slot, wanted);
+  for (const Value& element : *list) {
+    if (element.table() == nullptr) return refuse_type(element, slot, wanted);
+    const std::string path = slot.path + "." + std::to_string(target.size());
+    places_.set(path, element.place);
+    read_keys(*element.table(), target.emplace_back(), path, "a rule");
+    report_missing<RuleSettings>(*element.table(), element.place, path, "this rule");
   }
 }
 

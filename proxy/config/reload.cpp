@@ -20,6 +20,13 @@ void keep_restart_keys(const Owner& running, Owner& wanted) {
 
 }  // namespace
 
+bool names_new_pool(const Settings& running, const PoolSettings& wanted) {
+  return std::ranges::any_of(wanted.rules, [&](const RuleSettings& rule) {
+    const auto pool = std::ranges::find(running.pools, rule.pool, &PoolSettings::name);
+    return !rule.pool.empty() && (pool == running.pools.end() || pool->protocol != wanted.protocol);
+  });
+}
+
 void adopt_promises(Settings& running, const Settings& wanted) {
   for (PoolSettings& pool : running.pools) {
     const auto now = std::ranges::find(wanted.pools, pool.name, &PoolSettings::name);
@@ -46,6 +53,7 @@ Settings live_settings(const Settings& running, const Settings& wanted) {
     }
     PoolSettings pool = *now;
     keep_restart_keys(old, pool);
+    if (names_new_pool(running, pool)) pool.rules = old.rules;
     result.pools.push_back(std::move(pool));
   }
   return result;

@@ -141,13 +141,13 @@ constexpr std::array<Key<C>, 20> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 48> kPoolKeys{{
+constexpr std::array<Key<P>, 49> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kRestart, .required = true}},
     {"consistency", &P::consistency, restarted()},
     {"replicas", &P::replicas, restarted({1, 5})},
     {"bounded_loss", &P::bounded_loss, {.reload = Reload::kRestart, .only = Protocol::kRedis}},
     {"sweep_rate", &PoolLimits::sweep_rate, restarted({1, 10'000'000})},
-    {"listen", &P::listen, {.reload = Reload::kRestart, .required = true}},
+    {"listen", &P::listen, restarted()},
     {"backends", &P::backends, {.required = true, .moves_keys = true}},
     {"password_hosts",
      &P::password_hosts,
@@ -206,6 +206,16 @@ constexpr std::array<Key<P>, 48> kPoolKeys{{
     {"password", &P::password, {.rule = credential, .secret = true, .only = Protocol::kRedis}},
     {"users", &P::users, {.rule = acl_users, .secret = true}},
     {"operator_commands", &P::operator_commands, {.only = Protocol::kMemcached}},
+    {"rule", &P::rules, {.moves_keys = true}},
+}};
+
+std::string key_prefix(std::string_view text) { return cluster::prefix_problem(text).value_or(""); }
+
+using R = RuleSettings;
+constexpr std::array<Key<R>, 3> kRuleKeys{{
+    {"prefix", &R::prefix, {.rule = key_prefix, .required = true}},
+    {"consistency", &R::consistency},
+    {"pool", &R::pool, {.rule = plain_text}},
 }};
 
 using B = BackendSettings;
@@ -288,6 +298,10 @@ template <>
 std::span<const Key<BackendSettings>> keys_of<BackendSettings>() {
   return kBackendKeys;
 }
+template <>
+std::span<const Key<RuleSettings>> keys_of<RuleSettings>() {
+  return kRuleKeys;
+}
 
 std::string_view foreign_key(std::string_view name) {
   for (const Foreign& foreign : kForeign) {
@@ -302,6 +316,7 @@ std::string home_of_key(std::string_view name) {
   if (has_key<PoolSettings>(name)) return "[pool.NAME]";
   if (has_key<ClusterSettings>(name)) return "[cluster]";
   if (has_key<BackendSettings>(name)) return "a backend";
+  if (name == "prefix") return "[[pool.NAME.rule]]";
   return {};
 }
 

@@ -73,10 +73,14 @@ struct Members<PoolSettings> {
   using LimitOrMember =
       std::variant<bool PoolLimits::*, uint32_t PoolLimits::*, uint64_t PoolLimits::*,
                    Duration PoolLimits::*, Types PoolSettings::*...>;
-  using Type =
-      LimitOrMember<bool, uint32_t, Duration, FileMode, std::string, Protocol, Consistency,
-                    HashKind, Distribution, OnEject, Discovery, Reads, std::vector<Address>,
-                    std::vector<BackendSettings>, std::vector<std::string>>;
+  using Type = LimitOrMember<bool, uint32_t, Duration, FileMode, std::string, Protocol, Consistency,
+                             HashKind, Distribution, OnEject, Discovery, Reads,
+                             std::vector<Address>, std::vector<BackendSettings>,
+                             std::vector<RuleSettings>, std::vector<std::string>>;
+};
+template <>
+struct Members<RuleSettings> {
+  using Type = MemberOf<RuleSettings, std::string, Consistency>;
 };
 template <>
 struct Members<BackendSettings> {
@@ -130,6 +134,8 @@ template <>
 std::span<const Key<PoolSettings>> keys_of<PoolSettings>();
 template <>
 std::span<const Key<BackendSettings>> keys_of<BackendSettings>();
+template <>
+std::span<const Key<RuleSettings>> keys_of<RuleSettings>();
 
 template <class Owner>
 std::vector<std::string_view> names_of_keys() {

@@ -27,6 +27,14 @@ std::optional<Address> ClusterSettings::own_address() const {
   return listen;
 }
 
+std::vector<cluster::PrefixRule> PoolSettings::prefix_rules() const {
+  std::vector<cluster::PrefixRule> sorted;
+  for (const RuleSettings& rule : rules)
+    sorted.push_back({rule.prefix, rule.consistency, rule.pool});
+  cluster::sort_by_prefix(sorted);
+  return sorted;
+}
+
 bool PoolSettings::has_shards() const {
   return has_followers(consistency) ||
          std::ranges::any_of(backends,

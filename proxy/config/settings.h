@@ -17,6 +17,7 @@
 #include "consensus/base/time.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/placement.h"
+#include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::config {
@@ -96,6 +97,16 @@ struct BackendSettings {
   const std::string& shard_name() const { return shard.empty() ? name : shard; }
 };
 
+/// One [[pool.NAME.rule]]. It sets either `consistency` or `pool`.
+struct RuleSettings {
+  std::string prefix{};
+  Consistency consistency = Consistency::kNone;
+  std::string pool{};
+
+  SecretKeys secrets{};
+  bool operator==(const RuleSettings&) const = default;
+};
+
 inline constexpr size_t kLongestPoolName = 64;
 
 struct PoolSettings {
@@ -104,11 +115,12 @@ struct PoolSettings {
   Consistency consistency = Consistency::kNone;
   uint32_t replicas = 1;      ///< copies of each key; default 3 if versioned()
   bool bounded_loss = false;  ///< "async": a primary refuses writes while its follower is silent
-  std::vector<ListenAddress> listen{};  ///< at least one
+  std::vector<ListenAddress> listen{};  ///< may be empty if a rule names this pool
   /// At least one. The first server of each shard leads at the beginning.
   std::vector<BackendSettings> backends{};
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
   std::vector<std::string> password_hosts{};
+  std::vector<RuleSettings> rules{};
   FileMode unix_mode{0660};
   uint32_t backlog = 512;
 
@@ -147,6 +159,8 @@ struct PoolSettings {
   bool has_shards() const;
   /// Returns the members of the ring: each backend, or the first server of each shard.
   std::vector<cluster::PlacementMember> ring_members() const;
+  /// Returns `rules` as the cluster keeps them.
+  std::vector<cluster::PrefixRule> prefix_rules() const;
   cluster::PlacementRules placement_rules() const { return {hash, distribution, hash_tag, points}; }
 };
 

@@ -133,6 +133,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                         const cluster::Pool& agreed) {
   // The map overrides the file. A proxy that used another mode would bypass the copies.
   pool.consistency = agreed.rules.consistency;
+  for (const cluster::PrefixRule& rule : agreed.rules.prefixes) pool.add_prefix(rule);
   if (!agreed.shards.empty()) pool.follows_servers = pool.by_slot = false;
   if (agreed.rules.versioned()) {
     pool.replicas_per_key = agreed.rules.replicas;
@@ -269,6 +270,26 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.placement = placed.placement;
 }
 
+void PlanBuilder::find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool) {
+  for (relay::PrefixPlan& rule : pool.prefixes) {
+    if (rule.pool.empty()) continue;
+    const auto holder = std::ranges::find_if(plan.pools, [&](const auto& other) {
+      return other != nullptr && other->name == rule.pool && other->protocol == pool.protocol &&
+             !other->routes_keys;
+    });
+    if (holder != plan.pools.end()) {
+      rule.holder = (*holder)->id;
+      continue;
+    }
+    relay::BackendPlan refuser;
+    refuser.pool = pool.id;
+    refuser.label = "of pool " + rule.pool + ", which this proxy does not serve:";
+    refuser.host = "invalid.";
+    refuser.state = cluster::BackendState::kEjected;
+    rule.refuser = add(plan, std::move(refuser), "nobody");
+  }
+}
+
 std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const config::Settings& settings, const cluster::ClusterMap& map,
     const std::map<std::string, FoundServers>& found, cluster::SessionId session) {
@@ -276,6 +297,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
   plan->session = session;
   plan->rules = map.rules;
   plan->epoch = ++version_;
+  std::vector<relay::PoolPlan*> routing;
   for (const config::PoolSettings& from : settings.pools) {
     auto pool = local_part(from);
     pool->id = pool_id(from);
@@ -284,6 +306,8 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const bool has_copies =
         agreed != nullptr && (agreed->rules.versioned() || !agreed->shards.empty());
     if (pool->follows_servers && !has_copies) {
+      // The map does not have this pool, so the rules of the file apply.
+      for (const cluster::PrefixRule& rule : from.prefix_rules()) pool->add_prefix(rule);
       if (servers != found.end()) {
         place_found(*plan, *pool, from, servers->second);
       } else {
@@ -294,9 +318,11 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     } else {
       place_nobody(*plan, *pool, from);
     }
+    if (pool->routes_keys) routing.push_back(pool.get());
     if (plan->pools.size() <= pool->id) plan->pools.resize(pool->id + 1);
     plan->pools[pool->id] = std::move(pool);
   }
+  for (relay::PoolPlan* pool : routing) find_holders(*plan, *pool);
   return plan;
 }
 

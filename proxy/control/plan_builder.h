@@ -40,6 +40,8 @@ class PlanBuilder {
                    const config::PoolSettings& from, const FoundServers& found);
   cluster::BackendId add_found(relay::ServingPlan& plan, const relay::PoolPlan& pool,
                                const config::PoolSettings& from, const ServerAddress& address);
+  /// Looks up the pools that the rules of `pool` name, in the plan.
+  void find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool);
 
   uint64_t version_ = 0;
   /// A pool's last ring, cached because rings are expensive to build. The cluster, the generation

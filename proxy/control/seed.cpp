@@ -22,6 +22,26 @@ cluster::OnEject on_eject_of(config::OnEject on_eject) {
   return cluster::OnEject::kKeep;
 }
 
+void add_prefix_differences(const config::Settings& settings, const config::PoolSettings& pool,
+                            const cluster::PoolRules& agreed, std::vector<std::string>& found) {
+  const std::string where = "pool " + pool.name + ": ";
+  const std::vector<cluster::PrefixRule> own = pool.prefix_rules();
+  for (const cluster::PrefixRule& rule : own) {
+    if (std::ranges::count(agreed.prefixes, rule) != 0) continue;
+    found.push_back(where + "the configuration file has a rule for " + to_string(rule) +
+                    ", which the cluster does not have; delete it, or run quorate pool rule add");
+  }
+  for (const cluster::PrefixRule& rule : agreed.prefixes) {
+    if (std::ranges::count(own, rule) != 0) continue;
+    const bool lacks_pool =
+        !rule.pool.empty() &&
+        std::ranges::count(settings.pools, rule.pool, &config::PoolSettings::name) == 0;
+    found.push_back(where + "the rule for " + to_string(rule) +
+                    " is in the cluster, but not in the configuration file" +
+                    (lacks_pool ? "; the file lacks that pool, so these keys are refused" : ""));
+  }
+}
+
 }  // namespace
 
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
@@ -34,6 +54,7 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   rules.consistency = pool.consistency;
   rules.replicas = pool.replicas;
   rules.bounded_loss = pool.bounded_loss;
+  rules.prefixes = pool.prefix_rules();
   rules.on_eject = on_eject_of(pool.on_eject);
   rules.min_up = pool.min_up;
   rules.placement = pool.placement_rules();
@@ -94,7 +115,9 @@ std::vector<std::string> differences(const config::Settings& settings,
       found.push_back(where + why);
       continue;
     }
-    const cluster::DefinePool seed = seed_of(pool, settings.cluster);
+    add_prefix_differences(settings, pool, agreed->rules, found);
+    cluster::DefinePool seed = seed_of(pool, settings.cluster);
+    seed.rules.prefixes = agreed->rules.prefixes;
     if (agreed->rules.consistency != pool.consistency && !agreed->rules.versioned() &&
         !pool.versioned()) {
       found.push_back(

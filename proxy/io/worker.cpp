@@ -336,7 +336,7 @@ void Worker::refuse(Stream& stream, cluster::PoolId pool, std::string_view redis
 void Worker::close_session(Session& session) {
   if (session.io == nullptr) return relay_.on_unread(session, now());
   Stream& stream = stream_of(session);
-  facts_.pool_clients[session.pool].fetch_sub(1, std::memory_order_relaxed);
+  facts_.pool_clients[session.home].fetch_sub(1, std::memory_order_relaxed);
   relay_.on_client_closed(session, now());
   stream.close();
 }

@@ -45,7 +45,7 @@ Progress BinaryDialect::begin_large(Session& session) {
     session.closing = true;
     return kDone;
   }
-  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key);
+  link::Backend& backend = relay_.backends.for_client_key(session, request_.key);
   link::Link* link = nullptr;
   const auto use = relay::use_for_large(static_cast<size_t>(request_.value_size));
   const auto pick = relay_.links.pick(session, backend, use, link);
@@ -111,7 +111,7 @@ Progress BinaryDialect::dispatch(Session& session, const char* frame) {
     case BinaryOpcode::kVerbosity:
       replies_.error(session, request_, BinaryStatusCode::kUnknownCommand);
       return kDone;
-    default: return to_one(session, relay_.backends.for_key(pool, request_.key), frame);
+    default: return to_one(session, relay_.backends.for_client_key(session, request_.key), frame);
   }
 }
 

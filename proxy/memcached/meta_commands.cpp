@@ -30,7 +30,7 @@ char flag_to_add(const wire::TextRequest& request) {
 }  // namespace
 
 Progress MetaCommands::send(Session& session, const wire::TextRequest& request, const char* frame) {
-  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request.key());
+  link::Backend& backend = relay_.backends.for_client_key(session, request.key());
   link::Link* link = nullptr;
   const auto use = request.has_foreign_flag ? relay::Use::kLarge : relay::Use::kAny;
   const auto pick = relay_.links.pick(session, backend, use, link);

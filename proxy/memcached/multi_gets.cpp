@@ -28,13 +28,12 @@ Progress MultiGets::send(Session& session, std::string_view head,
 
 [[gnu::always_inline]] inline Progress MultiGets::split(Session& session, std::string_view head,
                                                         const std::vector<std::string_view>& keys) {
-  relay::PoolRuntime& pool = relay_.pools[session.pool];
   part_of_.resize(relay_.pools.plan().backends.size(), kNoPart);
   part_of_key_.clear();
   part_count_ = 0;
   const size_t longest = longest_line(head);
   for (const std::string_view key : keys) {
-    link::Backend& backend = relay_.backends.for_key(pool, key);
+    link::Backend& backend = relay_.backends.for_client_key(session, key);
     uint32_t& part = part_of_[backend.number()];
     if (part == kNoPart || parts_[part].line.size() + key.size() > longest) {
       part = static_cast<uint32_t>(part_count_++);

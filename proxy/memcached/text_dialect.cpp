@@ -80,7 +80,7 @@ Progress TextDialect::begin_large(Session& session) {
     return kDone;
   }
   const wire::TextDataScanner scanner(request_.value_size);
-  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], request_.key());
+  link::Backend& backend = relay_.backends.for_client_key(session, request_.key());
   link::Link* link = nullptr;
   const auto use = request_.has_foreign_flag
                        ? relay::Use::kLarge
@@ -215,8 +215,7 @@ Progress TextDialect::dispatch(Session& session, const char* frame) {
 }
 
 Progress TextDialect::to_owner(Session& session, const char* frame) {
-  return to_one(session, relay_.backends.for_only_key(relay_.pools[session.pool], request_.key()),
-                frame);
+  return to_one(session, relay_.backends.for_client_key(session, request_.key()), frame);
 }
 
 Progress TextDialect::to_any(Session& session, const char* frame) {

@@ -9,6 +9,7 @@
 #include "proxy/config/address.h"
 #include "proxy/process/consequences.h"
 #include "proxy/process/operator_plan.h"
+#include "proxy/process/prefix_commands.h"
 #include "proxy/process/shard_commands.h"
 
 namespace quorate::process {
@@ -43,6 +44,8 @@ class Planner {
     if (noun == "backend") {
       if (auto planned = plan_shard_command(verb, request_, map_)) return std::move(*planned);
     }
+    if (what == "pool rule add") return plan_rule_addition(request_, map_);
+    if (what == "pool rule remove") return plan_rule_removal(request_, map_);
     std::string problem = "\"" + what + "\" is not known to this version";
     if (noun == "backend") problem = plan_backend(verb, problem);
     if (noun == "member") problem = plan_member(verb, problem);

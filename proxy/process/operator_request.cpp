@@ -39,6 +39,8 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
   request.shard = string_or_empty(body["shard"]);
   request.replicate_from = string_or_empty(body["replicate_from"]);
   request.consistency = string_or_empty(body["consistency"]);
+  request.prefix = string_or_empty(body["prefix"]);
+  request.to_pool = string_or_empty(body["to_pool"]);
   request.on_eject = string_or_empty(body["on_eject"]);
   const auto flag = [&](const std::string& key) {
     if (!body[key].is_null() && !body[key].is_boolean())

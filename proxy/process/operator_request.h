@@ -24,6 +24,8 @@ struct OperatorRequest {
   std::string replicate_from;
   std::string on_eject;
   std::string consistency;
+  std::string prefix;
+  std::string to_pool;                      ///< the pool that a new rule names
   std::vector<std::string> followers;       ///< addresses of further new servers of the same shard
   std::vector<std::string> without;         ///< backends that "pool recover" gives up
   std::map<std::string, uint32_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …

@@ -175,6 +175,11 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
 
 /// Returns the rules that `quorate pool set` changes. The voters' probe rules are left out for a
 /// proxy without a cluster.
+Json prefix_json(const cluster::PrefixRule& rule) {
+  if (!rule.pool.empty()) return {{"prefix", rule.prefix}, {"pool", rule.pool}};
+  return {{"prefix", rule.prefix}, {"consistency", to_string(rule.consistency)}};
+}
+
 Json rules_json(const cluster::PoolRules& rules, bool alone) {
   Json json = {{"consistency", to_string(rules.consistency)},
                {"replicas", rules.replicas},
@@ -203,6 +208,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
     }
   }
   json["clients"] = clients;
+  for (const relay::PrefixPlan& rule : pool.prefixes) json["prefixes"].push_back(prefix_json(rule));
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
     json["rules"] = rules_json(agreed->rules, page.standing.role == "alone");
     if (page.motions.contains(agreed->serial)) {
@@ -296,6 +302,7 @@ std::string ring_json(const cluster::ClusterMap& map) {
     json["distribution"] = cluster::name_of(view.rules.distribution);
     json["hash_tag"] = view.rules.hash_tag;
     json["points"] = view.rules.points;
+    for (const auto& rule : pool.rules.prefixes) json["prefixes"].push_back(prefix_json(rule));
     json["members"] = Json::array();
     for (const cluster::BackendView& one : view.members) {
       const cluster::Backend& server = map.backends.at(one.server);

@@ -15,6 +15,7 @@
 //   blocking/      BLPOP, WAIT and the other commands that wait
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
 //   versioned/     the command families of versioned pools
+//   prefixes/      commands whose keys a rule puts in other pools
 #pragma once
 
 #include <optional>
@@ -68,6 +69,7 @@
 #include "proxy/redis/dispatcher.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
+#include "proxy/redis/prefixes/visits.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/invalidations.h"
 #include "proxy/redis/pushes/monitors.h"
@@ -233,6 +235,12 @@ class RedisDialect final : public relay::Dialect {
   VersionedBlocking versioned_blocking_{relay_,  key_waiters_, replication_,
                                         rounds_, key_search_,  replies_};
 
+  // Rules that name other pools.
+  CommandsAcross commands_across_{relay_, replication_, replies_, databases_};
+  ListingsAcross listings_across_{relay_, replication_, replies_, databases_};
+  Visits visits_{relay_,         invalidations_,   replies_,
+                 paused_writes_, commands_across_, listings_across_};
+
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};
   ShardRetries retries_{relay_};
@@ -247,10 +255,10 @@ class RedisDialect final : public relay::Dialect {
                                     versioned_scripts_,
                                     versioned_blocking_,
                                     router_};
-  Dispatcher dispatcher_{relay_,         replies_,         databases_,       forwarder_,
-                         users_,         guarded_scripts_, paused_writes_,   learned_,
-                         replica_reads_, pubsub_,          client_,          quorate_,
-                         transactions_,  router_,          versioned_router_};
+  Dispatcher dispatcher_{relay_,         replies_,         databases_,        forwarder_,
+                         users_,         guarded_scripts_, paused_writes_,    learned_,
+                         replica_reads_, pubsub_,          client_,           quorate_,
+                         transactions_,  router_,          versioned_router_, visits_};
 };
 
 }  // namespace quorate::redis

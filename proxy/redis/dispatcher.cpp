@@ -28,6 +28,7 @@ Progress Dispatcher::dispatch(const Command& command) {
       if (const Stop stop = pubsub_.check_subscriber_mode(command)) return *stop;
     }
     if (const Stop stop = check_user(command)) return *stop;
+    if (session.routes_keys) return dispatch_by_rules(command);
   }
   if (session.user == nullptr && users_.needs_named_user(command)) [[unlikely]] {
     return replies_.refuse_and_abort(session, no_permission(command.spec));
@@ -75,24 +76,28 @@ Stop Dispatcher::dispatch_own_name(Session& session, Arguments arguments, std::s
 Progress Dispatcher::dispatch_learned(Session& session, const wire::CommandLookup& lookup,
                                       Arguments arguments, std::string_view raw) {
   if (const Stop stop = dispatch_own_name(session, arguments, raw)) return *stop;
-  const std::string_view pool = relay_.pools[session.pool].plan->name;
-  if (session.versioned()) {
-    if (const auto refusal = refusal_of_newer(arguments.front(), pool)) {
+  if (session.versioned() && !session.routes_keys) {
+    if (const auto refusal =
+            refusal_of_newer(arguments.front(), relay_.pools[session.pool].plan->name)) {
       return replies_.refuse_and_abort(session, *refusal);
     }
   }
   CommandSpec spec;
   if (const Stop stop = learned_.resolve(session, lookup, arguments, spec)) return *stop;
-  if (session.versioned() && spec.container != RedisCommand::kCommand) {
-    if (const auto why = objection_to_newer(session, spec, arguments.size())) {
+  const cluster::PoolId holder = session.routes_keys
+                                     ? visits_.pool_of_first_key({session, spec, arguments, raw})
+                                     : session.pool;
+  const PoolPlan& pool = *relay_.pools[holder].plan;
+  if (pool.versioned() && spec.container != RedisCommand::kCommand) {
+    if (const auto why = objection_to_newer(pool, spec, arguments.size())) {
       return replies_.refuse_and_abort(
-          session, refusal_text(spec, ReplicationClass::kUnsupported, pool).append(*why));
+          session, refusal_text(spec, ReplicationClass::kUnsupported, pool.name).append(*why));
     }
   }
   return dispatch({session, spec, arguments, raw});
 }
 
-std::optional<std::string_view> Dispatcher::objection_to_newer(const Session& session,
+std::optional<std::string_view> Dispatcher::objection_to_newer(const PoolPlan& pool,
                                                                const CommandSpec& spec,
                                                                size_t words) const {
   if (spec.id == RedisCommand::kUnknown) return "";
@@ -105,7 +110,7 @@ std::optional<std::string_view> Dispatcher::objection_to_newer(const Session& se
     const std::string& version = relay_.backends[member].server_version;
     return !version.empty() && release_in(version) < form->release;
   };
-  if (std::ranges::any_of(relay_.pools[session.pool].plan->members, is_too_old)) {
+  if (std::ranges::any_of(pool.members, is_too_old)) {
     return ": one of its servers is too old for this form";
   }
   return std::nullopt;
@@ -120,6 +125,17 @@ Stop Dispatcher::check_user(const Command& command) {
   return replies_.refuse(session, *error);
 }
 
+Progress Dispatcher::dispatch_by_rules(const Command& command) {
+  if (command.session.user == nullptr && users_.needs_named_user(command)) {
+    return replies_.refuse_and_abort(command.session, no_permission(command.spec));
+  }
+  if (const Stop stop = visits_.enter(command)) return *stop;
+  const Progress progress = guarded_scripts_.applies(command) ? dispatch_with_guard(command)
+                                                              : dispatch_permitted(command);
+  visits_.leave(command, progress);
+  return progress;
+}
+
 Progress Dispatcher::dispatch_with_guard(const Command& command) {
   return guarded_scripts_.run(
       command, [this](const Command& guarded) { return dispatch_permitted(guarded); });
@@ -128,7 +144,7 @@ Progress Dispatcher::dispatch_with_guard(const Command& command) {
 Progress Dispatcher::dispatch_permitted(const Command& command) {
   Session& session = command.session;
   session.last_command = static_cast<uint16_t>(command.spec.id);
-  if (relay_.pauses.holds_writes(session.pool)) [[unlikely]] {
+  if (relay_.pauses.holds_writes(session.home)) [[unlikely]] {
     if (const Stop stop = paused_writes_.check(command)) return *stop;
   }
   if (session.versioned()) return versioned_router_.route(command);

@@ -1,8 +1,9 @@
 // Dispatcher: the checks of every command that misses the fast path of RedisDialect, in their
 // order:
 //
-//   name and arity --> login --> subscriber mode --> ACL --> script guard --> CLIENT PAUSE
-//     --> versioned pool --> a shard's view key --> replica read or open transaction --> Router
+//   name and arity --> login --> subscriber mode --> ACL --> rules by prefix --> script guard
+//     --> CLIENT PAUSE --> versioned pool --> a shard's view key
+//     --> replica read or open transaction --> Router
 //
 // If the built-in table refuses the name or the arity, LearnedCommands asks the backends. A command
 // that they accept passes the same checks.
@@ -25,6 +26,7 @@
 #include "proxy/redis/data/learned_commands.h"
 #include "proxy/redis/data/paused_writes.h"
 #include "proxy/redis/data/replica_reads.h"
+#include "proxy/redis/prefixes/visits.h"
 #include "proxy/redis/router.h"
 #include "proxy/redis/versioned_router.h"
 
@@ -36,7 +38,7 @@ class Dispatcher {
              Users& users, GuardedScripts& guarded_scripts, PausedWrites& paused_writes,
              LearnedCommands& learned, ReplicaReads& replica_reads, PubSub& pubsub,
              ClientCommands& client, QuorateCommand& quorate, Transactions& transactions,
-             Router& router, VersionedRouter& versioned_router)
+             Router& router, VersionedRouter& versioned_router, Visits& visits)
       : relay_(relay),
         replies_(replies),
         databases_(databases),
@@ -51,7 +53,8 @@ class Dispatcher {
         quorate_(quorate),
         transactions_(transactions),
         router_(router),
-        versioned_router_(versioned_router) {}
+        versioned_router_(versioned_router),
+        visits_(visits) {}
 
   /// Dispatches a known command with the right arity.
   Progress dispatch(const Command& command);
@@ -64,14 +67,15 @@ class Dispatcher {
   Stop dispatch_own_name(Session& session, Arguments arguments, std::string_view raw);
   Progress dispatch_learned(Session& session, const wire::CommandLookup& lookup,
                             Arguments arguments, std::string_view raw);
-  /// Returns nothing if the session's replicated pool serves this learned call. Otherwise returns
-  /// the end of the error.
-  std::optional<std::string_view> objection_to_newer(const Session& session,
+  /// Returns nothing if the replicated pool serves this learned call. Otherwise returns the end of
+  /// the error.
+  std::optional<std::string_view> objection_to_newer(const PoolPlan& pool,
                                                      const wire::CommandSpec& spec,
                                                      size_t words) const;
   /// Returns nothing if the rules of the session's user allow the command. Otherwise refuses the
   /// command.
   Stop check_user(const Command& command);
+  Progress dispatch_by_rules(const Command& command);
   Progress dispatch_with_guard(const Command& command);
   Progress dispatch_permitted(const Command& command);
   /// In a pool with shards, `command.raw` may be a script that stands for the command.
@@ -92,6 +96,7 @@ class Dispatcher {
   Transactions& transactions_;
   Router& router_;
   VersionedRouter& versioned_router_;
+  Visits& visits_;
   std::string text_;  // scratch buffer
 };
 

@@ -8,6 +8,8 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/data/config_secrets.h"
+#include "proxy/redis/prefixes/commands_across.h"
+#include "proxy/redis/prefixes/listings_across.h"
 #include "proxy/redis/versioned/versioned_commands.h"
 
 namespace quorate::redis {
@@ -71,6 +73,8 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
     case JoinKind::kInfo: info_.render(session, join, text_); break;
     case JoinKind::kValues:
     case JoinKind::kParts: VersionedCommands::render(session, join, text_); break;
+    case JoinKind::kAcross: CommandsAcross::render(relay_, session, join, text_); break;
+    case JoinKind::kListing: ListingsAcross::render(relay_, session, join, text_); break;
     default:
       append_failure(join);
       if (text_.empty()) append_rewritten(join);

@@ -7,8 +7,10 @@
 #include "backends/wire/route_class.h"
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/queued_commands.h"
 #include "proxy/redis/common/view_key.h"
+#include "proxy/redis/prefixes/holders.h"
 
 namespace quorate::redis {
 
@@ -29,6 +31,19 @@ bool seems_moderate(const wire::Request& start, std::string_view rest) {
   }
   const size_t like_next = left - std::min(left - 1, kShortOptions);
   return start.size + like_next * std::max(next, average) <= limits::kModerateCommandBytes;
+}
+
+/// Returns true if the command has one key, and the pool of that key needs no look at the rest.
+bool may_stream_by_rules(const Core& relay, const Command& command) {
+  const Session& session = command.session;
+  const uint8_t key = wire::lone_key_of(command.spec.id);
+  if (key == 0 || key != command.spec.single_key || key >= command.arguments.size()) return false;
+  const PoolPlan& home = *relay.pools[session.home].plan;
+  const Holder holder = holder_of(home, command.arguments[key]);
+  if (holder == Holder{home.id}) return true;
+  const PoolPlan& pool = *relay.pools[holder.pool].plan;
+  return !objection_to(relay, session, holder) && !pool.versioned() && !pool.by_slot &&
+         pool.limits.max_value >= home.limits.max_value && session.tracking == nullptr;
 }
 
 }  // namespace
@@ -61,8 +76,7 @@ Progress LargeCommands::begin(Session& session, const wire::Request& start, std:
     return *stop;
   }
   read_rest(session, start, Sink::kLink);
-  relay_.uploads.begin(session, *link, raw,
-                       {.is_write = may_write(*spec), .detail = session.database});
+  upload(command, *link);
   return kDone;
 }
 
@@ -82,13 +96,24 @@ Progress LargeCommands::stream_held(Session& session) {
   large.may_stream = false;
   if (backend == nullptr) return kDone;
   large.sink = link != nullptr ? Sink::kLink : Sink::kNowhere;
-  if (link != nullptr) {
-    relay_.uploads.begin(session, *link, large.held,
-                         {.is_write = may_write(command.spec), .detail = session.database});
-  }
+  if (link != nullptr) upload(command, *link);
   large.reservation.clear();
   base::release(large.held);
   return kDone;
+}
+
+void LargeCommands::upload(const Command& command, link::Link& link) {
+  Session& session = command.session;
+  relay_.uploads.begin(session, link, command.raw,
+                       {.is_write = may_write(command.spec), .detail = session.database});
+  // Other commands may have further keys in the bytes that are still to come.
+  if (link.is_lent() && command.spec.single_key != 0) {
+    link.pendings().back().needs_no_echo =
+        is_exempt_from_echo(*relay_.backends.pool_of(link).plan, command);
+  }
+  if (relay_.backends.of(link).pool() != session.home && may_write(command.spec)) {
+    session.has_written_elsewhere = true;
+  }
 }
 
 bool LargeCommands::must_collect(const Command& command) const {
@@ -98,6 +123,7 @@ bool LargeCommands::must_collect(const Command& command) const {
   if (relay_.pools[session.pool].plan->by_slot) return true;
   const auto is_own_key = [](std::string_view word) { return word.starts_with(kOwnKeyPrefix); };
   if (std::ranges::any_of(command.arguments, is_own_key)) return true;
+  if (session.routes_keys && !may_stream_by_rules(relay_, command)) return true;
   // These commands may name another database.
   if (command.spec.id == RedisCommand::kCopy || command.spec.id == RedisCommand::kMove) return true;
   const bool follows_caching = session.tracking != nullptr && session.tracking->caching;
@@ -115,7 +141,8 @@ link::Backend* LargeCommands::target_of(const Command& command) {
   const bool any_key_will_do = pool.plan->members.size() == 1 && pool.plan->shards.empty() &&
                                (to == RouteClass::kByKey || to == RouteClass::kSplitGet ||
                                 to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
-  if (by_one_key) return &relay_.backends.for_key(pool, arguments[spec.single_key]);
+  if (by_one_key)
+    return &relay_.backends.for_client_key(command.session, arguments[spec.single_key]);
   return any_key_will_do ? &relay_.backends[pool.plan->members.front()] : nullptr;
 }
 
@@ -148,6 +175,14 @@ session::LargeInput::Cost LargeCommands::cost_of(const Session& session,
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   // The view of an argument takes 16 bytes. Blocking commands and replicated pools copy each key.
   if (pool.versioned()) return {static_cast<uint32_t>(copies_of_command(pool)), 128};
+  if (session.routes_keys) {  // the costliest pool may get the command
+    size_t copies =
+        3 + (spec != nullptr && spec->first_key_spec != nullptr ? 0 : pool.members.size());
+    for (const relay::PrefixPlan& rule : pool.prefixes) {
+      copies = std::max(copies, copies_of_command(*relay_.pools[rule.holder].plan));
+    }
+    return {static_cast<uint32_t>(copies), 128};
+  }
   if (spec == nullptr) return {3, 48};
   if (splits_plainly(session, *spec)) return {pool.by_slot ? 3u : 1u, 6};
   if (spec->flags.has(wire::CommandFlag::kBlocking)) return {3, 128};

@@ -33,6 +33,8 @@ class LargeCommands {
   Stop try_to_split(Session& session, const session::LargeInput& large);
 
  private:
+  /// Sends the start of a command, whose rest then streams to `link`.
+  void upload(const Command& command, link::Link& link);
   using Sink = session::LargeInput::Sink;
 
   /// Returns true if the command can only be dispatched when it is whole.

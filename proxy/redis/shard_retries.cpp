@@ -124,7 +124,7 @@ void ShardRetries::load_script(Session& session, link::Link& link, std::string_v
   loaded_on_ = link.opening();
   loaded_at_ = relay_.turn.now();
   const std::string lower = base::lower(name);
-  const auto body = relay_.facts.scripts.find(session.pool, lower);
+  const auto body = relay_.facts.scripts.find(session.home, lower);
   if (body == nullptr || !loaded_.insert(lower).second) return;
   std::string load;
   wire::append_command(load, {"SCRIPT", "LOAD", *body});

@@ -49,6 +49,12 @@ void Backends::limit_queues(size_t bytes) {
   });
 }
 
+link::Backend& Backends::by_rules(const Session& session, std::string_view key) {
+  const PrefixPlan* rule = cluster::rule_for(pools_[session.home].plan->prefixes, key);
+  if (rule != nullptr && rule->refuser) return *table_[*rule->refuser];
+  return for_key(pools_[rule != nullptr ? rule->holder : session.home], key);
+}
+
 Backend& Backends::any(PoolRuntime& pool, const Session& session) {
   const auto& members = pool.plan->members;
   const size_t count = members.size();

@@ -60,6 +60,13 @@ class Backends {
     const auto& members = pool.plan->members;
     return members.size() == 1 ? *table_[members.front()] : for_key(pool, key);
   }
+  /// Returns the backend that owns a key of this client, also if a rule puts it in another pool.
+  [[gnu::always_inline]] link::Backend& for_client_key(const Session& session,
+                                                       std::string_view key) {
+    if (session.routes_keys) [[unlikely]]
+      return by_rules(session, key);
+    return for_only_key(pools_[session.pool], key);
+  }
   /// Returns an available backend, if the pool has any. Sessions are spread over the backends.
   link::Backend& any(PoolRuntime& pool, const Session& session);
   /// Returns the pool's primary or replica at this address, or nullptr.
@@ -93,6 +100,7 @@ class Backends {
   void report(uint32_t backend, LinkEvent::Kind kind, LinkLoss loss);
 
  private:
+  link::Backend& by_rules(const Session& session, std::string_view key);
   /// Returns the protocol for a link that no client has asked for. A memcached with a password
   /// accepts the login in only one protocol, so failed attempts alternate between the two.
   link::Flavor first_flavor(const link::Backend& backend) const;

@@ -30,6 +30,7 @@ Session& Clients::open(cluster::PoolId pool_id, uint64_t client_id) {
                         client_id, turn_.now(), runtime.counters);
   session.last_input = turn_.now();
   session.consistency = runtime.plan->consistency;
+  session.routes_keys = runtime.plan->routes_keys;
   session.pacing.limit_window(runtime.plan->limits.max_pipeline);
   if (session.versioned()) session.pacing.begin_carefully();
   dialects_.of(session).begin(session);
@@ -109,14 +110,27 @@ void Clients::schedule(Session& session) {
 
 void Clients::on_keys_moved(cluster::PoolId id) {
   sessions_.for_each([id](Session& session) {
-    if (session.pool == id && session.slots.in_flight() != 0) session.keeps_order = true;
+    const bool may_use_pool = session.home == id || session.routes_keys;
+    if (may_use_pool && session.slots.in_flight() != 0) session.keeps_order = true;
+  });
+}
+
+void Clients::on_prefixes_changed(const PoolPlan& pool) {
+  sessions_.for_each([&pool](Session& session) {
+    if (session.home != pool.id) return;
+    // A transaction ends in the pool where it began, even if the last rule is gone.
+    session::Transaction* transaction = session.transaction.get();
+    if (transaction != nullptr && !session.routes_keys) transaction->pool = pool.id;
+    if (transaction != nullptr) transaction->needs_echo = true;
+    session.routes_keys = session.routes_keys || pool.routes_keys;
+    if (pool.protocol == cluster::Protocol::kRedis) session.restrict_commands();
   });
 }
 
 void Clients::count_blocked(Session& session, bool is_blocked) {
   if (session.counts_as_blocked == is_blocked) return;
   session.counts_as_blocked = is_blocked;
-  auto& blocked = pools_[session.pool].counters.blocked;
+  auto& blocked = pools_[session.home].counters.blocked;
   is_blocked ? ++blocked : --blocked;
   ++blocked_changes_;
 }
@@ -130,7 +144,7 @@ void Clients::decide_on_reading(Session& session) {
     wants = session.backlog_bytes() <= limits::kOutputHighWater;
   } else if (!wants && (session.wait == Wait::kBlocked || session.is_output_full())) {
     const bool is_near_bound =
-        session.held_bytes() > pools_[session.pool].plan->limits.max_client_output / 2;
+        session.held_bytes() > pools_[session.home].plan->limits.max_client_output / 2;
     wants = !is_near_bound || session.backlog == nullptr || !session.pacing.pauses(turn_.now());
     if (!wants) {
       next_pause_check_ = std::min(next_pause_check_, turn_.now() + kStallCheck);
@@ -160,7 +174,7 @@ void Clients::drop_backlog(Session& session) {
 
 void Clients::report_limit(const Session& session, link::ClientLimit limit,
                            std::string_view effect) {
-  PoolRuntime& runtime = pools_[session.pool];
+  PoolRuntime& runtime = pools_[session.home];
   const auto index = static_cast<size_t>(limit);
   ++runtime.counters.limits_reached[index];
   if (turn_.limit_reports.size() >= kKeptLimitReports) return;
@@ -185,9 +199,9 @@ void Clients::kill(Session& session) {
 
 void Clients::cut_off(Session& session) {
   if (session.dead) return;
-  ++pools_[session.pool].counters.clients_cut_off;
+  ++pools_[session.home].counters.clients_cut_off;
   if (session.held_bytes() + session.joined_bytes >
-      pools_[session.pool].plan->limits.max_client_output) {
+      pools_[session.home].plan->limits.max_client_output) {
     report_limit(session, link::ClientLimit::kMaxClientOutput,
                  "the client was closed: its buffered commands and replies were too large");
   }
@@ -196,12 +210,12 @@ void Clients::cut_off(Session& session) {
 
 void Clients::break_off(Session& session) {
   if (session.dead) return;
-  ++pools_[session.pool].counters.clients_cut_off;
+  ++pools_[session.home].counters.clients_cut_off;
   end_unanswered(session);
 }
 
 bool Clients::hang_up(Session& session, bool is_last) {
-  if (!pools_[session.pool].plan->closes_on_failure) return false;
+  if (!pools_[session.home].plan->closes_on_failure) return false;
   session.closing = true;
   if (!is_last && !session.dead) end_unanswered(session);
   return true;
@@ -226,7 +240,7 @@ void Clients::close_idle() {
   // One sweep replaces a timer for each client. The timeout is up to an eighth late.
   base::Instant next = base::kNever;
   sessions_.for_each([&](Session& session) {
-    const base::Duration timeout = pools_[session.pool].plan->limits.client_idle_timeout;
+    const base::Duration timeout = pools_[session.home].plan->limits.client_idle_timeout;
     if (timeout == base::Duration::zero() || session.slots.in_flight() != 0) return;
     // A subscriber or monitor sends nothing, and is still not idle.
     if (session.is_subscribed() || session.monitor != nullptr) return;

@@ -60,6 +60,8 @@ class Clients {
   /// Makes the pool's sessions wait for their replies before they send again. The keys have new
   /// owners, so a new command could overtake an earlier command.
   void on_keys_moved(cluster::PoolId id);
+  /// Applies new rules by prefix to the pool's sessions.
+  void on_prefixes_changed(const PoolPlan& pool);
   /// Marks the session as blocked, or as no longer blocked, for CLIENT LIST and INFO.
   void count_blocked(Session& session, bool is_blocked);
   /// Returns a number that grows whenever count_blocked() changes a mark.

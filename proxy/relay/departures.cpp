@@ -20,7 +20,7 @@ void Departures::on_end_of_input(Session& session) {
 }
 
 void Departures::on_closed(Session& session) {
-  PoolRuntime& runtime = pools_[session.pool];
+  PoolRuntime& runtime = pools_[session.home];
   --runtime.counters.clients;
   session.io = nullptr;
   session.has_left = true;
@@ -73,9 +73,10 @@ bool Departures::has_work_left(const Session& session) {
   if (!session.is_blocked()) {
     if (session.wait != Wait::kNone) return true;
     // A command in flight may be redirected, and the retry needs the session.
-    const PoolPlan& plan = *pools_[session.pool].plan;
+    const PoolPlan& plan = *pools_[session.home].plan;
     const bool is_redis_shard = plan.protocol == cluster::Protocol::kRedis && plan.has_followers();
-    if ((plan.follows_servers || is_redis_shard) && session.slots.in_flight() != 0) return true;
+    const bool may_be_retried = plan.follows_servers || is_redis_shard || session.routes_keys;
+    if (may_be_retried && session.slots.in_flight() != 0) return true;
   }
   bool has_any = false;
   session.for_each_lent([&](Link& lent) {

@@ -220,6 +220,8 @@ bool Join::render(base::ChunkPool& pool, base::ByteChain& out) const {
     case JoinKind::kScan:
     case JoinKind::kValues:
     case JoinKind::kParts:
+    case JoinKind::kAcross:
+    case JoinKind::kListing:
     case JoinKind::kExec:
     case JoinKind::kSettings:
     case JoinKind::kInfo:

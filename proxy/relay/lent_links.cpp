@@ -113,7 +113,7 @@ bool LentLinks::reclaim(Session& holder, Link& lent, bool is_needed) {
   if (!is_needed && stalled < kStallWhenNotNeeded) return false;
   const bool cannot_fit =
       lent.framer.in_large_reply() && lent.framer.announced() != SIZE_MAX &&
-      lent.framer.announced() > pools_[holder.pool].plan->limits.max_client_output;
+      lent.framer.announced() > pools_[holder.home].plan->limits.max_client_output;
   if (is_unread && !holder.buffers_lent && !cannot_fit) {
     holder.buffers_lent = true;
     output_.update_flow(holder, lent);

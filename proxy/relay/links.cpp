@@ -242,7 +242,8 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
     if (session.slots.in_flight() != 0) return Wait::kAnswered;
     session.keeps_order = false;
   }
-  if (session.tracking != nullptr && !session.versioned()) [[unlikely]] {
+  if (session.tracking != nullptr && !session.versioned() && backend.pool() == session.home)
+      [[unlikely]] {
     if (session.deferred != 0) return Wait::kAnswered;
     return dialects_.of(session).pick_tracked(session, backend, link);
   }

@@ -11,7 +11,7 @@ using link::Pending;
 using link::PendingKind;
 
 void Output::reply(Session& session, std::string_view bytes) {
-  ++pools_[session.pool].counters.commands;
+  ++pools_[session.home].counters.commands;
   if (session.replies_off || session.skip_next_reply) [[unlikely]] {
     session.skip_next_reply = false;
     bytes = {};
@@ -20,18 +20,18 @@ void Output::reply(Session& session, std::string_view bytes) {
 }
 
 void Output::reply_always(Session& session, std::string_view bytes) {
-  ++pools_[session.pool].counters.commands;
+  ++pools_[session.home].counters.commands;
   session.skip_next_reply = false;
   fill_slot(session, session.slots.open(), bytes.data(), bytes.size(), true);
 }
 
 void Output::reply_own_error(Session& session, std::string_view bytes) {
-  ++pools_[session.pool].counters.own_errors;
+  ++pools_[session.home].counters.own_errors;
   reply(session, bytes);
 }
 
 uint32_t Output::open_slot(Session& session, bool& is_silent) {
-  ++pools_[session.pool].counters.commands;
+  ++pools_[session.home].counters.commands;
   is_silent = session.replies_off || std::exchange(session.skip_next_reply, false);
   return session.slots.open();
 }
@@ -93,7 +93,7 @@ void Output::push_now(Session& session, std::string_view message) {
 void Output::end_session(base::SlabId id, std::string_view error, bool is_lost) {
   Session* session = clients_.find_live(id);
   if (session == nullptr || session->closing) return;
-  ++pools_[session->pool].counters.own_errors;
+  ++pools_[session->home].counters.own_errors;
   session->closing = true;
   clients_.decide_on_reading(*session);
   if (is_lost && clients_.hang_up(*session, true)) return turn_.attend(*session);
@@ -103,7 +103,7 @@ void Output::end_session(base::SlabId id, std::string_view error, bool is_lost) 
 void Output::pace(Session& session) {
   // A paused client is exempt: its socket is not read beyond a much lower limit.
   if (session.wait != Wait::kPaused &&
-      session.held_bytes() > pools_[session.pool].plan->limits.max_client_output) {
+      session.held_bytes() > pools_[session.home].plan->limits.max_client_output) {
     clients_.cut_off(session);
   }
   if (session.dead) return;
@@ -120,7 +120,7 @@ void Output::cut_off_subscriber(base::SlabId id) {
 }
 
 void Output::note_large_value(Session& session, uint64_t size) {
-  const PoolPlan& plan = *pools_[session.pool].plan;
+  const PoolPlan& plan = *pools_[session.home].plan;
   session.pacing.on_value(size, plan.limits.max_client_output, plan.limits.max_pipeline);
 }
 
@@ -138,7 +138,7 @@ void Output::update_flow(Session& session, Link& lent) {
   }
   if (!wants && session.buffers_lent) {
     wants = session.held_bytes() + 2 * limits::kBulkReadBytes <=
-            pools_[session.pool].plan->limits.max_client_output;
+            pools_[session.home].plan->limits.max_client_output;
   }
   if (wants == lent.wants_reading) return;
   lent.times.progress = turn_.now();
@@ -158,14 +158,14 @@ void Output::update_flow(Session& session, Link& lent) {
 }
 
 void Output::after_fill_of_waiting(Session& session, size_t count, bool last) {
-  const PoolPlan& plan = *pools_[session.pool].plan;
+  const PoolPlan& plan = *pools_[session.home].plan;
   session.pacing.on_piece(count, last, plan.limits.max_client_output, plan.limits.max_pipeline);
   pace(session);
 }
 
 void Output::check_subscriber_output(Session& session) {
   const size_t unsent = session.output.size() + session.slots.held_bytes();
-  const size_t most_for_any = pools_[session.pool].plan->limits.max_client_output;
+  const size_t most_for_any = pools_[session.home].plan->limits.max_client_output;
   // The output of a tracking client is mostly replies, so the subscriber limits do not apply.
   if (!session.is_subscribed() && session.monitor == nullptr) {
     if (unsent > most_for_any) clients_.cut_off(session);
@@ -195,7 +195,7 @@ void Output::fill_joined(Session& session, uint32_t slot, base::ByteChain& reply
 
 void Output::check_joined(Session& session, size_t exempt) {
   const size_t held = session.joined_bytes + session.output.size() + session.slots.held_bytes();
-  if (held - exempt > pools_[session.pool].plan->limits.max_client_output)
+  if (held - exempt > pools_[session.home].plan->limits.max_client_output)
     clients_.cut_off(session);
 }
 

@@ -34,7 +34,7 @@ void Pauses::on_time() {
   std::erase_if(by_pool_, [this](const auto& entry) { return turn_.now() >= entry.second.until; });
   for (const auto& [pool, pause] : by_pool_) turn_.wake_at(pause.until);
   clients_.for_each([this](Session& session) {
-    if (session.wait != Wait::kPaused || holds_writes(session.pool)) return;
+    if (session.wait != Wait::kPaused || holds_writes(session.home)) return;
     clients_.count_blocked(session, false);
     clients_.resume(session);
   });

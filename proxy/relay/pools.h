@@ -10,6 +10,7 @@
 #include "backends/link/counters.h"
 #include "backends/wire/resp_request.h"
 #include "proxy/relay/serving_plan.h"
+#include "proxy/session/session.h"
 
 namespace quorate::relay {
 
@@ -44,6 +45,18 @@ class Pools {
     if (runtimes_[id] == nullptr) runtimes_[id] = std::make_unique<PoolRuntime>();
     runtimes_[id]->request_limits.bulk = static_cast<int64_t>(plan_->pools[id]->limits.max_value);
     return std::exchange(runtimes_[id]->plan, plan_->pools[id]);
+  }
+
+  /// Lets the pool serve the session's current command. See proxy/redis/prefixes/visits.h.
+  void visit(session::Session& session, cluster::PoolId id) const {
+    const PoolPlan& plan = *runtimes_[id]->plan;
+    session.pool = id;
+    session.consistency = plan.consistency;
+    session.reads_replicas = plan.reads_from_replicas;
+    session.restrict_commands();
+  }
+  void go_home(session::Session& session) const {
+    if (session.is_visiting()) visit(session, session.home);
   }
 
   bool any_has_idle_timeout() const {

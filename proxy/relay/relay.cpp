@@ -82,12 +82,17 @@ void Relay::adopt_pool(cluster::PoolId id, Leads::Changes& changes) {
   core_.leads.adopt(before.get(), plan, changes);
   if (before != nullptr && plan.limits.max_pipeline < before->limits.max_pipeline) {
     core_.clients.for_each([&](Session& session) {
-      if (session.pool == id) session.pacing.limit_window(plan.limits.max_pipeline);
+      if (session.home == id) session.pacing.limit_window(plan.limits.max_pipeline);
     });
   }
   if (plan.epoch != (before != nullptr ? before->epoch : 0)) {
     if (plan.follows_servers) core_.clients.on_keys_moved(id);
     core_.receivers.notify(&Receiver::on_keys_moved, id);
+  }
+  if (before != nullptr && plan.prefixes != before->prefixes) {
+    core_.clients.on_prefixes_changed(plan);
+    if (plan.routes_keys || before->routes_keys)
+      core_.receivers.notify(&Receiver::on_keys_moved, id);
   }
   if (users_text(&plan) != users_text(before.get())) renew_users(id);
   if (plan.limits.preconnect) core_.backends.preconnect(core_.pools[id]);
@@ -98,7 +103,7 @@ void Relay::adopt_pool(cluster::PoolId id, Leads::Changes& changes) {
 void Relay::renew_users(cluster::PoolId id) {
   std::vector<Session*> gone;
   core_.clients.for_each([&](Session& session) {
-    if (session.pool != id || session.dead) return;
+    if (session.home != id || session.dead) return;
     if (!core_.dialects.of(session).renew_user(session)) gone.push_back(&session);
   });
   for (Session* session : gone) core_.clients.kill(*session);

@@ -136,7 +136,7 @@ class Requests {
   pending.wrong_types = traits.wrong_types;
   count_pending(link, turn_.now());
   ++backends_.of(link).counters.requests;
-  ++pools_[session.pool].counters.commands;
+  ++pools_[session.home].counters.commands;
   return slot;
 }
 

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "consensus/base/time.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/placement.h"
+#include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/replica_table.h"
 #include "consensus/cluster/rules.h"
 #include "consensus/cluster/shard.h"
@@ -58,6 +60,15 @@ struct ShardPlan {
   bool operator==(const ShardPlan&) const = default;
 };
 
+/// A rule by prefix, with its pool looked up.
+struct PrefixPlan : cluster::PrefixRule {
+  cluster::PoolId holder{};  ///< the pool that has the keys; the rule's own pool for a promise
+  /// Set if this proxy cannot serve the named pool: a placeholder that refuses every request.
+  std::optional<cluster::BackendId> refuser{};
+
+  bool operator==(const PrefixPlan&) const = default;
+};
+
 struct PoolPlan {
   cluster::PoolId id{};
   std::string name;
@@ -94,6 +105,9 @@ struct PoolPlan {
   std::vector<std::vector<cluster::BackendId>> replicas;
   /// The shard of each of `members`. Empty unless the pool has shards.
   std::vector<ShardPlan> shards;
+  std::vector<PrefixPlan> prefixes;
+  bool routes_keys = false;        ///< one of `prefixes` names another pool
+  bool has_other_promise = false;  ///< one of `prefixes` has another consistency than the pool
 
   bool versioned() const { return cluster::versioned(consistency); }
   /// Returns true if a follower may take the lead of a shard.
@@ -101,12 +115,23 @@ struct PoolPlan {
   /// Returns true if some key of the pool has consistency "all", so that replies wait for
   /// followers.
   bool may_hold_replies() const {
-    return !shards.empty() && consistency == cluster::Consistency::kAll;
+    return !shards.empty() && (consistency == cluster::Consistency::kAll || holds_by_key());
   }
   /// Returns true if the keys of the pool differ in whether their replies wait.
-  bool holds_by_key() const { return false; }
+  bool holds_by_key() const { return has_other_promise; }
   /// Returns true if the replies about `key` wait for followers.
-  bool holds_reply_for(std::string_view /*key*/) const { return may_hold_replies(); }
+  bool holds_reply_for(std::string_view key) const {
+    const PrefixPlan* rule = cluster::rule_for(prefixes, key);
+    const bool is_ruled = rule != nullptr && rule->pool.empty();
+    return !shards.empty() &&
+           (is_ruled ? rule->consistency : consistency) == cluster::Consistency::kAll;
+  }
+  /// Adds a rule; the caller looks up a pool that it names. REQUIRES: id and consistency are set.
+  PrefixPlan& add_prefix(const cluster::PrefixRule& rule) {
+    routes_keys = routes_keys || !rule.pool.empty();
+    has_other_promise = has_other_promise || (rule.pool.empty() && rule.consistency != consistency);
+    return prefixes.emplace_back(PrefixPlan{rule, id, std::nullopt});
+  }
   /// Returns true if the channel belongs to the proxies. Clients neither see nor publish its
   /// messages.
   bool is_echo_channel(std::string_view channel) const {

@@ -148,7 +148,7 @@ void Shedding::close(Session& session) {
   const bool can_be_told = session.slots.in_flight() == 0 && session.output.empty() &&
                            session.large == nullptr && !session.closing;
   if (!session.closing) {
-    ++core_.pools[session.pool].counters.clients_cut_off;
+    ++core_.pools[session.home].counters.clients_cut_off;
     core_.clients.report_limit(session, link::ClientLimit::kMaxMemory,
                                "the client was closed: it was among those that held most");
   }

@@ -63,6 +63,7 @@ struct Transaction {
   bool aborted = false;     ///< a command was refused, so EXEC will fail
   bool begun = false;       ///< MULTI was sent to the backend
   bool writes = false;      ///< a queued command is subject to CLIENT PAUSE WRITE
+  bool needs_echo = false;  ///< a command or watched key is not exempt from the followers' echo
   bool watching = false;    ///< keys are watched on the pinned connection
   bool watch_lost = false;  ///< the pinned connection was lost, which counts as a changed key
   std::unique_ptr<redis::ReplicatedCommand> replicated;  ///< a replicated pool's queued commands
@@ -95,6 +96,7 @@ struct Transaction {
   size_t watched_keys = 0;          ///< the keys that these commands have named
   uint32_t first_slot = 0;          ///< the slot of MULTI
   base::Reservation reservation;    ///< for the copies that EXEC makes of the queued commands
+  std::optional<uint32_t> pool;     ///< with Session::routes_keys: the pool of its first command
   std::string_view abort_reason;    ///< a constant; set if the proxy has dropped the commands
 
   /// Returns the size of the commands that are queued in the proxy.
@@ -188,6 +190,7 @@ struct Session : link::Channel, Detours {
       : id(session_id),
         client_id(client),
         created(now),
+        home(pool_id),
         pool(pool_id),
         flavor(first_flavor),
         traffic(counters) {}
@@ -196,7 +199,9 @@ struct Session : link::Channel, Detours {
   const uint64_t client_id;  ///< unique in the process; the reply to CLIENT ID
   const base::Instant created;
   base::Instant last_input{};
-  const uint32_t pool;
+  const uint32_t home;  ///< the pool whose address the client has connected to
+  /// The pool that serves the current command: `home`, or the pool that a rule names for its keys.
+  uint32_t pool;
   link::Flavor flavor;
   Wait wait = Wait::kNone;
 
@@ -209,6 +214,7 @@ struct Session : link::Channel, Detours {
   bool runnable = false;               ///< on the relay's list of sessions to resume
   cluster::Consistency consistency{};  ///< the pool's mode
   bool reads_replicas = false;         ///< redis: the pool sends read-only commands to replicas
+  bool routes_keys = false;            ///< a rule of `home` names another pool, or did so earlier
   bool dead = false;                   ///< about to be closed; receives no more output
   uint16_t last_command = UINT16_MAX;  ///< redis: for CLIENT LIST; see redis::note_command()
   link::Selection database = 0;        ///< redis: the SELECTed database, and the modes
@@ -222,6 +228,7 @@ struct Session : link::Channel, Detours {
   size_t expected_reply = 0;  ///< replicated pools: the size of recent replies; 0 before the first
   uint32_t last_write_slot = 0;  ///< slot of the last command that may change data
   bool has_written = false;
+  bool has_written_elsewhere = false;  ///< in another pool than `home`, since the last WAIT
   uint8_t failed_logins = 0;
   bool has_waited_to_log_in = false;  ///< since the last wrong password
   uint32_t loss_number = 0;           ///< identifies the last link loss that left a write in doubt
@@ -283,11 +290,14 @@ struct Session : link::Channel, Detours {
   /// Returns true for a subscribed RESP2 client. Such a client may run few commands, because
   /// replies would look like messages.
   bool in_subscriber_mode() const { return is_subscribed() && flavor == link::Flavor::kResp2; }
-  /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
-  void restrict_commands() {
-    restricted = versioned() || !authenticated || user != nullptr || transaction != nullptr ||
-                 in_subscriber_mode() || reads_replicas;
+  bool is_visiting() const { return pool != home; }
+  /// Returns true if commands need extra checks, apart from the rules by prefix.
+  bool needs_checks() const {
+    return versioned() || !authenticated || user != nullptr || transaction != nullptr ||
+           in_subscriber_mode() || reads_replicas;
   }
+  /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
+  void restrict_commands() { restricted = needs_checks() || routes_keys; }
   void note_lent() {
     has_lent = side != nullptr || pin != nullptr || tracking != nullptr || monitor != nullptr;
     if (!has_lent) buffers_lent = false;

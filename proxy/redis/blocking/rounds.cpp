@@ -33,6 +33,7 @@ void Rounds::send_blocking(Session& session, std::string_view bytes, relay::Requ
 void Rounds::end(Session& session, std::string_view reply) {
   waiters_.remove(session);
   const auto blocked = std::move(session.blocked);
+  relay_.pools.go_home(session);
   if (blocked->is_silent) reply = {};
   relay_.output.fill_slot(session, blocked->slot, reply.data(), reply.size(), true);
 }
@@ -84,6 +85,7 @@ void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::Repl
   pending.shape = session->blocked->is_silent ? relay::kSilent : relay::kAsIs;
   waiters_.remove(*session);
   session->blocked.reset();
+  relay_.pools.go_home(*session);
   link::ReplyPiece shown = piece;
   shown.bytes += part.without;
   shown.size -= part.without;

@@ -45,6 +45,15 @@ std::optional<std::string> sort_pattern_error(const PoolPlan& pool, const Comman
   return std::nullopt;
 }
 
+bool is_exempt_from_echo(const PoolPlan& pool, const Command& command) {
+  if (!pool.holds_by_key()) return false;
+  const wire::KeyWalk keys(command.spec, command.arguments);
+  for (const auto key : keys) {
+    if (pool.holds_reply_for(command.arguments[key.index])) return false;
+  }
+  return !keys.empty();
+}
+
 link::Backend& first_backend(Core& relay, PoolRuntime& pool) {
   for (const cluster::BackendId member : pool.plan->members) {
     // A shard keeps its data while its primary is replaced.

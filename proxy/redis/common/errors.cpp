@@ -8,6 +8,11 @@ std::string no_permission(const CommandSpec& spec) {
   return "NOPERM this user has no permissions to run the '" + std::string(spec.name) + "' command";
 }
 
+std::string unserved_error(const relay::PrefixPlan& rule) {
+  return "ERR keys that begin with '" + rule.prefix + "' live in pool '" + rule.pool +
+         "', which this proxy does not serve";
+}
+
 void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd end) {
   switch (end) {
     case RequestEnd::kNotExecuted:

@@ -27,6 +27,9 @@ inline constexpr std::string_view kSyntaxError = "ERR syntax error";
 /// Returns the error for a command that the user may not run, without the leading "-".
 std::string no_permission(const wire::CommandSpec& spec);
 
+/// Returns the error for a key whose pool this proxy lacks, without the leading "-".
+std::string unserved_error(const relay::PrefixPlan& rule);
+
 /// Appends the RESP error for a request to `backend` that ended without a reply.
 void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd end);
 

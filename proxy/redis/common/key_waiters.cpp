@@ -120,7 +120,7 @@ void KeyWaiters::end_round(Waiter& waiter, bool ends_command) {
 }
 
 base::Instant KeyWaiters::end_of_pause(const Session& session) const {
-  const auto waiting = static_cast<int64_t>(relay_.pools[session.pool].counters.blocked);
+  const auto waiting = static_cast<int64_t>(relay_.pools[session.home].counters.blocked);
   const auto length = std::clamp(kPausePerClient * waiting, kShortestPause, kLongestPause);
   return std::min(relay_.turn.now() + length, session.blocked->deadline);
 }

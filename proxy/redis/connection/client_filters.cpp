@@ -252,7 +252,7 @@ ClientCondition client_condition(ClientField field, std::string_view value) {
 }
 
 bool matches(const ClientFilter& filter, const Session& session, base::Instant now) {
-  if (session.pool != filter.pool || session.dead || session.io == nullptr) return false;
+  if (session.home != filter.pool || session.dead || session.io == nullptr) return false;
   const uint64_t id = session.client_id;
   if (filter.skip == id || std::ranges::binary_search(filter.other_ids, id)) return false;
   if (!filter.ids.empty() && !std::ranges::binary_search(filter.ids, id)) return false;

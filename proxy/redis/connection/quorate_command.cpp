@@ -7,6 +7,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/replica_table.h"
+#include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
 
@@ -63,7 +64,10 @@ Progress QuorateCommand::run(Session& session, Arguments arguments) {
   if (arguments.size() == 2 && base::equal_ignoring_case(arguments[1], "STATUS")) {
     append_status(session);
   } else if (arguments.size() == 3 && base::equal_ignoring_case(arguments[1], "ROUTE")) {
-    append_route(session, arguments[2]);
+    const auto* rule = cluster::rule_for(relay_.pools[session.home].plan->prefixes, arguments[2]);
+    if (rule != nullptr && rule->refuser) return replies_.refuse(session, unserved_error(*rule));
+    append_route(*relay_.pools[rule != nullptr ? rule->holder : session.home].plan, arguments[2],
+                 is_resp3(session));
   } else {
     return replies_.refuse(session, "ERR try QUORATE STATUS or QUORATE ROUTE key");
   }
@@ -127,13 +131,12 @@ void QuorateCommand::append_backends(std::span<const relay::BackendPlan* const> 
   }
 }
 
-void QuorateCommand::append_route(const Session& session, std::string_view key) {
-  const PoolPlan& pool = *relay_.pools[session.pool].plan;
-  if (pool.replica_table != nullptr) return append_replicas(pool, key, is_resp3(session));
+void QuorateCommand::append_route(const PoolPlan& pool, std::string_view key, bool resp3) {
+  if (pool.replica_table != nullptr) return append_replicas(pool, key, resp3);
   const auto how = pool.placement.explain(key);
   const relay::BackendPlan* backend =
       how.member ? relay_.pools.plan().backends[pool.members[*how.member]].get() : nullptr;
-  MapWriter answer(text_, is_resp3(session));
+  MapWriter answer(text_, resp3);
   answer.open(8);
   answer.add("pool", pool.name);
   answer.add("epoch", pool.epoch);

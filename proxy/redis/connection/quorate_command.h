@@ -24,7 +24,7 @@ class QuorateCommand {
  private:
   void append_status(const Session& session);
   void append_backends(std::span<const relay::BackendPlan* const> backends, bool resp3);
-  void append_route(const Session& session, std::string_view key);
+  void append_route(const PoolPlan& pool, std::string_view key, bool resp3);
   /// Appends the route of a key in a versioned pool: its slot, the slot's owner, and the replicas.
   void append_replicas(const PoolPlan& pool, std::string_view key, bool resp3);
 

@@ -93,6 +93,8 @@ Progress Transactions::enqueue(const Command& command) {
   const std::vector<cluster::BackendId>& members = relay_.pools[session.pool].plan->members;
   const bool one_backend = members.size() == 1;
   transaction.writes = transaction.writes || paused_writes_.may_replicate(command);
+  if (!is_exempt_from_echo(*relay_.pools[session.pool].plan, command))
+    transaction.needs_echo = true;
   const wire::KeyWalk keys(command.spec, command.arguments);
   if (keys.error() == wire::KeyError::kAskServer && !one_backend) {
     return replies_.refuse_and_abort(
@@ -168,6 +170,8 @@ Progress Transactions::watch(const Command& command) {
                           {.opcode = kWatching, .detail = session.database});
   Transaction& transaction = session.begin_transaction();
   transaction.watching = true;
+  if (!is_exempt_from_echo(*relay_.pools[session.pool].plan, command))
+    transaction.needs_echo = true;
   transaction.watched_keys += command.arguments.size() - 1;
   if (transaction.watches++ == 0) {
     transaction.first_watch = session.pin->pendings().back().slot;

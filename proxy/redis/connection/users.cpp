@@ -23,7 +23,7 @@ constexpr std::string_view kDefault = "default";
 void Users::begin(Session& session) {
   session.user = find(session, kDefault);
   session.authenticated = password_matches(session, kDefault, "");
-  session.reads_replicas = relay_.pools[session.pool].plan->reads_from_replicas;
+  session.reads_replicas = relay_.pools[session.home].plan->reads_from_replicas;
   session.restrict_commands();
 }
 
@@ -40,7 +40,7 @@ bool Users::renew(Session& session) {
 }
 
 std::shared_ptr<const AclUser> Users::find(const Session& session, std::string_view name) const {
-  const auto& users = relay_.pools[session.pool].plan->users;
+  const auto& users = relay_.pools[session.home].plan->users;
   const AclUser* found = users != nullptr ? users->find(name) : nullptr;
   if (found == nullptr) return nullptr;
   return {users, found};  // keeps the whole user list alive
@@ -50,7 +50,7 @@ bool Users::password_matches(const Session& session, std::string_view user,
                              std::string_view password) const {
   if (const auto named = find(session, user)) return named->accepts(password);
   if (user != kDefault) return false;
-  const std::string& secret = relay_.pools[session.pool].plan->password;
+  const std::string& secret = relay_.pools[session.home].plan->password;
   return secret.empty() || wire::sha256_hex(password) == wire::sha256_hex(secret);
 }
 
@@ -88,7 +88,7 @@ std::optional<std::string> Users::violation(const Command& command) {
 
 bool Users::needs_named_user(const Command& command) const {
   if (command.spec.id == RedisCommand::kAclList) {  // shows the other users' password hashes
-    return relay_.pools[command.session.pool].plan->users != nullptr;
+    return relay_.pools[command.session.home].plan->users != nullptr;
   }
   return has_trait(command.spec.id, wire::CommandTrait::kNeedsNamedUser);
 }
@@ -97,7 +97,7 @@ bool Users::may_stream(const Command& command) const {
   const Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
-  if (!session.restricted) return true;
+  if (!session.needs_checks()) return true;
   if (session.versioned() || !session.authenticated || session.in_subscriber_mode()) return false;
   if (session.user == nullptr || spec.single_key == 0) return false;
   // Later arguments decide whether these commands read, write, or do both.
@@ -110,14 +110,14 @@ bool Users::may_stream(const Command& command) const {
 
 Progress Users::acl(const Command& command) {
   Session& session = command.session;
-  const auto& users = relay_.pools[session.pool].plan->users;
+  const auto& users = relay_.pools[session.home].plan->users;
   text_.clear();
   if (command.spec.id == RedisCommand::kAclWhoami) {
     wire::append_bulk(text_, session.details != nullptr ? session.details->user : kDefault);
     return replies_.send(session, text_);
   }
   AclUser unlimited{.name = std::string(kDefault), .enabled = true};
-  const std::string& secret = relay_.pools[session.pool].plan->password;
+  const std::string& secret = relay_.pools[session.home].plan->password;
   unlimited.needs_no_password = secret.empty();
   if (!secret.empty()) unlimited.passwords.push_back(wire::sha256_hex(secret));
   unlimited.keys = {{"*", true, true}};

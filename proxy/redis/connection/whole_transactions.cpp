@@ -50,6 +50,7 @@ Progress Transactions::exec_whole(const Command& command) {
   link::Pending& request = pin.pendings().back();
   request.opcode = transaction.watching ? kWatchedExec : 0;
   request.needs_fences = true;  // a retry uses a shared link, and nobody has checked the forms
+  request.needs_no_echo = !transaction.needs_echo;
   end(session);
   return has_own ? Progress(Wait::kAnswered) : kDone;
 }

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/common/backend_queries.h"
 
 namespace quorate::redis {
 
@@ -35,6 +36,10 @@ Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use 
                            .shape = is_evalsha(spec.id) ? relay::kRepeat : relay::kAsIs,
                            .detail = session.database,
                            .wrong_types = form.wrong_types});
+  if (command.raw.size() > limits::kReadBytes) [[unlikely]] {
+    link->pendings().back().needs_no_echo =
+        is_exempt_from_echo(*relay_.backends.pool_of(*link).plan, command);
+  }
   return kDone;
 }
 

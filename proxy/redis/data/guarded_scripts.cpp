@@ -22,17 +22,17 @@ Progress GuardedScripts::run(const Command& command, const Next& next) {
   switch (command.spec.id) {
     case RedisCommand::kEval:
     case RedisCommand::kEvalRo:
-      shelf.put(session.pool, arguments[1]);
+      shelf.put(session.home, arguments[1]);
       return eval_guarded(command, arguments[1], next);
     case RedisCommand::kEvalsha:
     case RedisCommand::kEvalshaRo:
-      if (const auto script = shelf.find(session.pool, base::lower(arguments[1]))) {
+      if (const auto script = shelf.find(session.home, base::lower(arguments[1]))) {
         return eval_guarded(command, *script, next);
       }
       if (!queues) return replies_.refuse(session, kNoScript);
       // In a transaction, the error must be an element of the reply of EXEC.
       return eval_guarded(command, "return {err='" + std::string(kNoScript) + "'}", next);
-    case RedisCommand::kScriptLoad: shelf.put(session.pool, arguments[2]); break;
+    case RedisCommand::kScriptLoad: shelf.put(session.home, arguments[2]); break;
     case RedisCommand::kScriptExists:
       if (!queues) return scripts_.exists_on_shelf(command);
       break;

@@ -30,7 +30,7 @@ bool PausedWrites::may_replicate(const Command& command) const {
     case RedisCommand::kEval: return writes(command.arguments[1]);
     case RedisCommand::kEvalsha: {
       const std::string name = base::lower(command.arguments[1]);
-      const auto body = relay_.facts.scripts.find(command.session.pool, name);
+      const auto body = relay_.facts.scripts.find(command.session.home, name);
       return body == nullptr || writes(*body);
     }
     case RedisCommand::kUnknown:  // COMMAND does not show whether a module's command may replicate

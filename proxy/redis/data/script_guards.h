@@ -17,15 +17,17 @@ class ScriptGuards {
   /// until a call for another user.
   std::string_view of(const session::Session& session) {
     if (session.user == nullptr) return {};
-    if (const auto found = guards_.find(session.user); found != guards_.end()) return found->second;
-    if (guards_.size() >= kMostUsers) guards_.clear();
-    return guards_[session.user] = script_guard(*session.user, session.versioned());
+    auto& guards = session.versioned() ? versioned_ : plain_;
+    if (const auto found = guards.find(session.user); found != guards.end()) return found->second;
+    if (guards.size() >= kMostUsers) guards.clear();
+    return guards[session.user] = script_guard(*session.user, session.versioned());
   }
 
  private:
   static constexpr size_t kMostUsers = 1024;  // each reload creates new user objects
 
-  std::map<std::shared_ptr<const wire::AclUser>, std::string> guards_;
+  // Rules by prefix take one user to pools of both kinds.
+  std::map<std::shared_ptr<const wire::AclUser>, std::string> plain_, versioned_;
 };
 
 }  // namespace quorate::redis

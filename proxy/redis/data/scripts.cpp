@@ -49,7 +49,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   uint64_t& note = note_of(backend, name);
   const uint64_t unknown = unknown_note(relay_.facts.scripts);
   if (note == loaded_note(backend) || note == unknown) return std::nullopt;
-  const auto body = relay_.facts.scripts.find(session.pool, name);
+  const auto body = relay_.facts.scripts.find(session.home, name);
   if (body == nullptr) {  // the backend has the script, or replies -NOSCRIPT
     note = unknown;
     return std::nullopt;
@@ -69,7 +69,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
 
 void Scripts::load_queued(Session& session) {
   for (const std::string& name : std::exchange(session.transaction->scripts, {})) {
-    const auto body = relay_.facts.scripts.find(session.pool, name);
+    const auto body = relay_.facts.scripts.find(session.home, name);
     if (body == nullptr) continue;
     std::string load;
     wire::append_command(load, {"SCRIPT", "LOAD", *body});
@@ -92,7 +92,7 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
   const auto note = std::exchange(note_of(relay_.backends[link.backend()], name), 0);
   // A request that another server redirected counts as a first attempt here.
   const bool was_loaded = note == loaded_note(relay_.backends[link.backend()]);
-  const auto body = relay_.facts.scripts.find(session.pool, name);
+  const auto body = relay_.facts.scripts.find(session.home, name);
   const bool is_alone = session.slots.in_flight() == 1;
   if (body == nullptr || (pending.is_retry && (was_loaded || !link.redis.follows_redirects)) ||
       !is_alone || link.state() != link::LinkState::kReady || !link.has_room()) {
@@ -131,7 +131,7 @@ void Scripts::update_shelf(const Command& command) {
     }
     case RedisCommand::kScriptLoad: return shelve(session, arguments[2]);
     case RedisCommand::kScriptFlush:
-      if (is_valid_flush(arguments)) relay_.facts.scripts.flush(session.pool);
+      if (is_valid_flush(arguments)) relay_.facts.scripts.flush(session.home);
       return;
     default: return;
   }
@@ -140,8 +140,8 @@ void Scripts::update_shelf(const Command& command) {
 void Scripts::shelve(const Session& session, std::string_view body) {
   if (!guards_.of(session).empty()) return;  // GuardedScripts has shelved the original
   drop_stale_notes();
-  const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, body) ^ session.pool;
-  if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.pool, body);
+  const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, body) ^ session.home;
+  if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.home, body);
 }
 
 void Scripts::mark_shelved(const Command& command, Join& join) {
@@ -149,7 +149,7 @@ void Scripts::mark_shelved(const Command& command, Join& join) {
   for (size_t i = 2; i < arguments.size(); ++i) {
     const bool known =
         arguments[i].size() == relay::kScriptNameSize &&
-        relay_.facts.scripts.find(command.session.pool, base::lower(arguments[i])) != nullptr;
+        relay_.facts.scripts.find(command.session.home, base::lower(arguments[i])) != nullptr;
     join.memory.order.push_back(known ? 1 : 0);
   }
 }
@@ -160,7 +160,7 @@ Progress Scripts::exists_on_shelf(const Command& command) {
   wire::append_array(text_, names.size());
   for (const std::string_view name : names) {
     const bool known =
-        relay_.facts.scripts.find(command.session.pool, base::lower(name)) != nullptr;
+        relay_.facts.scripts.find(command.session.home, base::lower(name)) != nullptr;
     wire::append_integer(text_, known ? 1 : 0);
   }
   return replies_.send(command.session, text_);

@@ -58,7 +58,7 @@ const std::vector<ScriptKey>& UndeclaredKeys::keys_of(const Command& command) {
   if (!by_name) {
     script.keys = keys_in_script(word);
   } else if (const auto text = relay_.facts.scripts.find(
-                 command.session.pool, base::lower(word.substr(0, relay::kScriptNameSize)))) {
+                 command.session.home, base::lower(word.substr(0, relay::kScriptNameSize)))) {
     script.keys = keys_in_script(*text);
   } else {
     script.missed_at = puts;

@@ -66,7 +66,7 @@ OrWait<Monitors::Verdict> Monitors::begin(Session& session) {
     session.monitor = std::make_unique<Monitor>();
     session.note_lent();
     sessions_.push_back(session.id);
-    ++relay_.facts.pool_monitors[session.pool];
+    ++relay_.facts.pool_monitors[session.home];
   }
   Monitor& monitor = *session.monitor;
   refusal_ = std::exchange(monitor.refusal, {});
@@ -84,7 +84,7 @@ OrWait<Monitors::Verdict> Monitors::begin(Session& session) {
 Wait Monitors::listen_to_all(Session& session) {
   Monitor& monitor = *session.monitor;
   Wait wait = Wait::kNone;
-  for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+  for (const cluster::BackendId member : relay_.pools[session.home].plan->members) {
     Backend& backend = relay_.backends[member];
     if (const Feed* feed = feed_of(session, backend)) {
       if (!feed->is_confirmed) wait = Wait::kQuestion;
@@ -115,7 +115,7 @@ void Monitors::end(Session& session) {
   const auto monitor = std::move(session.monitor);
   session.note_lent();
   std::erase(sessions_, session.id);
-  --relay_.facts.pool_monitors[session.pool];
+  --relay_.facts.pool_monitors[session.home];
   for (const Feed& feed : monitor->feeds) relay_.losses.give_up(*feed.link);
 }
 

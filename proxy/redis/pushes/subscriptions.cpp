@@ -169,14 +169,14 @@ void Subscriptions::drop_if_unused(const Topic& topic, Subscriber& last) {
 Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
                                               std::span<const std::string_view> names) {
   Subscriber& subscriber = session.own_subscriber();
-  PoolRuntime& pool = relay_.pools[session.pool];
+  PoolRuntime& pool = relay_.pools[session.home];
   if (subscriber.wanted.empty()) {
     if (await_room(session)) return Verdict::kFull;
     size_t work = 0;
     for (const std::string_view name : names) work += work_of(name);
     remove_orphans(2 * work);
     for (const std::string_view name : names) {
-      const Topic& topic = find_or_add(session.pool, kind, name);
+      const Topic& topic = find_or_add(session.home, kind, name);
       // The command may repeat a name.
       if (!topic.candidates.empty() && &topic.candidates.back() == &subscriber) continue;
       topic.candidates.push_back(subscriber);
@@ -184,7 +184,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
       subscriber.wanted.push_back(topic.number);
     }
   }
-  if (moves_.any_in(session.pool)) {
+  if (moves_.any_in(session.home)) {
     relay_.leads.resume_soon();
     return Verdict::kNoLead;
   }
@@ -222,7 +222,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
 }
 
 bool Subscriptions::await_room(Session& session) {
-  return std::ranges::any_of(relay_.pools[session.pool].plan->members, [&](auto member) {
+  return std::ranges::any_of(relay_.pools[session.home].plan->members, [&](auto member) {
     link::Link& feed = relay_.backends[member].feed();
     return feed.state() != LinkState::kClosed && relay_.links.waits_for(session, feed);
   });
@@ -250,7 +250,7 @@ void Subscriptions::release_wanted(Subscriber& subscriber) {
 }
 
 bool Subscriptions::add(Session& session, Kind kind, std::string_view name) {
-  const Topic& topic = find_or_add(session.pool, kind, name);
+  const Topic& topic = find_or_add(session.home, kind, name);
   Subscriber& subscriber = *session.subscriber;
   const bool is_new =
       subscriber.topics[index_of(kind)].try_emplace(topic.number, topic.subscribers.size()).second;
@@ -278,7 +278,7 @@ bool Subscriptions::has_received_all(Session& session) {
   if (session.subscriber == nullptr || !session.subscriber->any()) return true;
   Subscriber& subscriber = *session.subscriber;
   if (!std::exchange(subscriber.has_pinged, true)) {
-    for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+    for (const cluster::BackendId member : relay_.pools[session.home].plan->members) {
       Backend& backend = relay_.backends[member];
       if (backend.feed().state() == LinkState::kClosed) continue;
       Feed& feed = feed_of(backend);
@@ -292,7 +292,7 @@ bool Subscriptions::has_received_all(Session& session) {
 }
 
 bool Subscriptions::remove(Session& session, Kind kind, std::string_view name) {
-  const Topic* topic = find(session.pool, kind, name);
+  const Topic* topic = find(session.home, kind, name);
   if (topic == nullptr || session.subscriber == nullptr) return false;
   if (!session.subscriber->topics[index_of(kind)].contains(topic->number)) return false;
   remove(*session.subscriber, *topic);
@@ -360,10 +360,10 @@ void Subscriptions::forget(Session& session) {
   subscriber->session = {};
   subscriber->rest.reset();
   release_wanted(*subscriber);
-  if (have_room_for_removals(session.pool)) remove_some(*subscriber, kFewTopics);
+  if (have_room_for_removals(session.home)) remove_some(*subscriber, kFewTopics);
   if (!subscriber->any()) return;
   Orphan& orphan = orphans_.emplace_back(
-      Orphan{.pool = session.pool, .subscriber = std::move(subscriber), .leaving = {}});
+      Orphan{.pool = session.home, .subscriber = std::move(subscriber), .leaving = {}});
   orphan.leaving.resize(relay_.facts.memory.leaving, orphan.subscriber->topic_bytes);
   relay_.turn.wake_in(kBetweenSteps);
 }

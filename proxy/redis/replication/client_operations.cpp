@@ -104,6 +104,7 @@ void ClientOperations::submit_next_steps() {
 
 void ClientOperations::track(const Session& session, ClientOperation& operation,
                              const ReplicatedCommand& command) {
+  if (session.is_visiting()) return;  // Visits invalidates the keys of other pools
   operation.tracked = tracked_.begin(TrackedCommands::origin_of(session, operation.slot), command);
 }
 

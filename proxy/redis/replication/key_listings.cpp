@@ -7,30 +7,51 @@
 namespace quorate::redis {
 
 Progress KeyListings::begin(Session& session, replicate::Listing::Wanted wanted) {
-  if (listings_.size() >= limits::kListings) {
-    operations_.wait_for_room(session);
-    return Wait::kBackend;
-  }
+  if (!has_room(session, 1)) return Wait::kBackend;
   bool is_silent = false;
   const uint32_t slot = relay_.output.open_slot(session, is_silent);
   if (pools_.find(session.pool) == nullptr) {
     relay_.output.answer_slot(session.id, slot, is_silent ? "" : kUnknownPoolError);
     return kDone;
   }
-  ReplicatedPool& pool = pools_[session.pool];
+  RunningListing& listing = open(session, session.pool, std::move(wanted));
+  listing.slot = slot;
+  listing.is_silent = is_silent;
+  advance(listing);
+  return kDone;
+}
+
+bool KeyListings::has_room(Session& session, size_t count) {
+  if (listings_.size() == 0 || listings_.size() + count <= limits::kListings) return true;
+  operations_.wait_for_room(session);
+  return false;
+}
+
+void KeyListings::begin_part(const Session& session, cluster::PoolId pool,
+                             replicate::Listing::Wanted wanted, base::SlabId join,
+                             uint32_t fragment) {
+  if (pools_.find(pool) == nullptr) {
+    return relay_.joins.answer_fragment(join, fragment, kUnknownPoolError);
+  }
+  RunningListing& listing = open(session, pool, std::move(wanted));
+  listing.join = join;
+  listing.slot = fragment;
+  advance(listing);
+}
+
+KeyListings::RunningListing& KeyListings::open(const Session& session, cluster::PoolId id,
+                                               replicate::Listing::Wanted wanted) {
+  ReplicatedPool& pool = pools_[id];
   const auto is_reachable = [&](cluster::BackendSerial serial) {
     return pools_.link_to(pool, serial) != nullptr;
   };
   RunningListing& listing = listings_.emplace(
-      session.pool,
+      id,
       std::make_unique<replicate::Listing>(std::move(wanted), pool.table, is_reachable,
                                            pools_.now().wall.count() / 1000, relay_.random.next()));
   listing.session = session.id;
-  listing.slot = slot;
-  listing.is_silent = is_silent;
   listing.resp3 = session.flavor == link::Flavor::kResp3;
-  advance(listing);
-  return kDone;
+  return listing;
 }
 
 void KeyListings::on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer) {
@@ -63,7 +84,11 @@ void KeyListings::advance(RunningListing& listing) {
     if (!listing.resp3) wire::append_as_resp2(resp3, wire::ReplyShape{}, reply);
     if (listing.resp3) reply = std::move(resp3);
   }
-  relay_.output.answer_slot(listing.session, listing.slot, reply);
+  if (listing.join) {
+    relay_.joins.answer_fragment(*listing.join, listing.slot, reply);
+  } else {
+    relay_.output.answer_slot(listing.session, listing.slot, reply);
+  }
   listings_.erase(id);
 }
 

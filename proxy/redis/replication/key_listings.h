@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "proxy/redis/common/relay_names.h"
@@ -21,6 +22,11 @@ class KeyListings {
 
   /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
   Progress begin(Session& session, replicate::Listing::Wanted wanted);
+  /// Returns true if `count` more listings may begin. Otherwise queues the session.
+  bool has_room(Session& session, size_t count);
+  /// Begins a listing of `pool`, whose reply fills a fragment of `join`. REQUIRES: has_room().
+  void begin_part(const Session& session, cluster::PoolId pool, replicate::Listing::Wanted wanted,
+                  base::SlabId join, uint32_t fragment);
   /// Handles a replica's answer. `answer` is nullptr if the request was lost.
   void on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer);
 
@@ -33,12 +39,15 @@ class KeyListings {
     const cluster::PoolId pool;
     const std::unique_ptr<replicate::Listing> keys;
     base::SlabId session{};
-    uint32_t slot = 0;
+    std::optional<base::SlabId> join{};
+    uint32_t slot = 0;  ///< with `join`: the fragment
     bool is_silent = false;
     bool resp3 = false;
     base::Reservation reservation{};  ///< for the copies of the reply
   };
 
+  RunningListing& open(const Session& session, cluster::PoolId id,
+                       replicate::Listing::Wanted wanted);
   /// Queues the listing's next requests, or replies to the client if the listing is done.
   void advance(RunningListing& listing);
 

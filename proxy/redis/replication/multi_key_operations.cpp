@@ -21,13 +21,14 @@ bool MultiKeyOperations::has_room(Session& session, size_t keys, size_t bytes) {
 
 void MultiKeyOperations::submit_each(Session& session, const Join& join,
                                      const wire::CommandSpec& spec,
-                                     std::span<const std::string_view> keys) {
+                                     std::span<const std::string_view> keys, uint32_t first) {
   Parts parts{.session = session.id,
               .join = join.id,
               .pool = session.pool,
               .resp3 = session.flavor == link::Flavor::kResp3,
-              .spec = &spec};
-  if (session.tracking != nullptr) [[unlikely]]
+              .spec = &spec,
+              .first = first};
+  if (session.tracking != nullptr && !session.is_visiting()) [[unlikely]]
     parts.tracked = TrackedCommands::origin_of(session, join.slot);
   // A long command leaves half of the room to other commands.
   const size_t room = operations_.room().capacity() / (keys.size() > limits::kPartsAtOnce ? 2 : 1);
@@ -53,8 +54,8 @@ void MultiKeyOperations::submit_part(Parts& parts, std::string_view key, size_t 
   const std::array<std::string_view, 2> one{parts.spec->name, key};
   const auto refusal = command_.assign(*parts.spec, one, {});
   ASSERT(!refusal);
-  operations_.submit_part(parts.pool, parts.session, weight, parts.join, parts.next++, parts.resp3,
-                          parts.tracked, command_);
+  operations_.submit_part(parts.pool, parts.session, weight, parts.join, parts.first + parts.next++,
+                          parts.resp3, parts.tracked, command_);
   if (key.size() > replicate::limits::kWarmBytes) base::release(command_);
 }
 
@@ -66,7 +67,7 @@ bool MultiKeyOperations::submit_some_parts(size_t count) {
                             relay_.clients.find(parts.session) == nullptr;
   while (!parts.keys.empty() && parts.next < before + count) {
     if (is_abandoned) {
-      relay_.joins.answer_fragment(parts.join, parts.next++, {});
+      relay_.joins.answer_fragment(parts.join, parts.first + parts.next++, {});
     } else {
       const size_t weight = weight_of(parts, parts.keys.front());
       const bool is_admitted =

@@ -24,10 +24,10 @@ class MultiKeyOperations {
   /// Returns true if a command with this many keys and bytes may start. Otherwise queues the
   /// session.
   bool has_room(Session& session, size_t keys, size_t bytes);
-  /// Runs the one-key command `spec` for each key; the replies go to `join`. If some parts have to
-  /// wait for room, the session waits for the command's reply.
+  /// Runs the one-key command `spec` for each key; the replies go to `join`, from fragment `first`
+  /// on. If some parts have to wait for room, the session waits for the command's reply.
   void submit_each(Session& session, const Join& join, const wire::CommandSpec& spec,
-                   std::span<const std::string_view> keys);
+                   std::span<const std::string_view> keys, uint32_t first = 0);
   /// Submits as many waiting parts as there is room for.
   void submit_waiting_parts();
   /// Resumes the sessions whose long command may start now.
@@ -41,6 +41,7 @@ class MultiKeyOperations {
     cluster::PoolId pool{};
     bool resp3 = false;
     const wire::CommandSpec* spec = nullptr;
+    uint32_t first = 0;              ///< the fragment of part 0
     uint32_t next = 0;               ///< the number of the next part
     std::deque<std::string> keys{};  ///< the keys from part `next` on
     std::optional<TrackedCommands::Origin> tracked{};
@@ -58,7 +59,7 @@ class MultiKeyOperations {
   Core& relay_;
   ReplicatedPools& pools_;
   ClientOperations& operations_;
-  std::deque<Parts> waiting_parts_;  // at most one entry per session
+  std::deque<Parts> waiting_parts_;  // at most one entry per session and pool
   RoomQueue waiters_;
   ReplicatedCommand command_;
 };

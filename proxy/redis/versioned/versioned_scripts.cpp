@@ -21,7 +21,7 @@ Stop VersionedScripts::intercept(const Command& command) {
   if (has_trait(command.spec.id, wire::CommandTrait::kRunsScript)) return eval(command);
   switch (command.spec.id) {
     case RedisCommand::kScriptLoad:
-      shelf.put(session.pool, arguments[2]);
+      shelf.put(session.home, arguments[2]);
       text_.clear();
       wire::append_bulk(text_, relay::script_name(arguments[2]));
       break;
@@ -30,7 +30,7 @@ Stop VersionedScripts::intercept(const Command& command) {
       if (!Scripts::is_valid_flush(arguments)) {
         return replies_.refuse(session, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
       }
-      shelf.flush(session.pool);
+      shelf.flush(session.home);
       return replies_.ok(session);
     }
     default: return std::nullopt;
@@ -55,7 +55,7 @@ Progress VersionedScripts::eval(const Command& command) {
   if (VersionedCommands::names_reserved_key(command)) return replies_.refuse(session, kReservedKey);
   std::shared_ptr<const std::string> body;
   if (by_name) {
-    body = relay_.facts.scripts.find(session.pool, base::lower(arguments[1]));
+    body = relay_.facts.scripts.find(session.home, base::lower(arguments[1]));
     if (body == nullptr) return replies_.refuse(session, kNoScript);
   }
   const std::span<const std::string_view> rest = arguments.subspan(3);

@@ -160,6 +160,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     set_consistency(value);
   else if (name == "reads")
     set_reads(value);
+  else if (name == "rule")
+    rule_words_.read(value);
   else if (name == "fences")
     shows_fences_ = value == "shown";
   else if (name == "epoch")
@@ -223,6 +225,7 @@ void Stage::make_pool(std::string_view text) {
   }
   auto plan = simulation::make_plan(settings_, backends);
   if (replicas_ != nullptr) plan = replicas_->plan_from(*plan);
+  plan = rule_words_.add_to(*plan);
   if (loop_ == nullptr) {
     loop_ = std::make_unique<simulation::RelayLoop>(1, std::move(plan));
     // The cluster's time in milliseconds is the time since the start of the case.

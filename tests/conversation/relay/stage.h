@@ -3,6 +3,7 @@
 //   pool redis A B C key=value …  a pool of these backends; again: a new plan. A!keep and A!rehash
 //                                 are ejected. Keys a, b, c (and tags {a} …) belong to A, B, C
 //   pool redis A+E B+F consistency=all    with consistency=, each word is a shard (shard_words.h)
+//   pool redis A rule=m:>CD       rules by prefix (rule_words.h)
 //   1> GET a | SET b 2            client 1 sends, in one read; it connects when first named
 //   1/3> GET a                    client 1 sends three bytes at a time
 //   1>> *1\r\n                    client 1 sends exactly these bytes, without an added line end
@@ -38,6 +39,7 @@
 #include "tests/conversation/relay/fence_answers.h"
 #include "tests/conversation/relay/notation.h"
 #include "tests/conversation/relay/replicas.h"
+#include "tests/conversation/relay/rule_words.h"
 #include "tests/conversation/relay/shard_words.h"
 #include "tests/simulation/relay/plans.h"
 #include "tests/simulation/relay/relay_loop.h"
@@ -88,6 +90,7 @@ class Stage {
   uint16_t backend_database_ = 0;
   bool has_shards_ = false;
   ShardWords shard_words_;
+  RuleWords rule_words_;
   std::unique_ptr<Replicas> replicas_;  // with quorum=yes
   std::unique_ptr<simulation::RelayLoop> loop_;
   std::map<uint64_t, uint64_t> clients_;  // client number in the case -> socket number

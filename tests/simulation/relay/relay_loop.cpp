@@ -425,7 +425,9 @@ void RelayLoop::check_invariants() {
     ASSERT(!is_redis ||
            session.restricted == (session.versioned() || !session.authenticated ||
                                   session.user != nullptr || session.transaction != nullptr ||
-                                  session.in_subscriber_mode() || session.reads_replicas));
+                                  session.in_subscriber_mode() || session.reads_replicas ||
+                                  session.routes_keys));
+    ASSERT(!session.is_visiting() || session.blocked != nullptr);
     ASSERT(session.deferred <= in_flight);
     if (in_flight == 0) ASSERT(!session.slots.holds_any() && session.deferred == 0);
     if (session.side != nullptr) {

@@ -37,6 +37,7 @@ TEST_CASE("what is printed has every key that the pool's protocol has") {
   const size_t pages = text.find("[pool.pages]");
   REQUIRE(pages != std::string::npos);
   for (const auto& key : keys_of<PoolSettings>()) {
+    if (key.name == "rule") continue;  // printed only if the pool has rules
     const std::string line = "\n" + std::string(key.name) + " = ";
     INFO("key: " << key.name);
     CHECK((text.find(line) < pages) == (key.traits.only != Protocol::kMemcached));

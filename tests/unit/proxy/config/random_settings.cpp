@@ -60,6 +60,7 @@ class Draw {
   void value(const KeyTraits&, std::vector<Address>&) {}
   void value(const KeyTraits&, std::vector<BackendSettings>&) {}
   void value(const KeyTraits&, std::vector<Founder>&) {}
+  void value(const KeyTraits&, std::vector<RuleSettings>&) {}
 
   base::Random& random_;
   uint16_t next_port_ = 10'000;

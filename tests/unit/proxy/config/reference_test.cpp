@@ -57,7 +57,8 @@ void check_defaults(const Table& table, const Owner& defaults, const Owner& stat
     if (elsewhere && key.traits.only == elsewhere) continue;
     INFO("key: " << key.name);
     CHECK(table.find(key.name) != nullptr);
-    if (key.traits.required) continue;
+    // A pool needs `listen` unless a rule names the pool.
+    if (key.traits.required || key.name == "listen") continue;
     std::visit([&](auto member) { CHECK(field_of(defaults, member) == field_of(stated, member)); },
                key.member);
   }

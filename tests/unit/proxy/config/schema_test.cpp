@@ -76,7 +76,8 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 2);
   CHECK(keys_of<ClusterSettings>().size() == 20);
-  CHECK(keys_of<PoolSettings>().size() == 48);
+  CHECK(keys_of<PoolSettings>().size() == 49);
+  CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 10);
   const auto all_differ = [](auto keys) {
     for (size_t i = 0; i < keys.size(); ++i) {
@@ -120,7 +121,8 @@ TEST_CASE("what decides placement says that a change moves keys") {
     if (key.traits.moves_keys) moving.insert(key.name);
   });
   CHECK(moving == std::set<std::string_view>{"backends", "hash", "distribution", "points",
-                                             "hash_tag", "name", "weight", "spare", "shard"});
+                                             "hash_tag", "name", "weight", "spare", "shard",
+                                             "rule"});
 }
 
 TEST_CASE("passwords, users' hashes and the cluster's secret are secret, and only they") {

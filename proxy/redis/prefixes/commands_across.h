@@ -1,0 +1,57 @@
+// CommandsAcross: MGET, MSET, DEL, UNLINK, EXISTS and TOUCH with keys in several pools. As with
+// keys on several backends of one pool, each part is atomic, and the whole command is not.
+//
+// A backend, or a slot of a Redis Cluster, gets one fragment with all its keys. In a versioned pool
+// each key is a fragment. Every link is chosen before the first byte is sent.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/data/databases.h"
+#include "proxy/redis/replication/replication.h"
+
+namespace quorate::redis {
+
+/// Returns the RESP error that replaces the reply of a join of several pools, or an empty string.
+std::string failure_across(const Core& relay, const Join& join);
+
+class CommandsAcross {
+ public:
+  CommandsAcross(Core& relay, Replication& replication, OwnReplies& replies, Databases& databases)
+      : relay_(relay), replication_(replication), replies_(replies), databases_(databases) {}
+
+  static bool can_split(const Command& command);
+  /// REQUIRES: can_split(), and the session may use the pool of each key.
+  Progress send(const Command& command);
+  /// Appends the reply of a join of kind kAcross.
+  static void render(const Core& relay, const Session& session, const Join& join, std::string& out);
+
+ private:
+  /// The keys of one backend or slot, or of one versioned pool.
+  struct Part {
+    cluster::PoolId pool{};
+    link::Backend* backend = nullptr;  ///< nullptr in a versioned pool
+    link::Link* link = nullptr;
+    std::vector<std::string_view> words{};  ///< keys, each with its value for MSET
+    std::vector<uint32_t> places{};         ///< the position of each key among all keys
+  };
+
+  std::vector<Part> parts_of(const Command& command, size_t step);
+  /// Returns nothing if the part can be sent now.
+  Stop prepare(const Command& command, Part& part);
+  /// Sends the part as the fragments from `first` on.
+  void send_part(const Command& command, const Part& part, Join& join, uint32_t first);
+
+  Core& relay_;
+  Replication& replication_;
+  OwnReplies& replies_;
+  Databases& databases_;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,63 @@
+// ListingsAcross: KEYS and SCAN with a pattern that may match keys of other pools. The reply has
+// exactly the keys that the client can reach: a pool's other keys are left out.
+//
+// A *source* is a backend, or a whole versioned pool. KEYS asks all sources at once, and SCAN asks
+// one after the other. Sources are numbered by the rules and the rings, so that every proxy
+// understands a cursor:
+//
+//   a backend          bits 43..  1 + the source    36..42  a hash of its address    0..35  its
+//   cursor a versioned pool   bit 62     1    54..61  the source    1..53  its cursor        0 1
+//
+// After a failover the hash differs, and the source is scanned from its start. The lowest bit
+// reveals a client that has rounded a long cursor to a floating point number.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/data/databases.h"
+#include "proxy/redis/prefixes/holders.h"
+#include "proxy/redis/replication/replication.h"
+
+namespace quorate::redis {
+
+class ListingsAcross {
+ public:
+  ListingsAcross(Core& relay, Replication& replication, OwnReplies& replies, Databases& databases)
+      : relay_(relay), replication_(replication), replies_(replies), databases_(databases) {}
+
+  /// Returns true for KEYS or SCAN, unless `home` has every key that the pattern can match.
+  static bool applies(const PoolPlan& home, const Command& command);
+  /// Starts the command. It runs after the client's earlier commands, and before its later ones.
+  Progress send(const Command& command);
+  /// Appends the reply of a join of kind kListing.
+  static void render(const Core& relay, const Session& session, const Join& join, std::string& out);
+
+ private:
+  struct Source {
+    cluster::PoolId pool{};
+    cluster::BackendId backend{};  ///< of a versioned pool: any backend
+    uint32_t number = 0;
+    bool is_versioned = false;
+    link::Link* link = nullptr;
+  };
+
+  /// Returns the sources of the `wanted` pools, ascending by number.
+  std::vector<Source> sources_of(const Session& session, const std::vector<Holder>& wanted) const;
+  Progress scan(const Command& command, std::vector<Source> sources);
+  /// Sends `words` to each source. `end_cursor` is the cursor that follows the end of a SCAN's
+  /// source.
+  Progress ask(const Command& command, Arguments words, std::vector<Source>& sources,
+               uint64_t end_cursor);
+
+  Core& relay_;
+  Replication& replication_;
+  OwnReplies& replies_;
+  Databases& databases_;
+};
+
+}  // namespace quorate::redis
