@@ -28,8 +28,10 @@ LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
 
 /// A cache may forget any key, and each acknowledged write of `all` is at the follower.
 bool is_harmless(const PoolRules& rules, LossCause cause) {
-  return rules.protocol == Protocol::kMemcached ||
-         (cause == LossCause::kTakeover && rules.consistency == Consistency::kAll);
+  const bool all_keys_wait =
+      rules.consistency == Consistency::kAll &&
+      std::ranges::count(rules.prefixes, Consistency::kAsync, &PrefixRule::consistency) == 0;
+  return rules.protocol == Protocol::kMemcached || (cause == LossCause::kTakeover && all_keys_wait);
 }
 
 /// Drops the oldest records, but those that are not final last.

@@ -7,9 +7,9 @@ namespace {
 
 /// A pool "cache" whose one shard has the primary a and the follower b, which counts.
 struct Pair {
-  explicit Pair(Consistency consistency) {
+  explicit Pair(Consistency consistency, const std::vector<PrefixRule>& prefixes = {}) {
     done(map, RaiseRules{3});
-    done(map, DefinePool{{.name = "cache", .consistency = consistency},
+    done(map, DefinePool{{.name = "cache", .consistency = consistency, .prefixes = prefixes},
                          {{.name = "a", .address = "a:1"},
                           {.name = "b", .address = "b:1", .shard = "a"}}});
     lead(server("a"), "b");
@@ -82,6 +82,12 @@ TEST_CASE("all loses nothing in a takeover, but can with a restart or a primary 
   pair.lead(pair.server("a"));
   CHECK(pair.losses().records.back().cause == LossCause::kGivenUp);
   CHECK(pair.losses().count == 3);
+}
+
+TEST_CASE("all can lose the writes of a prefix that is async") {
+  Pair pair(Consistency::kAll, {{"tmp:", Consistency::kAsync}});
+  pair.lead(pair.server("b"));
+  CHECK(has_unread_writes(pair.pool(), pair.server("a")));
 }
 
 TEST_CASE("the records are bounded, and one that waits for its server goes last") {
