@@ -329,6 +329,12 @@ class MemcachedShards(ShardsTest):
         wait_until(lambda: proxy.binary(SET, b"k", bytes(8), b"3") == [(0, b"")], "the next write")
         self.assertEqual(follower.binary(GET, b"k"), [(0, b"3")])
 
+    def test_a_server_that_refuses_flush_all_never_counts(self):
+        servers = [self.memcached(), self.memcached("-F")]
+        (member,) = self.found_with_shards([servers], "async", wait=False, protocol="memcached")
+        wait_until(lambda: "refuses flush_all" in member.get("/api/v1/status")[1], "the objection")
+        self.assertEqual(self.counting(member), {servers[0].address})
+
     def test_large_values_are_forgotten_also_if_they_are_gathered_or_not_copied(self):
         servers = [self.memcached(), self.memcached("-I", "128k", "-o", "slab_chunk_max=16384")]
         (member,) = self.found_with_shards([servers], "async", protocol="memcached", side_connections=1)

@@ -21,7 +21,7 @@ size_t append_order(std::string& out, Speech speech, const CacheOrder& order) {
 
 CacheSight read_sight(const CacheOrder& order, std::span<const std::string> replies) {
   CacheSight sight{.run_id = process_in(replies[0])};
-  if (sight.run_id.empty()) return {.failure = "its stats lack pid, time or uptime"};
+  if (sight.run_id.empty()) return {.failure = "shows no pid, time or uptime in its stats"};
   if (order.flushes && !is_done(replies[1])) {
     return {.failure = "refuses flush_all: start it without -F"};
   }

@@ -48,7 +48,8 @@ void CacheFollowing::close() {
 void CacheFollowing::give(const memcached::CacheOrder& order) {
   const auto id = topology_.backend_of(order.server);
   if (!id) {
-    return succession_->on_sight(order.server, {.failure = "the leader's file lacks the pool"},
+    return succession_->on_sight(order.server,
+                                 {.failure = "is in a pool that the leader's file lacks"},
                                  io::monotonic_now());
   }
   Line& line = lines_[order.server];
@@ -88,7 +89,7 @@ void CacheFollowing::dial(const relay::BackendPlan& server, Line& line) {
 void CacheFollowing::fail(cluster::BackendSerial server, const std::string& why) {
   const Line& line = lines_[server];
   visitor_.end(line.visit);
-  if (line.has_order) end_order(server, {.failure = why});
+  if (line.has_order) end_order(server, {.failure = "does not answer the group's leader: " + why});
 }
 
 void CacheFollowing::end_order(cluster::BackendSerial server, const memcached::CacheSight& sight) {
