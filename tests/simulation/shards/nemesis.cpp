@@ -71,7 +71,10 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
                                          false,
                                          {cluster::MemberId{1}}});
       return;
-    case Fault::kEvictView: return server.evict_view();
+    case Fault::kEvictView:
+      // Nobody can know a view of another group that is gone before the first look.
+      if (shard_in(site_.map).is_open()) server.evict_view();
+      return;
     case Fault::kFillDisk: return server.fill_disk(until);
     case Fault::kSave: return server.save();
     case Fault::kRewriteConfig:
