@@ -27,7 +27,7 @@ def main():
 
     full, build = run.full, run.build
     parts = {
-        "instructions": lambda: counted.measure(build, 1 if full else 0.1),
+        "instructions": lambda: counted.measure(build, *(3, 1) if full else (1, 0.1)),
         "cost": lambda: prices.cost(build, *(5, 0.4) if full else (1, 0.1)),
         "latency": lambda: prices.latency(build, *(5, 1500) if full else (1, 100)),
         "memory": lambda: prices.memory(build, 100_000 if full else 5_000),

@@ -1,8 +1,9 @@
 """Counts the instructions and system calls of the proxy's worker thread per request, by callgrind.
 The other threads do not handle requests: their work grows with time, and valgrind stretches time.
 
-With one client and one shard, every turn of the loop has the same work, so two counts agree. With
-many clients, the figures depend on how many requests a turn happens to find."""
+With one client and one shard, every turn of the loop has the same work. Two counts then differ only
+by the timers that run meanwhile, so the machine must be quiet. With many clients, the figures depend
+on how many requests a turn happens to find."""
 import glob
 import os
 import re
@@ -46,7 +47,7 @@ def count(on, mode, workload, requests):
     return {name: total / requests for name, total in zip(("instructions", "calls"), max(threads))}
 
 
-def measure(build, share):
+def measure(build, rounds, share):
     """Returns [{operation, connections, pipeline, modes: {mode: {instructions, calls}}}]. `share`
     scales the requests."""
     rows = []
@@ -62,12 +63,13 @@ def measure(build, share):
             on.fill(mode)
         for workload in LOADS:
             batch = workload.connections * workload.pipeline
-            requests = max(int(share * (500 if workload.operation == "MGET" else
-                                        4000 if batch == 1 else 24_000)) // batch, 1) * batch
+            wanted = 300 if workload.operation == "MGET" else 2000 if batch == 1 else 16_000
+            requests = max(int(share * wanted) // batch, 1) * batch
             modes = tuple(mode for mode in modes_of(workload) if mode in MODES)
             for mode in modes:
                 on.load(mode, workload, 4 * batch)  # buffers and tables grow
-            found = medians(on, modes, 1, lambda mode: count(on, mode, workload, requests))
+            found = medians(on, modes, rounds if workload.connections == 1 else 1,
+                            lambda mode: count(on, mode, workload, requests))
             rows.append({"operation": workload.operation, "connections": workload.connections,
                          "pipeline": workload.pipeline, "modes": found})
             print(f"{workload.operation}, {workload.connections} clients, pipeline {workload.pipeline}: "

@@ -72,6 +72,7 @@ class Modes(Stage, ShardsTest):
             self.wait_for_copies(self.members[0], self.groups[mode], pool_of(mode))
 
     def fill(self, mode, keys=KEYS):
+        self.wait_until_serves(mode)
         if mode in MEMCACHED:
             loads.fill(types.SimpleNamespace(port=self.port(mode)), "memcached", keys, SMALL)
         else:
