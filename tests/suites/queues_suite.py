@@ -5,7 +5,9 @@ conf/shards.md repeats.
     queues_suite.py [--name NAME …] [--shards 1 3] [--kills 10]
 
 A queue that moves a job to its worker must lose none. A queue that pops it may lose one job for each
-pop that ended with an unknown outcome (quorate_backend_unknown_pops_total).
+pop that ended with an unknown outcome (quorate_backend_unknown_pops_total). Celery and RQ also drop
+a job that they have received, if their next command fails. No server can prevent that, so their
+workers note what each pop returns, in FILE.received, and these jobs are counted apart.
 
 Each program is called as PROGRAM NAME ROLE HOST PORT FILE [PREFIX], and prints its version first.
 The role "add" adds jobs with the numbers 1, 2, … for ever. It appends the number of each accepted
@@ -50,6 +52,7 @@ class Trial(ShardsTest):
         self.commands = {role: [program[0], os.path.join(HERE, "applications", program[1]), name, role,
                                 host, str(port), self.write(role, ""), *([prefix] if prefix else [])]
                          for role in ("add", "work")}
+        self.write("work.received", "")
         self.exits = 0
         self.workers = [self.start("work") for _ in range(WORKERS)]
         self.adder = self.start("add")
@@ -131,6 +134,7 @@ def run_trial(name, program, prefix, shards, settings, kills):
         return {"queue": f"{name} {trial.adder.log().splitlines()[0]}", "shards": shards,
                 "kills": kills, "accepted": len(trial.numbers("add")),
                 "missing": len(trial.missing()),
+                "dropped by a worker": len(trial.missing() & set(trial.numbers("work.received"))),
                 "unknown pops": int(trial.proxy_member.proxy.metric("quorate_backend_unknown_pops_total")),
                 "done twice": len(done) - len(set(done)), "workers that exited": trial.exits}
     finally:
@@ -156,7 +160,7 @@ def main():
                 print(f"| {' | '.join(row)} |\n" + "|---" * len(row) + "|")
             rows += 1
             print(f"| {' | '.join(str(cell) for cell in row.values())} |", flush=True)
-            if row["missing"] > (row["unknown pops"] if pops else 0):
+            if row["missing"] - row["dropped by a worker"] > (row["unknown pops"] if pops else 0):
                 failures.append(f"{name} on {shards} shards")
     print(f"{len(failures)} trials lost too many jobs", *failures, sep="\n  ")
     return 1 if failures else 0

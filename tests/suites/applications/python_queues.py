@@ -2,6 +2,7 @@
 
 import importlib.metadata
 import itertools
+import json
 import sys
 import time
 
@@ -12,9 +13,21 @@ PREFIX = sys.argv[6] if len(sys.argv) > 6 else ""
 URL = f"redis://{HOST}:{PORT}/0"
 
 
-def note(number):
-    with open(FILE, "a") as file:
+def note(number, path=FILE):
+    with open(path, "a") as file:
         file.write(f"{number}\n")
+
+
+def note_what_pops_return(number_of):
+    """Only watches the replies. number_of(element) returns the number of a popped job."""
+    parse = redis.Redis.parse_response
+
+    def parse_and_note(client, connection, command, **options):
+        reply = parse(client, connection, command, **options)
+        if command in ("BLPOP", "BRPOP") and reply:
+            note(number_of(reply[1]), FILE + ".received")
+        return reply
+    redis.Redis.parse_response = parse_and_note
 
 
 def add_for_ever(add, errors, pause):
@@ -38,7 +51,9 @@ def run_celery():
     app.conf.task_acks_late = True
     task = app.task(name="note")(note)
     if ROLE == "add":
-        add_for_ever(task.delay, (redis.RedisError, kombu.exceptions.OperationalError), 0.01)
+        add_for_ever(lambda number: task.apply_async([number], task_id=str(number)),
+                     (redis.RedisError, kombu.exceptions.OperationalError), 0.01)
+    note_what_pops_return(lambda message: json.loads(message)["headers"]["id"])
     app.worker_main(["worker", "--pool=solo", "--loglevel=warning", "--without-mingle",
                      "--without-gossip"])
 
@@ -48,7 +63,9 @@ def run_rq():
 
     queue = rq.Queue(connection=redis.Redis.from_url(URL))
     if ROLE == "add":  # a worker forks for each job, so it is slower than the others
-        add_for_ever(lambda number: queue.enqueue("python_queues.note", number), redis.RedisError, 0.05)
+        add_for_ever(lambda number: queue.enqueue("python_queues.note", number, job_id=str(number)),
+                     redis.RedisError, 0.05)
+    note_what_pops_return(int)
     rq.Worker([queue], connection=queue.connection).work(logging_level="WARNING")
 
 
