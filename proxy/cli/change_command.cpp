@@ -186,9 +186,11 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       out << "\n" << std::flush;
     }
     const bool goes_on = answered.contains("then");
-    if (options.drop_strays && !goes_on) return drop_strays_after(options, answered, err);
     const int followed = options.wait ? follow_change(options, answered, err) : kExitOk;
-    if (!goes_on) return followed;
+    if (!goes_on) {
+      const bool drops = options.drop_strays && followed == kExitOk;
+      return drops ? drop_strays_after(options, answered, err) : followed;
+    }
     if (!options.wait || followed != kExitOk) {
       err << (answered.contains("moves_slots_of") ? "when the slots have moved" : "afterwards")
           << ", run: quorate backend remove " << at(answered.at("then"), "name") << "\n";

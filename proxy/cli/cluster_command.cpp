@@ -67,6 +67,7 @@ void write_warnings(const Json& owner, std::ostream& err) {
 void write_replica_warnings(const Json& status, std::ostream& err) {
   for (const Json& pool : status.at("pools")) {
     write_warnings(pool.contains("replication") ? pool.at("replication") : pool, err);
+    warn_of_lacking_primaries(pool, err);
   }
 }
 

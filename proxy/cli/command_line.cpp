@@ -93,7 +93,7 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
   command->add_flag("-y,--yes", options.yes, "do not ask for confirmation");
   command->add_flag_callback(
       "--no-wait", [&options] { options.wait = false; },
-      "do not wait; data keeps moving in the background (replicated pools)");
+      "do not wait until data or the lead has moved (replicated pools)");
   const auto json = std::make_shared<std::string>();
   command->add_option("-o,--output", *json, "print one line of JSON for each step")
       ->check(CLI::IsMember({"json"}));
@@ -173,7 +173,7 @@ void add_strays_command(CLI::App& backend, ChangeOptions& change, std::string& f
     backend.get_subcommand(verb)->add_flag(
         "--drop-strays", change.drop_strays,
         "before and after the change, delete keys from servers that do not\n"
-        "own them; this empties a new server (not in quorum pools)");
+        "own them; this empties a new server (not a follower; not in quorum pools)");
   }
   auto* strays =
       backend.add_subcommand("strays", "count keys left on servers that do not own them");

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/shard_tables.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 
@@ -51,7 +52,15 @@ Outstanding outstanding_in(const Json& pool, const Json& awaits) {
     const Json backend = backend_at(pool, address);
     const std::string state = backend.value("state", "removed");
     if (state == "up" && (part == "primary" || part == "counts")) continue;
+    if (state == "joining") {
+      return {.text = address + " has not passed its health checks; the proxy's log says why"};
+    }
     if (state != "up") return {.text = address + " is " + state + ", and not up"};
+    for (const Json& shard : pool.value("shards", Json::array())) {
+      if (at(shard, "name") != at(backend, "shard") || !lacks_primary(pool, shard)) continue;
+      return {.text = address + " cannot follow while " + at(shard, "primary") +
+                      " does not answer; backend remove --force gives that primary up"};
+    }
     return {.text = address + (part.empty() ? " does not follow yet" : " is being filled"),
             .objection = backend.value("objection", ""),
             .is_copying = !part.empty()};

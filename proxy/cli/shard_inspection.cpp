@@ -16,7 +16,7 @@ std::string why_it_cannot_follow(const Inspection& server, const Inspection& pri
   if (own.max_memory != 0 && (needed == 0 || own.max_memory < needed)) {
     return "has a smaller maxmemory than the primary: it would lose keys when it leads";
   }
-  if (server.eviction_policy != primary.eviction_policy) {
+  if (own.max_memory != 0 && server.eviction_policy != primary.eviction_policy) {
     return "has another maxmemory-policy than the primary";
   }
   return {};

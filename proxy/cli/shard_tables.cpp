@@ -31,9 +31,9 @@ std::string followers_text(const Json& shard) {
   return text.empty() ? "-" : text;
 }
 
-std::string shard_note(const Json& shard) {
+std::string shard_note(const Json& pool, const Json& shard) {
   if (shard.contains("heir")) return at(shard, "heir") + " takes over";
-  if (shard.at("copies") == 0) return "does not serve";
+  if (shard.at("copies") == 0 || lacks_primary(pool, shard)) return "does not serve";
   return shard.value("only_one_copy", false) ? "only one copy" : "-";
 }
 
@@ -58,6 +58,26 @@ std::vector<std::string> shard_cells(const Json& backend) {
           at(backend, "lag_ms")};
 }
 
+bool lacks_primary(const Json& pool, const Json& shard) {
+  for (const Json& follower : shard.at("followers")) {
+    if (at(follower, "stage") == "counts") return false;
+  }
+  for (const Json& backend : pool.at("backends")) {
+    if (backend.at("address") != shard.at("primary")) continue;
+    return at(backend, "state") == "failing" || at(backend, "state") == "ejected";
+  }
+  return false;
+}
+
+void warn_of_lacking_primaries(const Json& pool, std::ostream& err) {
+  for (const Json& shard : pool.value("shards", Json::array())) {
+    if (!shard.value("only_one_copy", false) || !lacks_primary(pool, shard)) continue;
+    err << "warning: pool " << at(pool, "name") << ": shard " << at(shard, "name")
+        << " waits for its primary " << at(shard, "primary")
+        << ": bring that server back, or give up its data with quorate backend replace --force\n";
+  }
+}
+
 std::string add_copies(const Json& pool, Json& row) {
   std::vector<uint32_t> copies;
   for (const Json& shard : pool.at("shards")) copies.push_back(shard.at("copies"));
@@ -77,7 +97,7 @@ void write_shards(const Json& status, OutputForm form, std::ostream& out) {
     if (!pool.contains("shards")) continue;
     for (const Json& shard : pool.at("shards")) {
       shards.add({at(pool, "name"), at(shard, "name"), at(shard, "view"), at(shard, "primary"),
-                  followers_text(shard), at(shard, "copies"), shard_note(shard)});
+                  followers_text(shard), at(shard, "copies"), shard_note(pool, shard)});
     }
     for (const Json& one : pool.at("failovers").at("newest")) {
       has_failovers = true;

@@ -17,6 +17,12 @@ std::vector<std::string> shard_headings(const nlohmann::ordered_json& status);
 /// Returns a backend's cells below those headings.
 std::vector<std::string> shard_cells(const nlohmann::ordered_json& backend);
 
+/// Returns true if the shard's primary does not answer, and no follower counts. The map alone does
+/// not show this, because min_up keeps the last server of a pool from being ejected.
+bool lacks_primary(const nlohmann::ordered_json& pool, const nlohmann::ordered_json& shard);
+/// Tells the operator what to do about each such shard, if the pool is meant to have followers.
+void warn_of_lacking_primaries(const nlohmann::ordered_json& pool, std::ostream& err);
+
 /// Adds "shards", "fewest_copies" and "most_copies" to a pool's row, and returns the copies that
 /// its shards have now, as "2" or "1-2". REQUIRES: the pool has shards.
 std::string add_copies(const nlohmann::ordered_json& pool, nlohmann::ordered_json& row);

@@ -137,9 +137,15 @@ void Comparison::compare_member(const PoolSettings& before, const PoolSettings& 
   const std::string& path = line.path;
   std::vector<std::string> kept_before;
   std::vector<std::string> kept_after;
+  // The ring has shards, so a server moves keys only if its shard comes or goes with it.
+  const auto lacks_shard = [](const PoolSettings& pool, const BackendSettings& server) {
+    return std::ranges::count(pool.backends, server.shard_name(), &BackendSettings::shard_name) ==
+           0;
+  };
   for (const BackendSettings& old : before.backends) {
     if (find_named(after.backends, old.name) == nullptr) {
-      add(path, "- " + description(old, before.distribution), Reload::kDrain, true);
+      add(path, "- " + description(old, before.distribution), Reload::kDrain,
+          lacks_shard(after, old));
     } else {
       kept_before.push_back(old.name);
     }
@@ -147,7 +153,8 @@ void Comparison::compare_member(const PoolSettings& before, const PoolSettings& 
   for (const BackendSettings& fresh : after.backends) {
     const BackendSettings* old = find_named(before.backends, fresh.name);
     if (old == nullptr) {
-      add(path, "+ " + description(fresh, after.distribution), Reload::kLive, true);
+      add(path, "+ " + description(fresh, after.distribution), Reload::kLive,
+          lacks_shard(before, fresh));
       continue;
     }
     kept_after.push_back(fresh.name);

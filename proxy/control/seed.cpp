@@ -129,7 +129,13 @@ std::vector<std::string> differences(const config::Settings& settings,
     }
     for (const cluster::BackendRules& rules : seed.backends) {
       const cluster::Backend* backend = map.find_backend(agreed->serial, rules.name);
-      if (backend == nullptr) {
+      if (backend == nullptr && agreed->find_shard(rules.name) != nullptr) {
+        found.push_back(where + "backend " + rules.name +
+                        " has left the cluster, but its shard keeps that name: in the "
+                        "configuration file, begin the list with { address = \"ANOTHER SERVER\", "
+                        "shard = \"" +
+                        rules.name + "\" } instead");
+      } else if (backend == nullptr) {
         found.push_back(
             where + "the configuration file lists backend " + rules.name +
             ", which the cluster does not have; delete that line, or run quorate backend add" +

@@ -138,6 +138,9 @@ std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const 
           ? "replies wait until the followers have the write; no key moves"
           : "replies do not wait for followers, so a failover may lose the last writes; no key "
             "moves"};
+  if (pool.rules.protocol == cluster::Protocol::kMemcached) {
+    lines = {"the primaries keep their items; every other server of a shard is emptied"};
+  }
   std::map<std::string_view, size_t> servers;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == cluster::BackendState::kRemoved) continue;

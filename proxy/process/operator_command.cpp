@@ -180,6 +180,11 @@ class Planner {
     if (!named.ok()) return named.error();
     const cluster::PoolSerial pool = named.value()->serial;
     const cluster::PoolRules& rules = named.value()->rules;
+    if (has_followers(rules.consistency)) {
+      return "pool " + rules.name +
+             " has no quorum to recover: start a dead primary again, or give it up with quorate "
+             "backend remove --force";
+    }
     if (!rules.versioned()) return "pool " + rules.name + " has no replicas";
     cluster::ThawSlots thaw{.pool = pool, .returned = {}};
     for (const cluster::ThawSlots::Returned& one : returned_) {

@@ -535,11 +535,10 @@ std::pair<int, std::string> Process::strays(const std::string& body) {
 
 void Process::change(const std::string& body, std::function<void(int, std::string)> answer) {
   if (alone_ != nullptr && needs_cluster(body)) {
-    return answer(
-        409,
-        outcome_json(
-            {}, "invalid",
-            "this proxy is in no cluster: edit its configuration file and run quorate reload"));
+    return answer(409,
+                  outcome_json({}, "invalid",
+                               "this proxy is in no cluster: edit its configuration file and "
+                               "run quorate reload. Followers need a [cluster] and a restart"));
   }
   if (const std::string why = membership_->standing().outdated; !why.empty()) {
     return answer(409, outcome_json({}, "invalid", why));

@@ -66,6 +66,15 @@ class ShardPlanner {
     return pool_.rules.name + "/" + server.rules.name;
   }
 
+  std::string how_to_get_followers() const {
+    return "quorate pool set -p " + pool_.rules.name + " --consistency async";
+  }
+  std::string how_it_joins() const {
+    return pool_.rules.protocol == cluster::Protocol::kMemcached
+               ? "the new server is emptied, and gets only items that are written or read later"
+               : "the new server must be empty; it counts when it has the data of the primary";
+  }
+
   void note_moved_keys() {
     const auto line = describe_moved_keys(map_, map_after(command_, map_), pool_.serial);
     if (!line) return;
@@ -165,8 +174,7 @@ class ShardPlanner {
     command_.text =
         fmt::format("add {}{} to shard {} of {}", request_.address,
                     request_.followers.empty() ? "" : " and the others", name, pool_.rules.name);
-    tell(follows() ? "the server must be empty; it counts when it has the data of the primary"
-                   : "the server is not used until: quorate pool set --consistency async");
+    tell(follows() ? how_it_joins() : "the server is not used until: " + how_to_get_followers());
     return {};
   }
 
@@ -252,18 +260,22 @@ class ShardPlanner {
   /// The new server follows first, so that the shard never has fewer copies than before.
   std::string replace(const Shard& shard, const Backend& old) {
     if (!follows() && old.serial == shard.primary.backend && !request_.force) {
-      return "the data of " + name_of(old) +
-             " moves only with followers: run quorate pool set --consistency async first, or give "
-             "up the data with --force";
+      return "the data of " + name_of(old) + " moves only with followers: run " +
+             how_to_get_followers() + " first, or give up the data with --force";
     }
+    const bool is_only_copy =
+        old.serial == shard.primary.backend && !cluster::has_successor(map_, shard);
+    // An earlier attempt without --force has added the new server, and has waited in vain.
+    const auto added = backend_named(map_, pool_.rules.name, request_.address);
+    const bool was_added =
+        added.ok() && added.value() != &old && cluster::shard_of(map_, *added.value()) == &shard;
+    if (is_only_copy && request_.force && was_added) return give_up(shard, old);
     cluster::BackendRules rules{.name = request_.new_name,
                                 .zone = old.rules.zone,
                                 .weight = old.rules.weight,
                                 .shard = shard.name,
                                 .replicate_from = request_.replicate_from};
     if (std::string problem = add_server(request_.address, rules); !problem.empty()) return problem;
-    const bool is_only_copy =
-        old.serial == shard.primary.backend && !cluster::has_successor(map_, shard);
     if (is_only_copy && request_.force) return give_up(shard, old);
     if (is_only_copy && old.state == BackendState::kEjected) {
       return name_of(old) + " is down, and has the only copy of shard " + shard.name +
@@ -271,7 +283,8 @@ class ShardPlanner {
     }
     command_.text = fmt::format("add {} to shard {}, and remove {} when the new server counts",
                                 rules.address, shard.name, name_of(old));
-    tell("the new server must be empty; no key moves, and clients see no error");
+    if (follows()) tell(how_it_joins());
+    tell("no key moves, and clients see no error");
     if (follows()) command_.awaits.counting.push_back(rules.address);
     remove_afterwards(command_, map_, old);
     return {};
@@ -317,13 +330,29 @@ OrMessage<const Backend*> server_named(const OperatorRequest& request,
   return backend_named(map, request.pool, request.name);
 }
 
+/// With --shard, the only pool that has this shard or backend needs no name.
+OrMessage<const cluster::Pool*> pool_of_new_server(const OperatorRequest& request,
+                                                   const cluster::ClusterMap& map) {
+  std::vector<const cluster::Pool*> found;
+  if (request.pool.empty() && !request.shard.empty()) {
+    for (const auto& [serial, pool] : map.pools) {
+      if (pool.find_shard(request.shard) != nullptr ||
+          backend_named(map, pool.rules.name, request.shard).ok()) {
+        found.push_back(&pool);
+      }
+    }
+  }
+  if (found.size() == 1) return found.front();
+  return pool_named(map, request.pool);
+}
+
 }  // namespace
 
 std::optional<OrMessage<OperatorCommand>> plan_shard_command(const std::string& verb,
                                                              const OperatorRequest& request,
                                                              const cluster::ClusterMap& map) {
   if (verb == "add") {
-    const auto pool = pool_named(map, request.pool);
+    const auto pool = pool_of_new_server(request, map);
     const bool asks =
         !request.shard.empty() || !request.followers.empty() || !request.replicate_from.empty();
     if (!pool.ok() || (pool.value()->shards.empty() && !asks)) return std::nullopt;

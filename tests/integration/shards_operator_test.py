@@ -93,6 +93,7 @@ class Operating(ShardsTest):
         self.wait_for_copies(b, [new])
         self.assertEqual([shard["name"] for shard in self.shards(b)], [old[0].address])
         self.assertEqual(self.found_keys(b), len(KEYS))
+        self.assertIn(f'shard = "{old[0].address}" }}', b.cli("status").stderr)
 
     def test_a_pool_with_keys_gets_or_loses_a_shard_only_with_consent(self):
         first, second, third = self.shard_servers(3)
@@ -129,6 +130,9 @@ class Operating(ShardsTest):
             refused = a.cli("backend", "replace", follower.address, stranger.address, "--yes")
             self.assertEqual(refused.returncode, 1)
             self.assertIn("keys", refused.stderr)
+            self.ok(a.cli("backend", "remove", stranger.address, "--yes"))
+            refused = a.cli("backend", "add", stranger.address, "--shard", primary.address, "--drop-strays", "--yes")
+            self.assertEqual(refused.returncode, 1)
             self.assertEqual(client.ask("GET", "precious"), b"1")
         self.wait_for_copies(a, [[primary, follower]])
 
@@ -141,6 +145,18 @@ class Operating(ShardsTest):
         self.ok(a.cli("backend", "replace", primary.address, successor.address, "--yes", "--force"))
         wait_until(lambda: self.found_keys_or_none(a) == 0, "an empty shard that serves")
         self.fill(a)
+
+    def test_a_dead_last_server_is_reported_and_a_replacement_that_waits_can_be_forced(self):
+        (primary, successor), = self.shard_servers()
+        a, = self.found_with_shards([[primary]])
+        self.fill(a)
+        primary.kill()
+        wait_until(lambda: "does not serve" in a.cli("status").stdout, "the note in the status")
+        self.assertIn(f"waits for its primary {primary.address}", a.cli("backend", "list").stderr)
+        replacing = ("backend", "replace", primary.address, successor.address, "--yes")
+        self.ok(a.cli(*replacing, "--no-wait"))
+        self.ok(a.cli(*replacing, "--force"))
+        wait_until(lambda: self.found_keys_or_none(a) == 0, "an empty shard that serves")
 
 
 class Checking(ShardsTest):

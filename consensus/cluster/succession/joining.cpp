@@ -68,7 +68,7 @@ void Joining::admit(Desk& desk, bool may_begin) {
     if (desk.state_of(backend) != BackendState::kUp) continue;
     Record& record = records_[backend];
     const Watch& watch = desk.watch(backend);
-    if (watch.miss) record.objection = "does not answer the group's leader: " + watch.why_missed;
+    if (watch.miss) record.objection = "does not answer the cluster's leader: " + watch.why_missed;
     const Sighting* seen = desk.seen(backend);
     if (seen == nullptr || seen->is_loading || seen->is_handing_over) continue;
     if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};

@@ -89,7 +89,8 @@ void CacheFollowing::dial(const relay::BackendPlan& server, Line& line) {
 void CacheFollowing::fail(cluster::BackendSerial server, const std::string& why) {
   const Line& line = lines_[server];
   visitor_.end(line.visit);
-  if (line.has_order) end_order(server, {.failure = "does not answer the group's leader: " + why});
+  if (line.has_order)
+    end_order(server, {.failure = "does not answer the cluster's leader: " + why});
 }
 
 void CacheFollowing::end_order(cluster::BackendSerial server, const memcached::CacheSight& sight) {
