@@ -33,7 +33,7 @@ enum class LinkKind : uint8_t {
   kMain,      ///< shared by all sessions
   kFeed,      ///< receives the worker's pub/sub messages; has no pendings
   kTracking,  ///< receives the invalidations of the keys that the worker tracks on a replica
-  kEchoes,    ///< receives the worker's echoes from a follower; has no pendings
+  kEchoes,    ///< receives the worker's echoes from a follower; at a primary, carries only rounds
   kSide,      ///< lent to one session for a value above 64 KiB
   kPinned,    ///< lent to one session for server-side state: a transaction, a blocked command
 };

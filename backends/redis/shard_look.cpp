@@ -110,6 +110,8 @@ cluster::Settings settings_in(Fields values) {
   return settings;
 }
 
+constexpr size_t kDigitsOfView = 10;
+
 /// Reads the replies of a look in their order, and keeps the first complaint.
 class LookReader {
  public:
@@ -162,7 +164,8 @@ Pipeline commands_of(const cluster::Look& look) {
   commands.add({"mULTI"});
   commands.add({"eXEC"});
   commands.add({"wATCH", cluster::kViewKey});
-  commands.add({"gET", cluster::kViewKey});
+  // A client's script may have stored a value that is too large for a look.
+  commands.add({"gETRANGE", cluster::kViewKey, "0", std::to_string(kDigitsOfView)});
   if (look.publishes) commands.add({"pUBLISH", cluster::kLeaderChannel, "0"});
   for (const std::string_view section : kSections) commands.add({"iNFO", section});
   commands.add({"pUBSUB", "NUMSUB", "__sentinel__:hello"});
@@ -182,7 +185,9 @@ base::Result<Seen, std::string> read_look(const cluster::Look& look,
   cluster::Sighting& sighting = seen.sighting;
   const wire::RespTree view = reader.next();
   sighting.hides_view = view.kind == ReplyKind::kError && !view.text.starts_with("WRONGTYPE");
-  if (view.kind == ReplyKind::kText) sighting.view = number_or_zero<uint32_t>(view.text);
+  if (view.kind == ReplyKind::kText && view.text.size() <= kDigitsOfView) {
+    sighting.view = number_or_zero<uint32_t>(view.text);
+  }
   if (sighting.view > cluster::kMaxShardNumber) sighting.view = 0;
   if (look.publishes) reader.next_accepted();
 

@@ -10,6 +10,7 @@
 #include "backends/wire/resp_write.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/release.h"
+#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/replication/versioned_links.h"
 
@@ -196,12 +197,7 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
   const auto spec = lookup.error == wire::CommandError::kNone
                         ? *lookup.spec
                         : learned_.recall(lookup, forwarded_.arguments);
-  if (!spec) return false;
-  const wire::KeyWalk keys(*spec, forwarded_.arguments);
-  for (const wire::KeyPosition key : keys) {
-    if (plan.holds_reply_for(forwarded_.arguments[key.index])) return false;
-  }
-  return !keys.empty();
+  return spec && is_exempt_from_echo(plan, *spec, forwarded_.arguments);
 }
 
 [[gnu::noinline]] Progress RedisDialect::dispatch_with_care(Session& session,

@@ -43,7 +43,9 @@ Progress Router::route(const Command& command) {
     case RouteClass::kAllBackends:
       if (const Progress sent = broadcasts_.send(command, route.join); !sent.is_done()) return sent;
       if (spec.container == RedisCommand::kScript) scripts_.update_shelf(command);
-      if (spec.id == RedisCommand::kScriptLoad) scripts_.load_at_followers(command);
+      if (spec.id == RedisCommand::kScriptLoad || spec.id == RedisCommand::kScriptFlush) {
+        scripts_.pass_to_followers(command);
+      }
       if (spec.id == RedisCommand::kConfigResetstat) relay_.facts.reset_statistics();
       return kDone;
     case RouteClass::kConnectionBound: return route_connection_bound(command);

@@ -97,7 +97,8 @@ bool Delivery::is_hidden(Session& session, Pending& pending, const ReplyPiece& p
 bool Delivery::postpone(Link& link, const Pending& pending, Session& session) {
   const size_t most =
       session.pacing.high_water() + pools_[session.pool].plan->limits.max_client_output / 4;
-  if (session.output.size() + session.slots.held_bytes() <= most) return false;
+  if (session.output.size() + session.slots.held_bytes() + session.joined_bytes <= most)
+    return false;
   if (pending.is_write || pending.is_retry || session.has_write_after(pending.slot)) return false;
   if (session.is_blocked() || session.wait == Wait::kQuestion || session.wait == Wait::kLogin) {
     return false;

@@ -9,6 +9,7 @@
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/limits.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard.h"
 
@@ -26,6 +27,9 @@ constexpr uint16_t kRoundView = 1;
 
 /// A feed that brings nothing for this long, although rounds are repeated, is opened again.
 constexpr base::Duration kLongestFeedSilence = std::chrono::seconds(1);
+
+/// Above so many bytes of waiting replies, a round must not stand behind more replies.
+constexpr size_t kBytesForBypass = 512 * limits::kKiB;
 
 std::optional<uint32_t> view_in_reply(std::string_view reply) {
   wire::RespElement value;
@@ -48,7 +52,10 @@ bool ShardEchoes::adopt(const ShardPlan& plan, size_t most_bytes) {
   release();
   const bool is_new_reign = ledger_.adopt(
       {.primary = plan.primary, .view = plan.view, .since = plan.since, .awaited = plan.awaited});
-  if (is_new_reign) lose();
+  if (is_new_reign) {
+    lose();
+    core_.losses.give_up(bypass());  // a former primary needs this link as its feed
+  }
   primary_ = &core_.backends[plan.primary];
   waiting_.set_primary(*primary_, most_bytes);
   for (const cluster::BackendId follower : std::exchange(awaited_, plan.awaited)) {
@@ -61,6 +68,7 @@ bool ShardEchoes::adopt(const ShardPlan& plan, size_t most_bytes) {
 
 void ShardEchoes::close() {
   waiting_.release(ledger_.next());
+  core_.losses.give_up(bypass());
   for (const cluster::BackendId follower : std::exchange(awaited_, {})) {
     core_.losses.give_up(core_.backends[follower].echo_feed());
   }
@@ -133,7 +141,10 @@ void ShardEchoes::on_answer(const Link* link, const Pending& pending, std::strin
 }
 
 void ShardEchoes::on_link_closing(const Link& link, LinkLoss loss) {
-  if (link.kind() == link::LinkKind::kEchoes) return ledger_.on_feed_lost(link.backend());
+  if (link.kind() == link::LinkKind::kEchoes) {
+    if (&link == lane_) lane_ = nullptr;  // the next round goes on a main link
+    return ledger_.on_feed_lost(link.backend());
+  }
   if (&link == other_with_commands_) other_with_commands_ = nullptr;
   if (&link != lane_) return;
   if (loss == LinkLoss::kUnwanted && !ledger_.is_unanswered()) {
@@ -174,10 +185,22 @@ bool ShardEchoes::find_lane() {
   return true;
 }
 
+bool ShardEchoes::takes_bypass() {
+  if (waiting_.cost() <= kBytesForBypass) return false;
+  if (lane_ == &bypass()) return true;
+  if (!ledger_.is_unanswered() || !primary_->available()) return false;
+  if (!core_.backends.ensure_open(bypass()) || bypass().state() != LinkState::kReady) return false;
+  move_lane(bypass());
+  ledger_.await(ledger_.next());
+  return true;
+}
+
 void ShardEchoes::end_turn() {
   Link* other = std::exchange(other_with_commands_, nullptr);
   bool has_commands = std::exchange(lane_has_commands_, false);
-  if (!has_commands && other != nullptr && (lane_ == nullptr || !ledger_.is_unanswered())) {
+  if (takes_bypass()) {
+    has_commands = false;
+  } else if (!has_commands && other != nullptr && (lane_ == nullptr || !ledger_.is_unanswered())) {
     move_lane(*other);
     has_commands = true;
   }

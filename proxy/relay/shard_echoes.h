@@ -5,6 +5,9 @@
 // belongs to the first round behind it. A reply on any other link belongs to the next round that is
 // sent. The lane moves to the link that has commands as soon as its last round is answered.
 //
+// A round on a main link is answered behind all replies of its turn, and these may be gigabytes. So
+// while many bytes wait, the lane is the *bypass*: a link to the primary that has only rounds.
+//
 // Invariant: a round covers every reply of the earlier rounds. Replies that arrive on a former lane
 // are treated as those of any other link.
 #pragma once
@@ -65,6 +68,10 @@ class ShardEchoes {
 
   void lose();
   void move_lane(link::Link& link);
+  /// A primary has no feed, so its link for echoes is free.
+  link::Link& bypass() const { return primary_->echo_feed(); }
+  /// Returns true if the rounds must use the bypass, which is then the lane.
+  bool takes_bypass();
   /// Returns false if no link to the primary can be opened.
   bool find_lane();
   void send_round();

@@ -46,6 +46,8 @@ class WaitingReplies {
   void expire();
 
   bool empty() const { return entries_.empty(); }
+  /// Returns the memory of all waiting replies.
+  size_t cost() const { return cost_; }
   /// Returns the time at which the oldest reply began to wait. REQUIRES: not empty().
   base::Instant since() const { return entries_.front().since; }
   /// Returns the time for the next expire(). REQUIRES: not empty().

@@ -199,6 +199,21 @@ class WithTheGroup(AllTest):
         stages = [follower["stage"] for follower in self.shards(member)[0]["followers"]]
         self.assertIn(stages, ([], ["joining"]))
 
+    def test_the_replies_of_a_long_pipeline_leave_before_its_last_reply_has_come(self):
+        (member,) = self.found_with_shards(self.shard_servers(), busy_timeout="60s")
+        client, value = self.client(member), b"x" * 100_000
+        self.assertEqual(self.client(member).ask("SET", "a", value), b"OK")
+        client.ask_all([("GET", "none")] * 2000)  # small replies open the client's window
+        client.send_raw(encode("GET", "a") * 1000)  # more than max_client_output
+        self.assertEqual(sum(client.read() == value for _ in range(1000)), 1000)
+
+    def test_the_cluster_writes_the_view_again_whatever_a_script_has_made_of_it(self):
+        (member,) = self.found_with_shards(self.shard_servers(), busy_timeout="60s")
+        client = self.client(member)
+        for harm in ("redis.call('FLUSHALL')", "redis.call('SET', '~q:view', string.rep('1', 2e6))",
+                     "redis.call('DEL', '~q:view') redis.call('LPUSH', '~q:view', 1)"):
+            self.assertEqual(client.ask("EVAL", harm + " return 1", 0), 1)
+
     def test_clients_see_no_echoes(self):
         (member,) = self.found_with_shards(self.shard_servers(), users="user default on nopass ~* &* +@all")
         client, subscriber, monitor = (self.client(member) for _ in range(3))

@@ -2,7 +2,7 @@
 //
 // The leader keeps one connection to each server, in database 0. A look is one pipeline:
 //
-//   UNWATCH · WATCH ~q:view · GET ~q:view
+//   UNWATCH · WATCH ~q:view · GETRANGE ~q:view 0 10
 //   PUBLISH ~q:e:leader 0            only if `publishes`
 //   REPLCONF GETACK *                only if `prompts`; this command has no reply
 //   INFO · PUBSUB NUMSUB __sentinel__:hello · CONFIG GET (each setting of Settings)
@@ -54,7 +54,7 @@ struct Sighting {
 
   /// The number in kViewKey. 0 if the key is missing, or holds no number up to kMaxShardNumber.
   uint32_t view = 0;
-  /// True if GET was refused (-LOADING, -MASTERDOWN, -NOPERM), but not for -WRONGTYPE.
+  /// True if GETRANGE was refused (-LOADING, -MASTERDOWN, -NOPERM), but not for -WRONGTYPE.
   bool hides_view = false;
 
   bool is_replica = false;       ///< role:slave

@@ -46,10 +46,15 @@ std::optional<std::string> sort_pattern_error(const PoolPlan& pool, const Comman
 }
 
 bool is_exempt_from_echo(const PoolPlan& pool, const Command& command) {
+  return is_exempt_from_echo(pool, command.spec, command.arguments);
+}
+
+bool is_exempt_from_echo(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments) {
   if (!pool.holds_by_key()) return false;
-  const wire::KeyWalk keys(command.spec, command.arguments);
+  if (spec.name == "sort" || spec.name == "sort_ro") return false;  // its patterns read other keys
+  const wire::KeyWalk keys(spec, arguments);
   for (const auto key : keys) {
-    if (pool.holds_reply_for(command.arguments[key.index])) return false;
+    if (pool.holds_reply_for(arguments[key.index])) return false;
   }
   return !keys.empty();
 }

@@ -107,7 +107,7 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
   return true;
 }
 
-void Scripts::load_at_followers(const Command& command) {
+void Scripts::pass_to_followers(const Command& command) {
   for (const relay::ShardPlan& shard : relay_.pools[command.session.pool].plan->shards) {
     for (const cluster::BackendId follower : shard.followers) {
       link::Link* link = relay_.links.for_question(relay_.backends[follower]);

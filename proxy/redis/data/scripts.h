@@ -62,9 +62,9 @@ class Scripts final : public QuestionReceiver {
 
   /// A server that does not lead may restart unnoticed, so its notes must not last.
   void on_lead_moved(link::Backend&, bool) override { loaded_scripts_.clear(); }
-  /// Sends SCRIPT LOAD to the followers too, because a primary does not replicate it. A proxy
+  /// Sends SCRIPT LOAD or FLUSH to the followers too, because a primary replicates neither. A proxy
   /// without the script on its shelf can then still call it after a change of the lead.
-  void load_at_followers(const Command& command);
+  void pass_to_followers(const Command& command);
   void end_command(const Session& session) { loading_.erase(session); }
 
  private:

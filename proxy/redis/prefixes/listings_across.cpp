@@ -20,15 +20,21 @@ using wire::RedisCommand;
 namespace {
 
 constexpr uint64_t kBackendCursors = uint64_t{1} << 36;
-constexpr uint64_t kAddressHashes = 128;
-constexpr uint64_t kSourceUnit = kBackendCursors * kAddressHashes;
+constexpr uint64_t kServerTags = 128;
+constexpr uint64_t kSourceUnit = kBackendCursors * kServerTags;
 constexpr uint64_t kPoolCursors = uint64_t{1} << 53;
 constexpr uint64_t kLongCursor = uint64_t{1} << 62;
 
 uint64_t start_of_source(uint64_t number) { return (number + 1) * kSourceUnit; }
 
-uint64_t hash_of_address(const link::Backend& backend) {
-  return hash_of(cluster::HashKind::kXxh3, backend.label()) % kAddressHashes;
+/// Returns a number that changes when another server, or another process, has the backend's keys.
+uint16_t tag_of_server(const Core& relay, const link::Backend& backend) {
+  const auto& shards = relay.pools[backend.pool()].plan->shards;
+  const auto shard = std::ranges::find(shards, backend.number(), &relay::ShardPlan::primary);
+  const uint64_t tag = shard != shards.end()
+                           ? hash_of(cluster::HashKind::kXxh3, shard->name) + shard->since
+                           : hash_of(cluster::HashKind::kXxh3, backend.label());
+  return static_cast<uint16_t>(tag % kServerTags);
 }
 
 /// Returns the text with which every key begins that the command's pattern matches.
@@ -55,16 +61,19 @@ bool take_held_keys(wire::RespCursor& reply, const PoolPlan& home, const PoolPla
   return true;
 }
 
-/// Reads the start of a source's reply to SCAN. Returns the client's cursor.
-std::optional<uint64_t> take_cursor(wire::RespCursor& reply, const Join& join,
-                                    const link::Backend& backend, bool is_versioned) {
+/// Reads the start of a source's reply to SCAN. Returns the client's cursor. `tag` is that of the
+/// server that has answered.
+std::optional<uint64_t> take_cursor(wire::RespCursor& reply, const Join& join, uint16_t tag,
+                                    bool is_versioned) {
   wire::RespElement element;
   if (!reply.read(element) || !element.is_array() || !reply.read(element)) return std::nullopt;
   const auto own = base::parse_integer<uint64_t>(element.text);
   if (!own || *own >= (is_versioned ? kPoolCursors : kBackendCursors)) return std::nullopt;
+  // A new primary has answered to the cursor of the former one.
+  if (!is_versioned && tag != join.memory.order.front()) return start_of_source(join.opaque);
   if (*own == 0) return base::parse_integer<uint64_t>(join.memory.keys);
   if (is_versioned) return kLongCursor + (join.opaque * kPoolCursors + *own) * 2 + 1;
-  return start_of_source(join.opaque) + hash_of_address(backend) * kBackendCursors + *own;
+  return start_of_source(join.opaque) + tag * kBackendCursors + *own;
 }
 
 }  // namespace
@@ -128,8 +137,8 @@ Progress ListingsAcross::scan(const Command& command, std::vector<Source> source
   const uint64_t end_cursor = sources.size() > 1 ? start_of_source(sources[1].number) : 0;
   sources.resize(1);
   const Source& source = sources.front();
-  const bool is_same_server = *cursor / kBackendCursors % kAddressHashes ==
-                              hash_of_address(relay_.backends[source.backend]);
+  const bool is_same_server = *cursor / kBackendCursors % kServerTags ==
+                              tag_of_server(relay_, relay_.backends[source.backend]);
   uint64_t own = 0;
   if (source.number == number && source.is_versioned && is_long) own = *cursor / 2 % kPoolCursors;
   if (source.number == number && !source.is_versioned && !is_long && is_same_server) {
@@ -163,6 +172,7 @@ Progress ListingsAcross::ask(const Command& command, Arguments words, std::vecto
   join.opcode = static_cast<uint16_t>(command.spec.id);
   join.opaque = sources.front().number;
   join.memory.keys = std::to_string(end_cursor);
+  join.memory.order.assign(1, tag_of_server(relay_, relay_.backends[sources.front().backend]));
   std::string bytes;
   wire::append_command(bytes, words);
   const wire::CommandForm form = command.form();
@@ -193,7 +203,7 @@ void ListingsAcross::render(const Core& relay, const Session& session, const Joi
     const link::Backend& backend = relay.backends[fragment.backend];
     const PoolPlan& pool = *relay.pools[backend.pool()].plan;
     wire::RespCursor reply(fragment.reply);
-    if (scans) cursor = take_cursor(reply, join, backend, pool.versioned());
+    if (scans) cursor = take_cursor(reply, join, tag_of_server(relay, backend), pool.versioned());
     if (!cursor || !take_held_keys(reply, *relay.pools[session.home].plan, pool, keys)) {
       return wire::append_error(out, "ERR the backends' replies do not fit together");
     }

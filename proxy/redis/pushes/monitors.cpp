@@ -31,7 +31,7 @@ constexpr std::string_view kOwnWords[] = {
     "\"mULTI\"",
     "\"eXEC\"",
     "\"wATCH\"",
-    "\"gET\"",
+    "\"gETRANGE\"",
     "\"sET\"",
     "\"pUBLISH\"",
     "\"iNFO\"",
