@@ -175,8 +175,8 @@ class WithoutTheGroup(AllTest):
         reads = [self.held(self.client(self.observer), *[("GET", "a")] * 16) for _ in range(count)]
         wait_until(lambda: self.observer.proxy.metric(WAITING) == 16 * count, "a full queue")
         late = self.client(self.observer)
-        late.send_raw(encode("PING") + encode("SET", "late", "1"))
-        self.assertEqual(late.read(), b"PONG")
+        late.send_raw(encode("CLIENT", "SETNAME", "late") + encode("SET", "late", "1"))
+        self.assertEqual(late.read(), b"OK")  # the proxy answers this itself, unlike a PING
         with Resp(self.primary_of(self.observer, self.groups[0]).address) as primary:
             self.assertEqual(self.observer.proxy.metric(WAITING), 16 * count)
             self.assertIsNone(primary.ask("GET", "late"))
