@@ -66,9 +66,11 @@ void take_info(cluster::Sighting& seen, Fields info) {
   seen.is_cluster = info["cluster_enabled"] == "1";
   seen.is_loading = info["loading"] == "1" || info["async_loading"] == "1";
   seen.appends = info["aof_enabled"] == "1";
-  seen.has_keys = std::ranges::any_of(info, [](const auto& field) {
+  const auto databases = std::ranges::count_if(info, [](const auto& field) {
     return field.first.starts_with("db") && field.second.starts_with("keys=");
   });
+  seen.has_keys = databases > 0;
+  seen.has_only_view = seen.view != 0 && databases == 1 && info["db0"].starts_with("keys=1,");
   seen.is_replica = info["role"] != "master";
   if (seen.is_replica) {
     seen.source = tamed(info["master_host"]) + ':' + tamed(info["master_port"]);
@@ -81,6 +83,7 @@ void take_info(cluster::Sighting& seen, Fields info) {
   seen.former_history = id_in(info["master_replid2"]);
   seen.offset =
       number_or_zero<uint64_t>(info[seen.is_replica ? "slave_repl_offset" : "master_repl_offset"]);
+  seen.former_end = std::max<uint64_t>(number_or_zero<uint64_t>(info["second_repl_offset"]), 1) - 1;
 }
 
 /// `classes` is like "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60".

@@ -71,6 +71,7 @@ struct Format {
   }
   static void fields(auto& io, Is<Enlisted> auto& m) {
     io(m.server, m.address, m.own, m.spared_above);
+    io.unbounded(m.spared_after);
   }
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted,

@@ -77,6 +77,8 @@ struct ServerLimits {
 struct Enlisted {
   /// The value of `spared_above` for a server whose data may be replaced.
   static constexpr uint32_t kNotSpared = UINT32_MAX;
+  /// The value of `spared_after` if no server can have more of that view than the primary.
+  static constexpr uint64_t kHasAllOfView = UINT64_MAX;
 
   /// The process that was admitted last. The backend may be gone. The run_id is empty for a server
   /// of a removed shard, which this shard only releases.
@@ -86,6 +88,8 @@ struct Enlisted {
   /// The server is never emptied while it holds a view above this one: the primary began again
   /// from data of this view, so the server may have the only copy of later writes.
   uint32_t spared_above = kNotSpared;
+  /// The offset of that data. It decides about a server that holds the very same view.
+  uint64_t spared_after = kHasAllOfView;
 
   bool operator==(const Enlisted&) const = default;
 };

@@ -55,7 +55,10 @@ Outstanding outstanding_in(const Json& pool, const Json& awaits) {
     if (state == "joining") {
       return {.text = address + " has not passed its health checks; the proxy's log says why"};
     }
-    if (state != "up") return {.text = address + " is " + state + ", and not up"};
+    // A joining server is ejected while it loads the primary's data.
+    if (state != "up" && part != "joining") {
+      return {.text = address + " is " + state + ", and not up"};
+    }
     for (const Json& shard : pool.value("shards", Json::array())) {
       if (at(shard, "name") != at(backend, "shard") || !lacks_primary(pool, shard)) continue;
       return {.text = address + " cannot follow while " + at(shard, "primary") +

@@ -177,6 +177,47 @@ class Restarting(FaultsTest):
         primary = self.primary_of(member, servers)
         self.wait_until_follows(member, next(one for one in servers if one is not primary), primary)
 
+    def restart_one_by_one(self, member, primary, follower):
+        """Kills both servers at once, and starts the follower when the primary serves again."""
+        member.proxy.freeze()
+        follower.kill()
+        primary.kill()
+        primary.start()
+        member.proxy.thaw()
+        self.through(member, "SET", "afterwards", 1)
+        follower.start()
+
+    def test_a_follower_that_returns_with_a_newer_file_than_its_primary_is_not_emptied(self):
+        for options in ((), ("--appendonly", "yes", "--appendfsync", "always")):
+            with self.subTest(options):
+                primary, follower = self.shard_server(), self.shard_server(*options)
+                member, = self.found_with_shards([[primary, follower]], names=[f"a{len(options)}"])
+                wait_until(lambda: info(follower)["aof_rewrite_in_progress"] == "0", "the file")
+                self.assertEqual(ask(primary, "SAVE"), b"OK")
+                self.fill(member)
+                wait_until(lambda: ask(follower, "GET", "k99"), "the keys to be copied")
+                self.assertEqual(ask(follower, "SAVE"), b"OK")
+                self.restart_one_by_one(member, primary, follower)
+                self.wait_for_objection(member, follower, "lost in a restart")
+                self.assert_filled(follower)
+                member.end()
+
+    def test_a_follower_that_returns_with_an_older_file_than_its_primary_joins(self):
+        (primary, follower), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        self.fill(member)
+        for one in (follower, primary):
+            self.assertEqual(ask(one, "SAVE"), b"OK")
+        self.restart_one_by_one(member, primary, follower)
+        self.wait_until_follows(member, follower, primary)
+
+    def test_a_follower_that_returns_with_nothing_but_the_view_joins_an_empty_primary(self):
+        (primary, follower), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        self.assertEqual(ask(follower, "SAVE"), b"OK")
+        self.restart_one_by_one(member, primary, follower)
+        self.wait_until_follows(member, follower, primary)
+
 
 class Draining(FaultsTest):
     def test_a_drained_primary_hands_over_without_an_error_at_any_client(self):

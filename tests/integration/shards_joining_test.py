@@ -1,6 +1,7 @@
 """Which servers may join a shard, what a join does to them, and what an operator can break."""
 
 import os
+from types import SimpleNamespace
 
 import harness
 from harness import HOST, free_port, newer_redis, valkey, wait_until
@@ -83,6 +84,44 @@ class Joining(FaultsTest):
         self.through(member, "SET", "k", "v")
 
 
+class LargeData(FaultsTest):
+    def slow_join(self):
+        """Returns (member, primary, follower). The follower takes 2 s to load, and says so."""
+        primary = self.shard_server("--enable-debug-command", "yes")
+        follower = self.shard_server("--key-load-delay", "20000",
+                                     "--loading-process-events-interval-bytes", "1024")
+        ask(primary, "MSET", *(word for n in range(100) for word in (f"k{n}", os.urandom(1024))))
+        member, = self.found_with_shards([[primary, follower]], wait=False)
+        return member, primary, follower
+
+    def test_a_join_outlasts_the_health_checks_that_a_loading_server_fails(self):
+        member, primary, follower = self.slow_join()
+        wait_until(lambda: member.proxy.events("follower counts"), "the follower to count")
+        self.assertNotIn("follower dropped", member.proxy.log().split("follower counts")[0])
+
+    def test_a_full_resync_that_never_suffices_is_told_and_pauses(self):
+        member, primary, follower = self.slow_join()
+
+        def is_told():
+            if info(follower)["loading"] == "1":
+                ask(primary, "DEBUG", "CHANGE-REPL-ID")
+                ask(primary, "CLIENT", "KILL", "TYPE", "replica")
+            return "could not join" in self.objection(member, follower)
+        wait_until(is_told, "the join to fail")
+
+    def test_a_follower_that_lacks_more_than_the_backlog_catches_up_without_a_full_resync(self):
+        (primary, follower), = shards = self.shard_servers(options=("--maxmemory", "160mb"))
+        member, = self.found_with_shards(shards)
+        follower.freeze()
+        with Resp(primary.address) as client:
+            for _ in range(60):
+                client.ask("SET", "large", b"x" * (1 << 20))
+        self.wait_for_stage(member, follower, None)
+        follower.thaw()
+        self.wait_until_follows(member, follower, primary)
+        self.assertEqual(info(primary)["sync_full"], "1")
+
+
 class Refusing(FaultsTest):
     def refused(self, primary, other, words):
         member, = self.found_with_shards([[primary, other]], wait=False)
@@ -107,6 +146,16 @@ class Refusing(FaultsTest):
         ask(other, "MSET", VIEW, 1, "precious", 1)
         self.refused(primary, other, "keys")
         self.assertEqual(ask(other, "GET", "precious"), b"1")
+
+    def test_two_shards_do_not_fight_for_one_server_with_two_addresses(self):
+        (first, second), = self.shard_servers()
+        shared = self.shard_server("--unixsocket", self.path("s.sock"))
+        alias = SimpleNamespace(address="unix:" + self.path("s.sock"))
+        backends = [[first.address, shared.address],
+                    [second.address, {"address": alias.address, "replicate_from": shared.address}]]
+        member, = self.found("a", {"consistency": "all", "backends": backends})
+        wait_until(lambda: any("is the same server as p/" in self.objection(member, one)
+                               for one in (shared, alias)), "one address to be refused")
 
     def test_a_node_of_redis_cluster_is_refused(self):
         other = self.shard_server("--cluster-enabled", "yes", "--cluster-port", str(free_port()))

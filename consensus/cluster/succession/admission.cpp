@@ -51,9 +51,39 @@ std::string objection_to_data(const Shard& shard, const Sighting& primary, Backe
 
 }  // namespace
 
+uint64_t offset_of_data(const Sighting& server) {
+  // A server that loads a snapshot as a primary begins a new stream, and its expired keys move on.
+  const uint64_t offset = server.is_replica ? server.offset : server.former_end;
+  return offset > 1 ? offset : 0;
+}
+
 bool is_spared(const Enlisted& known, const Sighting& server) {
-  if (known.spared_above == Enlisted::kNotSpared || !server.has_keys) return false;
-  return server.view == 0 || server.view > known.spared_above;
+  if (known.spared_above == Enlisted::kNotSpared || !server.has_keys || server.has_only_view) {
+    return false;
+  }
+  if (server.view == 0 || server.view > known.spared_above) return true;
+  if (server.view < known.spared_above || known.spared_after == Enlisted::kHasAllOfView) {
+    return false;
+  }
+  const uint64_t offset = offset_of_data(server);
+  return offset == 0 ? server.appends : offset > known.spared_after;
+}
+
+std::string objection_to_twin(const ClusterMap& map, BackendSerial backend,
+                              const Sighting& server) {
+  for (const auto& [serial, other] : map.backends) {
+    // An ejected backend may be a former address of the server.
+    if (serial == backend || other.state == BackendState::kEjected ||
+        other.state == BackendState::kRemoved) {
+      continue;
+    }
+    const Shard* shard = shard_of(map, other);
+    const bool leads = shard != nullptr && shard->primary.backend == serial &&
+                       shard->primary.run_id == server.run_id;
+    if (!leads && !other.run_id.starts_with(server.run_id)) continue;
+    return "is the same server as " + map.pools.at(other.pool).rules.name + "/" + other.rules.name;
+  }
+  return {};
 }
 
 std::string objection_to_role(const Sighting& server) {

@@ -20,13 +20,33 @@ constexpr std::chrono::milliseconds kWhileLinking{20};
 
 constexpr std::chrono::seconds kLongestStandstill{10};
 constexpr std::chrono::seconds kLongestCatchUp{120};
+constexpr std::chrono::seconds kLinkAtRest{1};
 constexpr std::chrono::seconds kFirstJoinPause{10};
 constexpr uint32_t kMostDoublings = 6;
+constexpr const char* kResyncBrokeOff = "its full resync broke off (see the logs of both servers)";
 
 void withdraw(Desk& desk, BackendSerial backend) {
   Shard next = desk.shard();
   std::erase_if(next.followers, [&](const Follower& one) { return one.server.backend == backend; });
   desk.propose(std::move(next));
+}
+
+/// REQUIRES: the primary is sound.
+std::string objection_of(const Desk& desk, BackendSerial backend, const Sighting& seen) {
+  std::string words = objection_to_join(desk.shard(), *desk.sound_primary(), backend, seen);
+  return words.empty() ? objection_to_twin(desk.map(), backend, seen) : words;
+}
+
+/// Returns true if the server is catching up on a link that it still has, and is so far behind that
+/// a new link might need a full resync. REQUIRES: the primary is sound.
+bool needs_its_link(const Desk& desk, BackendSerial backend, const Sighting& seen,
+                    base::Instant since) {
+  const Sighting& primary = *desk.sound_primary();
+  const Watch& watch = desk.watch(backend);
+  return seen.is_linked && seen.history == primary.history && seen.offset < primary.offset &&
+         primary.offset - seen.offset > primary.settings.limits.backlog_bytes / 2 &&
+         watch.asked_at - std::max(watch.moved_at, since) < kLinkAtRest &&
+         desk.now() - since < kLongestCatchUp;
 }
 
 }  // namespace
@@ -35,7 +55,10 @@ void Joining::step(Desk& desk) {
   const Shard& shard = desk.shard();
   std::erase_if(records_, [&](const auto& entry) {
     const Follower* follower = shard.find_follower(entry.first);
-    return desk.state_of(entry.first) != BackendState::kUp ||
+    const BackendState state = desk.state_of(entry.first);
+    // Each full resync may eject the server, which must not end its pause.
+    const bool pauses = state == BackendState::kEjected && entry.second.failures > 0;
+    return (state != BackendState::kUp && !pauses) ||
            (follower != nullptr && follower->stage != FollowerStage::kJoining);
   });
   const auto joining =
@@ -72,7 +95,7 @@ void Joining::admit(Desk& desk, bool may_begin) {
     const Sighting* seen = desk.seen(backend);
     if (seen == nullptr || seen->is_loading || seen->is_handing_over) continue;
     if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};
-    record.objection = objection_to_join(shard, *primary, backend, *seen);
+    record.objection = objection_of(desk, backend, *seen);
     if (!may_begin || !record.objection.empty() || desk.now() < record.next_attempt) continue;
     // A dropped follower's last sighting may be the one before it fell silent.
     if (watch.silent_from != base::kNever) continue;
@@ -96,13 +119,21 @@ void Joining::pursue(Desk& desk, const Follower& follower, Attempt& attempt) {
   const BackendSerial backend = follower.server.backend;
   const Watch& watch = desk.watch(backend);
   const bool has_restarted = watch.seen && watch.seen->run_id != follower.server.run_id;
-  if (has_restarted || watch.miss == Miss::kRefused ||
-      desk.state_of(backend) != BackendState::kUp) {
+  const bool is_up = desk.state_of(backend) == BackendState::kUp;
+  // A server fails its health checks while it loads the primary's data.
+  const bool is_excused = desk.state_of(backend) == BackendState::kEjected &&
+                          !desk.map().backends.at(backend).by_operator && attempt.has_synced;
+  if (has_restarted || watch.miss == Miss::kRefused || (!is_up && !is_excused)) {
     return withdraw(desk, backend);
   }
   // The follower is not to blame for a primary that is away.
   if (desk.watch(desk.shard().primary.backend).miss) attempt.progress_at = desk.now();
   const Sighting* seen = desk.seen(backend);
+  if (seen != nullptr && !std::exchange(attempt.is_loading, seen->is_loading) && seen->is_loading) {
+    ++attempt.loads;
+  }
+  // Redis begins the next full resync so quickly that no look may show the link down.
+  if (attempt.loads > 1) return fail(desk, attempt, kResyncBrokeOff);
   if (seen != nullptr && (seen->is_syncing || seen->is_loading)) {
     attempt.progress_at = desk.now();
     attempt.has_synced = attempt.followed != 0;
@@ -127,7 +158,7 @@ void Joining::pursue(Desk& desk, const Follower& follower, Attempt& attempt) {
   if (desk.now() - attempt.linked_at >= kLongestCatchUp) {
     return fail(desk, attempt, "it does not catch up with its primary");
   }
-  if (seen->settings.is_locked || mutated(ShardMutation::kKeepPassword)) {
+  if (is_up && (seen->settings.is_locked || mutated(ShardMutation::kKeepPassword))) {
     count_echoes(desk, attempt, *seen);
   }
 }
@@ -135,8 +166,10 @@ void Joining::pursue(Desk& desk, const Follower& follower, Attempt& attempt) {
 void Joining::connect(Desk& desk, Attempt& attempt, const Sighting& seen) {
   const BackendSerial backend = attempt.server.backend;
   const BackendSerial primary = desk.shard().primary.backend;
-  if (!objection_to_join(desk.shard(), *desk.sound_primary(), backend, seen).empty()) {
-    return withdraw(desk, backend);
+  if (!objection_of(desk, backend, seen).empty()) return withdraw(desk, backend);
+  if (attempt.followed == 0 && needs_its_link(desk, backend, seen, attempt.began_at)) {
+    attempt.progress_at = desk.now();
+    return;
   }
   const auto has_refused = [&](BackendSerial server, const Deed& deed) {
     const Watch& watch = desk.watch(server);
@@ -154,6 +187,7 @@ void Joining::connect(Desk& desk, Attempt& attempt, const Sighting& seen) {
   } else if (desk.clear(backend)) {
     attempt.followed = desk.order(backend, follow);
     attempt.has_synced = false;
+    attempt.loads = 0;
   }
 }
 
@@ -162,7 +196,7 @@ void Joining::await_link(Desk& desk, Attempt& attempt, const Sighting& seen) {
   if (attempt.linked_at != base::kNever) {
     fail(desk, attempt, "its link to the primary broke before it had caught up");
   } else if (attempt.has_synced) {
-    fail(desk, attempt, "its full resync broke off (see the logs of both servers)");
+    fail(desk, attempt, kResyncBrokeOff);
   } else if (!seen.is_replica || seen.settings.is_locked) {
     attempt.invited = attempt.followed = 0;  // somebody else has given it an order
     desk.hurry(backend, kWhileLinking);

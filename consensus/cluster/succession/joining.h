@@ -37,6 +37,8 @@ class Joining {
     Moment invited = 0;
     Moment followed = 0;
     bool has_synced = false;
+    bool is_loading = false;  // at the last look
+    uint32_t loads = 0;       // since `followed`
     base::Instant linked_at = base::kNever;
     uint32_t echoes = 0;
     Moment round = 0;                // the next echo is of a look at the primary after this moment

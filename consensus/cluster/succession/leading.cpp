@@ -260,10 +260,13 @@ void Leading::begin_again(Desk& desk) {
   const Sighting* best = desk.seen(backend, began_);
   if (!has_seen_all(desk) || best == nullptr) return;
   // The view rises when a follower is dropped, so data of a higher view is newer. Within one view
-  // the primary's append-only file has all that a follower has, but gives no offset.
+  // the primary's append-only file has all that a follower has, but gives no offset; and any such
+  // file is taken to be newer than a snapshot.
+  const auto has_log = [&](BackendSerial serial, const Sighting& seen) {
+    return serial == shard.primary.backend && seen.appends && !is_demoted_;
+  };
   const auto rank = [&](BackendSerial serial, const Sighting& seen) {
-    const bool has_log = serial == shard.primary.backend && seen.appends && !is_demoted_;
-    return std::tuple(view_of_data(shard, seen), seen.has_keys, has_log,
+    return std::tuple(view_of_data(shard, seen), seen.has_keys, has_log(serial, seen), seen.appends,
                       seen.has_keys ? seen.offset : 0);
   };
   // Without a process in the map, an operator has chosen the server.
@@ -282,11 +285,13 @@ void Leading::begin_again(Desk& desk) {
   // This is recorded first, because the next order overwrites the view that the data has.
   Shard next = shard;
   const uint32_t view = view_of_data(shard, *best);
+  const std::pair data(view,
+                       has_log(backend, *best) ? Enlisted::kHasAllOfView : offset_of_data(*best));
   for (Enlisted& one : next.enlisted) {
-    if (one.server.backend == backend || view >= shard.view) continue;
-    if (!mutated(ShardMutation::kSpareNobody)) {
-      one.spared_above = std::min(one.spared_above, view);
-    }
+    if (one.server.backend == backend || mutated(ShardMutation::kSpareNobody)) continue;
+    if (data >= std::pair(shard.view, Enlisted::kHasAllOfView)) continue;
+    std::tie(one.spared_above, one.spared_after) =
+        std::min(std::pair(one.spared_above, one.spared_after), data);
   }
   if (next != shard) return desk.propose(std::move(next));
   begins_again_ = true;

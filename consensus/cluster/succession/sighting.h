@@ -47,10 +47,11 @@ struct Settings {
 
 struct Sighting {
   std::string run_id;
-  bool is_cluster = false;  ///< cluster_enabled:1
-  bool is_loading = false;  ///< loading:1 or async_loading:1
-  bool appends = false;     ///< aof_enabled:1
-  bool has_keys = false;    ///< INFO keyspace lists any database
+  bool is_cluster = false;     ///< cluster_enabled:1
+  bool is_loading = false;     ///< loading:1 or async_loading:1
+  bool appends = false;        ///< aof_enabled:1
+  bool has_keys = false;       ///< INFO keyspace lists any database
+  bool has_only_view = false;  ///< kViewKey is the server's only key
 
   /// The number in kViewKey. 0 if the key is missing, or holds no number up to kMaxShardNumber.
   uint32_t view = 0;
@@ -65,6 +66,7 @@ struct Sighting {
   std::string history{};         ///< master_replid
   std::string former_history{};  ///< master_replid2; empty if it is all zeros
   uint64_t offset = 0;           ///< slave_repl_offset of a replica, else master_repl_offset
+  uint64_t former_end = 0;       ///< the last offset of `former_history`: second_repl_offset - 1
 
   bool has_sentinel = false;  ///< NUMSUB is not 0
   Settings settings{};

@@ -168,6 +168,7 @@ void enlist(const Desk& desk, Shard& next, BackendSerial backend, const Sighting
     if (one.server.backend != backend) continue;
     one.server.run_id = seen.run_id;
     one.spared_above = Enlisted::kNotSpared;
+    one.spared_after = Enlisted::kHasAllOfView;
     return;
   }
   if (!seen.complaint.empty()) return;

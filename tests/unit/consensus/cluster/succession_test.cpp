@@ -46,6 +46,38 @@ TEST_CASE_FIXTURE(Applicant, "a server is spared if it may have writes that its 
   CHECK(objection().empty());
 }
 
+TEST_CASE_FIXTURE(Applicant, "within the view that the primary began from, the offset decides") {
+  shard.enlisted.push_back({.server = {kBackend, "s"}, .spared_above = 2, .spared_after = 500});
+  server.has_keys = true;
+  server.view = 2;
+  server.offset = 900;  // keys have expired since its start
+  server.former_end = 500;
+  CHECK(objection().empty());
+  server.former_end = 501;
+  CHECK(is_refused_with("lost in a restart"));
+  server.former_end = 0;
+  CHECK(objection().empty());
+  server.appends = true;
+  CHECK(is_refused_with("lost in a restart"));
+  server.has_only_view = true;
+  CHECK(objection().empty());
+}
+
+TEST_CASE_FIXTURE(Applicant, "a server is refused while another backend has its process") {
+  ClusterMap map;
+  map.pools[PoolSerial{1}].rules.name = "cache";
+  Backend& other = map.backends[BackendSerial{7}];
+  other.pool = PoolSerial{1};
+  other.rules.name = "alias";
+  other.state = BackendState::kUp;
+  CHECK(objection_to_twin(map, kBackend, server).empty());
+  other.run_id = server.run_id;
+  CHECK(objection_to_twin(map, kBackend, server) == "is the same server as cache/alias");
+  CHECK(objection_to_twin(map, BackendSerial{7}, server).empty());
+  other.state = BackendState::kEjected;
+  CHECK(objection_to_twin(map, kBackend, server).empty());
+}
+
 TEST_CASE_FIXTURE(Applicant, "a follower must be able to keep all that its primary keeps") {
   server.settings = {.max_memory = 100, .policy = "allkeys-lru"};
   CHECK(is_refused_with("smaller maxmemory (100) than its primary (no limit)"));
