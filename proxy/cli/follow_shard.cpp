@@ -1,5 +1,7 @@
 #include "proxy/cli/follow_shard.h"
 
+#include <fmt/format.h>
+
 #include <chrono>
 #include <ostream>
 #include <sstream>
@@ -57,12 +59,13 @@ Outstanding outstanding_in(const Json& pool, const Json& awaits) {
     }
     // A joining server is ejected while it loads the primary's data.
     if (state != "up" && part != "joining") {
-      return {.text = address + " is " + state + ", and not up"};
+      return {.text = fmt::format("{} is {}, and not up", address, state)};
     }
     for (const Json& shard : pool.value("shards", Json::array())) {
       if (at(shard, "name") != at(backend, "shard") || !lacks_primary(pool, shard)) continue;
-      return {.text = address + " cannot follow while " + at(shard, "primary") +
-                      " does not answer; backend remove --force gives that primary up"};
+      return {.text = fmt::format("{} cannot follow while {} does not answer; backend remove "
+                                  "--force gives that primary up",
+                                  address, at(shard, "primary"))};
     }
     return {.text = address + (part.empty() ? " does not follow yet" : " is being filled"),
             .objection = backend.value("objection", ""),
