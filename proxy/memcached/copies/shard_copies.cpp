@@ -120,6 +120,11 @@ void ShardCopies::on_own_reply(const Tag& tag, std::string_view reply, base::Ins
     --server->unanswered;
     server->silent_since = now;
   }
+  // A new primary that forgets only now may have passed the old value to its followers.
+  const bool has_forgotten = tag.purpose == Purpose::kForget || tag.purpose == Purpose::kPayDebt;
+  if (has_forgotten && server == servers_.begin()) {
+    std::for_each(servers_.begin() + 1, servers_.end(), note_untold);
+  }
   if (!has_failed) return;
   if (tag.purpose == Purpose::kForget) note_untold(*server);
   if (tag.purpose == Purpose::kPayDebt) server->is_owed_flush = true;

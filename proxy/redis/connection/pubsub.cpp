@@ -52,6 +52,12 @@ Progress PubSub::subscribe(const Command& command, TopicKind kind) {
   if (std::ranges::any_of(names, [](auto name) { return name.size() > limits::kTopicNameBytes; })) {
     return replies_.refuse(command.session, "ERR a channel or pattern is longer than 64 KiB");
   }
+  // The cluster takes a subscriber of this channel for a Sentinel, and lets no server join.
+  if (kind == TopicKind::kChannel && !relay_.pools[command.session.home].plan->shards.empty() &&
+      std::ranges::find(names, "__sentinel__:hello") != names.end()) {
+    return replies_.refuse(command.session,
+                           "ERR a pool with shards has no channel __sentinel__:hello");
+  }
   if (needs_steps(command)) return begin_steps(command, kind, false);
   return add_topics(command.session, kind, names).value_or(kDone);
 }

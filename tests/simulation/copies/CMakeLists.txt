@@ -11,5 +11,7 @@ target_link_libraries(copies_simulation PRIVATE quorate_decides)
 add_test(NAME simulation/copies COMMAND copies_simulation --seeds ${seeds})
 # A proxy got the new map while it still waited for the view mark, and then reported nothing.
 add_test(NAME simulation/copies/late_map COMMAND copies_simulation --seed 143087)
+# A new primary forgot a key late, and had given the old value to the other follower by then.
+add_test(NAME simulation/copies/late_delete COMMAND copies_simulation --seed 1243243)
 add_test(NAME simulation/copies/twice
          COMMAND copies_simulation --seeds 100 --from 50000 --twice --allow-zero)
