@@ -37,6 +37,12 @@ constexpr std::string_view kListScript =
 bool is_own_key(std::string_view key) { return key.starts_with(kOwnKeyPrefix); }
 
 bool names_own_key(const Command& command) {
+  // For many keys, one search of the frame is far cheaper than a walk.
+  constexpr size_t kManyArguments = 8;
+  if (command.arguments.size() > kManyArguments && command.raw.starts_with('*') &&
+      command.raw.find(kOwnKeyPrefix) == std::string_view::npos) {
+    return false;
+  }
   const wire::KeyWalk keys(command.spec, command.arguments);
   if (keys.error() == wire::KeyError::kAskServer) {
     return std::ranges::any_of(command.arguments, is_own_key);
