@@ -238,6 +238,8 @@ bool Desk::clear(BackendSerial backend) {
   if (!known.refusal.empty() && now_ - known.refused_at < kAfterRefusedOrder) return false;
   Shard next = *shard_;
   if (next.is_open()) next.view = std::max(next.view, view);
+  // The missing key may have held the next view, from a leader that died before its commit.
+  if (view == 0 && next.is_open() && sighting == sound_primary()) ++next.view;
   propose(std::move(next));
   pinned_ = backend;
   return false;
