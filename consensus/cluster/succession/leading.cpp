@@ -120,10 +120,10 @@ bool Leading::step(Desk& desk) {
     return true;
   }
   const Search search = is_lost && mutated(ShardMutation::kRestartedPrimaryStays)
-                            ? Search::kNobody
+                            ? Search::kNoCandidate
                             : promote_follower(desk);
-  if (search == Search::kNobody && is_lost) begin_again(desk);
-  if (search == Search::kNobody && desk.watch(primary).miss) {
+  if (search == Search::kNoCandidate && is_lost) begin_again(desk);
+  if (search == Search::kNoCandidate && desk.watch(primary).miss) {
     hinder(primary, "does not answer, and no follower counts that could take the lead");
   }
   return is_lost || search == Search::kBusy;
@@ -162,7 +162,7 @@ Leading::Search Leading::promote_follower(Desk& desk) {
   const bool has_time = desk.now() - began_at_ < kChoosingTime;
   const Follower* best = nullptr;
 
-  Search search = Search::kNobody;
+  Search search = Search::kNoCandidate;
   bool must_wait = false;
   for (const Follower& follower : desk.shard().followers) {
     if (!may_succeed(follower)) continue;

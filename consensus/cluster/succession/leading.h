@@ -33,7 +33,7 @@ class Leading {
   }
 
  private:
-  enum class Search : uint8_t { kBusy, kBlocked, kNobody };
+  enum class Search : uint8_t { kBusy, kBlocked, kNoCandidate };
 
   bool is_primary_lost(const Desk& desk);
   Search promote_follower(Desk& desk);
