@@ -19,6 +19,9 @@ void Oracle::judge_emptying(const Server& server, const Server& source) {
   if (guards_original_ && server.elements()[kOriginalKeys] && !source.elements()[kOriginalKeys]) {
     agenda_.violate("a primary that came back empty has emptied a server that had the data");
   }
+  // The group cannot see keys that are left only in a file, and a real resync replaces that file.
+  if (server.saved_elements()[kOriginalKeys] && !source.elements()[kOriginalKeys])
+    forget_original();
 }
 
 void Oracle::judge_primary(const Server& primary) {

@@ -52,6 +52,7 @@ class Server {
   uint64_t process() const { return process_; }
   const std::string& run_id() const { return run_id_; }
   const Elements& elements() const { return data_.elements; }
+  const Elements& saved_elements() const { return file_.elements; }
   uint32_t view() const { return data_.view; }
   bool is_replica() const { return config_.source != nullptr; }
   bool is_loading() const { return link_ == Link::kLoading; }
