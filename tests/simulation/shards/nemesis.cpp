@@ -134,6 +134,8 @@ void World::drain(const Server& server, Instant until, bool replaces) {
     const Instant back = agenda_.now() + fault_length();
     faults_end_ = std::max(faults_end_, back);
     agenda_.at(back, [this, &server] {
+      // A server that was not released in time returns with the group's settings as its own.
+      may_keep_settings_ = may_keep_settings_ || !has_own_settings(server);
       site_.commit(cluster::AddBackend{pool_in(site_.map).serial, Site::rules_of(server)});
     });
   });

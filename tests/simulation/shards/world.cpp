@@ -209,14 +209,19 @@ const char* World::flaw() {
   return nullptr;
 }
 
+bool World::has_own_settings(const Server& server) const {
+  return server.limits() == own_limits_[server.number()] && !server.look().settings.is_ours;
+}
+
 const char* World::flaw_of(const Server& server) {
   const cluster::Backend* backend = site_.backend_of(server);
   if (backend == nullptr || backend->state != BackendState::kUp) return "a server is not up";
   const cluster::Sighting seen = server.look();
   if (rules_.consistency == Consistency::kNone) {
     if (shard_in(site_.map).find_enlisted(backend->serial) == nullptr) {
-      const bool is_own = server.limits() == own_limits_[server.number()] && !seen.settings.is_ours;
-      return is_own || may_keep_settings_ ? nullptr : "a server has kept the group's settings";
+      return has_own_settings(server) || may_keep_settings_
+                 ? nullptr
+                 : "a server has kept the group's settings";
     }
     const bool is_spared = shard_in(site_.map).find_enlisted(backend->serial)->spared_above !=
                            cluster::Enlisted::kNotSpared;

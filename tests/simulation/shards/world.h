@@ -37,6 +37,7 @@ class World {
   void begin_command(Proxy& proxy);
   /// Returns what keeps the shard from being whole, or nullptr.
   const char* flaw();
+  bool has_own_settings(const Server& server) const;
   const char* flaw_of(const Server& server);
   void mend();
   void act_on_obstacles();
