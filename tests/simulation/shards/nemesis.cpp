@@ -53,6 +53,11 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
   switch (fault) {
     case Fault::kKill:
     case Fault::kKillPrimary:
+      // The group has seen this server empty, and does not expect keys from its file.
+      if (!server.elements()[kOriginalKeys] && server.saved_elements()[kOriginalKeys] &&
+          &server != &site_.primary() && !site_.primary().elements()[kOriginalKeys]) {
+        site_.oracle.forget_original();
+      }
       server.kill();
       agenda_.at(until, [this, &server] {
         const bool with_file = agenda_.one_in(2);
