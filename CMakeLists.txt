@@ -126,6 +126,8 @@ quorate_library(quorate_decides proxy/session proxy/relay proxy/redis proxy/memc
 target_link_libraries(quorate_decides PUBLIC quorate_backends quorate_replicate fmt::fmt)
 quorate_library(quorate_control proxy/control)
 target_link_libraries(quorate_control PUBLIC quorate_decides)
+quorate_library(quorate_drill proxy/drill)
+target_link_libraries(quorate_drill PUBLIC quorate_control)
 
 # The protocol between cluster members. It is pure, except for OpenSSL's cryptography.
 quorate_library(quorate_peer proxy/peer)
@@ -148,7 +150,7 @@ target_link_libraries(quorate_storage PUBLIC quorate_consensus)
 # The I/O layer.
 quorate_library(quorate_acts backends/io proxy/config proxy/admin proxy/cli proxy/io proxy/member
   proxy/process)
-target_link_libraries(quorate_acts PUBLIC quorate_control quorate_peer quorate_storage
+target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_peer quorate_storage
   PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto fmt::fmt
   spdlog::spdlog yaml-cpp ${HTTP_PARSER} Threads::Threads)
 

@@ -10,6 +10,7 @@ enum ExitCode : int {
   kExitConfiguration = 3,
   kExitUnreachable = 4,
   kExitNoQuorum = 5,
+  kExitDeviated = 6,  ///< a drill's hypothesis did not hold
 };
 
 }  // namespace quorate

@@ -1,0 +1,49 @@
+// Canaries: checked traffic through a listener, on a thread of its own. The canaries write
+// registers, counters and sets, remember every reply, and look for each acknowledged write later.
+//
+// Memory is bounded however long the canaries run: they check and retire their keys in turns.
+// Called by drills and by the playground.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "consensus/base/result.h"
+#include "consensus/cluster/topology.h"
+#include "proxy/drill/canary/findings.h"
+
+namespace quorate::cli {
+
+struct CanaryOptions {
+  std::string pool;  ///< the name in the findings
+  cluster::Protocol protocol = cluster::Protocol::kRedis;
+  /// host:port or socket paths. Clients spread over them, and move on when a connection fails.
+  std::vector<std::string> listeners;
+  /// If set, the URL of an endpoint that is not quorate, which replaces `listeners`.
+  std::string endpoint;
+  std::string secret;      ///< makes a connection the drill's own; empty for an ordinary client
+  std::string key_prefix;  ///< such as "~q:d:14:"
+  /// Returns the ring member of a key, so that each of the `members` gets keys. May be empty.
+  std::function<uint32_t(const std::string& key)> member_of;
+  uint32_t members = 1;
+  uint32_t rate = 200;  ///< commands per second, at most
+  bool checks_linearizability = false;
+};
+
+class Canaries {
+ public:
+  /// Returns running canaries, or why no listener accepts them.
+  static base::Result<std::unique_ptr<Canaries>, std::string> start(CanaryOptions options);
+  virtual ~Canaries() = default;
+
+  /// Returns what is known so far. `lost` covers the keys that were checked so far.
+  virtual drill::Findings progress() const = 0;
+  /// Stops writing, looks for every acknowledged write, and deletes the keys. Waits at most
+  /// `patience` for keys that cannot be read.
+  virtual drill::Findings finish(base::Duration patience) = 0;
+};
+
+}  // namespace quorate::cli
