@@ -23,6 +23,7 @@
 #include "proxy/admin/admin_api.h"
 #include "proxy/admin/http_server.h"
 #include "proxy/config/load.h"
+#include "proxy/control/account/timeline.h"
 #include "proxy/io/log.h"
 #include "proxy/member/alone.h"
 #include "proxy/member/last_map.h"
@@ -118,6 +119,7 @@ class Process final : private admin::Commands {
   uv_timer_t drain_timer_{};
 
   Topology topology_;
+  control::Timeline timeline_;
   std::unique_ptr<member::Timekeeper> timekeeper_;  ///< only in a cluster
   std::unique_ptr<member::Membership> membership_;
   member::Alone* alone_ = nullptr;           ///< membership_, if there is no cluster
