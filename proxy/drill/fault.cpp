@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include <nlohmann/json.hpp>
 
@@ -36,6 +37,11 @@ std::string describe(const Fault& fault) {
   if (fault.kind == FaultKind::kFlaky) text += fmt::format(" at {:g}%", fault.failing * 100);
   if (fault.clients < 1) text += fmt::format(" for {:g}% of the clients", fault.clients * 100);
   return text;
+}
+
+const Fault* worse_of(const Fault* first, const Fault& second) {
+  const auto rank = [](const Fault& fault) { return std::pair(fault.clients < 1, fault.kind); };
+  return first == nullptr || rank(second) < rank(*first) ? &second : first;
 }
 
 std::string encode(const Fault& fault) {

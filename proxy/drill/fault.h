@@ -47,6 +47,10 @@ const char* to_string(FaultKind kind);
 /// Returns words such as "backend 10.0.1.1:6379 slow by 200ms", without the fault's length.
 std::string describe(const Fault& fault);
 
+/// Returns the fault that counts if both hit one target: a fault for all clients before one for a
+/// share, then dead, frozen, slow, flaky, then `first`. `first` may be nullptr.
+const Fault* worse_of(const Fault* first, const Fault& second);
+
 /// Returns a JSON object on one line.
 std::string encode(const Fault& fault);
 /// Returns nullopt if `text` is not a valid fault. The text may come from any member.

@@ -453,6 +453,7 @@ void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   const bool gave_up = membership_ != nullptr && membership_->session() == cluster::SessionId{} &&
                        topology_.map().sessions.contains(topology_.plan().session);
   if ((differs || gave_up) && phase_ != Phase::kStopping) publish_plan();
+  if (membership_ != nullptr) faults_.update(*membership_);
 }
 
 void Process::on_found(const std::string& name) {
@@ -491,6 +492,7 @@ void Process::on_tick() {
         std::max(topology_.map().members.size(), settings_.cluster.bootstrap.size());
     timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
   }
+  faults_.update(*membership_);
   upkeep_.on_tick();
   if (phase_ != Phase::kStopping) shard_watch_.on_tick(*membership_);
   following_->on_tick();
@@ -658,6 +660,7 @@ void Process::stop(std::string_view why) {
   if (following_) following_->close();
   cache_following_.close();
   discoverer_.close();
+  faults_.close();
   if (admin_) admin_->close();
   if (admin_socket_) admin::remove_token(admin_socket_->port());
   for (uv_signal_t& signal : signals_) uv_close(reinterpret_cast<uv_handle_t*>(&signal), nullptr);

@@ -30,6 +30,7 @@
 #include "proxy/member/timekeeper.h"
 #include "proxy/process/admin_pages.h"
 #include "proxy/process/discoverer.h"
+#include "proxy/process/drills/fault_keeper.h"
 #include "proxy/process/evidence.h"
 #include "proxy/process/forwarding.h"
 #include "proxy/process/memory_keeper.h"
@@ -142,6 +143,7 @@ class Process final : private admin::Commands {
   ShardWatch shard_watch_;
   std::optional<Following> following_;
   CacheFollowing cache_following_{&loop_, buffer_, topology_};
+  FaultKeeper faults_{&loop_, settings_, topology_, facts_};
 
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;

@@ -1,0 +1,85 @@
+// ActiveFaults: the faults that this proxy imitates now. It reads the leases of the cluster map.
+//
+// The proxy counts a fault's length on its own monotonic clock, from the first map that has the
+// fault. So the fault ends here even if the leader dies and the lease stays in the map.
+//
+// Invariants: a fault lasts at most its length, and not beyond its `ends_ms`; a fault ends when its
+// lease is gone; a fault that has ended here never begins again.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/drill/fault.h"
+
+namespace quorate::drill {
+
+struct ActiveFault {
+  Fault fault;
+  cluster::LeaseId lease{};
+  base::Instant began{};
+  base::Instant ends{};
+};
+
+struct FaultEvent {
+  enum class Kind : uint8_t {
+    kBegan,
+    kExpired,  ///< the fault's time is over
+    kLifted,   ///< the lease is gone
+    kStopped,  ///< by ActiveFaults::stop()
+  };
+  Kind kind{};
+  ActiveFault active;  ///< after an end, `ends` is the time of that end
+};
+
+/// A proxy, as faults name it.
+struct ProxyName {
+  std::string name;
+  std::string zone;  ///< empty if the proxy has no zone
+};
+
+class ActiveFaults {
+ public:
+  /// `cluster_ms` is the cluster's time. REQUIRES: the map is current. A map from the disk or from
+  /// a replayed log has faults of the past, and the clock may be too wrong to show that.
+  void on_map(const cluster::ClusterMap& map, base::Instant now, int64_t cluster_ms);
+  void on_time(base::Instant now);
+  /// Ends the faults of a drill at this proxy, also those that later maps bring.
+  void stop(uint64_t drill, base::Instant now);
+
+  base::Instant next_deadline() const;
+  std::vector<FaultEvent> take_events();
+
+  /// Returns the active faults in the order of their beginning.
+  std::span<const ActiveFault> all() const { return active_; }
+  /// Returns the fault that hits the proxy itself, or nullptr. That fault may be meant for only a
+  /// share of the clients.
+  const Fault* on_proxy(const ProxyName& proxy) const;
+  /// Returns the fault on the connections between two proxies, or nullptr. One of them is a target,
+  /// or they are on different sides of a cut. A fault for a share of the clients does not count.
+  const Fault* between(const ProxyName& one, const ProxyName& other) const;
+
+ private:
+  /// The most stopped drills that are remembered. Only one drill runs at a time.
+  static constexpr size_t kMostStopped = 64;
+
+  template <class Predicate>
+  void end_if(FaultEvent::Kind kind, base::Instant now, Predicate has_ended);
+
+  std::vector<ActiveFault> active_;
+  std::map<cluster::LeaseId, cluster::Nonce> heard_;  ///< the fault leases of the last map
+  std::pair<uint32_t, cluster::Index> newest_map_{};  ///< generation and index
+  std::deque<uint64_t> stopped_;
+  std::vector<FaultEvent> events_;
+};
+
+bool hits_proxy(const Fault& fault, const ProxyName& proxy);
+/// `zone` is the backend's zone, and may be empty.
+bool hits_backend(const Fault& fault, std::string_view address, std::string_view zone);
+
+}  // namespace quorate::drill
