@@ -114,6 +114,9 @@ endfunction()
 include(backends/redis/scripts/embed.cmake)
 embed_acceptor_scripts(${CMAKE_BINARY_DIR}/backends/redis/acceptor_scripts.inc)
 embed_script_guard(${CMAKE_BINARY_DIR}/backends/redis/script_guard.inc)
+include(proxy/admin/page/embed.cmake)
+embed_page(${CMAKE_BINARY_DIR}/proxy/admin/page/files.inc)
+embed_report_style(${CMAKE_BINARY_DIR}/proxy/drill/html/style.inc)
 
 # The pure libraries.
 quorate_library(quorate_consensus consensus/base consensus/cluster consensus/group consensus/raft)
