@@ -4,6 +4,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/admin/page/files.h"
+#include "proxy/admin/query.h"
 #include "proxy/io/log.h"
 
 namespace quorate::admin {
@@ -43,6 +45,23 @@ void readyz(const Call& call) {
   }
   body.append(readiness.ready ? "ready\n" : "not ready\n");
   call.respond(text(readiness.ready ? 200 : 503, std::move(body)));
+}
+
+void send_about_pool(const Call& call, std::optional<std::string> body) {
+  call.respond(body ? json(200, std::move(*body)) : text(404, "there is no such pool\n"));
+}
+
+void where(const Call& call) {
+  const auto pool = query_value(call.request.query, "pool");
+  const auto key = query_value(call.request.query, "key");
+  if (!pool || !key) return call.respond(text(400, "needs ?pool=NAME&key=KEY\n"));
+  send_about_pool(call, call.pages.where(*pool, *key));
+}
+
+void shares(const Call& call) {
+  const auto pool = query_value(call.request.query, "pool");
+  if (!pool) return call.respond(text(400, "needs ?pool=NAME\n"));
+  send_about_pool(call, call.pages.shares(*pool));
 }
 
 void change(const Call& call) {
@@ -89,6 +108,8 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/status", [](const Call& call) { call.pages.status(call.send_as(kJson)); }},
     {"GET", "/api/v1/members", [](const Call& call) { call.pages.members(call.send_as(kJson)); }},
     {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
+    {"GET", "/api/v1/where", where},
+    {"GET", "/api/v1/shares", shares},
     {"POST", "/api/v1/change", change},
     {"POST", "/api/v1/strays", strays, true},
     {"POST", "/api/v1/reload", reload},
@@ -102,6 +123,9 @@ Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, std::string
     if (!gate.accepts_host(request)) {
       return respond(
           text(403, "unknown Host: use the IP address, or add the name to admin.hosts\n"));
+    }
+    if (!gate.accepts_origin(request)) {
+      return respond(text(403, "foreign Origin: only the page of this port may ask\n"));
     }
     const Route* route = std::ranges::find(kRoutes, request.path, &Route::path);
     const bool is_known = route != std::end(kRoutes);
@@ -117,7 +141,8 @@ Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, std::string
       return respond(text(405, "GET only\n"));
     }
     if (is_known) return route->handle({pages, commands, request, std::move(respond)});
-    respond(text(404, "nothing here; try /livez /readyz?verbose /metrics /api/v1/status\n"));
+    if (auto file = page_file(request.path)) return respond(std::move(*file));
+    respond(text(404, "nothing here; try / /livez /readyz?verbose /metrics /api/v1/status\n"));
   };
 }
 

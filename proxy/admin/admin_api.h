@@ -1,11 +1,14 @@
 // The routes of the admin port. Every POST needs the token (token.h).
 //
+//   GET  /                 the page, whose other files are below /page/ (page/files.h)
 //   GET  /livez            200 while the process runs
 //   GET  /readyz           200 if the proxy is ready, else 503; ?verbose adds the reasons
 //   GET  /metrics          Prometheus text
 //   GET  /api/v1/status    pools and backends, as JSON
 //   GET  /api/v1/members   the group's members, as its leader sees them
 //   GET  /api/v1/ring      the members and the epoch of every pool's ring
+//   GET  /api/v1/where     ?pool=&key=: the servers of a key, and its fate if one of them dies
+//   GET  /api/v1/shares    ?pool=: the share of the keys that each member of the ring holds
 //   POST /api/v1/change    runs an operator's command (process/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
 //   POST /api/v1/strays    counts or deletes strays (process/stray_job.h)
@@ -14,7 +17,9 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -43,6 +48,9 @@ class Pages {
   virtual void status(std::function<void(std::string json)> answer) = 0;
   virtual void members(std::function<void(std::string json)> answer) = 0;
   virtual std::string ring() = 0;
+  /// These two return nullopt if the pool is unknown.
+  virtual std::optional<std::string> where(std::string_view pool, std::string_view key) = 0;
+  virtual std::optional<std::string> shares(std::string_view pool) = 0;
 };
 
 /// The target of the POST routes. Called on the control thread.

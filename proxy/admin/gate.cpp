@@ -1,5 +1,6 @@
 #include "proxy/admin/gate.h"
 
+#include "consensus/base/text.h"
 #include "proxy/admin/token.h"
 #include "proxy/config/address.h"
 #include "proxy/config/host_pattern.h"
@@ -35,6 +36,20 @@ bool Gate::accepts_host(const HttpRequest& request) {
     return true;
   }
   refusals_.add("host", request.from, "not in admin.hosts: " + header->second);
+  return false;
+}
+
+bool Gate::accepts_origin(const HttpRequest& request) {
+  const auto origin = request.headers.find("origin");
+  if (origin == request.headers.end()) return true;
+  // The scheme is https behind a server that ends TLS.
+  const auto host = request.headers.find("host");
+  if (host != request.headers.end() &&
+      (base::equal_ignoring_case(origin->second, "http://" + host->second) ||
+       base::equal_ignoring_case(origin->second, "https://" + host->second))) {
+    return true;
+  }
+  refusals_.add("origin", request.from, "sent by a page of another site: " + origin->second);
   return false;
 }
 

@@ -3,6 +3,9 @@
 // A web page can point its own DNS name at this port and then read the answers (DNS rebinding). The
 // browser still sends that name as Host. So Host must be an IP address, "localhost", or a name from
 // the configuration.
+//
+// A web page can also send requests to this port under its true name. The browser then names that
+// page in Origin. So Origin must be absent, or name this port as Host does.
 #pragma once
 
 #include <string>
@@ -20,6 +23,8 @@ class Gate {
 
   /// Returns false if the page may not be shown under the request's Host.
   bool accepts_host(const HttpRequest& request);
+  /// Returns false if a page of another site has caused the request.
+  bool accepts_origin(const HttpRequest& request);
   /// Returns false if the request does not carry `token`.
   bool accepts_token(const HttpRequest& request, const std::string& token);
   const io::Refusals& refusals() const { return refusals_; }
@@ -28,7 +33,7 @@ class Gate {
   bool is_open_page(const HttpRequest& request) const;
 
   const config::AdminSettings& settings_;
-  io::Refusals refusals_{"admin request refused", {"host", "token"}};
+  io::Refusals refusals_{"admin request refused", {"host", "origin", "token"}};
 };
 
 }  // namespace quorate::admin

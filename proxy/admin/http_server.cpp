@@ -217,6 +217,9 @@ void HttpServer::respond(uint64_t connection_id, const HttpResponse& response) {
   connection.output.append(response.content_type).append("\r\nContent-Length: ");
   connection.output.append(std::to_string(response.body.size()));
   connection.output.append("\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff");
+  connection.output.append("\r\nContent-Security-Policy: ").append(response.policy);
+  connection.output.append("\r\nX-Frame-Options: DENY\r\nReferrer-Policy: same-origin");
+  connection.output.append("\r\nCross-Origin-Resource-Policy: same-origin");
   connection.output.append(connection.keep_alive ? "\r\n\r\n" : "\r\nConnection: close\r\n\r\n");
   if (!head) connection.output.append(response.body);
   connection.begin_request();

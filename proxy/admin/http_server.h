@@ -29,6 +29,8 @@ struct HttpResponse {
   int status = 200;
   std::string content_type = "text/plain; charset=utf-8";
   std::string body;
+  /// The Content-Security-Policy; a string literal.
+  std::string_view policy = "default-src 'none'; frame-ancestors 'none'";
 };
 
 /// Sends the response. May be called later, but only once. Does nothing if the client has gone.

@@ -5,6 +5,7 @@
 #include "proxy/control/metrics.h"
 #include "proxy/control/seed.h"
 #include "proxy/control/shard_report.h"
+#include "proxy/control/where/where.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/joining.h"
 #include "proxy/process/pages.h"
@@ -158,5 +159,23 @@ void AdminPages::members(std::function<void(std::string)> answer) {
 }
 
 std::string AdminPages::ring() { return ring_json(from_.topology.map()); }
+
+/// Returns nullptr also while the process stops, because the plan then no longer follows the map.
+const relay::PoolPlan* AdminPages::served_pool(std::string_view name) const {
+  if (from_.phase == Phase::kStopping) return nullptr;
+  return control::pool_named(from_.topology.plan(), name);
+}
+
+std::optional<std::string> AdminPages::where(std::string_view pool, std::string_view key) {
+  const relay::PoolPlan* found = served_pool(pool);
+  if (found == nullptr) return std::nullopt;
+  return control::where_json(from_.topology.plan(), from_.topology.map(), *found, key);
+}
+
+std::optional<std::string> AdminPages::shares(std::string_view pool) {
+  const relay::PoolPlan* found = served_pool(pool);
+  if (found == nullptr) return std::nullopt;
+  return shares_.json(from_.topology.plan(), from_.topology.map(), *found);
+}
 
 }  // namespace quorate::process

@@ -6,12 +6,15 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/admin/admin_api.h"
 #include "proxy/control/progress_book.h"
+#include "proxy/control/where/shares.h"
 #include "proxy/member/timekeeper.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/replica_upkeep.h"
@@ -46,12 +49,15 @@ class AdminPages final : public admin::Pages {
   void status(std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
   std::string ring() override;
+  std::optional<std::string> where(std::string_view pool, std::string_view key) override;
+  std::optional<std::string> shares(std::string_view pool) override;
 
  private:
   using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
 
   bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
                   std::vector<std::string>& lines) const;
+  const relay::PoolPlan* served_pool(std::string_view name) const;
   Motions motions();
   member::Standing standing() const { return from_.topology.standing(*membership_); }
 
@@ -62,6 +68,7 @@ class AdminPages final : public admin::Pages {
   bool is_alone_ = false;  ///< true if this proxy is in no cluster
   std::map<cluster::PoolId, std::vector<std::string>> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;
+  control::Shares shares_;
 };
 
 }  // namespace quorate::process

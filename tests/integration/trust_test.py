@@ -220,6 +220,22 @@ class AdminPort(harness.Test):
         self.assertEqual(self.proxy.reload().returncode, 0)
         self.assertEqual(self.status("GET /metrics", "Host: any.example:9180"), 200)
 
+    def test_a_page_of_another_site_gets_nothing_even_with_the_token(self):
+        with open(self.path(f"quorate/admin-{self.proxy.facts['admin']}.token")) as file:
+            right = ["Host: localhost:9180", f"Authorization: Bearer {file.read().strip()}"]
+        requests = ["GET /", "GET /page/main.js", "GET /livez", "GET /metrics", "GET /api/v1/status",
+                    "POST /api/v1/unpause"]
+        foreign = ["null", "", "http://evil.example", "http://localhost", "http://localhost:9181",
+                   "http://localhost:9180.evil.example", "http://localhost:9180\r\nOrigin: null"]
+        for request in requests:
+            for origin in foreign:
+                self.assertEqual(self.status(request, *right, f"Origin: {origin}"), 403, (request, origin))
+            for origin in ("http://localhost:9180", "https://LOCALHOST:9180"):
+                self.assertEqual(self.status(request, *right, f"Origin: {origin}"), 200, (request, origin))
+        self.assertEqual(self.status("OPTIONS /api/v1/change", *right, "Origin: http://evil.example"), 403)
+        self.assertEqual(self.proxy.metric("quorate_admin_refused_total", reason="origin"),
+                         len(requests) * len(foreign) + 1)
+
     def test_guesses_of_the_token_are_counted_and_logged(self):
         for guess in range(20):
             self.assertEqual(self.status("POST /api/v1/change", f"Authorization: Bearer {guess}"), 401)

@@ -1,0 +1,54 @@
+// The top of the page: the sentence with which `quorate status` begins, and the incidents.
+import {byId, h, show} from './dom.js';
+import {Limit, command, mark} from './pieces.js';
+import {length, time} from './words.js';
+
+const limit = new Limit(3);
+
+function advice({next = '', command: line}) {
+  if (!next) return null;
+  const endsWithCommand = line && next.endsWith(line);
+  return h('p.next', h('span.soft', 'Next: '),
+    endsWithCommand ? [next.slice(0, -line.length), command(line)] : next);
+}
+
+function incident(one, nowMs) {
+  return h('li', {key: one.id},
+    h('p', mark(one.severity), h('b', one.pool || one.member || 'cluster'), ' ', one.what,
+      one.why && `: ${one.why}`, ' ',
+      h('span.soft', `since ${time(one.since_ms)}, for ${length(nowMs - one.since_ms)}`,
+        one.drill && `, by drill ${one.drill}`)),
+    h('ul.soft', (one.details ?? []).map(line => h('li', line))),
+    advice(one));
+}
+
+function showSentence(level, sentence) {
+  byId('account').className = `card ${level}`;
+  show(byId('sentence'), mark(level), h('span', sentence));
+  const title = `${sentence} · quorate`;
+  if (document.title !== title) document.title = title;
+  const icon = `page/${level}.svg`;
+  // A proxy that does not answer cannot send an icon.
+  if (level !== 'idle' && byId('icon').getAttribute('href') !== icon) byId('icon').href = icon;
+}
+
+export function showAccount(feed, nowMs) {
+  const isOld = feed.problem !== null;
+  document.body.classList.toggle('old', isOld);
+  byId('old').hidden = !isOld || !feed.value;
+  if (isOld) {
+    showSentence('idle', 'The proxy does not answer');
+    show(byId('old'), mark('down'), `Old data: the proxy last answered at ${time(feed.heardMs)}, ` +
+      `${length(Date.now() - feed.heardMs)} ago.`);
+    show(byId('incidents'),
+      h('p', `${location.host}: ${feed.problem}. The page keeps asking.`),
+      feed.value && h('p.soft', `Its last words: ${feed.value.account.headline}`));
+    return;
+  }
+  if (!feed.value) return;
+  const {state, headline, incidents} = feed.value.account;
+  showSentence(state, headline);
+  show(byId('incidents'),
+    incidents.length > 0 && h('ul', limit.take(incidents).map(one => incident(one, nowMs))),
+    incidents.length > 0 && limit.button(incidents.length - limit.most));
+}

@@ -1,0 +1,112 @@
+// The backends, by pool and zone. A long list begins with the sick ones and is cut short, so the
+// work of an update does not grow with the number of backends that are well.
+import {byId, h, show} from './dom.js';
+import {Limit, note, state} from './pieces.js';
+import {count, counted, latency, length, time} from './words.js';
+
+const RANKS = {down: 0, degraded: 1, well: 2, idle: 2};
+const limit = new Limit(36);
+
+/** Returns a function that tells how many times slower a backend is than the middle one of its
+    pool, or 0 if the difference does not matter. */
+function slownessIn(pool) {
+  const measures = [['p50_us', 5, 5000], ['p99_us', 10, 50_000]].map(([name, factor, floor]) => {
+    const all = pool.backends.map(one => one.figures?.[name]).filter(Boolean).sort((a, b) => a - b);
+    return {name, factor, floor, usual: all[Math.floor((all.length - 1) / 2)]};
+  });
+  return ({figures}) => {
+    const found = measures.find(
+      ({name, factor, floor, usual}) => figures?.[name] >= Math.max(factor * usual, floor));
+    return found ? figures[found.name] / found.usual : 0;
+  };
+}
+
+function conditionOf(backend, slowness, incident) {
+  if (backend.state === 'ejected' || backend.state === 'failing') return ['down', backend.state];
+  if (slowness) return ['degraded', 'slow'];
+  if (incident) return [incident.severity, backend.in_use ? 'in use' : 'not in use'];
+  if (backend.state !== 'up') return ['degraded', backend.state];
+  if (backend.in_use) return ['well', 'in use'];
+  return backend.spare ? ['idle', 'spare'] : ['degraded', 'connected'];
+}
+
+/** Returns what the page says about each backend of the pool. */
+export function describeBackends(pool, incidents) {
+  const slownessOf = slownessIn(pool);
+  const troubles = new Map(
+    incidents.filter(one => one.pool === pool.name && one.backend).map(one => [one.backend, one]));
+  return pool.backends.map(backend => {
+    const slowness = slownessOf(backend);
+    const incident = troubles.get(backend.address);
+    const [level, word] = conditionOf(backend, slowness, incident);
+    const why = word === 'slow' ? `${count(slowness)} times as slow as the others`
+      : backend.reason || incident?.why;
+    return {backend, pool: pool.name, zone: backend.zone ?? '', level, word, why};
+  });
+}
+
+function roleOf({name, address, shard, role, stands_in_for: place}) {
+  const words = [name !== address && name, place && `stands in for ${place}`];
+  if (shard) words.push(`${role === 'counts' ? 'follower' : role} of ${shard}`);
+  return words.filter(Boolean).join(' · ');
+}
+
+function tile({backend, level, word, why}, nowMs) {
+  const {rate, error_rate: errors, p99_us: p99} = backend.figures ?? {};
+  const since = backend.since_ms > 0 && word !== 'slow' && backend.since_ms;
+  const isSick = RANKS[level] < RANKS.well;
+  return h('li.backend', {key: backend.name, class: level},
+    h('p.name', h('code', backend.address), state(level, word)),
+    h('p.soft.small', roleOf(backend)),
+    h('p.name.small',
+      h('span', `${count(rate)}/s · `, h(word === 'slow' ? 'b' : 'span', `p99 ${latency(p99)}`),
+        errors > 0 && h('b.state.down', ` · ${count(errors)} errors/s`)),
+      since && h('span.soft', {title: `since ${time(since)}`}, length(nowMs - since))),
+    (why || isSick) && h('p.small', why, isSick && since && h('span.soft', ` since ${time(since)}`)));
+}
+
+function groupBy(list, keyOf) {
+  const groups = new Map();
+  for (const one of list) {
+    if (!groups.has(keyOf(one))) groups.set(keyOf(one), []);
+    groups.get(keyOf(one)).push(one);
+  }
+  return groups;
+}
+
+const zoneKey = one => `${one.pool} ${one.zone}`;
+const sickOf = list => list.filter(one => RANKS[one.level] < RANKS.well).length;
+
+function summary(list) {
+  const sick = sickOf(list);
+  return counted(list.length, 'backend') +
+    (sick > 0 ? `, ${count(sick)} need${sick === 1 ? 's' : ''} attention` : '');
+}
+
+/** Returns the sick backends, and then the others from each zone in turn. */
+function byUrgency(list) {
+  const ranked = [...groupBy(list, zoneKey).values()].flatMap(
+    zone => zone.sort((a, b) => RANKS[a.level] - RANKS[b.level]).map((one, turn) => ({one, turn})));
+  ranked.sort((a, b) => RANKS[a.one.level] - RANKS[b.one.level] || a.turn - b.turn);
+  return ranked.map(({one}) => one);
+}
+
+export function showBackends(all, nowMs) {
+  const words = byId('filter').value.toLowerCase().split(/\s+/).filter(Boolean);
+  const matching = words.length === 0 ? all : all.filter(({backend, pool, zone, word, why}) => {
+    const text = [backend.address, roleOf(backend), pool, zone, word, why].join(' ').toLowerCase();
+    return words.every(one => text.includes(one));
+  });
+  const listed = matching.length > limit.first ? limit.take(byUrgency(matching)) : matching;
+  const zones = groupBy(all, zoneKey);
+  const zoneBox = ([zone, list]) => h('div.zone', {key: zone},
+    (zone || all.length > limit.first) && h('h4.small', zone || 'no zone', ' ',
+      h('span.soft', summary(zones.get(zoneKey(list[0]))))),
+    h('ul', list.map(one => tile(one, nowMs))));
+  show(byId('backends-count'), summary(all), words.length > 0 && ` · ${count(matching.length)} found`);
+  show(byId('backends-view'),
+    [...groupBy(listed, one => one.pool)].map(([pool, list]) => h('div.zones', {key: pool},
+      h('h3', pool), h('div', [...groupBy(list, one => one.zone)].map(zoneBox)))),
+    listed.length === 0 && note(all.length > 0 ? 'No backend matches.' : 'No backend is known.'),
+    limit.button(matching.length - listed.length));
+}

@@ -1,0 +1,50 @@
+// The cluster: who leads, who is down, and how far each member has come.
+import {byId, h, show} from './dom.js';
+import {Limit, note, state, table} from './pieces.js';
+import {count, length} from './words.js';
+
+const limit = new Limit(12);
+
+function conditionOf(row, incidents) {
+  const isDown = row.down || incidents.some(one => one.member === row.name);
+  if (!isDown) return state('well', row.state);
+  return state('down', row.last_contact == null ? 'down' : `down ${length(1000 * row.last_contact)}`);
+}
+
+function standing(cluster) {
+  if (cluster.stopped) return state('down', `This member has stopped: ${cluster.stopped}`);
+  if (cluster.outdated) return state('degraded', cluster.outdated);
+  if (!cluster.in_touch) {
+    return state('down', 'The quorum is lost, or this proxy is cut off. ' +
+      'It serves with the last agreed map.');
+  }
+  return [cluster.leader ? [h('b', cluster.leader), ' leads'] : `This proxy follows ${cluster.voter}`,
+    cluster.term && ` in term ${cluster.term}`, '. ',
+    h('span.soft', `This is ${cluster.role} ${cluster.member}, at epoch ${cluster.epoch}.`)];
+}
+
+export function showCluster({cluster, account}, members) {
+  const view = byId('cluster-view');
+  if (cluster.role === 'alone') {
+    return show(view, note('This proxy runs alone. With a [cluster], several proxies agree on the ' +
+      'backends and change their rings together.'));
+  }
+  let all = members.problem ? [] : members.value?.members ?? [];
+  const isFromLeader = all.length > 0;
+  const newest = Math.max(0, ...all.map(row => row.epoch ?? 0));
+  const rowOf = row => ({
+    key: `${row.id} ${row.name}`,
+    cells: [
+      [h('b', row.name), row.address && h('p.soft.small', row.address)],
+      row.zone || '–',
+      isFromLeader ? conditionOf(row, account.incidents) : state('idle', row.role),
+      count(row.behind),
+      row.epoch == null ? '–' : row.epoch < newest ? state('degraded', row.epoch) : row.epoch]});
+  if (!isFromLeader) all = cluster.proxies ?? [];
+  if (all.length > limit.first) all = [...all].sort((a, b) => !!b.down - !!a.down);
+  show(view, h('p', standing(cluster)),
+    all.length > 0 && table(['Member', 'Zone', 'State', '#Lag', '#Epoch'], limit.take(all).map(rowOf)),
+    limit.button(all.length - limit.most),
+    !isFromLeader && members.heardMs > 0 &&
+      note('No leader answers, so the state of the members is not known.'));
+}

@@ -1,0 +1,55 @@
+// The page of the admin port. Feeds ask the proxy, and every answer or input redraws all views.
+import {showAccount} from './account.js';
+import {describeBackends, showBackends} from './backends.js';
+import {showCluster} from './cluster.js';
+import {byId, show} from './dom.js';
+import {showDrills} from './drills.js';
+import {showKeys, watchToken} from './keys.js';
+import {showMoves} from './moves.js';
+import {showPools} from './pools.js';
+import {Feed, ask} from './proxy.js';
+import {showRing} from './ring.js';
+import {askTimeline, showTimeline} from './timeline.js';
+
+const status = new Feed(1000, () => ask('status'));
+const timeline = new Feed(1000, askTimeline);
+const history = new Feed(2000, () => ask('history'));
+const members = new Feed(2000, () => ask('members'));
+const drills = new Feed(3000, () => ask('drills'));
+
+/** Returns the proxy's time, which stands still while the proxy does not answer. */
+function proxyNowMs() {
+  return status.heardMs + (timeline.value ? timeline.value.now_ms - timeline.heardMs : 0);
+}
+
+function draw() {
+  const nowMs = proxyNowMs();
+  showAccount(status, nowMs);
+  const now = status.value;
+  if (!now) return;
+  const {name, member} = now.cluster;
+  show(byId('identity'), `${now.version} · `, member ? `${member} in cluster ${name}` : location.host);
+  const backends = now.pools.flatMap(pool => describeBackends(pool, now.account.incidents));
+  showPools(now, history.value);
+  showBackends(backends, nowMs);
+  showRing(now, backends);
+  showCluster(now, members);
+  showTimeline(timeline.value);
+  showMoves(now, status.heardMs);
+  showDrills(now, drills);
+  showKeys();
+}
+
+// Answers that come together cause one drawing.
+let timer = null;
+function redraw() {
+  timer ??= setTimeout(() => {
+    timer = null;
+    draw();
+  }, 30);
+}
+
+addEventListener('redraw', redraw);
+addEventListener('input', redraw);
+watchToken();
+for (const feed of [status, timeline, history, members, drills]) feed.refresh();

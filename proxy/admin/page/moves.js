@@ -1,0 +1,62 @@
+// Data on its way: slots that move between servers, and followers that are being filled.
+import {byId, h, show} from './dom.js';
+import {Limit, bar, note} from './pieces.js';
+import {bytes, count, length} from './words.js';
+
+const limit = new Limit(8);
+const starts = new Map();  // pool -> {left, ms}: the most slots that were left to move, and when
+
+function slotMove(pool, heardMs) {
+  const {total, in_place: placed, moving, waiting, held, frozen} = pool.replication.slots;
+  const left = total - placed;
+  if (left === 0) {
+    starts.delete(pool.name);
+    return [];
+  }
+  const active = moving + waiting;
+  if (active === 0 || !(starts.get(pool.name)?.left >= left)) {
+    starts.set(pool.name, {left, ms: heardMs});
+  }
+  const start = starts.get(pool.name);
+  const rate = 1000 * (start.left - left) / (heardMs - start.ms);
+  const facts = [
+    active > 0 && `${count(active)} to move`,
+    rate > 0 && `${count(rate)}/s, about ${length(1000 * active / rate)} left`,
+    held > 0 && `${count(held)} wait for a backend`,
+    frozen > 0 && `${count(frozen)} have lost their majority`];
+  const filling = pool.backends.filter(({slots}) => slots && slots.held < slots.wanted);
+  return [
+    {key: pool.name, title: h('b', pool.name), share: placed / total,
+      amount: `${count(placed)} of ${count(total)} slots in place`,
+      text: facts.filter(Boolean).join(' · ')},
+    ...filling.map(({name, address, slots, objection, copy_failure: failure}) => ({
+      key: `${pool.name} ${name}`, title: ['to ', h('code', address)],
+      share: slots.held / slots.wanted, amount: `${count(slots.held)} of ${count(slots.wanted)} slots`,
+      text: objection ?? failure}))];
+}
+
+/** A server does not tell how much of a first copy it has, so these moves have no bar. */
+function shardMoves(pool) {
+  return pool.shards.flatMap(shard => [
+    ...shard.followers.filter(one => one.stage !== 'counts').map(one => ({
+      key: `${pool.name} ${one.address}`,
+      title: [h('b', pool.name), ' to ', h('code', one.address)],
+      amount: one.lag_bytes > 0 && `${bytes(one.lag_bytes)} behind`,
+      text: one.stage === 'joining' ? `is being filled from ${shard.primary}`
+        : `catches up with ${shard.primary}`})),
+    ...shard.heir ? [{
+      key: `${pool.name} lead ${shard.name}`, title: h('b', pool.name),
+      text: `the lead of shard ${shard.name} moves to ${shard.heir}`}] : []]);
+}
+
+export function showMoves({pools}, heardMs) {
+  const moves = pools.flatMap(
+    pool => pool.replication ? slotMove(pool, heardMs) : pool.shards ? shardMoves(pool) : []);
+  show(byId('moves-view'),
+    moves.length === 0 ? note('No data is moving.')
+      : h('ul', limit.take(moves).map(move => h('li.move', {key: move.key},
+        h('p.name', h('span', move.title), h('span.small', move.amount)),
+        move.share != null && bar(move.share),
+        h('p.soft.small', move.text)))),
+    limit.button(moves.length - limit.most));
+}

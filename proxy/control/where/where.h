@@ -1,0 +1,23 @@
+// Where a key lives, and what becomes of the key if one of its servers dies. Pure.
+//
+// The answer comes from the placement that the workers use. A death is tried on a copy of the
+// cluster map, so the answer follows the same rules as a real ejection.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/relay/serving_plan.h"
+
+namespace quorate::control {
+
+/// Returns nullptr if the plan has no such pool.
+const relay::PoolPlan* pool_named(const relay::ServingPlan& plan, std::string_view name);
+
+/// Returns the JSON of /api/v1/where for a key that a client of `asked` names.
+/// REQUIRES: `plan` was built from `map`, and `asked` belongs to `plan`.
+std::string where_json(const relay::ServingPlan& plan, const cluster::ClusterMap& map,
+                       const relay::PoolPlan& asked, std::string_view key);
+
+}  // namespace quorate::control
