@@ -5,13 +5,18 @@
 #include <utility>
 #include <vector>
 
+#include "backends/io/imitator.h"
+
 namespace quorate::io {
 
 // An attempt frees itself once neither its timer nor its DNS request can call back.
 class Dialer::Attempt final : public Stream::Listener {
  public:
-  Attempt(Dialer& dialer, Endpoint endpoint, Done done)
-      : dialer_(dialer), endpoint_(std::move(endpoint)), done_(std::move(done)) {}
+  Attempt(Dialer& dialer, Endpoint endpoint, Imitator* imitator, Done done)
+      : dialer_(dialer),
+        endpoint_(std::move(endpoint)),
+        imitator_(imitator),
+        done_(std::move(done)) {}
 
   void start(base::Duration timeout) {
     uv_timer_init(dialer_.loop_, &timer_);
@@ -26,6 +31,10 @@ class Dialer::Attempt final : public Stream::Listener {
           of(timer).finish(nullptr);
         },
         static_cast<uint64_t>(std::max<int64_t>(ms, 1)), 0);
+    if (const int refusal = imitated_refusal(); refusal != 0) {
+      cannot_connect(refusal);
+      return finish_soon();
+    }
     if (!endpoint_.path.empty()) {
       stream_ = Stream::pipe(dialer_.loop_, *this, dialer_.buffer_);
       stream_->connect_pipe(endpoint_.path);
@@ -51,6 +60,7 @@ class Dialer::Attempt final : public Stream::Listener {
     if (status == 0) {
       stream_ = nullptr;
       stream.set_listener(dialer_.listener_);
+      if (imitator_ != nullptr) imitator_->add(stream, fault_address());
       return finish(&stream);
     }
     stream.close();
@@ -64,6 +74,17 @@ class Dialer::Attempt final : public Stream::Listener {
 
  private:
   static Attempt& of(uv_timer_t* timer) { return *static_cast<Attempt*>(timer->data); }
+
+  std::string fault_address() const {
+    return link::fault_address(endpoint_.host, endpoint_.port, endpoint_.path);
+  }
+  /// Returns the error with which a drill makes this attempt fail, or 0.
+  int imitated_refusal() const {
+    if (imitator_ == nullptr) return 0;
+    const link::ImitatedFault fault = imitator_->fault_at(fault_address());
+    if (!fault.resets()) return 0;
+    return fault.kind == link::ImitatedFault::Kind::kDead ? UV_ECONNREFUSED : UV_ENETUNREACH;
+  }
 
   void resolve() {
     addrinfo hints{};
@@ -139,6 +160,7 @@ class Dialer::Attempt final : public Stream::Listener {
 
   Dialer& dialer_;
   const Endpoint endpoint_;
+  Imitator* const imitator_;  // nullptr if no fault applies
   Done done_;
   std::string why_;  // the error for the last address tried
   uv_timer_t timer_{};
@@ -151,7 +173,16 @@ class Dialer::Attempt final : public Stream::Listener {
 };
 
 void Dialer::dial(const Endpoint& endpoint, base::Duration timeout, Done done) {
-  auto* attempt = new Attempt(*this, endpoint, std::move(done));
+  start(endpoint, timeout, nullptr, std::move(done));
+}
+
+void Dialer::dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done) {
+  start(endpoint, timeout, Imitator::of(loop_), std::move(done));
+}
+
+void Dialer::start(const Endpoint& endpoint, base::Duration timeout, Imitator* imitator,
+                   Done done) {
+  auto* attempt = new Attempt(*this, endpoint, imitator, std::move(done));
   attempts_.insert(attempt);
   attempt->start(timeout);
 }

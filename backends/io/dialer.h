@@ -15,6 +15,8 @@
 
 namespace quorate::io {
 
+class Imitator;
+
 struct Endpoint {
   std::string host;  ///< a name, or a numeric address without brackets; empty if `path` is used
   uint16_t port = 0;
@@ -34,12 +36,16 @@ class Dialer {
 
   /// `done` is called once, later, never from within dial().
   void dial(const Endpoint& endpoint, base::Duration timeout, Done done);
+  /// Like dial(), for a connection that shows the faults of a drill (imitator.h).
+  void dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done);
   /// Abandons all attempts without calling their Done. The loop must run until the handles are
   /// closed.
   void close();
 
  private:
   class Attempt;
+
+  void start(const Endpoint& endpoint, base::Duration timeout, Imitator* imitator, Done done);
 
   uv_loop_t* loop_;
   Stream::Listener& listener_;

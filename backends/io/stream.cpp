@@ -6,10 +6,36 @@
 
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
+#include "backends/io/imitation.h"
+#include "backends/io/imitator.h"
 #include "consensus/base/assert.h"
 
 namespace quorate::io {
+
+namespace {
+
+[[gnu::always_inline]] inline ssize_t send_now(int socket, const uv_buf_t* buffers,
+                                               unsigned count) {
+  ssize_t written;
+  do {
+    if (count == 1) [[likely]] {
+      written = ::send(socket, buffers->base, buffers->len, MSG_NOSIGNAL | MSG_DONTWAIT);
+    } else {
+      msghdr message{};
+      // uv_buf_t has the layout of iovec; libuv makes the same cast.
+      message.msg_iov = reinterpret_cast<iovec*>(const_cast<uv_buf_t*>(buffers));
+      message.msg_iovlen = count;
+      written = ::sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+    }
+  } while (written < 0 && errno == EINTR);
+  if (written >= 0) [[likely]]
+    return written;
+  return errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS ? 0 : -errno;
+}
+
+}  // namespace
 
 Stream* Stream::tcp(uv_loop_t* loop, Listener& listener, ReadBuffer& buffer) {
   auto* stream = new Stream(listener, buffer);
@@ -70,7 +96,12 @@ void Stream::limit_unsent(int bytes) {
 void Stream::want_reading(bool wanted) {
   if (wanted == reading_) return;
   reading_ = wanted;
-  if (wanted) {
+  apply_reading();
+}
+
+[[gnu::noinline]] void Stream::apply_reading() {
+  if (imitation_ != nullptr) return imitation_->on_reading_changed();
+  if (reading_) {
     uv_read_start(&handle_.stream, &on_alloc, &on_read);
   } else {
     uv_read_stop(&handle_.stream);
@@ -93,26 +124,26 @@ void Stream::on_read(uv_stream_t* handle, ssize_t count, const uv_buf_t* buffer)
   }
 }
 
+int Stream::descriptor() const {
+  uv_os_fd_t socket = -1;
+  return uv_fileno(reinterpret_cast<const uv_handle_t*>(&handle_), &socket) == 0 ? socket : -1;
+}
+
+ssize_t Stream::send(int socket, const uv_buf_t* buffers, unsigned count) {
+  return send_now(socket, buffers, count);
+}
+
 ssize_t Stream::try_write(const uv_buf_t* buffers, unsigned count) {
   ASSERT(write_ == nullptr);
-  if (descriptor_ < 0 && uv_fileno(reinterpret_cast<uv_handle_t*>(&handle_), &descriptor_) != 0)
-      [[unlikely]]
-    return UV_EBADF;
-  ssize_t written;
-  do {
-    if (count == 1) [[likely]] {
-      written = ::send(descriptor_, buffers->base, buffers->len, MSG_NOSIGNAL | MSG_DONTWAIT);
-    } else {
-      msghdr message{};
-      // uv_buf_t has the layout of iovec; libuv makes the same cast.
-      message.msg_iov = reinterpret_cast<iovec*>(const_cast<uv_buf_t*>(buffers));
-      message.msg_iovlen = count;
-      written = ::sendmsg(descriptor_, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
-    }
-  } while (written < 0 && errno == EINTR);
-  if (written >= 0) [[likely]]
-    return written;
-  return errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS ? 0 : -errno;
+  if (descriptor_ < 0) [[unlikely]]
+    return try_write_with_care(buffers, count);
+  return send_now(descriptor_, buffers, count);
+}
+
+[[gnu::noinline]] ssize_t Stream::try_write_with_care(const uv_buf_t* buffers, unsigned count) {
+  if (imitation_ != nullptr) return imitation_->try_write(buffers, count);
+  descriptor_ = descriptor();
+  return descriptor_ < 0 ? ssize_t{UV_EBADF} : send(descriptor_, buffers, count);
 }
 
 int Stream::start_write(const uv_buf_t* buffers, unsigned count, bool copy) {
@@ -133,11 +164,13 @@ int Stream::start_write(const uv_buf_t* buffers, unsigned count, bool copy) {
     count = 1;
   }
   write_ = write;
-  const int status = uv_write(&write->request, &handle_.stream, buffers, count, &on_write);
-  if (status != 0) {
-    write_ = nullptr;
-    delete write;
-  }
+  if (imitation_ != nullptr && imitation_->postpones_write(buffers, count)) return 0;
+  return submit_write(buffers, count);
+}
+
+int Stream::submit_write(const uv_buf_t* buffers, unsigned count) {
+  const int status = uv_write(&write_->request, &handle_.stream, buffers, count, &on_write);
+  if (status != 0) delete std::exchange(write_, nullptr);
   return status;
 }
 
@@ -153,8 +186,19 @@ void Stream::on_write(uv_write_t* request, int status) {
   }
 }
 
+void Stream::imitate(const link::ImitatedFault& fault) {
+  if (imitation_ == nullptr) {
+    if (!fault || listener_ == nullptr) return;
+    imitation_ = new Imitation(*this);
+    descriptor_ = -1;
+  }
+  imitation_->set_fault(fault);
+}
+
 void Stream::close() {
   if (listener_ == nullptr) return;
+  if (imitation_ != nullptr) imitation_->leave();
+  if (is_watched_) Imitator::of(handle_.stream.loop)->forget(*this);
   listener_ = nullptr;
   reading_ = false;
   owner = nullptr;

@@ -16,9 +16,12 @@
 #include <string>
 #include <vector>
 
+#include "backends/link/imitated_fault.h"
 #include "consensus/base/limits.h"
 
 namespace quorate::io {
+
+class Imitation;
 
 /// A worker's buffer for all reads: [space for carried-over bytes | bytes read].
 class ReadBuffer {
@@ -83,12 +86,19 @@ class Stream {
   /// must stay valid until on_written() or close().
   int start_write(const uv_buf_t* buffers, unsigned count, bool copy);
 
+  /// Makes the connected stream show a drill's fault (imitation.h), or ends the fault with kNone.
+  /// Without a fault, reads and writes cost nothing more.
+  void imitate(const link::ImitatedFault& fault);
+
   /// Closes the socket and stops all calls to the listener. The stream frees itself.
   void close();
 
   void* owner = nullptr;  ///< for the listener's use
 
  private:
+  friend class Imitation;
+  friend class Imitator;
+
   struct Write {
     uv_write_t request;
     Stream* stream;
@@ -101,6 +111,13 @@ class Stream {
   };
 
   Stream(Listener& listener, ReadBuffer& buffer) : listener_(&listener), buffer_(buffer) {}
+  /// Returns -1 if the stream has no socket.
+  int descriptor() const;
+  static ssize_t send(int socket, const uv_buf_t* buffers, unsigned count);
+  ssize_t try_write_with_care(const uv_buf_t* buffers, unsigned count);
+  /// Gives write_ to libuv, or frees write_ after an error.
+  int submit_write(const uv_buf_t* buffers, unsigned count);
+  void apply_reading();
   static void on_alloc(uv_handle_t* handle, size_t suggested, uv_buf_t* buffer);
   static void on_read(uv_stream_t* handle, ssize_t count, const uv_buf_t* buffer);
   static void on_connect(uv_connect_t* request, int status);
@@ -115,7 +132,9 @@ class Stream {
   Listener* listener_;  // nullptr once closed
   ReadBuffer& buffer_;
   Write* write_ = nullptr;
-  int descriptor_ = -1;  // cached by the first try_write()
+  Imitation* imitation_ = nullptr;  // frees itself
+  int descriptor_ = -1;             // cached by try_write(), but not during an imitation
+  bool is_watched_ = false;         // by the loop's Imitator
   bool reading_ = false;
   bool reads_in_bulk_ = false;
 };

@@ -23,6 +23,7 @@
 
 #include "backends/link/counters.h"
 #include "backends/link/greeting.h"
+#include "backends/link/imitated_fault.h"
 #include "backends/link/link.h"
 #include "backends/link/pool_limits.h"
 #include "backends/link/renewal.h"
@@ -105,6 +106,13 @@ class Backend {
   bool hands_over() const { return (obstacles_ & kHandsOver) != 0; }
   void set_hands_over(bool is_moving) { set(kHandsOver, is_moving); }
 
+  /// Returns the fault that a drill imitates on single requests (relay/request_faults.h).
+  const ImitatedFault& request_fault() const { return request_fault_; }
+  void set_request_fault(const ImitatedFault& fault) {
+    request_fault_ = fault;
+    set(kDrilled, static_cast<bool>(fault));
+  }
+
   /// Ends the backoff of the backend and of all its links.
   void end_backoff(base::Instant now) {
     backoff_ = limits_.reconnect_backoff;
@@ -154,7 +162,7 @@ class Backend {
   size_t retiring_count() const { return retiring_.size(); }
 
   /// The fast path of main_link(). Returns nullptr if the link does not exist yet, or if the
-  /// backend is unavailable or has retiring links.
+  /// backend is unavailable, has retiring links, or has a request_fault().
   Link* plain_link(Flavor flavor, uint32_t place) {
     const auto& main = links_of(flavor).main;
     if (obstacles_ != 0 || place_of(place) >= main.size()) [[unlikely]]
@@ -231,6 +239,7 @@ class Backend {
   static constexpr uint8_t kEjected = 2;
   static constexpr uint8_t kRemoved = 4;
   static constexpr uint8_t kRetiring = 8;
+  static constexpr uint8_t kDrilled = 16;
   static constexpr uint8_t kHandsOver = 64;
   static constexpr uint8_t kBackedUp = 128;
   void set(uint8_t obstacles, bool on) {
@@ -263,6 +272,7 @@ class Backend {
   base::Duration backoff_;
   base::Instant retry_at_{};
   base::Instant next_lateness_report_{};
+  ImitatedFault request_fault_;
 };
 
 }  // namespace quorate::link

@@ -12,7 +12,13 @@ namespace quorate::io {
 
 ServerConnection::ServerConnection(const config::Address& address, config::Protocol protocol,
                                    const link::Credentials& credentials, base::Duration timeout)
-    : is_redis_(protocol == config::Protocol::kRedis), timeout_(timeout) {
+    : is_redis_(protocol == config::Protocol::kRedis),
+      timeout_(timeout),
+      faults_(link::fault_address(address.host, address.port, address.path), timeout) {
+  if (const std::string refusal = faults_.before_connect(); !refusal.empty()) {
+    problem_ = "cannot connect: " + refusal;
+    return;
+  }
   auto connected = BlockingSocket::connect(address, timeout);
   if (!connected.ok()) {
     problem_ = "cannot connect: " + connected.error();
@@ -34,7 +40,13 @@ ServerConnection::ServerConnection(const config::Address& address, config::Proto
 }
 
 void ServerConnection::send(std::string_view bytes) {
+  if (ok()) problem_ = faults_.before_send();
   if (socket_ && ok()) problem_ = socket_->send(bytes);
+}
+
+void ServerConnection::receive_more() {
+  problem_ = faults_.before_receive();
+  if (socket_ && ok()) problem_ = socket_->receive_more(input_);
 }
 
 std::string ServerConnection::receive() {
@@ -60,7 +72,7 @@ std::string ServerConnection::receive() {
     } else if (monotonic_now() > deadline) {
       problem_ = no_answer_within(timeout_);
     } else {
-      problem_ = socket_->receive_more(input_);
+      receive_more();
     }
   }
   return {};
@@ -68,7 +80,7 @@ std::string ServerConnection::receive() {
 
 std::string ServerConnection::receive_bytes(size_t most) {
   input_.erase(0, std::exchange(taken_, 0));
-  if (socket_ && ok() && input_.empty()) problem_ = socket_->receive_more(input_);
+  if (socket_ && ok() && input_.empty()) receive_more();
   std::string bytes = ok() ? input_.substr(0, most) : std::string();
   taken_ = bytes.size();
   return bytes;

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "backends/link/greeting.h"
+#include "proxy/io/blocking_faults.h"
 #include "proxy/io/blocking_socket.h"
 
 namespace quorate::io {
@@ -35,8 +36,11 @@ class ServerConnection {
   std::string ask(std::initializer_list<std::string_view> command);
 
  private:
+  void receive_more();
+
   const bool is_redis_;
   const base::Duration timeout_;
+  BlockingFaults faults_;
   std::optional<BlockingSocket> socket_;
   std::string problem_;
   std::string version_;

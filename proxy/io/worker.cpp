@@ -154,7 +154,14 @@ void Worker::run() { uv_run(&loop_, UV_RUN_DEFAULT); }
 // --- from other threads ---
 
 void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan) {
-  mailbox_.post([this, plan = std::move(plan)] { relay_.adopt(plan, now()); });
+  mailbox_.post([this, plan = std::move(plan)] {
+    relay_.adopt(plan, now());
+    faults_.on_plan();
+  });
+}
+
+void Worker::imitate(std::shared_ptr<const link::FaultTable> faults) {
+  mailbox_.post([this, faults = std::move(faults)] { faults_.set_table(faults); });
 }
 
 void Worker::hand_over() {
@@ -319,6 +326,7 @@ void Worker::accept(ListenHandle& listener) {
   session.peer = peer_of(*stream);
   session.io = stream;
   stream->owner = &session;
+  faults_.on_client(session);
   stream->want_reading(true);
 }
 
@@ -373,10 +381,10 @@ void Worker::ClientSide::on_written(Stream& stream, size_t count) {
 void Worker::open_link(link::Link& link) {
   const relay::BackendPlan& backend = core_.backends.plan_of(link.backend());
   const relay::PoolPlan& pool = *core_.backends.pool_of(link).plan;
-  dialer_.dial({.host = backend.host, .port = backend.port, .path = backend.path},
-               pool.limits.connect_timeout,
-               [this, id = backend.id, opening = link.opening()](
-                   Stream* stream, const std::string&) { on_dialed(id, opening, stream); });
+  dialer_.dial_backend({.host = backend.host, .port = backend.port, .path = backend.path},
+                       pool.limits.connect_timeout,
+                       [this, id = backend.id, opening = link.opening()](
+                           Stream* stream, const std::string&) { on_dialed(id, opening, stream); });
 }
 
 void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream) {

@@ -21,6 +21,7 @@
 #include "proxy/io/facts_publisher.h"
 #include "proxy/io/listening_socket.h"
 #include "proxy/io/mailbox.h"
+#include "proxy/io/worker_faults.h"
 #include "proxy/memcached/binary_dialect.h"
 #include "proxy/memcached/text_dialect.h"
 #include "proxy/redis/dialect.h"
@@ -59,6 +60,8 @@ class Worker {
 
   // --- calls from other threads ---
   void adopt(std::shared_ptr<const relay::ServingPlan> plan);
+  /// Imitates the faults of a drill from now on.
+  void imitate(std::shared_ptr<const link::FaultTable> faults);
   /// Gives the worker's slots of replicated pools to other proxies, and then calls on_handed_over.
   void hand_over();
   void drain();
@@ -158,6 +161,7 @@ class Worker {
   memcached::TextDialect memcached_text_{core_, memcached_followers_};
   memcached::BinaryDialect memcached_binary_{core_, memcached_followers_};
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
+  WorkerFaults faults_{&loop_, core_};
   std::vector<ListenHandle*> listeners_;
   std::vector<std::unique_ptr<const std::string>> addresses_;  // sessions point to these
   std::vector<link::Link*> flushing_links_;

@@ -28,6 +28,10 @@ void AdminPages::add_listen_address(cluster::PoolId pool, std::string address) {
 admin::Readiness AdminPages::readiness() {
   admin::Readiness result{.ready = from_.phase == Phase::kServing, .lines = {}};
   if (!result.ready) result.lines.emplace_back("[-]draining");
+  if (from_.imitations.table().silences_proxy()) {
+    result.ready = false;
+    result.lines.emplace_back("[-]a drill imitates the failure of this proxy");
+  }
   if (!is_alone_) {
     const bool known = static_cast<bool>(from_.topology.map().cluster);
     result.ready = result.ready && known;

@@ -17,6 +17,7 @@
 #include "proxy/control/where/shares.h"
 #include "proxy/member/timekeeper.h"
 #include "proxy/process/discoverer.h"
+#include "proxy/process/drills/imitations.h"
 #include "proxy/process/replica_upkeep.h"
 
 namespace quorate::process {
@@ -29,6 +30,7 @@ class AdminPages final : public admin::Pages {
     const config::Settings& settings;
     const relay::ProcessFacts& facts;
     const Topology& topology;
+    const Imitations& imitations;
     const control::Health& health;
     const Discoverer& discoverer;
     const Admission& admission;

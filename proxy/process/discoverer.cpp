@@ -162,7 +162,7 @@ void Discoverer::ask(Pool& pool, const control::ServerAddress& address) {
       static_cast<uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(patience).count()), 0);
   if (asker.stream != nullptr) return send_questions(asker);
   asker.link.open(io::monotonic_now(), asker.round);
-  dialer_.dial(
+  dialer_.dial_backend(
       {.host = address.host, .port = address.port}, patience,
       [this, number = asker.number, round = asker.round](io::Stream* stream, const std::string&) {
         const auto found = askers_.find(number);

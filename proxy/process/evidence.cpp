@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "backends/io/imitator.h"
 #include "proxy/config/address.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
@@ -44,7 +45,8 @@ std::string_view why(const relay::LinkEvent& event) {
 Evidence::Evidence(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
                    const config::Settings& settings, const Topology& topology,
                    const Workers& workers, Discoverer& discoverer)
-    : phase_(phase),
+    : loop_(loop),
+      phase_(phase),
       settings_(settings),
       topology_(topology),
       workers_(workers),
@@ -138,7 +140,10 @@ void Evidence::note_identity(const ProbeResult& result) {
   membership_->request(cluster::Change(change), [](const group::Outcome&) {});
 }
 
+bool Evidence::is_silenced() const { return io::Imitator::of(loop_)->table().silences_proxy(); }
+
 void Evidence::on_probe(const ProbeResult& result) {
+  if (is_silenced()) return;
   if (result.order != 0) {
     const bool refused_only =
         result.backend >= kForeignBackend && result.failure.find("NOAUTH") != std::string::npos;
@@ -187,6 +192,7 @@ void Evidence::notify_workers(cluster::BackendId id, relay::BackendNews news) {
 
 void Evidence::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events) {
   if (phase_ == Phase::kStopping) return;  // the membership is closed
+  if (is_silenced()) return;
   for (const relay::LinkEvent& event : events) {
     const std::string label = topology_.label_of(event.backend);
     const std::string pool = topology_.pool_of(event.backend);

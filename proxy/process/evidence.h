@@ -43,6 +43,9 @@ class Evidence {
   const control::Health& health() const { return health_; }
 
  private:
+  /// Returns true while a drill makes this proxy act dead or frozen. Its failures are then no
+  /// evidence about the backends.
+  bool is_silenced() const;
   void add_foreign_targets(std::vector<ProbeTarget>& targets) const;
   cluster::BackendSerial serial_of(cluster::BackendId id) const;
   void on_probe(const ProbeResult& result);
@@ -54,6 +57,7 @@ class Evidence {
   void eject(cluster::BackendId id);
   void readmit(cluster::BackendId id);
 
+  const uv_loop_t* loop_;
   const Phase& phase_;
   const config::Settings& settings_;
   const Topology& topology_;

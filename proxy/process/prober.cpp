@@ -214,17 +214,19 @@ void Prober::knock(Probe& probe) {
       found->second->knock = Probe::Knock::kAccepted;
     }
   };
-  dialer_.dial({.host = probe.stream->peer_ip(), .port = backend.port, .path = backend.path},
-               probe.target.timeout * kRoundsToConnect, done);
+  dialer_.dial_backend(
+      {.host = probe.stream->peer_ip(), .port = backend.port, .path = backend.path},
+      probe.target.timeout * kRoundsToConnect, done);
 }
 
 void Prober::dial(Probe& probe) {
   const relay::BackendPlan& backend = *probe.target.backend;
-  dialer_.dial({.host = backend.host, .port = backend.port, .path = backend.path},
-               probe.target.timeout * kRoundsToConnect,
-               [this, id = backend.id, round = probe.round](io::Stream* stream, std::string why) {
-                 on_dialed(id, round, stream, std::move(why));
-               });
+  dialer_.dial_backend(
+      {.host = backend.host, .port = backend.port, .path = backend.path},
+      probe.target.timeout * kRoundsToConnect,
+      [this, id = backend.id, round = probe.round](io::Stream* stream, std::string why) {
+        on_dialed(id, round, stream, std::move(why));
+      });
 }
 
 void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why) {

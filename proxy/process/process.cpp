@@ -132,7 +132,7 @@ Process::Process(RunOptions options)
                        report.obstacle = cache_following_.objection_to(server);
                      return report;
                    }),
-      pages_({phase_, settings_, facts_, topology_, evidence_.health(), discoverer_,
+      pages_({phase_, settings_, facts_, topology_, imitations_, evidence_.health(), discoverer_,
               upkeep_.admission(), upkeep_.copy_alarms(), upkeep_.slot_alarms(),
               shard_watch_.progress(), admin_gate_},
              queries_) {
@@ -472,6 +472,7 @@ void Process::publish_plan() {
   topology_.build_plan(settings_, discoverer_.all_found(), session);
   stray_job_.on_plan(topology_.plan());
   for (auto& worker : workers_) worker->adopt(topology_.shared_plan());
+  imitations_.update();
   evidence_.update_targets();
 }
 

@@ -31,6 +31,7 @@
 #include "proxy/process/admin_pages.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/drills/fault_keeper.h"
+#include "proxy/process/drills/imitations.h"
 #include "proxy/process/evidence.h"
 #include "proxy/process/forwarding.h"
 #include "proxy/process/memory_keeper.h"
@@ -144,6 +145,7 @@ class Process final : private admin::Commands {
   std::optional<Following> following_;
   CacheFollowing cache_following_{&loop_, buffer_, topology_};
   FaultKeeper faults_{&loop_, settings_, topology_, facts_};
+  Imitations imitations_{&loop_, faults_, topology_, workers_};
 
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;

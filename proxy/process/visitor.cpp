@@ -47,7 +47,7 @@ VisitId Visitor::open(const relay::BackendPlan& server, link::Flavor flavor, bas
   uv_timer_init(loop_, &visit->timer);
   visit->timer.data = visit;
   fail_after(*visit, timeout);
-  dialer_.dial(
+  dialer_.dial_backend(
       {.host = server.host, .port = server.port, .path = server.path}, timeout,
       [this, id](io::Stream* stream, const std::string& why) { on_dialed(id, stream, why); });
   return id;

@@ -68,6 +68,8 @@ void Leads::move(const ShardPlan& before, cluster::BackendId successor, Changes&
 
 bool Leads::waits_after_failure(const Backend& backend) {
   if (!is_in_shard(backend) || is_led(backend)) return false;
+  // A drill has failed this request alone, so no other primary will come.
+  if (backend.request_fault() && backend.available()) return false;
   const Seat& seat = seats_[backend.number()];
   return (seat.has_successor || turn_.now() < seat.new_until) && wait(backend);
 }
@@ -85,8 +87,8 @@ bool Leads::wait(const Backend& backend) {
   return true;
 }
 
-void Leads::resume_soon() {
-  resume_at_ = std::min(resume_at_, turn_.now() + kLookForLead);
+void Leads::resume_soon(base::Instant latest) {
+  resume_at_ = std::min({resume_at_, latest, turn_.now() + kLookForLead});
   turn_.wake_at(resume_at_);
 }
 

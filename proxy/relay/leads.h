@@ -61,8 +61,8 @@ class Leads {
   }
   /// Returns true if a command that cannot reach the backend must return Wait::kLead, not an error.
   bool waits_after_failure(const link::Backend& backend);
-  /// Resumes the sessions with Wait::kLead soon.
-  void resume_soon();
+  /// Resumes the sessions with Wait::kLead soon, and not after `latest`.
+  void resume_soon(base::Instant latest = base::kNever);
   /// Like resume_soon(), for a session whose command has several steps.
   void schedule_soon(const Session& session);
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "proxy/relay/request_faults.h"
+
 namespace quorate::relay {
 
 using link::Backend;
@@ -14,6 +16,12 @@ OrWait<PinResult> Links::pin(Session& session, Backend& backend, uint32_t own) {
   if (leads_.is_in_shard(backend)) {
     if (leads_.holds_commands(backend)) return Wait::kLead;
     if (session.keeps_order && session.slots.in_flight() > own) return Wait::kAnswered;
+  }
+  if (backend.request_fault()) [[unlikely]] {
+    const Pick passed = pass_request_fault(session, backend);
+    if (passed == Pick::kUnavailable) return PinResult::kUnavailable;
+    if (passed == Pick::kWait && session.dump != nullptr) leads_.schedule_soon(session);
+    if (passed == Pick::kWait) return Wait::kLead;
   }
   if (session.pin != nullptr) {
     if (session.pin->backend() == backend.number()) return PinResult::kPinned;
@@ -233,6 +241,11 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
   const bool may_pass = use == Use::kUrgent && backend.merely_ejected();
   if (!backend.available() && !may_pass) [[unlikely]]
     return refuse();
+  if (backend.request_fault() && use != Use::kUrgent) [[unlikely]] {
+    const Pick passed = pass_request_fault(session, backend);
+    if (passed == Pick::kUnavailable) return passed;
+    if (passed == Pick::kWait) return Wait::kLead;
+  }
   if (backend.is_backed_up() && use != Use::kUrgent) [[unlikely]] {
     backend.waiters.for_queue.push_back(session.id);
     return Wait::kBackend;
@@ -285,6 +298,16 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
   if (waits_for(session, *chosen)) [[unlikely]]
     return Wait::kBackend;
   link = chosen;
+  return Pick::kLink;
+}
+
+Pick Links::pass_request_fault(const Session& session, Backend& backend) {
+  const RequestFate fate = fate_of_request(session, backend, turn_.now());
+  switch (fate.kind) {
+    case RequestFate::Kind::kPasses: break;
+    case RequestFate::Kind::kFails: ++backend.counters.unavailable; return Pick::kUnavailable;
+    case RequestFate::Kind::kWaits: leads_.resume_soon(fate.until); return Pick::kWait;
+  }
   return Pick::kLink;
 }
 

@@ -93,6 +93,9 @@ class Links {
 
  private:
   Session* find_waiter();
+  /// Returns kLink if the backend's request_fault() lets the command pass. After kWait the session
+  /// must wait with Wait::kLead.
+  Pick pass_request_fault(const Session& session, link::Backend& backend);
   OrWait<Pick> pick_with_care(Session& session, link::Backend& backend, Use use, link::Link*& link);
   /// Returns false if the command must be refused. Otherwise queues the session for a side link.
   bool queue_for_side(Session& session, link::Backend& backend);

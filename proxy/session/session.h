@@ -48,7 +48,7 @@ enum class Wait : uint8_t {
   kOutput,    ///< until the unsent replies are at the low water mark (pacing.h)
   kSideLink,  ///< until a side connection is free
   kBackend,   ///< until a backend connection has sent its queued requests
-  kLead,      ///< until the shard has a primary that takes commands (relay/leads.h)
+  kLead,      ///< until the shard's primary takes commands (relay/leads.h), or a drill lets it
   kPaused,    ///< until CLIENT PAUSE is over
   kLogin,     ///< until the delay for wrong passwords is over (relay/logins.h)
   kQuestion,  ///< until a backend answers a request that the proxy made for this command

@@ -34,6 +34,12 @@ bool has_unknown_form(const acceptor::Request& request) {
          !wire::form_of(lookup.spec->id, framed.arguments).is_known;
 }
 
+/// Returns true if a drill makes the replica flaky, and the next request is one that fails.
+bool fails_by_drill(Core& relay, const link::Link& link) {
+  const link::ImitatedFault& fault = relay.backends.of(link).request_fault();
+  return fault && fault.clients == 1 && fault.fails(relay.random.next());
+}
+
 /// Returns true if the answer is malformed, or the server has lost the scripts.
 bool must_be_renewed(const acceptor::Answer& answer) {
   return answer.kind == acceptor::AnswerKind::kBroken ||
@@ -126,7 +132,7 @@ void ReplicaRequests::send(ReplicatedPool& pool) {
       relay_.fences.add(*link, link::FencePurpose::kBatch);
     };
     for (const BatchedRequest& request : batch.requests) {
-      if (link != nullptr && link->has_room()) {
+      if (link != nullptr && link->has_room() && !fails_by_drill(relay_, *link)) {
         if (request.is_alone) add_fence();
         send_versioned(relay_, *this, *link, rest.substr(0, request.size), request.id,
                        request.replies);

@@ -1,0 +1,26 @@
+#include "proxy/io/worker_faults.h"
+
+#include <utility>
+
+namespace quorate::io {
+
+void WorkerFaults::set_table(std::shared_ptr<const link::FaultTable> table) {
+  imitator_.set_table(std::move(table));
+  on_plan();
+  core_.clients.for_each([this](relay::Session& session) { on_client(session); });
+}
+
+void WorkerFaults::on_plan() {
+  core_.backends.for_each([this](link::Backend& backend) {
+    const relay::BackendPlan& plan = core_.backends.plan_of(backend.number());
+    backend.set_request_fault(
+        imitator_.table().on_requests(link::fault_address(plan.host, plan.port, plan.path)));
+  });
+}
+
+void WorkerFaults::on_client(relay::Session& session) const {
+  if (session.io == nullptr) return;
+  static_cast<Stream*>(session.io)->imitate(imitator_.table().on_client(session.client_id));
+}
+
+}  // namespace quorate::io
