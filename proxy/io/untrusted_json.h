@@ -2,17 +2,21 @@
 // nesting would overflow the stack: such a text is refused before it is parsed.
 #pragma once
 
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 
 namespace quorate::io {
 
-/// Returns a discarded value if `text` is not JSON or has more than 32 levels. `Json` is one of
-/// nlohmann's types.
+/// Returns a discarded value if `text` is not JSON, has more than 32 levels, or has an object with
+/// more than `most_fields`. `Json` is one of nlohmann's types. The ordered type needs quadratic
+/// time for the fields of an object.
 template <class Json>
-Json parse_untrusted_json(std::string_view text) {
+Json parse_untrusted_json(std::string_view text, size_t most_fields = SIZE_MAX) {
   constexpr size_t kMostLevels = 32;
   size_t level = 0;
+  std::array<size_t, kMostLevels + 1> fields{};  // by level
   bool in_string = false;
   for (size_t i = 0; i < text.size(); ++i) {
     const char c = text[i];
@@ -22,6 +26,9 @@ Json parse_untrusted_json(std::string_view text) {
       if (c == '\\') ++i;
     } else if (c == '[' || c == '{') {
       if (++level > kMostLevels) return Json(Json::value_t::discarded);
+      fields[level] = 0;
+    } else if (c == ':') {
+      if (++fields[level] > most_fields) return Json(Json::value_t::discarded);
     } else if ((c == ']' || c == '}') && level > 0) {
       --level;
     }

@@ -36,6 +36,9 @@ struct Heading {
   bool passed() const { return verdict == "passed"; }
 };
 
+/// Returns the report of a drill whose command sent none.
+std::string abandoned_report(const Heading& drill);
+
 /// Returns nullopt if `report` is not a report.
 std::optional<Heading> read_heading(std::string_view report);
 

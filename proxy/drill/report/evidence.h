@@ -1,0 +1,47 @@
+// The evidence of a drill, sorted by pool and by time. The verdict and the story are made from it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/drill/report/record.h"
+#include "proxy/drill/witness/testimony.h"
+
+namespace quorate::drill {
+
+/// A row of the report, such as "noticed" and its sentence.
+struct ReportLine {
+  std::string label;
+  std::string text;
+};
+
+struct PoolEvidence {
+  const PoolRecord& pool;
+  const Traffic* traffic = nullptr;  ///< nullptr if no real client was seen
+  Tally clients{};
+  /// A sample that touches the time from the first fault's begin to the last one's end is "during".
+  Tally before{};
+  Tally during{};
+  Tally after{};
+  std::vector<const SeenEvent*> losses{};  ///< the pool's "writes_lost" events
+
+  /// Returns the longest pause of real clients and canaries, or nullopt if neither sent a command.
+  std::optional<uint64_t> longest_pause_us() const;
+  /// Returns the acknowledged writes that are known to be lost. The proxies count those of an async
+  /// pool, the canaries' writes included.
+  uint64_t lost_writes() const;
+  /// Returns true if an async pool's failover has lost an unknown number of writes.
+  bool has_uncounted_loss() const;
+};
+
+/// Both arguments must outlive the result.
+PoolEvidence evidence_of(const Record& record, const PoolRecord& pool, const Testimony& testimony);
+
+/// Returns the end of the last fault, or of the drill if there was no fault.
+int64_t faults_ended_ms(const Record& record);
+/// Returns the time from faults_ended_ms() until all was whole, or nullopt if that was not seen.
+std::optional<int64_t> whole_after_ms(const Record& record);
+
+}  // namespace quorate::drill

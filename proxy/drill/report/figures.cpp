@@ -1,0 +1,178 @@
+#include "proxy/drill/report/figures.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proxy/drill/report/wording.h"
+
+namespace quorate::drill {
+
+namespace {
+
+constexpr size_t kWordBytes = 200;
+
+loose::Json first_words(const std::vector<std::string>& words, size_t most) {
+  loose::Json json = loose::Json::array();
+  for (size_t i = 0; i < words.size() && i < most; ++i) {
+    json.push_back(wording::harmless(words[i], kWordBytes));
+  }
+  return json;
+}
+
+loose::Json tally_json(const Tally& tally) {
+  return {{"commands", tally.commands},
+          {"errors", tally.errors},
+          {"unknown", tally.unknown},
+          {"p50_us", tally.percentile_us(0.5)},
+          {"p99_us", tally.percentile_us(0.99)}};
+}
+
+loose::Json client_series(Traffic traffic, size_t points) {
+  loose::Json series = loose::Json::array();
+  if (points == 0) return series;
+  traffic.shorten(points);
+  for (const TrafficSample& sample : traffic.samples) {
+    series.push_back(
+        {{"time_ms", sample.begin_ms}, {"length_ms", sample.end_ms - sample.begin_ms}});
+    series.back().update(tally_json(sample.tally));
+  }
+  return series;
+}
+
+/// A point that joins several samples has the highest of their percentiles.
+loose::Json canary_series(const std::vector<CanarySample>& samples, size_t points) {
+  loose::Json series = loose::Json::array();
+  if (points == 0 || samples.empty()) return series;
+  int64_t interval_ms = samples.size() == 1 ? kSampleMs : INT64_MAX;
+  for (size_t i = 1; i < samples.size(); ++i) {
+    interval_ms = std::min(interval_ms, samples[i].time_ms - samples[i - 1].time_ms);
+  }
+  const size_t joined = (samples.size() + points - 1) / points;
+  for (size_t first = 0; first < samples.size(); first += joined) {
+    const size_t end = std::min(first + joined, samples.size());
+    CanarySample sum;
+    for (size_t i = first; i < end; ++i) {
+      sum.commands += samples[i].commands;
+      sum.errors += samples[i].errors;
+      sum.unknown += samples[i].unknown;
+      sum.p50_us = std::max(sum.p50_us, samples[i].p50_us);
+      sum.p99_us = std::max(sum.p99_us, samples[i].p99_us);
+    }
+    series.push_back(
+        {{"time_ms", samples[first].time_ms},
+         {"length_ms", samples[end - 1].time_ms - samples[first].time_ms + interval_ms},
+         {"commands", sum.commands},
+         {"errors", sum.errors},
+         {"unknown", sum.unknown},
+         {"p50_us", sum.p50_us},
+         {"p99_us", sum.p99_us}});
+  }
+  return series;
+}
+
+}  // namespace
+
+loose::Json clients_json(const PoolEvidence& evidence, const Detail& detail) {
+  if (evidence.traffic == nullptr) return nullptr;
+  const auto phase = [](const Tally& tally) {
+    return tally == Tally{} ? loose::Json() : tally_json(tally);
+  };
+  loose::Json json = tally_json(evidence.clients);
+  json["errors_by_kind"] = evidence.traffic->errors_by_kind;
+  json["longest_pause_us"] = evidence.clients.longest_us;
+  json["before"] = phase(evidence.before);
+  json["during"] = phase(evidence.during);
+  json["after"] = phase(evidence.after);
+  json["worst"] = loose::Json::array();
+  for (const HitClient& client : evidence.traffic->worst) {
+    if (json["worst"].size() == detail.items) break;
+    json["worst"].push_back({{"name", client.name},
+                             {"address", client.address},
+                             {"proxy", client.proxy},
+                             {"waited", client.waited},
+                             {"errors", client.errors},
+                             {"unknown", client.unknown},
+                             {"longest_us", client.longest_us}});
+  }
+  json["series"] = client_series(*evidence.traffic, detail.points);
+  return json;
+}
+
+loose::Json canaries_json(const PoolRecord& pool, const Detail& detail) {
+  if (!pool.canaries) return nullptr;
+  const Findings& found = *pool.canaries;
+  loose::Json lost_writes = loose::Json::array();
+  for (const LostWrite& write : found.lost_writes) {
+    if (lost_writes.size() == detail.items) break;
+    lost_writes.push_back({{"key", wording::harmless(write.key, kWordBytes)},
+                           {"command", wording::harmless(write.command, kWordBytes)},
+                           {"acknowledged_ms", write.acknowledged_ms}});
+  }
+  return {{"commands", found.commands},
+          {"acknowledged", found.acknowledged},
+          {"lost", found.lost},
+          {"unchecked", found.unchecked},
+          {"errors", found.errors},
+          {"unknown", found.unknown},
+          {"errors_by_kind", found.errors_by_kind},
+          {"stale_reads", found.stale_reads},
+          {"unexpected", found.unexpected},
+          {"linearizable", found.linearizable ? loose::Json(*found.linearizable) : loose::Json()},
+          {"violation", found.violation.substr(0, detail.items * kWordBytes)},
+          {"longest_pause_us", found.longest_pause / std::chrono::microseconds(1)},
+          {"longest_pause_began_ms", found.longest_pause_began_ms},
+          {"lost_writes", std::move(lost_writes)},
+          {"series", canary_series(found.samples, detail.points)}};
+}
+
+loose::Json losses_json(const PoolEvidence& evidence, const Detail& detail) {
+  loose::Json json = loose::Json::array();
+  for (const SeenEvent* loss : evidence.losses) {
+    if (json.size() == detail.items) break;
+    json.push_back({{"time_ms", loss->first_ms()},
+                    {"count", loss->count},
+                    {"is_exact", loss->is_exact},
+                    {"keys", first_words(loss->keys, detail.items)},
+                    {"file", loss->file},
+                    {"proxy", loss->member}});
+  }
+  return json;
+}
+
+loose::Json windows_json(const Record& record, const Detail& detail) {
+  loose::Json json = loose::Json::array();
+  for (const Window& window : record.windows) {
+    json.push_back({{"what", wording::harmless(window.what, kWordBytes)},
+                    {"began_ms", window.began_ms},
+                    {"ended_ms", window.ended_ms},
+                    {"backends", first_words(window.backends, detail.items)},
+                    {"proxies", first_words(window.proxies, detail.items)}});
+  }
+  return json;
+}
+
+loose::Json events_json(const Testimony& testimony) {
+  loose::Json json = loose::Json::array();
+  for (const SeenEvent& event : testimony.events) {
+    loose::Json seen = loose::Json::array();
+    for (const Sighting& one : event.seen) {
+      seen.push_back({{"proxy", one.proxy}, {"time_ms", one.time_ms}});
+    }
+    json.push_back({{"time_ms", event.first_ms()},
+                    {"last_ms", event.last_ms},
+                    {"kind", event.kind},
+                    {"pool", event.pool},
+                    {"backend", event.backend},
+                    {"member", event.member},
+                    {"epoch", event.epoch},
+                    {"text", wording::harmless(event.text)},
+                    {"proxies", event.proxies},
+                    {"seen", std::move(seen)}});
+  }
+  return json;
+}
+
+}  // namespace quorate::drill

@@ -1,0 +1,157 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <utility>
+
+#include "proxy/drill/report/story.h"
+#include "proxy/drill/report/wording.h"
+
+namespace quorate::drill {
+
+namespace {
+
+constexpr size_t kMostLossesTold = 5;
+
+/// Returns "12 errors (CLUSTERDOWN 9 and ERR 3)".
+std::string errors_text(uint64_t errors, const std::map<std::string, uint64_t>& by_kind) {
+  std::vector<std::pair<std::string, uint64_t>> kinds(by_kind.begin(), by_kind.end());
+  std::ranges::stable_sort(kinds, [](const auto& a, const auto& b) { return a.second > b.second; });
+  std::vector<std::string> parts;
+  parts.reserve(kinds.size());
+  for (const auto& [kind, count] : kinds) parts.push_back(kind + " " + wording::number(count));
+  const std::string text = wording::counted(errors, "error");
+  return errors == 0 || parts.empty() ? text : text + " (" + wording::listed(parts) + ")";
+}
+
+std::string traffic_text(uint64_t commands, const std::string& errors, uint64_t unknown,
+                         uint64_t longest_us) {
+  return fmt::format("{}; {}; {} unknown; longest pause {}", wording::counted(commands, "command"),
+                     errors, wording::number(unknown), wording::time_us(longest_us));
+}
+
+std::string latency_text(const PoolEvidence& evidence) {
+  std::vector<std::string> parts;
+  for (const auto& [name, tally] :
+       {std::pair("before", &evidence.before), std::pair("during", &evidence.during),
+        std::pair("after", &evidence.after)}) {
+    if (tally->latencies.empty()) continue;
+    parts.push_back(fmt::format("{} {} / {}", name, wording::time_us(tally->percentile_us(0.5)),
+                                wording::time_us(tally->percentile_us(0.99))));
+  }
+  return parts.empty() ? "" : fmt::format("p50 / p99: {}", fmt::join(parts, "; "));
+}
+
+std::string client_text(const HitClient& client) {
+  std::string text =
+      client.name.empty() ? client.address : fmt::format("{} ({})", client.name, client.address);
+  if (client.proxy != "-") text += " at proxy " + client.proxy;
+  text +=
+      fmt::format(": {}, {} unknown, longest pause {}", wording::counted(client.errors, "error"),
+                  wording::number(client.unknown), wording::time_us(client.longest_us));
+  if (client.waited > 0) text += "; " + wording::counted(client.waited, "command") + " waited";
+  return text;
+}
+
+void tell_clients(const PoolEvidence& evidence, std::vector<ReportLine>& lines) {
+  if (evidence.traffic == nullptr) {
+    lines.push_back({"clients", "no real client sent a command"});
+    return;
+  }
+  const Tally& all = evidence.clients;
+  lines.push_back(
+      {"clients",
+       traffic_text(all.commands, errors_text(all.errors, evidence.traffic->errors_by_kind),
+                    all.unknown, all.longest_us)});
+  if (evidence.before.errors > 0) {
+    lines.push_back({"clients", wording::counted(evidence.before.errors, "error") +
+                                    " came before the first fault"});
+  }
+  if (std::string text = latency_text(evidence); !text.empty()) {
+    lines.push_back({"latency", std::move(text)});
+  }
+  if (!evidence.traffic->worst.empty()) {
+    lines.push_back({"worst hit", client_text(evidence.traffic->worst.front())});
+  }
+}
+
+void tell_canaries(const Record& record, const Findings& found, std::vector<ReportLine>& lines) {
+  const uint64_t missing = std::min(found.acknowledged, found.lost + found.unchecked);
+  std::string writes = fmt::format(
+      "{} acknowledged, {} there, {} lost", wording::counted(found.acknowledged, "write"),
+      wording::number(found.acknowledged - missing), wording::number(found.lost));
+  if (found.unchecked > 0) writes += ", " + wording::number(found.unchecked) + " not checked";
+  if (found.stale_reads > 0) writes += "; " + wording::counted(found.stale_reads, "stale read");
+  if (found.unexpected > 0) writes += "; " + wording::counted(found.unexpected, "unexpected write");
+  lines.push_back({"canaries", std::move(writes)});
+  const auto pause_us = static_cast<uint64_t>(found.longest_pause / std::chrono::microseconds(1));
+  lines.push_back(
+      {"canaries", traffic_text(found.commands, errors_text(found.errors, found.errors_by_kind),
+                                found.unknown, pause_us)});
+  const size_t told = std::min(found.lost_writes.size(), kMostLossesTold);
+  for (size_t i = 0; i < told; ++i) {
+    const LostWrite& write = found.lost_writes[i];
+    lines.push_back(
+        {"lost",
+         fmt::format("{}, acknowledged {} into the drill", wording::harmless(write.command, 200),
+                     wording::time_ms(write.acknowledged_ms - record.began_ms))});
+  }
+  if (told > 0 && found.lost > told) {
+    lines.push_back(
+        {"lost", "and " + wording::number(found.lost - told) + " more of the canaries"});
+  }
+}
+
+std::string loss_text(const SeenEvent& loss) {
+  std::string text = loss.text;
+  if (!loss.keys.empty()) text += "; keys: " + wording::listed(loss.keys, 10);
+  if (!loss.file.empty() && text.find(loss.file) == std::string::npos) {
+    text += fmt::format("; the writes are in {} at proxy {}", loss.file, loss.member);
+  }
+  return text;
+}
+
+/// Returns what the outage cost a pool without replicas, and what other settings would have done.
+std::string cost_text(const PoolEvidence& evidence) {
+  const PoolRecord& pool = evidence.pool;
+  if (pool.consistency != "none" || pool.keys_hit <= 0) return "";
+  uint64_t failed = evidence.during.errors + evidence.during.unknown + evidence.after.errors +
+                    evidence.after.unknown;
+  const char* whose = "real clients";
+  if (evidence.traffic == nullptr && pool.canaries) {
+    failed = pool.canaries->errors + pool.canaries->unknown;
+    whose = "the canaries";
+  }
+  if (failed == 0) return "";
+  const std::string cost =
+      fmt::format("{} of the keys were hit, and {} of {} failed. ", wording::percent(pool.keys_hit),
+                  wording::counted(failed, "command"), whose);
+  const char* const replicas =
+      "With replicas (consistency = \"async\", \"all\" or \"quorum\"), another copy would have "
+      "served "
+      "these keys once the backend was ejected.";
+  if (pool.on_eject != "keep") return cost + replicas;
+  return cost +
+         "With on_eject = \"rehash\", the errors after an ejection would have been misses on other "
+         "backends. " +
+         replicas;
+}
+
+}  // namespace
+
+std::vector<ReportLine> tell_pool(const Record& record, const PoolEvidence& evidence,
+                                  bool has_testimony) {
+  std::vector<ReportLine> lines;
+  if (has_testimony) tell_clients(evidence, lines);
+  if (evidence.pool.canaries) tell_canaries(record, *evidence.pool.canaries, lines);
+  for (size_t i = 0; i < evidence.losses.size() && i < kMostLossesTold; ++i) {
+    lines.push_back({"lost", loss_text(*evidence.losses[i])});
+  }
+  if (std::string text = cost_text(evidence); !text.empty()) {
+    lines.push_back({"cost", std::move(text)});
+  }
+  return lines;
+}
+
+}  // namespace quorate::drill

@@ -1,0 +1,26 @@
+// The verdict on one pool: each expectation of its hypothesis, against the evidence.
+//
+// An expectation holds only if it was checked. Without evidence it is unproven, which is no pass.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "proxy/drill/report/evidence.h"
+
+namespace quorate::drill {
+
+/// Ascending from good to bad.
+enum class Judgement : uint8_t { kHeld, kUnproven, kFailed };
+
+struct Expectation {
+  std::string name;    ///< such as "longest_pause"
+  std::string wanted;  ///< such as "no pause over 500 ms"
+  std::string found;   ///< the figures, or why there are none
+  Judgement judgement = Judgement::kHeld;
+};
+
+std::vector<Expectation> judge(const Record& record, const PoolEvidence& evidence);
+
+}  // namespace quorate::drill
