@@ -100,13 +100,17 @@ function(quorate_by_folder target)
   endif()
 endfunction()
 
-# Builds a library from all sources in the given folders and their subfolders.
+# Builds a library from all sources in the given folders and their subfolders, EXCEPT one of these.
 function(quorate_library name)
+  cmake_parse_arguments(PARSE_ARGV 1 library "" EXCEPT "")
   set(sources)
-  foreach(folder ${ARGN})
+  foreach(folder ${library_UNPARSED_ARGUMENTS})
     file(GLOB_RECURSE found CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.cpp)
     list(APPEND sources ${found})
   endforeach()
+  if(library_EXCEPT)
+    list(FILTER sources EXCLUDE REGEX "/${library_EXCEPT}/")
+  endif()
   add_library(${name} STATIC ${sources})
   quorate_by_folder(${name})
 endfunction()
@@ -129,8 +133,10 @@ quorate_library(quorate_decides proxy/session proxy/relay proxy/redis proxy/memc
 target_link_libraries(quorate_decides PUBLIC quorate_backends quorate_replicate fmt::fmt)
 quorate_library(quorate_control proxy/control)
 target_link_libraries(quorate_control PUBLIC quorate_decides)
-quorate_library(quorate_drill proxy/drill)
-target_link_libraries(quorate_drill PUBLIC quorate_control)
+quorate_library(quorate_canary proxy/drill/canary)
+target_link_libraries(quorate_canary PUBLIC quorate_backends)
+quorate_library(quorate_drill proxy/drill EXCEPT proxy/drill/canary)
+target_link_libraries(quorate_drill PUBLIC quorate_canary quorate_control)
 
 # The protocol between cluster members. It is pure, except for OpenSSL's cryptography.
 quorate_library(quorate_peer proxy/peer)

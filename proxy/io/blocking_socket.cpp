@@ -1,6 +1,7 @@
 #include "proxy/io/blocking_socket.h"
 
 #include <netdb.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
@@ -110,6 +111,11 @@ bool BlockingSocket::ends_on_this_host() const {
   };
   const std::string other = host_by(::getpeername);
   return other.starts_with("127.") || (!other.empty() && other == host_by(::getsockname));
+}
+
+bool BlockingSocket::has_input() const {
+  pollfd wanted{descriptor_, POLLIN, 0};
+  return ::poll(&wanted, 1, 0) != 0;
 }
 
 std::string BlockingSocket::send(std::string_view bytes) {

@@ -30,6 +30,9 @@ class BlockingSocket {
   /// Returns false if the other end is on another host, or has gone.
   bool ends_on_this_host() const;
 
+  /// Returns true if bytes have arrived, or the connection has ended. Does not wait.
+  bool has_input() const;
+
   /// Sends all bytes. Returns an error message or an empty string, as do the functions below.
   std::string send(std::string_view bytes);
   /// Reads exactly `size` bytes.

@@ -1,10 +1,11 @@
-// Canaries: checked traffic through a listener, on a thread of its own. The canaries write
+// Canaries: checked traffic through a listener, on threads of their own. The canaries write
 // registers, counters and sets, remember every reply, and look for each acknowledged write later.
 //
 // Memory is bounded however long the canaries run: they check and retire their keys in turns.
 // Called by drills and by the playground.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -22,15 +23,22 @@ struct CanaryOptions {
   cluster::Protocol protocol = cluster::Protocol::kRedis;
   /// host:port or socket paths. Clients spread over them, and move on when a connection fails.
   std::vector<std::string> listeners;
-  /// If set, the URL of an endpoint that is not quorate, which replaces `listeners`.
+  /// If set, the URL of an endpoint that is not quorate (endpoint_url.h). It replaces `listeners`,
+  /// `protocol` and `member_of`.
   std::string endpoint;
   std::string secret;      ///< makes a connection the drill's own; empty for an ordinary client
   std::string key_prefix;  ///< such as "~q:d:14:"
   /// Returns the ring member of a key, so that each of the `members` gets keys. May be empty.
   std::function<uint32_t(const std::string& key)> member_of;
   uint32_t members = 1;
-  uint32_t rate = 200;  ///< commands per second, at most
+  uint32_t rate = 200;  ///< commands per second, at most; only the last checks are faster
   bool checks_linearizability = false;
+  /// Servers may forget whole keys, which then count as missed. Always true for memcached.
+  bool is_cache = false;
+  /// A write is looked for until it is this old. For a drill: at least its whole length.
+  base::Duration watch_for = std::chrono::minutes(10);
+  /// A command without a reply ends after this time. It must be longer than a fault's delay.
+  base::Duration timeout = std::chrono::seconds(2);
 };
 
 class Canaries {
@@ -42,7 +50,7 @@ class Canaries {
   /// Returns what is known so far. `lost` covers the keys that were checked so far.
   virtual drill::Findings progress() const = 0;
   /// Stops writing, looks for every acknowledged write, and deletes the keys. Waits at most
-  /// `patience` for keys that cannot be read.
+  /// `patience`, and one timeout, for keys that cannot be read. May be called once.
   virtual drill::Findings finish(base::Duration patience) = 0;
 };
 

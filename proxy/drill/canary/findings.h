@@ -38,8 +38,11 @@ struct Findings {
 
   uint64_t lost = 0;       ///< acknowledged writes that are missing
   uint64_t unchecked = 0;  ///< acknowledged writes whose keys could not be read afterwards
+  /// Acknowledged writes whose keys a cache has forgotten: by eviction, a restart or a rehash.
+  uint64_t missed = 0;
   std::vector<LostWrite> lost_writes;  ///< the first of `lost`
-  uint64_t stale_reads = 0;            ///< reads that missed a write acknowledged before them
+  /// Reads that missed a write that was acknowledged before them, and that is not lost.
+  uint64_t stale_reads = 0;
   /// Writes that took effect although they had failed, or took effect twice.
   uint64_t unexpected = 0;
   /// Nullopt if the history was not checked, or the search gave up.
@@ -47,9 +50,13 @@ struct Findings {
   std::string violation;  ///< describes the first history that is not linearizable
 
   /// The longest time in which a key had no successful command, although commands were sent.
+  /// After a write has failed, only a successful write ends the pause.
   base::Duration longest_pause{};
   int64_t longest_pause_began_ms = 0;
   std::vector<CanarySample> samples;  ///< ascending by time; the interval grows in a long drill
+
+  /// Returns the acknowledged writes that were found.
+  uint64_t there() const { return acknowledged - lost - missed - unchecked; }
 };
 
 }  // namespace quorate::drill

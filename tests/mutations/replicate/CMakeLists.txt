@@ -11,7 +11,7 @@ add_library(replicate_mutant STATIC ${replicate_sources}
   ${tests}/simulation/replicate/acceptor_model.cpp ${tests}/simulation/replicate/keyspace.cpp)
 quorate_by_folder(replicate_mutant)
 target_compile_definitions(replicate_mutant PUBLIC QUORATE_MUTATIONS)
-target_link_libraries(replicate_mutant PUBLIC quorate_backends PkgConfig::LUA51)
+target_link_libraries(replicate_mutant PUBLIC quorate_canary PkgConfig::LUA51)
 quorate_test_program(replicate_simulation_mutant ${simulation_sources})
 quorate_test_program(replicate_cases_mutant ${tests}/unit/main.cpp ${cases}/copies_test.cpp
   ${cases}/patrol_test.cpp ${cases}/screening_test.cpp

@@ -7,10 +7,6 @@ target_link_libraries(acceptor_model PUBLIC quorate_backends)
 add_library(scripted_server STATIC scripted_server.cpp)
 target_link_libraries(scripted_server PUBLIC acceptor_model PkgConfig::LUA51)
 
-# The linearizability checker, which has its own unit tests.
-add_library(replicate_history STATIC history.cpp)
-target_link_libraries(replicate_history PUBLIC quorate_backends)
-
 # The simulation runs the production coordinator among failing proxies and backends. Debug and
 # sanitizer builds are many times slower, so they run fewer seeds.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
@@ -23,12 +19,12 @@ else()
   set(scripted 2000)
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
-foreach(library acceptor_model history keyspace scripted_server)
+foreach(library acceptor_model keyspace scripted_server)
   list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${library}.cpp)
 endforeach()
 quorate_test_program(replicate_simulation ${sources})
 target_link_libraries(replicate_simulation PRIVATE quorate_replicate scripted_server
-  replicate_history)
+  quorate_canary)
 add_test(NAME simulation/replicate COMMAND replicate_simulation --seeds ${seeds})
 add_test(NAME simulation/replicate/twice
          COMMAND replicate_simulation --seeds ${again} --from 50000 --twice --allow-zero)

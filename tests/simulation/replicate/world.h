@@ -24,9 +24,9 @@
 #include <vector>
 
 #include "consensus/base/random.h"
+#include "proxy/drill/canary/history.h"
 #include "proxy/replicate/coordinator.h"
 #include "tests/simulation/replicate/counts.h"
-#include "tests/simulation/replicate/history.h"
 #include "tests/simulation/replicate/owned.h"
 #include "tests/simulation/replicate/profile.h"
 #include "tests/simulation/replicate/simulated_server.h"
@@ -36,6 +36,10 @@ namespace quorate::replicate_simulation {
 namespace acceptor = redis::acceptor;
 using base::Duration;
 using base::Instant;
+using canary::Event;
+using canary::History;
+using canary::Known;
+using canary::Verb;
 
 /// The wall time at which a world begins. A proxy's clock differs by at most the skew.
 inline constexpr std::chrono::microseconds kWallEpoch{1'000'000'000};

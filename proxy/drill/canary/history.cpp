@@ -1,4 +1,4 @@
-#include "tests/simulation/replicate/history.h"
+#include "proxy/drill/canary/history.h"
 
 #include <algorithm>
 #include <bit>
@@ -6,11 +6,12 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
+#include "consensus/base/text.h"
 
-namespace quorate::replicate_simulation {
+namespace quorate::canary {
 namespace {
 
-/// The content of a key: nothing, a string or a list.
+/// The content of a key: nothing ('-'), a string ('s'), a list ('l') or a set ('m').
 struct Value {
   char type = '-';
   bool expires = false;
@@ -29,15 +30,49 @@ struct Value {
 
 constexpr const char* kWrongType = "-WRONGTYPE";
 
+std::string increment(const Event& event, Value& value) {
+  const auto before = base::parse_integer<int64_t>(value.type == '-' ? "0" : value.parts[0]);
+  if (!before) return "-ERR value is not an integer or out of range\r\n";
+  const int64_t sum = *before + base::parse_integer<int64_t>(event.text).value_or(0);
+  value = {'s', value.expires, {std::to_string(sum)}};
+  return ":" + value.parts[0] + "\r\n";
+}
+
+std::string add_member(const Event& event, Value& value) {
+  value.type = 'm';
+  const auto place = std::ranges::lower_bound(value.parts, event.text);
+  if (place != value.parts.end() && *place == event.text) return ":0\r\n";
+  value.parts.insert(place, event.text);
+  return ":1\r\n";
+}
+
+/// Returns true if the command works on a key of this type.
+bool accepts(Verb verb, char type) {
+  if (type == '-') return true;
+  switch (verb) {
+    case Verb::kGet:
+    case Verb::kAppend:
+    case Verb::kIncrement: return type == 's';
+    case Verb::kPush:
+    case Verb::kPop:
+    case Verb::kRange: return type == 'l';
+    case Verb::kAdd:
+    case Verb::kMembers: return type == 'm';
+    case Verb::kSet:
+    case Verb::kSetExpiring:
+    case Verb::kSetIfAbsent:
+    case Verb::kDelete: break;
+  }
+  return true;
+}
+
 /// Returns the reply that Redis would give, and applies the command to `value`.
 std::string apply(const Event& event, Value& value) {
+  if (!accepts(event.verb, value.type)) return kWrongType;
   std::string reply;
-  const bool is_string = value.type == 's';
-  const bool is_list = value.type == 'l';
   const bool absent = value.type == '-';
   switch (event.verb) {
     case Verb::kGet:
-      if (is_list) return kWrongType;
       if (absent) return "_\r\n";
       wire::append_bulk(reply, value.parts[0]);
       return reply;
@@ -50,27 +85,26 @@ std::string apply(const Event& event, Value& value) {
       value = {'s', false, {event.text}};
       return "+OK\r\n";
     case Verb::kAppend:
-      if (is_list) return kWrongType;
       if (absent) value = {'s', false, {""}};
       value.parts[0] += event.text;
       wire::append_integer(reply, static_cast<int64_t>(value.parts[0].size()));
       return reply;
     case Verb::kDelete: value = {}; return absent ? ":0\r\n" : ":1\r\n";
     case Verb::kPush:
-      if (is_string) return kWrongType;
       value.type = 'l';
       value.parts.push_back(event.text);
       wire::append_integer(reply, static_cast<int64_t>(value.parts.size()));
       return reply;
     case Verb::kPop:
-      if (is_string) return kWrongType;
       if (absent) return "_\r\n";
       wire::append_bulk(reply, value.parts.front());
       value.parts.erase(value.parts.begin());
       if (value.parts.empty()) value = {};
       return reply;
+    case Verb::kIncrement: return increment(event, value);
+    case Verb::kAdd: return add_member(event, value);
     case Verb::kRange:
-      if (is_string) return kWrongType;
+    case Verb::kMembers:
       wire::append_array(reply, value.parts.size());
       for (const std::string& part : value.parts) wire::append_bulk(reply, part);
       return reply;
@@ -88,12 +122,13 @@ std::string apply(const Event& event, Value& value) {
 /// - If several equivalent unknown operations could be next, only the first is tried.
 class Search {
  public:
-  explicit Search(std::vector<Event> events)
-      : events_(std::move(events)),
+  Search(std::vector<Event> events, uint64_t steps)
+      : steps_left_(steps),
+        events_(std::move(events)),
         sent_before_(events_.size()),
         shows_(events_.size()),
         texts_(events_.size()) {
-    ASSERT(events_.size() <= 64);
+    ASSERT(events_.size() <= History::kMostEvents);
     for (size_t i = 0; i < events_.size(); ++i) {
       if (events_[i].known == Known::kFailed) continue;
       const bool is_acknowledged = events_[i].known == Known::kSucceeded;
@@ -109,7 +144,11 @@ class Search {
     look_for_texts();
   }
 
+  bool has_given_up() const { return steps_left_ == 0; }
+
   bool found(uint64_t done, const Value& value) {
+    if (has_given_up()) return false;
+    --steps_left_;
     place_what_changes_nothing(done, value);
     if ((done & must_) == must_) return true;
     if (is_hopeless(done, value) || was_tried(done, value)) return false;
@@ -127,11 +166,16 @@ class Search {
  private:
   static uint64_t bit(size_t index) { return uint64_t{1} << index; }
   static bool is_read(const Event& event) {
-    return event.verb == Verb::kGet || event.verb == Verb::kRange;
+    return event.verb == Verb::kGet || event.verb == Verb::kRange || event.verb == Verb::kMembers;
+  }
+  /// Returns true if the operation's text must stay as it is. The rules about texts leave it out.
+  static bool keeps_text(const Event& event) {
+    return event.verb == Verb::kIncrement || event.verb == Verb::kAdd;
   }
   /// Returns true if the operation writes its own text.
   static bool is_writer(const Event& event) {
-    return !is_read(event) && event.verb != Verb::kDelete && event.verb != Verb::kPop;
+    return !is_read(event) && !keeps_text(event) && event.verb != Verb::kDelete &&
+           event.verb != Verb::kPop;
   }
 
   /// Finds the texts ("v" and a number) that each reply shows. Makes all other texts alike.
@@ -150,7 +194,7 @@ class Search {
       shown |= shows_[i];
     }
     for (size_t i = 0; i < events_.size(); ++i) {
-      if ((shown & bit(i)) != 0) continue;
+      if ((shown & bit(i)) != 0 || keeps_text(events_[i])) continue;
       writers_.erase(events_[i].text);
       events_[i].text.assign(is_writer(events_[i]) ? events_[i].text.size() : 0, '~');
     }
@@ -230,6 +274,7 @@ class Search {
     return false;
   }
 
+  uint64_t steps_left_;
   std::vector<Event> events_;
   // per event: its client's earlier acknowledged events
   std::vector<uint64_t> sent_before_;
@@ -260,11 +305,21 @@ std::optional<std::string> History::read_after_its_time(base::Duration skew) con
   return std::nullopt;
 }
 
+std::optional<bool> History::is_linearizable(uint64_t steps) const {
+  Search search(events_, steps);
+  if (search.found(0, Value{})) return true;
+  return search.has_given_up() ? std::nullopt : std::optional(false);
+}
+
 std::optional<std::string> History::violation() const {
-  if (Search(events_).found(0, Value{})) return std::nullopt;
-  std::string text = "not linearizable:";
-  constexpr const char* kVerbs[] = {"get",    "set",  "setpx", "setnx", "append",
-                                    "delete", "push", "pop",   "range"};
+  if (is_linearizable(UINT64_MAX) == true) return std::nullopt;
+  return "not linearizable:" + describe();
+}
+
+std::string History::describe() const {
+  std::string text;
+  constexpr const char* kVerbs[] = {"get",  "set", "setpx", "setnx", "append", "delete",
+                                    "push", "pop", "range", "incr",  "add",    "members"};
   constexpr const char* kKnown[] = {"open", "ok", "failed", "unknown"};
   for (const Event& event : events_) {
     std::string reply = event.reply;
@@ -280,4 +335,4 @@ std::optional<std::string> History::violation() const {
   return text;
 }
 
-}  // namespace quorate::replicate_simulation
+}  // namespace quorate::canary

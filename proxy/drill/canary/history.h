@@ -4,6 +4,8 @@
 // operation with an unknown outcome may take effect at any time after it began, or never. A failed
 // operation must have no effect. One client's operations take effect in the order in which they
 // were sent.
+//
+// The canaries of a drill and the simulation of quorum pools use this search.
 #pragma once
 
 #include <cstdint>
@@ -14,9 +16,10 @@
 
 #include "consensus/base/time.h"
 
-namespace quorate::replicate_simulation {
+namespace quorate::canary {
 
-/// The commands that the checker understands. An event's `text` is the value or the element.
+/// The commands that the checker understands. An event's `text` is the value or the element:
+/// "v" and a number, which no other event of the history has.
 enum class Verb : uint8_t {
   kGet,
   kSet,
@@ -26,7 +29,10 @@ enum class Verb : uint8_t {
   kDelete,
   kPush,
   kPop,
-  kRange
+  kRange,
+  kIncrement,  ///< `text` is the amount
+  kAdd,        ///< adds a member to a set
+  kMembers,    ///< the reply is an array in ascending order
 };
 
 enum class Known : uint8_t { kOpen, kSucceeded, kFailed, kUnknown };
@@ -44,14 +50,20 @@ struct Event {
 
 class History {
  public:
+  static constexpr size_t kMostEvents = 64;
+
   size_t add(Event event) {
     events_.push_back(std::move(event));
     return events_.size() - 1;
   }
   Event& at(size_t index) { return events_[index]; }
   size_t size() const { return events_.size(); }
-  /// Returns a description if the history is not linearizable. A value with a time to live may
-  /// vanish once, because no client sees the moment of expiry.
+  /// Returns nullopt if the search has not decided within `steps`. A value with a time to live may
+  /// vanish once, because no client sees the moment of expiry. REQUIRES: size() <= kMostEvents.
+  std::optional<bool> is_linearizable(uint64_t steps) const;
+  /// Returns one line for each event; each line begins with a line end.
+  std::string describe() const;
+  /// Returns a description if the history is not linearizable. The search has no bound.
   std::optional<std::string> violation() const;
   /// Returns a description if a read returned a value that expired at least `skew` before the read.
   std::optional<std::string> read_after_its_time(base::Duration skew) const;
@@ -60,4 +72,4 @@ class History {
   std::vector<Event> events_;
 };
 
-}  // namespace quorate::replicate_simulation
+}  // namespace quorate::canary

@@ -1,5 +1,5 @@
-// Compares the replicate simulation's checker with a brute-force checker on short histories.
-#include "tests/simulation/replicate/history.h"
+// Compares the search for linearizability with a brute-force checker on short histories.
+#include "proxy/drill/canary/history.h"
 
 #include <doctest/doctest.h>
 
@@ -9,7 +9,7 @@
 
 #include "consensus/base/random.h"
 
-namespace quorate::replicate_simulation {
+namespace quorate::canary {
 namespace {
 
 base::Instant at(int64_t us) { return base::Instant(std::chrono::microseconds(us)); }
@@ -166,4 +166,4 @@ TEST_CASE("history: many operations with unknown ends do not make the search lon
 }
 
 }  // namespace
-}  // namespace quorate::replicate_simulation
+}  // namespace quorate::canary

@@ -1,0 +1,223 @@
+#include "proxy/drill/canary/commands.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "backends/wire/resp_reply.h"
+#include "backends/wire/resp_tree.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+
+namespace quorate::canary {
+
+namespace {
+
+using cluster::Protocol;
+using wire::RespTree;
+
+constexpr const char* kBadReply = "bad reply";
+
+/// The key's number is part of each value, so the reply for another key cannot pass.
+std::string stem_of(const Key& key) { return "k" + std::to_string(key.number) + "w"; }
+
+std::string value_of(const Key& key, uint32_t write) {
+  if (key.shape == Shape::kCounter) return std::to_string(amount_of(write));
+  return stem_of(key) + std::to_string(write);
+}
+
+const char* verb_of(Protocol protocol, Shape shape) {
+  const bool is_redis = protocol == Protocol::kRedis;
+  if (shape == Shape::kRegister) return is_redis ? "SET" : "set";
+  if (shape == Shape::kCounter) return is_redis ? "INCRBY" : "incr";
+  return is_redis ? "SADD" : "append";
+}
+
+std::string resp(std::initializer_list<std::string_view> words) {
+  std::string bytes;
+  wire::append_command(bytes, words);
+  return bytes;
+}
+
+Request redis_request(const Order& order, const std::string& life) {
+  const Key& key = order.key;
+  if (order.action == Action::kDelete) return {{resp({"DEL", key.name})}};
+  if (order.action == Action::kRead) {
+    return {{resp({key.shape == Shape::kSet ? "SMEMBERS" : "GET", key.name})}};
+  }
+  const std::string value = value_of(key, order.write);
+  if (key.shape == Shape::kRegister) return {{resp({"SET", key.name, value, "EX", life})}};
+  return {{resp({verb_of(Protocol::kRedis, key.shape), key.name, value}),
+           resp({"EXPIRE", key.name, life})}};
+}
+
+Request memcached_request(const Order& order, const std::string& life) {
+  const Key& key = order.key;
+  if (order.action == Action::kDelete) return {{"delete " + key.name + "\r\n"}};
+  if (order.action == Action::kRead) return {{"get " + key.name + "\r\n"}};
+  const auto store = [&](const std::string& verb, const std::string& data) {
+    return verb + " " + key.name + " 0 " + life + " " + std::to_string(data.size()) + "\r\n" +
+           data + "\r\n";
+  };
+  const std::string value = value_of(key, order.write);
+  if (key.shape == Shape::kRegister) return {{store("set", value)}};
+  if (key.shape == Shape::kSet) return {{store("add", ""), store("append", value + " ")}, 1};
+  return {{store("add", "0"), "incr " + key.name + " " + value + "\r\n"}, 1};
+}
+
+void add_value(const Key& key, std::string_view value, Sight& sight) {
+  const std::string stem = stem_of(key);
+  const auto write = value.starts_with(stem)
+                         ? base::parse_integer<uint32_t>(value.substr(stem.size()))
+                         : std::nullopt;
+  if (!write || *write >= kWritesPerKey) {
+    sight.is_foreign = true;
+    return;
+  }
+  sight.twice |= sight.once & Writes{1} << *write;
+  sight.once |= Writes{1} << *write;
+}
+
+Sight sight_of_count(std::optional<int64_t> count) {
+  if (!count || *count < 0 || *count >= amount_of(kWritesPerKey)) return {.is_foreign = true};
+  Sight sight;
+  for (uint32_t write = 0; write < kWritesPerKey; ++write) {
+    const int64_t times = *count / amount_of(write) % 4;
+    if (times >= 1) sight.once |= Writes{1} << write;
+    if (times >= 2) sight.twice |= Writes{1} << write;
+  }
+  return sight;
+}
+
+Sight sight_of_text(const Key& key, std::string_view text) {
+  while (text.ends_with(' ')) text.remove_suffix(1);  // memcached may pad a counter
+  if (key.shape == Shape::kCounter) return sight_of_count(base::parse_integer<int64_t>(text));
+  Sight sight;
+  while (!text.empty()) {
+    const size_t end = key.shape == Shape::kSet ? text.find(' ') : std::string_view::npos;
+    add_value(key, text.substr(0, end), sight);
+    text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
+  }
+  return sight;
+}
+
+Reply success(Sight sight = {}) { return {Known::kSucceeded, sight, {}}; }
+
+/// Returns the first word of an error if it looks like a code. The rest may hold anything.
+std::string code_of(std::string_view error) {
+  constexpr size_t kLongestCode = 24;
+  const std::string_view word = error.substr(0, error.find(' '));
+  const bool is_code =
+      !word.empty() && word.size() <= kLongestCode &&
+      std::ranges::all_of(word, [](char c) { return (c >= 'A' && c <= 'Z') || c == '_'; });
+  return std::string(is_code ? word : "ERR");
+}
+
+Reply read_error(const Order& order, std::string_view error, bool is_quorate) {
+  // A server sends these instead of running a command. Another proxy may send ERR at any time.
+  constexpr auto kRefusals = std::to_array<std::string_view>(
+      {"ASK", "BUSY", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "MISCONF", "MOVED", "NOAUTH",
+       "NOPERM", "NOREPLICAS", "OOM", "READONLY", "TRYAGAIN", "WRONGTYPE", "NOT_FOUND",
+       "NOT_STORED"});
+  if (error.find("INDETERMINATE") != std::string_view::npos) {
+    return no_reply(order, "INDETERMINATE");
+  }
+  std::string code = code_of(error);
+  const bool is_refusal = is_quorate ? error.find("the reply") == std::string_view::npos
+                                     : std::ranges::count(kRefusals, code) != 0;
+  if (!is_refusal) return no_reply(order, std::move(code));
+  return {Known::kFailed, {}, error.ends_with(" unavailable") ? "unavailable" : std::move(code)};
+}
+
+Reply read_redis_value(const Order& order, const RespTree& reply) {
+  if (order.key.shape != Shape::kSet) {
+    if (reply.kind == RespTree::Kind::kNil) return success();
+    if (reply.kind != RespTree::Kind::kText) return no_reply(order, kBadReply);
+    return success(sight_of_text(order.key, reply.text));
+  }
+  if (reply.kind != RespTree::Kind::kArray) return no_reply(order, kBadReply);
+  Sight sight;
+  for (const RespTree& member : reply.elements) add_value(order.key, member.text, sight);
+  return success(sight);
+}
+
+Reply read_redis(const Order& order, std::string_view bytes, bool is_quorate) {
+  const auto parsed = wire::parse_resp_tree(bytes);
+  if (!parsed) return no_reply(order, kBadReply);
+  const RespTree& reply = parsed.value();
+  if (reply.kind == RespTree::Kind::kError) return read_error(order, reply.text, is_quorate);
+  if (order.action == Action::kRead) return read_redis_value(order, reply);
+  if (order.action == Action::kDelete) return success();
+  if (order.key.shape == Shape::kRegister) {
+    return bytes == "+OK\r\n" ? success() : no_reply(order, kBadReply);
+  }
+  if (reply.kind != RespTree::Kind::kInteger) return no_reply(order, kBadReply);
+  if (order.key.shape == Shape::kCounter) return success(sight_of_count(reply.integer));
+  return success({.twice = reply.integer == 0 ? Writes{1} << order.write : 0});
+}
+
+Reply read_memcached(const Order& order, std::string_view bytes, bool is_quorate) {
+  constexpr std::string_view kEnd = "\r\nEND\r\n";
+  const std::string_view line = bytes.substr(0, bytes.find("\r\n"));
+  if (order.action == Action::kRead) {
+    if (line == "END") return success();
+    const size_t head = line.size() + 2;
+    if (line.starts_with("VALUE " + order.key.name + " ") && bytes.size() >= head + kEnd.size()) {
+      return success(
+          sight_of_text(order.key, bytes.substr(head, bytes.size() - head - kEnd.size())));
+    }
+  } else if (order.action == Action::kDelete) {
+    if (line == "DELETED" || line == "NOT_FOUND") return success();
+  } else if (order.key.shape != Shape::kCounter) {
+    if (line == "STORED") return success();
+  } else if (!line.empty() && base::is_digit(line.front())) {
+    return success(sight_of_text(order.key, line));
+  }
+  const std::string code = code_of(line);
+  if (!code.ends_with("ERROR") && !code.starts_with("NOT_")) return no_reply(order, kBadReply);
+  return read_error(order, line, is_quorate);
+}
+
+std::optional<size_t> memcached_reply_size(std::string_view bytes) {
+  constexpr std::string_view kEnd = "\r\nEND\r\n";
+  const size_t line_end = bytes.find("\r\n");
+  if (line_end == std::string_view::npos) return 0;
+  const std::string_view line = bytes.substr(0, line_end);
+  if (!line.starts_with("VALUE ")) return line_end + 2;
+  const auto length = base::parse_integer<uint32_t>(line.substr(line.rfind(' ') + 1));
+  if (!length) return std::nullopt;
+  const size_t size = line_end + 2 + *length + kEnd.size();
+  if (bytes.size() < size) return 0;
+  return bytes.substr(0, size).ends_with(kEnd) ? std::optional(size) : std::nullopt;
+}
+
+}  // namespace
+
+Request request_for(Protocol protocol, const Order& order, std::chrono::seconds life) {
+  const std::string seconds = std::to_string(life.count());
+  return protocol == Protocol::kRedis ? redis_request(order, seconds)
+                                      : memcached_request(order, seconds);
+}
+
+std::string describe_write(Protocol protocol, const Key& key, uint32_t write) {
+  return verb_of(protocol, key.shape) + (" " + key.name) + " " + value_of(key, write);
+}
+
+std::optional<size_t> reply_size(Protocol protocol, std::string_view bytes) {
+  if (bytes.empty()) return 0;
+  if (protocol != Protocol::kRedis) return memcached_reply_size(bytes);
+  const auto progress = wire::ReplyScanner().feed(bytes.data(), bytes.data() + bytes.size());
+  if (progress.broken) return std::nullopt;
+  return progress.done ? progress.consumed : 0;
+}
+
+Reply read_reply(Protocol protocol, const Order& order, std::string_view bytes, bool is_quorate) {
+  return protocol == Protocol::kRedis ? read_redis(order, bytes, is_quorate)
+                                      : read_memcached(order, bytes, is_quorate);
+}
+
+Reply no_reply(const Order& order, std::string why) {
+  return {order.action == Action::kWrite ? Known::kUnknown : Known::kFailed, {}, std::move(why)};
+}
+
+}  // namespace quorate::canary
