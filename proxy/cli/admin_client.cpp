@@ -1,7 +1,6 @@
 #include "proxy/cli/admin_client.h"
 
 #include <algorithm>
-#include <chrono>
 #include <ostream>
 
 #include "proxy/admin/token.h"
@@ -13,7 +12,6 @@ namespace quorate::cli {
 
 namespace {
 
-constexpr base::Duration kAnswerPatience = std::chrono::seconds(30);
 constexpr size_t kLongestLine = 8192;
 constexpr size_t kLongestBody = size_t{64} << 20;
 
@@ -38,7 +36,7 @@ std::string exchange(io::BlockingSocket& socket, const std::string& request, Adm
 }
 
 AdminAnswer ask(const std::string& admin, const std::string& head, const std::string& body,
-                bool with_token, std::ostream& err) {
+                bool with_token, base::Duration patience, std::ostream& err) {
   AdminAnswer answer;
   const auto address = config::parse_address(admin);
   if (!address.ok()) {
@@ -59,7 +57,7 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
   }
   request +=
       "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
-  auto connected = io::BlockingSocket::connect(address.value(), kAnswerPatience);
+  auto connected = io::BlockingSocket::connect(address.value(), patience);
   std::string problem = connected.ok() ? "" : connected.error();
   if (connected.ok()) {
     io::BlockingSocket socket = std::move(connected).value();
@@ -79,13 +77,14 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
 
 }  // namespace
 
-AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err) {
-  return ask(admin, "GET " + path, {}, false, err);
+AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
+                      base::Duration patience) {
+  return ask(admin, "GET " + path, {}, false, patience, err);
 }
 
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
-                       std::ostream& err) {
-  return ask(admin, "POST " + path, body, true, err);
+                       std::ostream& err, base::Duration patience) {
+  return ask(admin, "POST " + path, body, true, patience, err);
 }
 
 std::string shown(const nlohmann::ordered_json& value) {

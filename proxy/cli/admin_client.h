@@ -1,13 +1,18 @@
 // A blocking HTTP client with which commands call the admin port of a running proxy.
 #pragma once
 
+#include <chrono>
 #include <iosfwd>
 #include <optional>
 #include <string>
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/base/time.h"
+
 namespace quorate::cli {
+
+inline constexpr base::Duration kAnswerPatience = std::chrono::seconds(30);
 
 struct AdminAnswer {
   int exit_code = 0;  ///< kExitUsage or kExitUnreachable if there was no reply
@@ -17,10 +22,11 @@ struct AdminAnswer {
 };
 
 /// Sends a GET to the address `admin`. Prints the reason on `err` if there is no reply.
-AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err);
+AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
+                      base::Duration patience = kAnswerPatience);
 /// Sends a POST with the token that the proxy has stored for its user.
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
-                       std::ostream& err);
+                       std::ostream& err, base::Duration patience = kAnswerPatience);
 
 /// Returns kExitOk for a usable reply. Otherwise prints the problem and returns its exit code.
 int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err);

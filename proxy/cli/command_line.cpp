@@ -12,6 +12,7 @@
 #include "proxy/cli/change_command.h"
 #include "proxy/cli/check_command.h"
 #include "proxy/cli/cluster_command.h"
+#include "proxy/cli/drill_options.h"
 #include "proxy/cli/import_command.h"
 #include "proxy/cli/output_form.h"
 #include "proxy/cli/playground_command.h"
@@ -32,7 +33,8 @@ namespace quorate::cli {
 namespace {
 
 constexpr const char* kFooter =
-    "Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 no quorum.\n"
+    "Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 no quorum,\n"
+    "6 a drill's hypothesis did not hold.\n"
     "Configuration: conf/quorate.toml lists every key, its unit and its default.";
 
 bool is_terminal(int descriptor) { return ::isatty(descriptor) != 0; }
@@ -406,6 +408,8 @@ int run_command_line(int argc, char** argv) {
   add_unpause_command(*app.get_subcommand("pool"), unpause_options, result);
   std::string voter_file;
   add_voter_key_command(*app.get_subcommand("member"), voter_file, result);
+
+  add_drill_commands(app, result);
 
   ReloadOptions reload_options;
   auto* reload = app.add_subcommand("reload", "make a running proxy read its configuration again");

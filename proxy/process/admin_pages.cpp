@@ -133,6 +133,7 @@ void AdminPages::status(std::function<void(std::string)> answer) {
   queries_.gather_reports(
       [this, answer = std::move(answer)](const std::vector<control::WorkerReport>& reports) {
         StatusPage page{.facts = from_.facts,
+                        .settings = from_.settings,
                         .phase = from_.phase == Phase::kServing ? "serving" : "draining",
                         .plan = from_.topology.plan(),
                         .map = from_.topology.map(),

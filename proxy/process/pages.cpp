@@ -10,6 +10,7 @@
 #include "proxy/control/metrics.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
+#include "proxy/process/pool_terms.h"
 #include "proxy/process/slot_alarms.h"
 
 namespace quorate::process {
@@ -208,6 +209,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
     }
   }
   json["clients"] = clients;
+  describe_terms(page, pool, json);
   for (const relay::PrefixPlan& rule : pool.prefixes) json["prefixes"].push_back(prefix_json(rule));
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
     json["rules"] = rules_json(agreed->rules, page.standing.role == "alone");

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "consensus/cluster/reconfiguration.h"
+#include "proxy/config/settings.h"
 #include "proxy/control/health.h"
 #include "proxy/control/report.h"
 #include "proxy/member/membership.h"
@@ -20,6 +21,7 @@ namespace quorate::process {
 
 struct StatusPage {
   const relay::ProcessFacts& facts;
+  const config::Settings& settings;
   std::string phase;
   const relay::ServingPlan& plan;
   const cluster::ClusterMap& map;

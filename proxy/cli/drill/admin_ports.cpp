@@ -1,0 +1,95 @@
+#include "proxy/cli/drill/admin_ports.h"
+
+#include <fmt/format.h>
+
+#include <optional>
+#include <sstream>
+#include <thread>
+
+#include "proxy/io/clock.h"
+
+namespace quorate::cli {
+
+namespace {
+
+std::string bare_line(std::string text) {
+  constexpr std::string_view kProgram = "quorate: ";
+  if (text.starts_with(kProgram)) text.erase(0, kProgram.size());
+  return text.substr(0, text.find('\n'));
+}
+
+DrillProblem problem_of(const std::string& admin, const AdminAnswer& answer, std::string printed) {
+  if (answer.exit_code != kExitOk) return {answer.exit_code, bare_line(std::move(printed)), true};
+  std::string text = field<std::string>(answer.body, "text");
+  if (text.empty()) {
+    text = fmt::format("{} answered {}: {:.200}", admin, answer.status, bare_line(answer.text));
+  }
+  const bool lacks_leader = answer.status == 503 || answer.status == 504;
+  return {lacks_leader ? kExitNoQuorum : kExitFailed, std::move(text), answer.status == 504};
+}
+
+}  // namespace
+
+DrillResult<AdminPorts::Json> AdminPorts::ask(const Request& request) {
+  std::optional<DrillProblem> problem;
+  bool may_have_acted = false;
+  const size_t first = preferred_;
+  for (size_t tried = 0; tried < addresses_.size(); ++tried) {
+    const size_t index = (first + tried) % addresses_.size();
+    std::ostringstream printed;
+    AdminAnswer answer = request(addresses_[index], printed);
+    if (answer.exit_code == kExitOk && answer.status == 200 && answer.body.is_object()) {
+      preferred_ = index;
+      return std::move(answer.body);
+    }
+    DrillProblem found = problem_of(addresses_[index], answer, printed.str());
+    may_have_acted = may_have_acted || found.may_have_acted;
+    if (!problem ||
+        (problem->exit_code == kExitUnreachable && found.exit_code != kExitUnreachable)) {
+      problem = std::move(found);
+    }
+    if (answer.status == 409) break;  // every proxy would refuse
+  }
+  DrillProblem result = problem.value_or(DrillProblem{});
+  result.may_have_acted = may_have_acted;
+  return base::Failure{std::move(result)};
+}
+
+DrillResult<AdminPorts::Json> AdminPorts::get(const std::string& path, base::Duration patience) {
+  return ask([&](const std::string& admin, std::ostream& err) {
+    return admin_get(admin, path, err, patience);
+  });
+}
+
+DrillResult<AdminPorts::Json> AdminPorts::post(const std::string& path, const std::string& body,
+                                               base::Duration patience) {
+  return ask([&](const std::string& admin, std::ostream& err) {
+    return admin_post(admin, path, body, err, patience);
+  });
+}
+
+DrillResult<AdminPorts::Json> AdminPorts::order(const Json& body) {
+  const base::Instant deadline = io::monotonic_now() + kElectionPatience;
+  bool may_have_acted = false;
+  while (true) {
+    auto answer = post("/api/v1/drill", json_text(body));
+    if (answer.ok()) return answer;
+    DrillProblem problem = answer.error();
+    may_have_acted = problem.may_have_acted = may_have_acted || problem.may_have_acted;
+    if (problem.exit_code != kExitNoQuorum || io::monotonic_now() >= deadline) {
+      return base::Failure{std::move(problem)};
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  }
+}
+
+std::string json_text(const nlohmann::ordered_json& json, int indent) {
+  return json.dump(indent, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+}
+
+const nlohmann::ordered_json& part(const nlohmann::ordered_json& object, const char* key) {
+  static const nlohmann::ordered_json kNothing;
+  return object.contains(key) ? object.at(key) : kNothing;
+}
+
+}  // namespace quorate::cli

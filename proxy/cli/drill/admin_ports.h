@@ -1,0 +1,73 @@
+// AdminPorts: the proxies that `--admin` names, asked as one. A request goes to the proxy that
+// answered last, and to the others if that one fails. Any thread may call it.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "consensus/base/result.h"
+#include "consensus/base/time.h"
+#include "proxy/cli/admin_client.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::cli {
+
+/// Why a drill's command cannot go on.
+struct DrillProblem {
+  int exit_code = kExitFailed;
+  std::string text;
+  bool may_have_acted = false;  ///< the request may have taken effect
+};
+
+template <typename T>
+using DrillResult = base::Result<T, DrillProblem>;
+
+/// Enough for a proxy that is busy, and short enough to go on to the next one.
+inline constexpr base::Duration kShortPatience = std::chrono::seconds(3);
+inline constexpr base::Duration kLongPatience = std::chrono::seconds(15);
+/// How long a command waits for the cluster to have a leader again.
+inline constexpr base::Duration kElectionPatience = std::chrono::seconds(5);
+
+class AdminPorts {
+ public:
+  using Json = nlohmann::ordered_json;
+
+  explicit AdminPorts(std::vector<std::string> addresses) : addresses_(std::move(addresses)) {}
+
+  const std::vector<std::string>& addresses() const { return addresses_; }
+
+  /// Both return the JSON object of an answer with status 200.
+  DrillResult<Json> get(const std::string& path, base::Duration patience = kLongPatience);
+  DrillResult<Json> post(const std::string& path, const std::string& body,
+                         base::Duration patience = kLongPatience);
+  /// Sends an order to the desk. Repeats it for a few seconds while the cluster has no leader.
+  DrillResult<Json> order(const Json& body);
+
+ private:
+  using Request = std::function<AdminAnswer(const std::string& admin, std::ostream& err)>;
+
+  DrillResult<Json> ask(const Request& request);
+
+  const std::vector<std::string> addresses_;
+  std::atomic<size_t> preferred_ = 0;
+};
+
+std::string json_text(const nlohmann::ordered_json& json, int indent = -1);
+
+/// Returns the member `key` of a reply. Returns `otherwise` if it is missing or has another type.
+template <typename T>
+T field(const nlohmann::ordered_json& object, const char* key, T otherwise = {}) try {
+  return object.contains(key) ? object.at(key).get<T>() : otherwise;
+} catch (const nlohmann::json::exception&) {
+  return otherwise;
+}
+
+/// Returns the member `key` of a reply, or null.
+const nlohmann::ordered_json& part(const nlohmann::ordered_json& object, const char* key);
+
+}  // namespace quorate::cli

@@ -1,0 +1,213 @@
+#include "proxy/cli/drill/drill_command.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <iostream>
+#include <memory>
+#include <utility>
+
+#include "proxy/cli/canaries/endpoint_url.h"
+#include "proxy/cli/drill/drill_run.h"
+#include "proxy/cli/drill/drill_targets.h"
+#include "proxy/cli/drill/kept_drills.h"
+#include "proxy/cli/drill/report_files.h"
+#include "proxy/cli/drill/scenario_file.h"
+#include "proxy/cli/drill/scenario_options.h"
+#include "proxy/config/document.h"
+#include "proxy/config/substitution.h"
+#include "proxy/config/utf8.h"
+#include "proxy/drill/report/report.h"
+
+namespace quorate::cli {
+
+namespace {
+
+/// One command from its options to its exit code. Each stage returns kExitOk to go on.
+class DrillCall {
+ public:
+  DrillCall(const DrillOptions& options, std::ostream& out, std::ostream& err)
+      : options_(options), out_(out), err_(err), ports_(options.admins) {}
+
+  int run() {
+    int code = read();
+    if (code == kExitOk) code = options_.endpoint ? plan_at_endpoint() : plan_at_fleet();
+    if (code == kExitOk) code = review();
+    if (code != kExitOk || options_.dry_run) return code;
+    code = confirm();
+    return code == kExitOk ? conduct() : code;
+  }
+
+ private:
+  int fail(int exit_code, std::string text) { return complain({exit_code, std::move(text)}, err_); }
+
+  int read() {
+    if (options_.verb == "run") {
+      if (const int code = read_drill_file(); code != kExitOk) return code;
+    } else if (options_.verb == "repeat") {
+      auto kept = kept_scenario(ports_, options_.number);
+      if (!kept.ok()) return complain(kept.error(), err_);
+      scenario_ = std::move(kept).value();
+    }
+    const std::string problem = apply_options(options_, scenario_);
+    return problem.empty() ? kExitOk : fail(kExitUsage, problem);
+  }
+
+  int read_drill_file() {
+    const auto text = config::read_file(options_.file, config::kLargestDocument);
+    if (!text.ok()) return fail(kExitConfiguration, options_.file + ": " + text.error());
+    auto scenario = read_scenario(text.value(), options_.file);
+    if (!scenario.ok()) {
+      const bool is_terminal = ::isatty(STDERR_FILENO) != 0;
+      err_ << config::render(scenario.error(),
+                             is_terminal ? config::Colour::kAlways : config::Colour::kNever);
+      return kExitConfiguration;
+    }
+    scenario_ = std::move(scenario).value();
+    if (scenario_.kind.empty()) scenario_.kind = std::filesystem::path(options_.file).filename();
+    return kExitOk;
+  }
+
+  int plan_at_endpoint() {
+    const auto imitated =
+        std::ranges::find(scenario_.steps, drill::Step::Kind::kFault, &drill::Step::kind);
+    if (imitated != scenario_.steps.end()) {
+      return fail(kExitUsage, fmt::format("step {}: only quorate can imitate a fault; with "
+                                          "--endpoint, a step needs run and undo",
+                                          imitated - scenario_.steps.begin() + 1));
+    }
+    const auto url = canaries::parse_endpoint_url(*options_.endpoint);
+    if (!url.ok()) return fail(kExitUsage, "--endpoint: " + url.error());
+    const std::string name = public_url(*options_.endpoint);
+    scenario_.kind += " at " + name;
+    plan_ = drill::plan_for_endpoint(scenario_, name);
+    site_ = endpoint_site(*options_.endpoint, options_.folder);
+    return kExitOk;
+  }
+
+  int plan_at_fleet() {
+    auto surveyed = survey_fleet(ports_);
+    if (!surveyed.ok()) return complain(surveyed.error(), err_);
+    Survey survey = std::move(surveyed).value();
+    for (const std::string& warning : survey.warnings) {
+      err_ << "warning: " << config::printable(warning) << "\n";
+    }
+    if (!survey.running.empty()) {
+      return fail(kExitFailed,
+                  "refused: " + survey.running + " still runs; `quorate drill stop` ends it");
+    }
+    const std::string unknown = resolve_targets(scenario_, survey.fleet);
+    if (!unknown.empty()) return fail(kExitFailed, unknown);
+    plan_ = drill::plan_drill(scenario_, survey.fleet);
+    for (drill::PoolRecord& pool : plan_.pools) {
+      if (survey.listeners.contains(pool.name)) continue;
+      pool.without_canaries = "the pool has no listener that this machine reaches";
+    }
+    site_ = fleet_site(ports_, std::move(survey), options_.beyond_quorum);
+    return kExitOk;
+  }
+
+  /// Shows the plan, and refuses it if it goes too far.
+  int review() {
+    const std::vector<std::string> lines = drill::plan_lines(scenario_, plan_);
+    const std::vector<std::string> refusals = plan_.refusals();
+    const bool is_refused = !refusals.empty() && !options_.beyond_quorum;
+    const bool is_json = options_.output == "json";
+    if (is_json && (options_.dry_run || is_refused)) {
+      out_ << json_text(plan_json(lines, is_refused), 2) << "\n";
+    } else {
+      std::ostream& stream = options_.dry_run ? out_ : err_;
+      for (const std::string& line : lines) stream << config::printable(line) << "\n";
+      stream << std::flush;
+    }
+    for (const std::string& refusal : refusals) {
+      err_ << (is_refused ? "quorate: refused: " : "warning: beyond the quorum: ")
+           << config::printable(refusal) << "\n";
+    }
+    if (is_refused) return fail(kExitFailed, "nothing was done; --beyond-quorum does it anyway");
+    const std::string problem = options_.dry_run ? "" : prepare_report_files(options_);
+    return problem.empty() ? kExitOk : fail(kExitFailed, problem);
+  }
+
+  AdminPorts::Json plan_json(const std::vector<std::string>& lines, bool is_refused) const {
+    using Json = AdminPorts::Json;
+    const auto limit = [](const auto& value) { return value ? Json(*value) : Json(); };
+    const auto millis = [](const std::optional<base::Duration>& time) {
+      return time ? Json(*time / std::chrono::milliseconds(1)) : Json();
+    };
+    Json pools = Json::array();
+    for (const drill::PoolRecord& pool : plan_.pools) {
+      pools.push_back({{"name", pool.name},
+                       {"keys_hit", pool.keys_hit},
+                       {"expected", pool.expected},
+                       {"hypothesis",
+                        {{"lost_writes", limit(pool.hypothesis.lost_writes)},
+                         {"longest_pause_ms", millis(pool.hypothesis.longest_pause)},
+                         {"errors", limit(pool.hypothesis.errors)},
+                         {"whole_within_ms", millis(pool.hypothesis.whole_within)}}}});
+    }
+    return {{"ok", !is_refused},
+            {"title", drill::title_of(scenario_)},
+            {"refusals", plan_.refusals()},
+            {"pools", std::move(pools)},
+            {"lines", lines}};
+  }
+
+  int confirm() {
+    const bool is_foreign = options_.verb == "repeat" && scenario_.has_commands();
+    if (options_.yes && !is_foreign) return kExitOk;
+    if (::isatty(STDIN_FILENO) == 0) {
+      if (!is_foreign) return fail(kExitUsage, "nothing was done; --yes does it without asking");
+      return fail(kExitUsage,
+                  fmt::format("nothing was done: the commands above come from a proxy, and --yes "
+                              "does not cover them; answer on a terminal, or save `quorate drill "
+                              "show {} -o toml`, read that file and run it",
+                              options_.number));
+    }
+    if (is_foreign) err_ << "the commands above come from a proxy; read them before you answer\n";
+    err_ << "do it? [y/N] " << std::flush;
+    std::string reply;
+    std::getline(std::cin, reply);
+    if (reply == "y" || reply == "yes") return kExitOk;
+    err_ << "nothing was done\n";
+    return kExitFailed;
+  }
+
+  int conduct() {
+    const Interruptions interruptions;
+    DrillScreen screen(err_, ::isatty(STDERR_FILENO) != 0);
+    const auto ran = DrillRun(scenario_, plan_, *site_, screen, interruptions).run();
+    if (!ran.ok()) return complain(ran.error(), err_);
+    const DrillOutcome& outcome = ran.value();
+    std::vector<std::string> files;
+    const bool is_written =
+        write_report_files(options_, outcome.number, outcome.report, files, err_);
+    const bool is_json = options_.output == "json";
+    out_ << (is_json ? outcome.report + "\n"
+                     : "\n" + drill::render_text(outcome.report, stdout_has_colour()));
+    std::ostream& stream = is_json ? err_ : out_;
+    if (!files.empty()) stream << fmt::format("  full report: {}\n", fmt::join(files, "  "));
+    if (!options_.endpoint)
+      stream << "  the same again: quorate drill repeat " << outcome.number << "\n";
+    out_ << std::flush;
+    return outcome.exit_code == kExitOk && !is_written ? kExitFailed : outcome.exit_code;
+  }
+
+  const DrillOptions& options_;
+  std::ostream& out_;
+  std::ostream& err_;
+  AdminPorts ports_;
+  drill::Scenario scenario_;
+  drill::DrillPlan plan_;
+  std::unique_ptr<DrillSite> site_;
+};
+
+}  // namespace
+
+int run_drill(const DrillOptions& options, std::ostream& out, std::ostream& err) {
+  return DrillCall(options, out, err).run();
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,117 @@
+#include "proxy/cli/drill/drill_targets.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "proxy/config/nearest.h"
+#include "proxy/drill/faults/objections.h"
+
+namespace quorate::cli {
+
+namespace {
+
+using KnownNames = std::set<std::string_view>;
+
+/// Returns an empty string if `name` is known.
+std::string unknown_name(std::string_view what, const std::string& name, KnownNames known) {
+  constexpr size_t kMostListed = 8;
+  known.erase("");
+  if (known.contains(name)) return {};
+  std::vector<std::string_view> names(known.begin(), known.end());
+  const std::string text = fmt::format(R"(there is no {} "{}")", what, name);
+  if (names.empty()) return fmt::format("{}, and no other {} either", text, what);
+  const std::string_view near = config::nearest(name, names);
+  if (!near.empty()) return fmt::format(R"({}; did you mean "{}"?)", text, near);
+  const bool has_more = names.size() > kMostListed;
+  names.resize(std::min(names.size(), kMostListed));
+  return fmt::format("{}; known: {}{}", text, fmt::join(names, ", "), has_more ? " …" : "");
+}
+
+std::string resolve_backends(std::vector<std::string>& names, const drill::Fleet& fleet) {
+  std::vector<std::string> addresses;
+  for (const std::string& name : names) {
+    KnownNames known;
+    KnownNames meant;
+    for (const drill::FleetPool& pool : fleet.pools) {
+      for (const drill::FleetBackend& backend : pool.backends) {
+        known.insert({backend.address, backend.name});
+        if (backend.name == name) meant.insert(backend.address);
+        // A server that has replaced another one may keep the old address as its name.
+        if (backend.address == name) meant.insert(backend.address);
+      }
+    }
+    if (meant.empty()) return unknown_name("backend", name, std::move(known));
+    if (meant.size() > 1 && !meant.contains(name)) {
+      return fmt::format(R"("{}" is the name of {}; use an address)", name,
+                         fmt::join(meant, " and "));
+    }
+    const std::string address(meant.contains(name) ? name : *meant.begin());
+    if (std::ranges::find(addresses, address) == addresses.end()) addresses.push_back(address);
+  }
+  names = std::move(addresses);
+  return {};
+}
+
+std::string objection_to_clients(const drill::Fault& fault, const drill::Fleet& fleet) {
+  for (const drill::FleetPool& pool : fleet.pools) {
+    const auto hit = std::ranges::find_first_of(pool.backends, fault.backends, {},
+                                                &drill::FleetBackend::address);
+    if (pool.consistency == "quorum" && hit != pool.backends.end()) {
+      return drill::objection_to_share(fault, pool.name, cluster::Consistency::kQuorum);
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string resolve_targets(drill::Step& step, const drill::Fleet& fleet) {
+  drill::Fault& fault = step.fault;
+  if (fleet.proxies.empty() &&
+      (step.hits_leader || !fault.proxies.empty() || !fault.side_a.empty())) {
+    return "this proxy has no [cluster], so only its backends and their zones can be drilled";
+  }
+  if (step.hits_leader && std::ranges::none_of(fleet.proxies, &drill::FleetProxy::leads)) {
+    return "the cluster has no leader now";
+  }
+  KnownNames proxies;
+  KnownNames zones;
+  for (const drill::FleetProxy& proxy : fleet.proxies) {
+    proxies.insert(proxy.name);
+    zones.insert(proxy.zone);
+  }
+  for (const auto* names : {&fault.proxies, &fault.side_a, &fault.side_b}) {
+    for (const std::string& name : *names) {
+      if (!proxies.contains(name)) return unknown_name("proxy", name, proxies);
+    }
+  }
+  if (fault.zone.empty()) {
+    const std::string unknown = resolve_backends(fault.backends, fleet);
+    return unknown.empty() ? objection_to_clients(fault, fleet) : unknown;
+  }
+  for (const drill::FleetPool& pool : fleet.pools) {
+    for (const drill::FleetBackend& backend : pool.backends) zones.insert(backend.zone);
+  }
+  return unknown_name("zone", fault.zone, std::move(zones));
+}
+
+std::string resolve_targets(drill::Scenario& scenario, const drill::Fleet& fleet) {
+  for (size_t index = 0; index < scenario.steps.size(); ++index) {
+    const std::string problem = resolve_targets(scenario.steps[index], fleet);
+    if (problem.empty()) continue;
+    return scenario.steps.size() > 1 ? fmt::format("step {}: {}", index + 1, problem) : problem;
+  }
+  KnownNames pools;
+  for (const drill::FleetPool& pool : fleet.pools) pools.insert(pool.name);
+  for (const auto& [pool, hypothesis] : scenario.pool_hypotheses) {
+    if (!pools.contains(pool)) return "hypothesis: " + unknown_name("pool", pool, pools);
+  }
+  return {};
+}
+
+}  // namespace quorate::cli

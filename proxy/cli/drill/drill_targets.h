@@ -1,0 +1,17 @@
+// Looks up the names of a scenario in the fleet.
+#pragma once
+
+#include <string>
+
+#include "proxy/drill/conduct/fleet.h"
+#include "proxy/drill/conduct/scenario.h"
+
+namespace quorate::cli {
+
+/// Replaces the names of backends by their addresses. Returns an empty string, or a message that
+/// names an unknown backend, zone, proxy or pool together with the nearest known one, or that
+/// says why the targets cannot have this fault.
+std::string resolve_targets(drill::Step& step, const drill::Fleet& fleet);
+std::string resolve_targets(drill::Scenario& scenario, const drill::Fleet& fleet);
+
+}  // namespace quorate::cli

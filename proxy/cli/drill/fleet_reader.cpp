@@ -1,0 +1,244 @@
+#include "proxy/cli/drill/fleet_reader.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <sstream>
+#include <thread>
+#include <utility>
+
+#include "proxy/config/address.h"
+#include "proxy/io/blocking_socket.h"
+#include "proxy/io/clock.h"
+
+namespace quorate::cli {
+
+namespace {
+
+using Reply = nlohmann::ordered_json;
+
+/// A member that the leader has not heard for so many seconds does not count.
+constexpr double kOutOfTouchSeconds = 2;
+constexpr size_t kSampledKeys = 50'000;
+
+base::Duration time_at(const Reply& object, const char* key, base::Duration otherwise) {
+  const auto millis = field<int64_t>(object, key);
+  return millis > 0 ? std::chrono::milliseconds(millis) : otherwise;
+}
+
+drill::FleetBackend backend_of(const Reply& json) {
+  drill::FleetBackend backend{
+      .address = field<std::string>(json, "address"),
+      .name = field<std::string>(json, "name"),
+      .zone = field<std::string>(json, "zone"),
+      .shard = field<std::string>(json, "shard"),
+      .spare = field<bool>(json, "spare") && !json.contains("stands_in_for")};
+  const bool is_up = field<std::string>(json, "state") == "up";
+  backend.in_use = is_up && (backend.spare || field<bool>(json, "in_use", true));
+  return backend;
+}
+
+drill::FleetPool pool_of(const Reply& json) {
+  const Reply& rules = part(json, "rules");
+  const Reply& timeouts = part(json, "timeouts");
+  drill::FleetPool pool{.name = field<std::string>(json, "name"),
+                        .memcached = field<std::string>(json, "protocol") == "memcached",
+                        .consistency = field<std::string>(rules, "consistency", "none"),
+                        .on_eject = field<std::string>(rules, "on_eject", "keep"),
+                        .discovery = field<std::string>(part(json, "discovery"), "kind"),
+                        .replicas = field<uint32_t>(rules, "replicas", 1),
+                        .min_up = field<uint32_t>(rules, "min_up", 1),
+                        .ejects = !part(timeouts, "eject_ms").is_null(),
+                        .whole = field<bool>(json, "whole", true)};
+  pool.linearizable =
+      (pool.consistency == "quorum" || pool.consistency == "all") && !json.contains("reads");
+  pool.busy_timeout = time_at(timeouts, "busy_ms", pool.busy_timeout);
+  pool.command_timeout = time_at(timeouts, "request_ms", pool.busy_timeout);
+  pool.detection = time_at(timeouts, "eject_ms", pool.detection);
+  for (const Reply& backend : part(json, "backends")) pool.backends.push_back(backend_of(backend));
+  for (const Reply& rule : part(json, "prefixes")) {
+    pool.prefixes.push_back({field<std::string>(rule, "prefix"), field<std::string>(rule, "pool"),
+                             field<std::string>(rule, "consistency")});
+  }
+  return pool;
+}
+
+DrillResult<drill::Fleet> fleet_at(const std::string& admin, Reply& status,
+                                   base::Duration patience) {
+  AdminPorts port({admin});
+  auto answer = port.get("/api/v1/status", patience);
+  if (!answer.ok()) return base::Failure{answer.error()};
+  status = std::move(answer).value();
+  drill::Fleet fleet;
+  for (const Reply& pool : part(status, "pools")) fleet.pools.push_back(pool_of(pool));
+  const Reply& cluster = part(status, "cluster");
+  if (field<std::string>(cluster, "role") == "alone") return fleet;
+  const DrillProblem no_leader{kExitNoQuorum, admin + " does not hear a leader of its cluster"};
+  if (!field<bool>(cluster, "in_touch")) return base::Failure{no_leader};
+  const auto members = port.get("/api/v1/members", patience);
+  if (!members.ok()) return base::Failure{members.error()};
+  for (const Reply& row : part(members.value(), "members")) {
+    const auto state = field<std::string>(row, "state");
+    const bool leads = state == "leader";
+    const auto silence = field<double>(row, "last_contact", kOutOfTouchSeconds);
+    fleet.proxies.push_back({.name = field<std::string>(row, "name"),
+                             .zone = field<std::string>(row, "zone"),
+                             .votes = leads || state == "voter",
+                             .leads = leads,
+                             .in_touch = leads || silence < kOutOfTouchSeconds});
+  }
+  if (fleet.proxies.empty()) return base::Failure{no_leader};
+  return fleet;
+}
+
+/// Returns the fleet from the first proxy that can tell it. Sets `admin` and `status` to that
+/// one's.
+DrillResult<drill::Fleet> first_fleet(const AdminPorts& ports, base::Duration patience,
+                                      std::string& admin, Reply& status) {
+  DrillProblem problem;
+  for (const std::string& address : ports.addresses()) {
+    admin = address;
+    auto fleet = fleet_at(address, status, patience);
+    if (fleet.ok() || fleet.error().exit_code == kExitUsage) return fleet;
+    if (problem.exit_code != kExitNoQuorum) problem = fleet.error();
+  }
+  return base::Failure{std::move(problem)};
+}
+
+/// Returns the share of the keys that each set of ring members holds.
+std::map<std::vector<uint32_t>, double> shares_of(const PoolRing& ring) {
+  std::map<std::vector<uint32_t>, double> shares;
+  for (const SlotHolders& slot : ring.slots) {
+    shares[slot.members] += 1.0 / static_cast<double>(ring.slots.size());
+  }
+  if (!ring.slots.empty() || ring.placement.empty()) return shares;
+  base::Random random(1);
+  for (size_t key = 0; key < kSampledKeys; ++key) {
+    shares[{ring.placement.owner("key:" + std::to_string(key), random)}] += 1.0 / kSampledKeys;
+  }
+  return shares;
+}
+
+void add_groups(drill::FleetPool& pool, const Reply& json, const std::vector<PoolRing>& rings) {
+  const auto primaries = field<std::vector<std::string>>(part(json, "discovery"), "primaries");
+  for (const std::string& primary : primaries) {
+    pool.groups.push_back({1.0 / static_cast<double>(primaries.size()), {primary}});
+  }
+  const auto ring = std::ranges::find(rings, pool.name, &PoolRing::name);
+  if (!pool.discovery.empty() || ring == rings.end()) return;
+  std::map<std::string, std::vector<std::string>> followers;
+  for (const Reply& shard : part(json, "shards")) {
+    for (const Reply& follower : part(shard, "followers")) {
+      if (field<std::string>(follower, "stage") != "counts") continue;
+      followers[field<std::string>(shard, "primary")].push_back(
+          field<std::string>(follower, "address"));
+    }
+  }
+  for (const auto& [members, share] : shares_of(*ring)) {
+    if (members.empty()) continue;
+    drill::KeyGroup group{.share = share};
+    for (const uint32_t member : members) group.holders.push_back(ring->servers[member].address);
+    const std::vector<std::string>& more = followers[group.holders.front()];
+    group.holders.insert(group.holders.end(), more.begin(), more.end());
+    pool.groups.push_back(std::move(group));
+  }
+}
+
+bool is_on_this_host(const std::string& admin) {
+  const auto address = config::parse_address(admin);
+  if (!address.ok()) return false;
+  const auto socket = io::BlockingSocket::connect(address.value(), kShortPatience);
+  return socket.ok() && socket.value().ends_on_this_host();
+}
+
+void add_listeners(Survey& survey, const std::string& admin, const Reply& status) {
+  const bool is_here = is_on_this_host(admin);
+  bool is_reached = false;
+  for (const Reply& pool : part(status, "pools")) {
+    for (const std::string& listen : field<std::vector<std::string>>(pool, "listen")) {
+      std::string address = reachable_address(listen, admin, is_here);
+      if (address.empty()) continue;
+      survey.listeners[field<std::string>(pool, "name")].push_back(std::move(address));
+      is_reached = true;
+      break;
+    }
+  }
+  if (is_reached) {
+    survey.fleet.reached.push_back(field<std::string>(part(status, "cluster"), "member"));
+  } else {
+    survey.warnings.push_back(admin + ": this machine reaches none of its listeners");
+  }
+}
+
+bool is_same_cluster(const Reply& one, const Reply& other) {
+  const auto name = field<std::string>(part(one, "cluster"), "name");
+  return !name.empty() && name == field<std::string>(part(other, "cluster"), "name");
+}
+
+}  // namespace
+
+DrillResult<Survey> survey_fleet(const AdminPorts& ports) {
+  std::string source;
+  Reply status;
+  auto fleet = first_fleet(ports, kLongPatience, source, status);
+  const base::Instant deadline = io::monotonic_now() + kElectionPatience;
+  while (!fleet.ok() && fleet.error().exit_code == kExitNoQuorum &&
+         io::monotonic_now() < deadline) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    fleet = first_fleet(ports, kLongPatience, source, status);
+  }
+  if (!fleet.ok()) return base::Failure{fleet.error()};
+  Survey survey{.fleet = std::move(fleet).value()};
+  if (const Reply& running = part(status, "drill"); running.is_object()) {
+    survey.running = fmt::format("drill {} ({}, by {})", at(running, "number"),
+                                 at(running, "title"), at(running, "by"));
+  }
+  if (std::ranges::any_of(survey.fleet.pools, [](auto& pool) { return pool.discovery.empty(); })) {
+    int exit_code = kExitOk;
+    std::ostringstream printed;
+    survey.rings = load_rings({.admin = source}, exit_code, printed);
+    if (exit_code != kExitOk) {
+      return base::Failure{DrillProblem{exit_code, source + " does not tell its rings"}};
+    }
+  }
+  size_t index = 0;
+  for (const Reply& pool : part(status, "pools")) {
+    add_groups(survey.fleet.pools[index++], pool, survey.rings);
+  }
+  for (const std::string& admin : ports.addresses()) {
+    if (admin == source) {
+      add_listeners(survey, admin, status);
+      continue;
+    }
+    const auto other = AdminPorts({admin}).get("/api/v1/status", kShortPatience);
+    if (!other.ok()) {
+      survey.warnings.push_back(other.error().text);
+    } else if (is_same_cluster(status, other.value())) {
+      add_listeners(survey, admin, other.value());
+    } else {
+      return base::Failure{
+          DrillProblem{kExitUsage, fmt::format("{} and {} are not in one cluster", source, admin)}};
+    }
+  }
+  return survey;
+}
+
+DrillResult<drill::Fleet> glance_at_fleet(const AdminPorts& ports) {
+  std::string source;
+  Reply status;
+  return first_fleet(ports, kShortPatience, source, status);
+}
+
+std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here) {
+  auto parsed = config::parse_address(listen);
+  const auto port = config::parse_address(admin);
+  if (!parsed.ok() || !port.ok()) return {};
+  config::Address address = std::move(parsed).value();
+  if (address.host == "0.0.0.0" || address.host == "::") {
+    address.host = !is_here ? port.value().host : address.host == "::" ? "::1" : "127.0.0.1";
+  }
+  return is_here || !config::is_loopback(address) ? address.text() : "";
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,33 @@
+// Reads the fleet from the admin ports: what a plan needs, and where canaries can connect.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "proxy/cli/drill/admin_ports.h"
+#include "proxy/cli/pool_ring.h"
+#include "proxy/drill/conduct/fleet.h"
+
+namespace quorate::cli {
+
+struct Survey {
+  drill::Fleet fleet;
+  std::string running;          ///< words for the drill that runs; or empty
+  std::vector<PoolRing> rings;  ///< a pool with discovery has none
+  /// For each pool, one listener of each proxy that this machine can reach.
+  std::map<std::string, std::vector<std::string>> listeners;
+  std::vector<std::string> warnings;  ///< about proxies that cannot be used
+};
+
+/// Returns the fleet as the first proxy sees it that hears the cluster's leader. Waits a few
+/// seconds for an election.
+DrillResult<Survey> survey_fleet(const AdminPorts& ports);
+/// Returns only the states of proxies and backends, without the keys. That is much cheaper.
+DrillResult<drill::Fleet> glance_at_fleet(const AdminPorts& ports);
+
+/// Returns the address at which this machine reaches `listen`, a listener of the proxy whose admin
+/// port is at `admin`. Returns an empty string if there is none.
+std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here);
+
+}  // namespace quorate::cli

@@ -1,0 +1,106 @@
+#include "proxy/cli/drill/kept_drills.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <ctime>
+#include <ostream>
+#include <utility>
+
+#include "proxy/cli/drill/drill_command.h"
+#include "proxy/cli/drill/operator_name.h"
+#include "proxy/cli/drill/scenario_file.h"
+#include "proxy/cli/table.h"
+#include "proxy/config/utf8.h"
+#include "proxy/drill/html/report_page.h"
+#include "proxy/drill/report/report.h"
+
+namespace quorate::cli {
+
+namespace {
+
+std::string drill_date(int64_t ms) {
+  constexpr int64_t kYear9999 = 253'370'764'800;
+  return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}",
+                     fmt::gmtime(std::time_t{std::clamp<int64_t>(ms / 1000, 0, kYear9999)}));
+}
+
+DrillResult<std::string> kept_report(AdminPorts& ports, uint64_t number) {
+  const auto answer = ports.get(fmt::format("/api/v1/drills/{}", number));
+  if (answer.ok()) return json_text(answer.value());
+  if (answer.error().exit_code != kExitFailed) return base::Failure{answer.error()};
+  return base::Failure{DrillProblem{
+      .text = fmt::format("no report of drill {} is kept; see `quorate drill list`", number)}};
+}
+
+}  // namespace
+
+int complain(const DrillProblem& problem, std::ostream& err) {
+  err << "quorate: " << config::printable(problem.text) << "\n";
+  return problem.exit_code;
+}
+
+DrillResult<drill::Scenario> kept_scenario(AdminPorts& ports, uint64_t number) {
+  const auto report = kept_report(ports, number);
+  if (!report.ok()) return base::Failure{report.error()};
+  const drill::Heading heading = drill::read_heading(report.value()).value_or(drill::Heading{});
+  auto scenario = read_scenario(heading.scenario, "");
+  if (scenario.ok()) return std::move(scenario).value();
+  return base::Failure{
+      DrillProblem{.text = fmt::format(
+                       "the report of drill {} does not say what the drill did{}", number,
+                       heading.scenario.empty() ? "" : ": " + scenario.error().front().message)}};
+}
+
+bool stdout_has_colour() {
+  return ::isatty(STDOUT_FILENO) != 0 && std::getenv("NO_COLOR") == nullptr;
+}
+
+int run_drill_list(const DrillOptions& options, std::ostream& out, std::ostream& err) {
+  const auto answer = AdminPorts(options.admins).get("/api/v1/drills");
+  if (!answer.ok()) return complain(answer.error(), err);
+  Table table({"DRILL", "VERDICT", "BEGAN", "BY", "TITLE"});
+  for (const AdminPorts::Json& row : part(answer.value(), "drills")) {
+    const auto text = [&row](const char* key) { return config::printable(at(row, key)); };
+    table.add({text("number"), text("verdict"), drill_date(field<int64_t>(row, "began_ms")),
+               text("by"), text("title")});
+  }
+  const OutputForm form = options.output == "json"       ? OutputForm::kJson
+                          : ::isatty(STDOUT_FILENO) != 0 ? OutputForm::kTable
+                                                         : OutputForm::kLines;
+  write(table, part(answer.value(), "drills"), form, out);
+  return kExitOk;
+}
+
+int run_drill_show(const DrillOptions& options, std::ostream& out, std::ostream& err) {
+  AdminPorts ports(options.admins);
+  if (options.output == "toml") {
+    const auto scenario = kept_scenario(ports, options.number);
+    if (!scenario.ok()) return complain(scenario.error(), err);
+    out << drill::scenario_toml(scenario.value());
+    return kExitOk;
+  }
+  const auto kept = kept_report(ports, options.number);
+  if (!kept.ok()) return complain(kept.error(), err);
+  const std::string& report = kept.value();
+  out << (options.output == "json"       ? report + "\n"
+          : options.output == "html"     ? drill::report_page(report)
+          : options.output == "markdown" ? drill::render_markdown(report)
+          : options.output == "junit"    ? drill::render_junit(report)
+                                         : drill::render_text(report, stdout_has_colour()));
+  return kExitOk;
+}
+
+int run_drill_stop(const DrillOptions& options, std::ostream& out, std::ostream& err) {
+  const auto answer = AdminPorts(options.admins).order({{"do", "stop"}, {"by", operator_name()}});
+  if (!answer.ok()) return complain(answer.error(), err);
+  out << (options.output == "json" ? json_text(answer.value())
+                                   : config::printable(at(answer.value(), "text")))
+      << "\n";
+  return kExitOk;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,11 @@
+// The name under which an operator's drills and stops are recorded.
+#pragma once
+
+#include <string>
+
+namespace quorate::cli {
+
+/// Returns user@host.
+std::string operator_name();
+
+}  // namespace quorate::cli

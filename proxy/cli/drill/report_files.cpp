@@ -1,0 +1,100 @@
+#include "proxy/cli/drill/report_files.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <charconv>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <functional>
+#include <ostream>
+#include <set>
+
+#include "proxy/config/substitution.h"
+#include "proxy/drill/html/report_page.h"
+#include "proxy/drill/report/report.h"
+
+namespace quorate::cli {
+
+namespace {
+
+std::string report_path(const std::string& folder, uint64_t number, const char* extension) {
+  return (std::filesystem::path(folder) / fmt::format("drill-{}.{}", number, extension))
+      .lexically_normal();
+}
+
+/// Returns the numbers of the reports in `folder`, highest first.
+std::set<uint32_t, std::greater<>> report_numbers(const std::string& folder) {
+  constexpr std::string_view kStem = "drill-";
+  std::set<uint32_t, std::greater<>> numbers;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(folder, error), end; !error && entry != end;
+       entry.increment(error)) {
+    const std::string name = entry->path().filename();
+    if (!name.starts_with(kStem)) continue;
+    uint32_t number = 0;
+    const auto read = std::from_chars(&name[kStem.size()], name.data() + name.size(), number);
+    if (read.ec == std::errc() && std::string_view(read.ptr) == ".json") numbers.insert(number);
+  }
+  return numbers;
+}
+
+std::string write_problem(const std::string& path) {
+  return fmt::format("cannot write to {}: {}", path, std::strerror(errno));
+}
+
+}  // namespace
+
+std::string prepare_report_files(const DrillOptions& options) {
+  std::error_code error;
+  std::filesystem::create_directories(options.folder, error);
+  if (error) return fmt::format("--out {}: {}", options.folder, error.message());
+  if (::access(options.folder.c_str(), W_OK) != 0) {
+    return write_problem(options.folder) + "; name another folder with --out";
+  }
+  for (const std::string& file : {options.junit_file, options.markdown_file}) {
+    if (file.empty() || ::access(file.c_str(), W_OK) == 0) continue;
+    const std::filesystem::path folder = std::filesystem::path(file).parent_path() / ".";
+    if (errno != ENOENT || ::access(folder.c_str(), W_OK) != 0) return write_problem(file);
+  }
+  return {};
+}
+
+bool write_report_files(const DrillOptions& options, uint64_t number, const std::string& report,
+                        std::vector<std::string>& written, std::ostream& err) {
+  bool succeeded = true;
+  const auto write = [&](const std::string& path, const std::string& text) {
+    std::ofstream file(path, std::ios::binary);
+    file << text;
+    file.close();
+    if (file) return written.push_back(path);
+    err << "quorate: " << write_problem(path) << "\n";
+    succeeded = false;
+  };
+  write(report_path(options.folder, number, "html"), drill::report_page(report));
+  write(report_path(options.folder, number, "json"), report);
+  if (!options.junit_file.empty()) write(options.junit_file, drill::render_junit(report));
+  if (!options.markdown_file.empty()) write(options.markdown_file, drill::render_markdown(report));
+  return succeeded;
+}
+
+uint64_t highest_report_in(const std::string& folder) {
+  const auto numbers = report_numbers(folder);
+  return numbers.empty() ? 0 : *numbers.begin();
+}
+
+std::string last_report_in(const std::string& folder, const std::string& kind) {
+  for (const uint32_t number : report_numbers(folder)) {
+    const auto text =
+        config::read_file(report_path(folder, number, "json"), drill::kMaxReportBytes);
+    const auto heading = text.ok() ? drill::read_heading(text.value()) : std::nullopt;
+    if (heading && heading->kind == kind && (heading->passed() || heading->verdict == "failed")) {
+      return text.value();
+    }
+  }
+  return {};
+}
+
+}  // namespace quorate::cli

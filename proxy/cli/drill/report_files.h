@@ -1,0 +1,24 @@
+// The files that a drill leaves: drill-N.json and drill-N.html, and JUnit and Markdown on request.
+#pragma once
+
+#include <cstdint>
+#include <iosfwd>
+#include <string>
+#include <vector>
+
+#include "proxy/cli/drill/drill_command.h"
+
+namespace quorate::cli {
+
+/// Creates the folder. Returns why a report could not be written, or an empty string.
+std::string prepare_report_files(const DrillOptions& options);
+/// Appends the paths of the files to `written`. Returns false, and prints why, if one has failed.
+bool write_report_files(const DrillOptions& options, uint64_t number, const std::string& report,
+                        std::vector<std::string>& written, std::ostream& err);
+
+/// Returns the highest N of the files drill-N.json in `folder`, or 0.
+uint64_t highest_report_in(const std::string& folder);
+/// Returns the newest report of this kind that has passed or failed, or an empty string.
+std::string last_report_in(const std::string& folder, const std::string& kind);
+
+}  // namespace quorate::cli

@@ -1,0 +1,50 @@
+// ShellStep: runs an operator's `run` and `undo` commands with /bin/sh.
+//
+// Invariant: once `run` may have started, `undo` runs exactly once, also if this process is killed.
+// For that a second shell, the guard, is started first. It waits for the end of a pipe, which comes
+// when this process closes the pipe or dies. The guard then kills an unfinished `run`, and runs
+// `undo`.
+//
+// Each command has a session of its own, so Ctrl-C does not reach it, and it has no terminal. Its
+// output goes to a nameless file: a server that it starts must not hold the caller's pipes.
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstdio>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "proxy/drill/conduct/scenario.h"
+
+namespace quorate::cli {
+
+class ShellStep {
+ public:
+  /// Called while a command runs. Returns false to kill `run`; `undo` is not killed by it.
+  using Waiting = std::function<bool()>;
+
+  explicit ShellStep(drill::Step step) : step_(std::move(step)) {}
+  ShellStep(const ShellStep&) = delete;
+  ShellStep& operator=(const ShellStep&) = delete;
+  /// Lets `undo` start, if it has not run.
+  ~ShellStep();
+
+  /// Both return what went wrong, or an empty string.
+  std::string run(const Waiting& waiting);
+  std::string undo(const Waiting& waiting);
+
+ private:
+  std::string start_guard();
+  void tell_guard(const std::string& line) const;
+  std::string wait_for(pid_t pid, const char* what, const Waiting& waiting) const;
+  std::string last_output(off_t from) const;
+
+  drill::Step step_;
+  std::shared_ptr<std::FILE> output_;
+  pid_t guard_ = 0;
+  int to_guard_ = -1;
+};
+
+}  // namespace quorate::cli

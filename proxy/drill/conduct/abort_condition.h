@@ -1,0 +1,69 @@
+// AbortCondition: a limit, such as "errors > 1%", at which a drill ends its fault at once.
+//
+// A condition is judged for each kind of traffic by itself: the canaries of one pool, or its real
+// clients. Errors and unknown outcomes count only in the last kAbortWindow, so a long quiet time
+// before them does not hide them. As in a hypothesis, "errors" includes the unknown outcomes.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "consensus/base/time.h"
+
+namespace quorate::drill {
+
+inline constexpr base::Duration kAbortWindow = std::chrono::seconds(5);
+/// A share of fewer commands says nothing, and is not judged.
+inline constexpr uint64_t kFewestJudgedCommands = 20;
+
+struct AbortCondition {
+  enum class Figure : uint8_t { kErrors, kUnknown, kLost, kPause, kP99 };
+
+  Figure figure = Figure::kErrors;
+  bool is_share = false;  ///< only for kErrors and kUnknown
+  double limit = 0;       ///< a share from 0 to 1, or a count
+  base::Duration time{};  ///< the limit of kPause and kP99
+
+  bool operator==(const AbortCondition&) const = default;
+};
+
+/// In the order of AbortCondition::Figure.
+inline constexpr const char* kAbortFigures[] = {"errors", "unknown", "lost", "pause", "p99"};
+
+/// Returns the condition as an operator writes it.
+std::string written(const AbortCondition& condition);
+
+/// The figures of one kind of traffic since the drill began.
+struct TrafficReading {
+  uint64_t commands = 0;
+  uint64_t errors = 0;
+  uint64_t unknown = 0;
+  uint64_t lost = 0;
+  base::Duration longest_pause{};
+  base::Duration p99{};
+};
+
+class AbortJudge {
+ public:
+  explicit AbortJudge(std::vector<AbortCondition> conditions)
+      : conditions_(std::move(conditions)) {}
+
+  /// Returns why the drill must end, or an empty string. `traffic` names who was read, such as "the
+  /// canaries of pool cache".
+  std::string judge(const std::string& traffic, const TrafficReading& reading, base::Instant now);
+
+ private:
+  struct Past {
+    base::Instant time;
+    TrafficReading reading;
+  };
+
+  std::vector<AbortCondition> conditions_;
+  std::map<std::string, std::deque<Past>> pasts_;  // the first is the start of the window
+};
+
+}  // namespace quorate::drill

@@ -1,0 +1,233 @@
+#include "proxy/drill/conduct/drill_plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+namespace quorate::drill {
+
+namespace {
+
+bool lists(const std::vector<std::string>& names, const std::string& name) {
+  return std::ranges::find(names, name) != names.end();
+}
+
+size_t voters_without(const Fleet& fleet, const std::vector<std::string>& names) {
+  return static_cast<size_t>(std::ranges::count_if(fleet.proxies, [&](const FleetProxy& proxy) {
+    return proxy.votes && proxy.in_touch && !lists(names, proxy.name);
+  }));
+}
+
+void find_targets(StepPlan& plan, const Fleet& fleet) {
+  Fault& fault = plan.step.fault;
+  std::set<std::string> addresses(fault.backends.begin(), fault.backends.end());
+  for (const FleetProxy& proxy : fleet.proxies) {
+    if (plan.step.hits_leader && proxy.leads) fault.proxies = {proxy.name};
+    if (!fault.zone.empty() && proxy.zone == fault.zone) plan.proxies.push_back(proxy.name);
+  }
+  if (fault.zone.empty()) plan.proxies = fault.proxies;
+  if (!fault.side_a.empty()) {
+    // The smaller side of a cut is the one that suffers.
+    const bool a_is_larger =
+        voters_without(fleet, fault.side_b) >= voters_without(fleet, fault.side_a);
+    plan.proxies = a_is_larger ? fault.side_b : fault.side_a;
+  }
+  for (const FleetPool& pool : fleet.pools) {
+    for (const FleetBackend& backend : pool.backends) {
+      if (!fault.zone.empty() && backend.zone == fault.zone) addresses.insert(backend.address);
+    }
+  }
+  plan.backends.assign(addresses.begin(), addresses.end());
+}
+
+void plan_cluster(StepPlan& plan, const Fleet& fleet) {
+  const auto voters =
+      static_cast<size_t>(std::ranges::count(fleet.proxies, true, &FleetProxy::votes));
+  const size_t left = voters_without(fleet, plan.proxies);
+  const bool is_cut = !plan.step.fault.side_a.empty();
+  if (!is_cut) {
+    plan.notes.push_back(fmt::format("proxy {}: its clients really lose their service",
+                                     fmt::join(plan.proxies, ", ")));
+  }
+  if (left <= voters / 2) {
+    const std::string text =
+        fmt::format("only {} of {} voters would hear each other, and a majority is {}", left,
+                    voters, voters / 2 + 1);
+    plan.refusals.push_back("cluster: " + text);
+    plan.notes.push_back("cluster: no leader, no ejection and no failover: " + text);
+    return;
+  }
+  const bool elects = std::ranges::any_of(fleet.proxies, [&](const FleetProxy& proxy) {
+    return proxy.leads && lists(plan.proxies, proxy.name);
+  });
+  plan.notes.push_back(fmt::format("cluster: {} of {} voters keep the majority{}", left, voters,
+                                   elects ? ", and elect a new leader" : ""));
+}
+
+void note_routed_keys(PoolImpact& impact, const Fleet& fleet) {
+  for (const FleetPool& other : fleet.pools) {
+    for (const FleetPrefix& rule : other.prefixes) {
+      if (rule.pool != impact.pool) continue;
+      impact.notes.push_back(
+          fmt::format("the clients of pool {} are hit too, with keys that begin with {}",
+                      other.name, written_text(rule.prefix)));
+    }
+  }
+}
+
+void plan_pools(StepPlan& plan, const Fleet& fleet) {
+  const bool canaries_move = std::ranges::any_of(
+      fleet.reached, [&](const std::string& name) { return !lists(plan.proxies, name); });
+  const bool hits_proxies = !plan.proxies.empty();
+  const bool loses_quorum = !plan.refusals.empty();
+  if (hits_proxies && !canaries_move && plan.step.fault.side_a.empty()) {
+    plan.notes.emplace_back(
+        "canaries: they reach no other proxy, and so fail until the fault ends; name another proxy "
+        "with a second --admin");
+  }
+  const std::set<std::string> addresses(plan.backends.begin(), plan.backends.end());
+  for (const FleetPool& pool : fleet.pools) {
+    const bool hits_servers = std::ranges::any_of(
+        pool.backends, [&](const FleetBackend& one) { return addresses.contains(one.address); });
+    if (!hits_servers && !hits_proxies) continue;
+    PoolImpact impact = impact_of_proxies(pool, plan.step, canaries_move && !loses_quorum);
+    if (hits_servers) {
+      const Hypothesis of_proxies = impact.hypothesis;
+      impact = impact_of_servers(pool, plan.step, addresses);
+      if (hits_proxies) impact.hypothesis = weaker_of(impact.hypothesis, of_proxies);
+      note_routed_keys(impact, fleet);
+    }
+    if (!impact.refusal.empty()) plan.refusals.push_back(pool.name + ": " + impact.refusal);
+    plan.pools.push_back(std::move(impact));
+  }
+}
+
+void add_impact(std::vector<PoolRecord>& records, const PoolImpact& impact, const Fleet& fleet) {
+  const auto known = std::ranges::find(records, impact.pool, &PoolRecord::name);
+  if (known != records.end()) {
+    known->hypothesis = weaker_of(known->hypothesis, impact.hypothesis);
+    if (impact.keys_hit <= known->keys_hit) return;
+    known->keys_hit = impact.keys_hit;
+    known->expected = impact.expected;
+    return;
+  }
+  const FleetPool& pool = *std::ranges::find(fleet.pools, impact.pool, &FleetPool::name);
+  records.push_back({.name = pool.name,
+                     .consistency = pool.consistency,
+                     .on_eject = pool.on_eject,
+                     .keys_hit = impact.keys_hit,
+                     .expected = impact.expected,
+                     .hypothesis = impact.hypothesis});
+}
+
+void apply_wishes(DrillPlan& plan, const Scenario& scenario) {
+  for (PoolRecord& pool : plan.pools) {
+    pool.hypothesis = overridden(pool.hypothesis, scenario.hypothesis);
+    const auto own = scenario.pool_hypotheses.find(pool.name);
+    if (own != scenario.pool_hypotheses.end()) {
+      pool.hypothesis = overridden(pool.hypothesis, own->second);
+    }
+    plan.recovery =
+        std::max(plan.recovery, pool.hypothesis.whole_within.value_or(kDefaultWholeWithin));
+  }
+  plan.recovery = scenario.recovery.value_or(plan.recovery);
+}
+
+std::string hypothesis_line(const Hypothesis& limits) {
+  std::vector<std::string> parts;
+  if (limits.lost_writes) {
+    parts.push_back(*limits.lost_writes == 0
+                        ? "no write lost"
+                        : fmt::format("at most {} writes lost", *limits.lost_writes));
+  }
+  if (limits.longest_pause) parts.push_back("no pause over " + written_time(*limits.longest_pause));
+  if (limits.errors) parts.push_back("at most " + written_share(*limits.errors) + " errors");
+  if (limits.whole_within) {
+    parts.push_back("whole again within " + written_time(*limits.whole_within));
+  }
+  return fmt::format("{}", fmt::join(parts, ", "));
+}
+
+void add_step_lines(std::vector<std::string>& lines, const StepPlan& plan) {
+  const Step& step = plan.step;
+  if (step.kind == Step::Kind::kCommand) {
+    lines.push_back("  - this machine's shell runs: " + written_text(step.run));
+    lines.push_back(step.undo.empty() ? "  - nothing undoes this command"
+                                      : "  - and to undo it: " + written_text(step.undo));
+  }
+  for (const std::string& note : plan.notes) lines.push_back("  - " + note);
+  for (const PoolImpact& impact : plan.pools) {
+    lines.push_back(fmt::format("  - {}: {}", impact.pool, impact.expected));
+    for (const std::string& note : impact.notes) lines.push_back("      " + note);
+  }
+}
+
+}  // namespace
+
+std::vector<std::string> DrillPlan::refusals() const {
+  std::vector<std::string> all;
+  for (size_t index = 0; index < steps.size(); ++index) {
+    for (const std::string& refusal : steps[index].refusals) {
+      all.push_back(steps.size() > 1 ? fmt::format("step {}: {}", index + 1, refusal) : refusal);
+    }
+  }
+  return all;
+}
+
+StepPlan plan_step(const Step& step, const Fleet& fleet) {
+  StepPlan plan{.step = step};
+  if (step.kind == Step::Kind::kPause) return plan;
+  if (!step.has_target()) {
+    for (const FleetPool& pool : fleet.pools) plan.pools.push_back(impact_of_commands(pool));
+    return plan;
+  }
+  find_targets(plan, fleet);
+  if (!plan.proxies.empty()) plan_cluster(plan, fleet);
+  plan_pools(plan, fleet);
+  return plan;
+}
+
+DrillPlan plan_drill(const Scenario& scenario, const Fleet& fleet) {
+  DrillPlan plan;
+  for (const Step& step : scenario.steps) {
+    plan.steps.push_back(plan_step(step, fleet));
+    for (const PoolImpact& impact : plan.steps.back().pools) add_impact(plan.pools, impact, fleet);
+  }
+  apply_wishes(plan, scenario);
+  return plan;
+}
+
+DrillPlan plan_for_endpoint(const Scenario& scenario, const std::string& name) {
+  DrillPlan plan;
+  for (const Step& step : scenario.steps) plan.steps.push_back({.step = step});
+  plan.pools.push_back({.name = name,
+                        .expected = "not known: the endpoint is not quorate",
+                        .hypothesis = {.lost_writes = 0, .whole_within = kDefaultWholeWithin}});
+  apply_wishes(plan, scenario);
+  return plan;
+}
+
+std::vector<std::string> plan_lines(const Scenario& scenario, const DrillPlan& plan) {
+  std::vector<std::string> lines = {"plan: " + title_of(scenario)};
+  for (size_t index = 0; index < plan.steps.size(); ++index) {
+    const Step& step = plan.steps[index].step;
+    if (plan.steps.size() > 1 || !scenario.title.empty()) {
+      lines.push_back(fmt::format("step {}: {} for {}", index + 1, describe(step),
+                                  written_time(step.fault.length)));
+    }
+    add_step_lines(lines, plan.steps[index]);
+  }
+  lines.emplace_back("hypothesis:");
+  for (const PoolRecord& pool : plan.pools) {
+    lines.push_back(fmt::format("  - {}: {}", pool.name, hypothesis_line(pool.hypothesis)));
+    if (!pool.without_canaries.empty())
+      lines.push_back("      no canaries: " + pool.without_canaries);
+  }
+  for (const AbortCondition& condition : scenario.abort_if) {
+    lines.push_back("ends at once if " + written(condition));
+  }
+  return lines;
+}
+
+}  // namespace quorate::drill
