@@ -11,11 +11,11 @@ namespace {
 template <class Kind, class... Kinds>
 concept OneOf = (std::is_same_v<Kind, Kinds> || ...);
 
-/// The kinds of release 0.1.0, except DefinePool and AddBackend. This list never grows.
-template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
-                RemovePool, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity,
-                AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease,
-                Recover, BeginMove, EndMove, DismissBackend, ThawSlots>
+/// The kinds of release 0.1.0, except those with a function below. This list never grows.
+template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, EndSession, RemovePool,
+                EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity, AdmitBackend,
+                SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
+                BeginMove, EndMove, DismissBackend, ThawSlots>
               Kind>
 RulesVersion rules_needed(const Kind&) {
   return kFirstRules;
@@ -88,6 +88,10 @@ RulesVersion rules_needed(const BackendRules& backend) {
 
 RulesVersion rules_needed(const AddBackend& change) { return rules_needed(change.rules); }
 
+RulesVersion rules_needed(const OpenSession& change) {
+  return change.zone.empty() ? kFirstRules : 3;
+}
+
 RulesVersion rules_needed(const DefinePool& change) {
   const PoolRules& pool = change.rules;
   RulesVersion needed = std::max({rules_needed(pool.protocol), rules_needed(pool.consistency),
@@ -108,6 +112,9 @@ RulesVersion rules_needed(const SetShard&) { return 3; }
 RulesVersion rules_needed(const RemoveShard&) { return 3; }
 RulesVersion rules_needed(const NoteLoss&) { return 3; }
 RulesVersion rules_needed(const NoteObstacle&) { return 3; }
+RulesVersion rules_needed(const BeginDrill&) { return 3; }
+RulesVersion rules_needed(const BeginFault&) { return 3; }
+RulesVersion rules_needed(const EndDrill&) { return 3; }
 
 }  // namespace
 

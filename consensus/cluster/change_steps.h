@@ -52,6 +52,9 @@ Verdict check(const ClusterMap& map, const SetShard& change);
 Verdict check(const ClusterMap& map, const RemoveShard& change);
 Verdict check(const ClusterMap& map, const NoteLoss& change);
 Verdict check(const ClusterMap& map, const NoteObstacle& change);
+Verdict check(const ClusterMap& map, const BeginDrill& change);
+Verdict check(const ClusterMap& map, const BeginFault& change);
+Verdict check(const ClusterMap& map, const EndDrill& change);
 
 /// Returns an objection to an allowed change, or nullopt. Called only before proposing the change.
 Verdict advise(const ClusterMap& map, const DefinePool& change);
@@ -89,6 +92,9 @@ Applied carry_out(ClusterMap& map, const SetShard& change);
 Applied carry_out(ClusterMap& map, const RemoveShard& change);
 Applied carry_out(ClusterMap& map, const NoteLoss& change);
 Applied carry_out(ClusterMap& map, const NoteObstacle& change);
+Applied carry_out(ClusterMap& map, const BeginDrill& change);
+Applied carry_out(ClusterMap& map, const BeginFault& change);
+Applied carry_out(ClusterMap& map, const EndDrill& change);
 
 // ---- Slots (slot_changes.cpp).
 

@@ -24,7 +24,7 @@ class Describer {
   }
   std::string operator()(const OpenSession& c) const {
     return "open a session for " + (c.name.empty() ? "an unnamed proxy" : c.name) +
-           (c.coordinator ? " (coordinator)" : "");
+           (c.zone.empty() ? "" : " in zone " + c.zone) + (c.coordinator ? " (coordinator)" : "");
   }
   std::string operator()(const EndSession& c) const {
     constexpr const char* kWhy[] = {"the proxy left", "the proxy is unreachable", "expired"};
@@ -72,6 +72,15 @@ class Describer {
   }
   std::string operator()(const EndLease& c) const {
     return "end lease " + plain(number(c.lease)) + (c.expired ? ": expired" : "");
+  }
+  std::string operator()(const BeginDrill& c) const {
+    return "begin a drill of at most " + plain(c.ttl_ms) + " ms";
+  }
+  std::string operator()(const BeginFault& c) const {
+    return "begin a fault of " + plain(c.ttl_ms) + " ms in drill " + plain(c.drill);
+  }
+  std::string operator()(const EndDrill& c) const {
+    return "end drill " + plain(c.drill) + ": " + c.ending;
   }
   std::string operator()(const Recover& c) const {
     return "recover: generation " + plain(c.generation) + " begins";

@@ -50,6 +50,8 @@ struct OpenSession {
   std::string address;
   bool coordinator = false;
   uint32_t ttl_ms = 0;
+  /// A session that was opened under older rules gets its zone from a repetition of this change.
+  std::string zone{};
 };
 enum class SessionEnd : uint8_t { kLeft, kLost, kExpired };
 /// Ends a session. Each of its slots goes to the first candidate among the remaining coordinators.
@@ -237,13 +239,36 @@ struct NoteObstacle {  ///< sets Backend::obstacle
   Obstacle obstacle;
 };
 
+// ---- Drills.
+
+/// Takes the lease of a new drill, unless another drill runs. Applied::id is the drill's number.
+struct BeginDrill {
+  Nonce nonce;                ///< a repetition with the same nonce gets the same drill
+  uint64_t least_number = 0;  ///< raises the number, which otherwise counts 1, 2, 3
+  uint32_t ttl_ms = 0;
+  std::string what;
+};
+/// Takes the lease of a fault within the running drill. EndLease ends the fault.
+struct BeginFault {
+  Nonce nonce;
+  uint64_t drill = 0;
+  uint32_t ttl_ms = 0;
+  std::string what;
+};
+/// Ends the running drill with its faults.
+struct EndDrill {
+  uint64_t drill = 0;
+  std::string ending;  ///< such as "stopped by ops@host"
+};
+
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Change =
     std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
                  DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
                  RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
-                 ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle>;
+                 ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle,
+                 BeginDrill, BeginFault, EndDrill>;
 
 /// Returns the oldest rules under which a cluster may make the change.
 RulesVersion rules_of_change(const Change& change);

@@ -36,9 +36,11 @@ struct Format {
   static void fields(auto& io, Is<Member> auto& m) {
     io(m.id, m.name, m.address, m.role);
     if (io.version() >= 2) io(m.release);
+    if (io.version() >= 3) io(m.zone);
   }
   static void fields(auto& io, Is<Session> auto& m) {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
+    if (io.version() >= 3) io(m.zone);
   }
   static void fields(auto& io, Is<PlacementRules> auto& m) {
     io(m.hash, m.distribution, m.hash_tag, m.points);
@@ -104,6 +106,7 @@ struct Format {
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
+    if (io.version() >= 3) io(m.drill);
   }
   static void fields(auto& io, Is<ClusterMap> auto& m) {
     io.assign(m.rules, io.version());
@@ -114,6 +117,7 @@ struct Format {
     io.table(m.backends, &Backend::serial);
     io.table(m.leases, &Lease::id);
     io(m.next_member, m.next_session, m.next_pool, m.next_backend, m.next_lease);
+    if (io.version() >= 3) io(m.last_drill, m.drill_ending);
   }
 
   // ---- Changes.
@@ -124,6 +128,7 @@ struct Format {
   static void fields(auto& io, Is<RemoveMember> auto& m) { io(m.member); }
   static void fields(auto& io, Is<OpenSession> auto& m) {
     io(m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
+    if (io.version() >= 3) io(m.zone);
   }
   static void fields(auto& io, Is<EndSession> auto& m) { io(m.session, m.cause); }
   static void fields(auto& io, Is<DefinePool> auto& m) {
@@ -170,6 +175,11 @@ struct Format {
   static void fields(auto& io, Is<RemoveShard> auto& m) { io(m.pool, m.name); }
   static void fields(auto& io, Is<NoteLoss> auto& m) { io(m.pool, m.number, m.findings); }
   static void fields(auto& io, Is<NoteObstacle> auto& m) { io(m.backend, m.obstacle); }
+  static void fields(auto& io, Is<BeginDrill> auto& m) {
+    io(m.nonce, m.least_number, m.ttl_ms, m.what);
+  }
+  static void fields(auto& io, Is<BeginFault> auto& m) { io(m.nonce, m.drill, m.ttl_ms, m.what); }
+  static void fields(auto& io, Is<EndDrill> auto& m) { io(m.drill, m.ending); }
 };
 
 /// A map begins with its rules version plus this number, because release 0.1.0 wrote a 3.

@@ -18,7 +18,7 @@ class Inspection {
     // No real counter reaches this bound, and additions below it cannot overflow.
     constexpr uint64_t kMost = uint64_t{1} << 60;
     require(map_.index <= kMost && map_.epoch <= kMost && map_.next_member <= kMost &&
-                map_.next_lease <= kMost,
+                map_.next_lease <= kMost && map_.last_drill <= kMost,
             "numbers that cannot have been given");
     require(map_.rules >= kFirstRules && map_.rules <= kNewestRules, "rules that are not known");
     inspect_members();
@@ -43,6 +43,7 @@ class Inspection {
       require(number(id) < map_.next_member, "a member with a number not given yet");
       require(member.name.empty() || names.insert(member.name).second, "two members of one name");
       require(member.release.size() <= kMaxReleaseBytes, "a release with too long a name");
+      require(member.zone.size() <= kMaxNameBytes, "a zone with too long a name");
     }
   }
 
@@ -172,12 +173,21 @@ class Inspection {
 
   void inspect_leases() {
     require(map_.leases.size() <= kMaxLeases, "too many leases");
+    const Lease* drill = map_.drill();
     for (const auto& [id, lease] : map_.leases) {
       require(id == lease.id && number(id) != 0, "a lease under another number");
       require(number(id) < map_.next_lease, "a lease with a number not given yet");
       require(lease.holder == SessionId{} || map_.sessions.contains(lease.holder),
               "a lease of a session that is not there");
+      if (lease.drill == 0) continue;
+      require(lease.drill == map_.last_drill && drill != nullptr,
+              "a lease of a drill that is over");
+      require(lease.kind == LeaseKind::kFault || &lease == drill, "two drills");
+      require(lease.holder == SessionId{}, "a drill's lease that ends with a session");
     }
+    const bool has_ended = map_.last_drill != 0 && drill == nullptr;
+    require(has_ended != map_.drill_ending.empty() && map_.drill_ending.size() <= kMaxNameBytes,
+            "a wrong ending of a drill");
   }
 
   const ClusterMap& map_;
@@ -273,6 +283,13 @@ const Member* ClusterMap::find_member(std::string_view name) const {
 const Session* ClusterMap::find_session(const Nonce& nonce) const {
   for (const auto& [id, session] : sessions) {
     if (session.nonce == nonce) return &session;
+  }
+  return nullptr;
+}
+
+const Lease* ClusterMap::drill() const {
+  for (const auto& [id, lease] : leases) {
+    if (lease.kind == LeaseKind::kDrill && lease.drill != 0) return &lease;
   }
   return nullptr;
 }

@@ -52,6 +52,7 @@ inline constexpr size_t kMaxSessions = 8192;
 inline constexpr size_t kMaxPools = 256;
 inline constexpr size_t kMaxBackends = 4096;  ///< in all pools, including removed backends
 inline constexpr size_t kMaxLeases = 256;
+inline constexpr size_t kMaxFaults = 32;  ///< of a drill, at a time
 inline constexpr size_t kMaxNameBytes = 255;
 inline constexpr size_t kMaxTextBytes = 4096;  ///< a lease's description
 
@@ -63,6 +64,7 @@ struct Member {
   std::string address;                      ///< the member's peer address
   MemberRole role = MemberRole::kObserver;  ///< from the last committed configuration
   std::string release{};  ///< the release that the member ran last; empty before rules 2
+  std::string zone{};     ///< the zone of the member's last session
 
   bool operator==(const Member&) const = default;
 };
@@ -77,6 +79,7 @@ struct Session {
   /// The session expires after this much silence from its process. 0 selects the group's own
   /// timeout, which is below a second.
   uint32_t ttl_ms = 0;
+  std::string zone{};  ///< may be empty
 
   bool operator==(const Session&) const = default;
 };
@@ -226,10 +229,14 @@ struct Lease {
   LeaseKind kind{};
   SessionId holder{};  ///< 0 if the lease is not tied to a session
   uint32_t ttl_ms = 0;
-  std::string what;  ///< a description for the executing proxy; opaque here
+  std::string what;    ///< a description for the executing proxy; opaque here
+  uint64_t drill = 0;  ///< the number of the drill that the lease belongs to; 0 after TakeLease
 
   bool operator==(const Lease&) const = default;
 };
+
+/// ClusterMap::drill_ending after the lease of a drill has expired.
+inline constexpr const char* kDrillExpired = "its time is over";
 
 struct ClusterMap {
   Nonce cluster;  ///< the cluster's id; zero until founded
@@ -251,12 +258,16 @@ struct ClusterMap {
   uint32_t next_pool = 1;
   uint32_t next_backend = 1;
   uint64_t next_lease = 1;
+  uint64_t last_drill = 0;   ///< the number of the running drill, or else of the last one
+  std::string drill_ending;  ///< how the last drill has ended; empty while it runs
 
   const Pool* find_pool(std::string_view name) const;
   /// Returns the backend of that name, or nullptr. Ignores removed backends.
   const Backend* find_backend(PoolSerial pool, std::string_view name) const;
   const Member* find_member(std::string_view name) const;
   const Session* find_session(const Nonce& nonce) const;
+  /// Returns the lease of the running drill, or nullptr.
+  const Lease* drill() const;
   /// Returns the spare that replaces `backend`, or nullptr.
   const Backend* stand_in_of(BackendSerial backend) const;
 

@@ -31,6 +31,13 @@ void erase_session(ClusterMap& map, SessionId id) {
   std::erase_if(map.leases, [id](const auto& lease) { return lease.second.holder == id; });
 }
 
+/// A member keeps the zone when its session ends.
+void set_zone(ClusterMap& map, SessionId id, const std::string& zone) {
+  Session& session = map.sessions.at(id);
+  session.zone = zone;
+  if (session.member != MemberId{}) map.members.at(session.member).zone = zone;
+}
+
 void erase_sessions_of(ClusterMap& map, MemberId member) {
   std::vector<SessionId> ended;
   for (const auto& [id, session] : map.sessions) {
@@ -177,8 +184,8 @@ Applied carry_out(ClusterMap& map, const RemoveMember& change) {
 
 Verdict check(const ClusterMap& map, const OpenSession& change) {
   if (!change.nonce) return refuse(RefusalKind::kInvalid, "a session's nonce must not be zero");
-  if (!fits(change.name) || !fits(change.address)) {
-    return refuse(RefusalKind::kInvalid, "the name or the address is too long");
+  if (!fits(change.name) || !fits(change.address) || !fits(change.zone)) {
+    return refuse(RefusalKind::kInvalid, "the name, the address or the zone is too long");
   }
   if (change.member != MemberId{} && !map.members.contains(change.member)) {
     return no_such("member");
@@ -200,6 +207,8 @@ Applied carry_out(ClusterMap& map, const OpenSession& change) {
   if (const Session* session = map.find_session(change.nonce)) {
     // An observer can copy a member's nonce from the map. The member then replaces that session.
     const bool copied = session->member == MemberId{} && change.member != MemberId{};
+    if (session->member == change.member && session->zone.empty())
+      set_zone(map, session->id, change.zone);
     if (!copied) return {number(session->id), 0};
     erase_session(map, session->id);
   }
@@ -216,6 +225,7 @@ Applied carry_out(ClusterMap& map, const OpenSession& change) {
                       .address = change.address,
                       .coordinator = change.coordinator,
                       .ttl_ms = change.ttl_ms};
+  set_zone(map, id, change.zone);
   assign_missing_owners(map);
   if (change.coordinator) spread_owners(map);
   return {number(id), 0};
@@ -274,6 +284,9 @@ Verdict check(const ClusterMap& map, const EndLease& change) {
 }
 
 Applied carry_out(ClusterMap& map, const EndLease& change) {
+  if (const Lease* drill = map.drill(); drill != nullptr && drill->id == change.lease) {
+    carry_out(map, EndDrill{drill->drill, kDrillExpired});
+  }
   map.leases.erase(change.lease);
   return {number(change.lease), 0};
 }

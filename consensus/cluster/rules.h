@@ -9,6 +9,8 @@
 //   3       0.3.0     shards: Consistency::kAsync and kAll, SetShard, RemoveShard, Pool::shards,
 //                     BackendRules::shard and replicate_from, PoolRules::bounded_loss and prefixes
 //                     NoteLoss, Pool::losses, NoteObstacle, Backend::obstacle
+//                     drills: BeginDrill, BeginFault, EndDrill, Lease::drill, drill lines between
+//                     proxies (proxy/member/drills), the zones of members and sessions
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.

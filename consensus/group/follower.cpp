@@ -133,7 +133,7 @@ void Follower::State::expire_requests() {
 }
 
 void Follower::State::want_session() {
-  const bool missing = process_.wants_session && process_.nonce && session_ == SessionId{};
+  const bool missing = process_.must_open(map_, session_);
   if (!missing || !outdated_.empty() || session_asked_ || link_ != Link::kOpen || !has_map_) return;
   if (map_.index < session_index_ || now_ < next_session_try_) return;
   session_asked_ = true;
@@ -141,7 +141,8 @@ void Follower::State::want_session() {
                                            .name = process_.name,
                                            .address = process_.address,
                                            .coordinator = process_.coordinator,
-                                           .ttl_ms = process_.session_ttl_ms});
+                                           .ttl_ms = process_.session_ttl_ms,
+                                           .zone = process_.zone_in(map_)});
 }
 
 // ---- Output.

@@ -9,7 +9,8 @@ bool is_session_of_observer(const cluster::OpenSession& open) {
   constexpr uint32_t kLongestExpiryMs = 24 * 3600 * 1000;
   return open.member == MemberId{} && !open.coordinator && open.address.empty() &&
          open.ttl_ms <= kLongestExpiryMs && open.name.size() <= cluster::kMaxNameBytes &&
-         std::ranges::all_of(open.name, [](char c) { return c > ' ' && c <= '~'; });
+         std::ranges::all_of(open.name, [](char c) { return c > ' ' && c <= '~'; }) &&
+         std::ranges::all_of(open.zone, [](unsigned char c) { return c >= ' ' && c != 0x7f; });
 }
 
 }  // namespace

@@ -55,6 +55,16 @@ struct Self {
   bool coordinator = false;
   uint32_t session_ttl_ms = 0;  ///< see cluster::Session::ttl_ms
   cluster::Program program{};
+  std::string zone{};  ///< may be empty
+
+  /// Returns the zone that the session can have under the map's rules.
+  std::string zone_in(const cluster::ClusterMap& map) const { return map.rules >= 3 ? zone : ""; }
+  /// Returns true if `session`, which may be 0, must be opened or must still get its zone.
+  bool must_open(const cluster::ClusterMap& map, cluster::SessionId session) const {
+    if (!wants_session || !nonce) return false;
+    const auto own = map.sessions.find(session);
+    return own == map.sessions.end() || (own->second.zone.empty() && !zone_in(map).empty());
+  }
 };
 
 }  // namespace quorate::group

@@ -313,13 +313,14 @@ void Group::State::start_own_requests() {
   if (member->second.name.empty() && !process_.name.empty() && !name_refused_) {
     want(Own::kDescribe, cluster::DescribeMember{self_, process_.name, member->second.address});
   }
-  if (process_.wants_session && session_ == SessionId{} && process_.nonce) {
+  if (process_.must_open(map_, session_)) {
     want(Own::kSession, cluster::OpenSession{.nonce = process_.nonce,
                                              .member = self_,
                                              .name = process_.name,
                                              .address = process_.address,
                                              .coordinator = process_.coordinator,
-                                             .ttl_ms = process_.session_ttl_ms});
+                                             .ttl_ms = process_.session_ttl_ms,
+                                             .zone = process_.zone_in(map_)});
   }
   if (member->second.release != process_.program.release) {
     const cluster::Change release = cluster::NoteRelease{self_, process_.program.release};

@@ -70,6 +70,12 @@ void change(const Call& call) {
   });
 }
 
+void drill_order(const Call& call) {
+  call.commands.order_drill(call.request.body, [send = call.respond](int status, std::string body) {
+    send(json(status, std::move(body)));
+  });
+}
+
 void strays(const Call& call) {
   const auto [status, body] = call.commands.strays(call.request.body);
   call.respond(json(status, body));
@@ -111,6 +117,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/where", where},
     {"GET", "/api/v1/shares", shares},
     {"POST", "/api/v1/change", change},
+    {"POST", "/api/v1/drill", drill_order, true},
     {"POST", "/api/v1/strays", strays, true},
     {"POST", "/api/v1/reload", reload},
     {"POST", "/api/v1/unpause", unpause},

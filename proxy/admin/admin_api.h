@@ -11,6 +11,7 @@
 //   GET  /api/v1/shares    ?pool=: the share of the keys that each member of the ring holds
 //   POST /api/v1/change    runs an operator's command (process/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
+//   POST /api/v1/drill     begins, feeds and ends a drill (process/desk/drill_desk.h)
 //   POST /api/v1/strays    counts or deletes strays (process/stray_job.h)
 //   POST /api/v1/reload    reloads the configuration
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names
@@ -61,6 +62,8 @@ class Commands {
   virtual std::pair<int, std::string> strays(const std::string& body) = 0;
   virtual void change(const std::string& body,
                       std::function<void(int status, std::string json)> answer) = 0;
+  virtual void order_drill(const std::string& body,
+                           std::function<void(int status, std::string json)> answer) = 0;
   virtual ReloadOutcome reload() = 0;
   /// Returns false if the pool is unknown. Ends CLIENT PAUSE; an empty `name` means all pools.
   virtual bool unpause(const std::string& name) = 0;

@@ -238,13 +238,14 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
     return kExitNoQuorum;
   }
   Table table({"NAME", "ID", "ADDR", "STATE", "TERM", "APPLIED", "LAG", "LAST-CONTACT", "RELEASE",
-               "KNOWS-RULES"});
+               "KNOWS-RULES", "ZONE"});
   for (const Json& row : rows) {
     const Json& contact = row.at("last_contact");
     table.add({at(row, "name"), at(row, "id"), at(row, "address"), at(row, "state"),
                at(answer.body, "term"), at(row, "applied"), at(row, "behind"),
                contact.is_number() ? fmt::format("{:.3f}s", contact.get<double>()) : "-",
-               at(row, "release"), at(row, "known_rules")});
+               at(row, "release"), at(row, "known_rules"),
+               row.value("zone", "").empty() ? "-" : at(row, "zone")});
   }
   write(table, rows, options.form, out);
   write_rules_note(answer.body, err);

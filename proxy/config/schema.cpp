@@ -115,9 +115,10 @@ std::string public_key(std::string_view text) {
 }
 
 using C = ClusterSettings;
-constexpr std::array<Key<C>, 20> kClusterKeys{{
+constexpr std::array<Key<C>, 21> kClusterKeys{{
     {"name", &C::name, {.reload = Reload::kRestart, .rule = cluster_name}},
     {"member", &C::member, {.reload = Reload::kRestart, .rule = member_name}},
+    {"zone", &C::zone, {.reload = Reload::kRestart, .rule = plain_text}},
     {"listen", &C::listen, restarted()},
     {"advertise", &C::advertise, restarted()},
     {"data_dir", &C::data_dir, {.reload = Reload::kRestart, .rule = folder_path}},

@@ -197,6 +197,7 @@ struct Founder {
 struct ClusterSettings {
   std::string name = "quorate";  ///< the cluster's name
   std::string member{};          ///< this member's name; [A-Za-z0-9_.-], 1..64 bytes
+  std::string zone{};            ///< a rack or a data centre; may be empty
   std::optional<Address> listen{};
   std::optional<Address> advertise{};  ///< default: the entry in `bootstrap`, or `listen`
   std::string data_dir{};

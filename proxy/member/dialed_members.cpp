@@ -62,4 +62,11 @@ void DialedMembers::on_lost(raft::MemberId member, const std::string& why, base:
   }
 }
 
+void DialedMembers::forget_backoffs() {
+  for (auto& [member, dialed] : members_) {
+    dialed.next_try = {};
+    dialed.backoff = kBackoff;
+  }
+}
+
 }  // namespace quorate::member

@@ -38,6 +38,8 @@ class DialedMembers {
   bool on_established(raft::MemberId member);
   /// Schedules the next attempt, and logs `why` if the reason has changed.
   void on_lost(raft::MemberId member, const std::string& why, base::Instant now);
+  /// Makes the members without a link due at once.
+  void forget_backoffs();
 
  private:
   static constexpr base::Duration kBackoff = std::chrono::milliseconds(50);

@@ -93,7 +93,8 @@ std::string encode_table(const MemberTable& table) {
                     {"behind", json_of(row.behind)},
                     {"last_contact", json_of(row.last_contact_seconds)},
                     {"release", json_of(row.release)},
-                    {"known_rules", json_of(row.known_rules)}});
+                    {"known_rules", json_of(row.known_rules)},
+                    {"zone", row.zone}});
   }
   return text_of({{"term", table.term},
                   {"rules", table.rules},
@@ -129,7 +130,7 @@ base::Result<MemberTable, std::string> decode_table(const std::string& text) {
           {row.at("name"), row.at("id"), row.at("address"), row.at("state"),
            optional_at<uint64_t>(row, "applied"), optional_at<uint64_t>(row, "behind"),
            optional_at<double>(row, "last_contact"), optional_at<std::string>(row, "release"),
-           optional_at<cluster::RulesVersion>(row, "known_rules")});
+           optional_at<cluster::RulesVersion>(row, "known_rules"), row.value("zone", "")});
     }
     return table;
   });

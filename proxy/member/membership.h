@@ -12,12 +12,14 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/output.h"
+#include "proxy/member/drills/drill_note.h"
 
 namespace quorate::member {
 
@@ -38,6 +40,9 @@ struct Upcalls {
   std::function<void(raft::MemberId member)> on_member_lost;
   /// Called when the member has stopped. The proxy keeps serving with the last map.
   std::function<void(const std::string& why)> on_stopped;
+  std::function<void(const DrillNote&)> on_drill_note{};
+  /// Called when a line for drill notes to that proxy has opened.
+  std::function<void(const std::string& proxy)> on_drill_line{};
   /// Outlives the membership; nullptr for a proxy that is alone.
   Timekeeper* timekeeper = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
@@ -79,6 +84,7 @@ struct MemberRow {
   std::optional<double> last_contact_seconds;
   std::optional<std::string> release{};
   std::optional<cluster::RulesVersion> known_rules{};
+  std::string zone{};
 };
 
 struct MemberTable {
@@ -120,6 +126,13 @@ class Membership {
   virtual void flush_forwards() {}
   /// Returns how often peers were refused, by reason.
   virtual std::map<std::string_view, uint64_t> refusals() const { return {}; }
+
+  /// Dials the members at these addresses for drill notes. Must be called again and again.
+  virtual void keep_drill_lines(std::set<std::string>) {}
+  virtual void send_drill_note(DrillNote) {}
+  /// Applies the faults to the open and to all later peer connections; nullptr ends them. REQUIRES:
+  /// the call does not come from an upcall.
+  virtual void imitate(PeerFaults) {}
 
   /// Returns the map, which is empty until the group is known. Never returns nullptr.
   virtual std::shared_ptr<const cluster::ClusterMap> map() const = 0;

@@ -62,6 +62,8 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
     if (upcalls_.on_member_lost) upcalls_.on_member_lost(member);
   };
   port.after = [this] { pump(); };
+  port.on_drill_note = upcalls_.on_drill_note;
+  port.on_drill_line = upcalls_.on_drill_line;
   port.timekeeper = upcalls_.timekeeper;
   port.max_memory = upcalls_.max_memory;
   port.on_received = upcalls_.on_received;
@@ -76,7 +78,8 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
                          .coordinator = false,
                          .session_ttl_ms = static_cast<uint32_t>(settings.session_expiry /
                                                                  std::chrono::milliseconds(1)),
-                         .program = own_program(settings)};
+                         .program = own_program(settings),
+                         .zone = settings.zone};
   group::Options options;
   options.raft.heartbeat_interval = settings.heartbeat_interval;
   options.raft.election_timeout = settings.election_timeout;

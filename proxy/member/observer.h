@@ -8,7 +8,9 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "consensus/group/follower.h"
@@ -34,6 +36,11 @@ class Observer final : public Membership {
   std::map<std::string_view, uint64_t> refusals() const override {
     return port_->refusals().counts();
   }
+  void keep_drill_lines(std::set<std::string> addresses) override {
+    port_->keep_drill_lines(std::move(addresses));
+  }
+  void send_drill_note(DrillNote note) override { port_->drill_lines().send(std::move(note)); }
+  void imitate(PeerFaults faults) override { port_->imitate(std::move(faults)); }
   void close() override;
 
  private:

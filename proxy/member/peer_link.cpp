@@ -40,7 +40,18 @@ void PeerLink::close() {
   if (stream_ != nullptr) stream_->close();
 }
 
+bool PeerLink::is_drill_line() const {
+  return purpose_ == Purpose::kDrill ||
+         (connection_ && (connection_->remote().flags & peer::kDrillLineFlag) != 0);
+}
+
+void PeerLink::fall_silent() {
+  write();
+  is_silent_ = true;
+}
+
 bool PeerLink::receive(std::string_view bytes) {
+  if (is_silent_) return false;
   connection_->on_bytes(bytes, io::monotonic_now());
   return connection_->established() && !std::exchange(was_established_, true);
 }
@@ -50,7 +61,7 @@ peer::SendResult PeerLink::send(peer::FrameKind kind, std::string_view bytes) {
 }
 
 void PeerLink::write() {
-  if (stream_ == nullptr || stream_->is_writing()) return;
+  if (stream_ == nullptr || stream_->is_writing() || is_silent_) return;
   size_t total = 0;
   while (connection_->queued_bytes() > 0) {
     std::array<uv_buf_t, kWriteParts> parts;
@@ -75,6 +86,7 @@ void PeerLink::write() {
 void PeerLink::ask_time(base::Instant now) {
   if (now < ask_time_at_ || purpose_ == Purpose::kQuestion || !connection_) return;
   if (!connection_->established() || raft::number(connection_->remote().member) == 0) return;
+  if (is_drill_line()) return;
   ask_time_at_ = now + Timekeeper::kInterval;
   const std::string question = Timekeeper::question();
   if (connection_->has_room(question.size())) send(peer::FrameKind::kAskTime, question);

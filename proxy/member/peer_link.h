@@ -18,7 +18,7 @@ class Timekeeper;
 
 class PeerLink {
  public:
-  enum class Purpose : uint8_t { kMember, kIncoming, kVoter, kQuestion };
+  enum class Purpose : uint8_t { kMember, kIncoming, kVoter, kQuestion, kDrill };
   using OnAnswer = std::function<void(std::string answer, std::string problem)>;
 
   PeerLink(uint64_t id, Purpose purpose, std::string address, raft::MemberId member)
@@ -41,6 +41,12 @@ class PeerLink {
   /// Returns true for an incoming link that has received an observer's message.
   bool is_observer() const { return is_observer_; }
   void set_observer(bool observer) { is_observer_ = observer; }
+
+  /// Returns true for a link that is only for drill notes. REQUIRES: the handshake is complete.
+  bool is_drill_line() const;
+  /// Writes what it can, and from then on neither writes nor reads. The link then times out.
+  void fall_silent();
+  bool is_silent() const { return is_silent_; }
 
   /// Takes over the connected stream and starts the handshake.
   void begin(peer::Side side, const peer::Local& local, io::Stream* stream);
@@ -73,6 +79,7 @@ class PeerLink {
   std::optional<peer::Connection> connection_;
   bool was_established_ = false;
   bool is_observer_ = false;
+  bool is_silent_ = false;
   base::Instant ask_time_at_{};
   std::string question_;
   OnAnswer on_answer_;

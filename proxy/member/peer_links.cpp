@@ -34,7 +34,8 @@ PeerLink* PeerLinks::to_voter() const {
 PeerLink* PeerLinks::incoming_from(raft::MemberId member) const {
   for (const auto& [id, link] : links_) {
     if (link->purpose() == PeerLink::Purpose::kIncoming && link->established() &&
-        !link->is_observer() && link->connection()->remote().member == member) {
+        !link->is_observer() && !link->is_drill_line() &&
+        link->connection()->remote().member == member) {
       return link.get();
     }
   }

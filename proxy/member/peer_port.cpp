@@ -107,7 +107,8 @@ void PeerPort::on_dialed(uint64_t id, io::Stream* stream) {
     lose(*link, "cannot connect");
     return finish_event();
   }
-  link->begin(peer::Side::kDialer, local_, stream);
+  const bool is_line = link->purpose() == Purpose::kDrill;
+  link->begin(peer::Side::kDialer, is_line ? lines_.identity() : local_, stream);
 }
 
 void PeerPort::set_members(const std::map<raft::MemberId, std::string>& addresses) {
@@ -144,7 +145,7 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
   const uint64_t id = link.id();
   const bool is_new = link.receive({bytes, count});
   upcalls_.on_received(count);
-  if (is_new) {
+  if (is_new && survives_faults(link)) {
     link.ask_time(io::monotonic_now());  // first: the time must be known before a slot is owned
     on_established(link);
   }
@@ -216,6 +217,11 @@ void PeerPort::on_established(PeerLink& link) {
     io::log_warn("no voter_key is set: the key of the first voter is trusted until a restart",
                  {{"address", link.address()}, {"voter_key", local_.voter_key}});
   }
+  if (link.is_drill_line()) {
+    lines_.on_established(link);
+    if (upcalls_.on_drill_line) upcalls_.on_drill_line(remote.name);
+    return;
+  }
   switch (link.purpose()) {
     case Purpose::kMember: {
       if (!members_.on_established(link.member())) return;
@@ -227,12 +233,18 @@ void PeerPort::on_established(PeerLink& link) {
       if (upcalls_.on_voter_connected) upcalls_.on_voter_connected(remote.program);
       return;
     case Purpose::kQuestion: link.send_question(); return;
-    case Purpose::kIncoming: return;
+    case Purpose::kIncoming:
+    case Purpose::kDrill: return;
   }
 }
 
 bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
   const uint64_t id = link.id();
+  if (link.is_drill_line()) {
+    // An older release takes the line for a member's connection, and sends other frames.
+    return frame.kind != peer::FrameKind::kDrillNote ||
+           lines_.on_note(link, frame.payload, upcalls_.on_drill_note);
+  }
   switch (frame.kind) {
     case peer::FrameKind::kMember: {
       const peer::Hello& from = link.connection()->remote();
@@ -351,6 +363,7 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
   link.write();                                 // lets the peer learn the reason for a refusal
   link.close();
   budget_.remove(link.id());
+  lines_.on_lost(link);
   note_end(link, why);
   const bool was_established = link.was_established();
   switch (link.purpose()) {
@@ -376,6 +389,7 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
         upcalls_.on_observer_lost(group::ConnectionId{link.id()});
       }
       break;
+    case Purpose::kDrill: break;
   }
 }
 

@@ -4,6 +4,7 @@
 //               connection, and sends on an incoming connection only as a fallback
 //   observers   dial a voter; the first message marks the connection as an observer's
 //   newcomers   dial any member and send a request (joining.h)
+//   drills      have lines of their own, and imitate faults on all other connections (drills/)
 //
 // peer::Connection does the framing and the authentication, and limits the queues. PeerOutbox only
 // queues a message; flush() writes. The loop delivers received messages through the upcalls.
@@ -13,6 +14,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -21,6 +23,7 @@
 #include "consensus/group/output.h"
 #include "proxy/io/refusals.h"
 #include "proxy/member/dialed_members.h"
+#include "proxy/member/drills/drill_lines.h"
 #include "proxy/member/membership.h"
 #include "proxy/member/peer_links.h"
 #include "proxy/member/peer_outbox.h"
@@ -57,6 +60,8 @@ class PeerPort final : private io::Stream::Listener {
     /// Called once after all forwards and forward replies of one read.
     std::function<void()> after_forwards;
     std::function<void()> after;  ///< called after the other events
+    std::function<void(const DrillNote&)> on_drill_note;
+    std::function<void(const std::string& proxy)> on_drill_line;
     Timekeeper* timekeeper = nullptr;
     std::function<size_t()> max_memory = [] { return SIZE_MAX; };
     std::function<void(size_t bytes)> on_received = [](size_t) {};
@@ -99,6 +104,11 @@ class PeerPort final : private io::Stream::Listener {
   /// Sends one request on a new connection. `done` gets the response, or else a problem.
   void ask(const std::string& address, const std::string& question, PeerLink::OnAnswer done);
 
+  /// See the methods of Membership with these names.
+  void keep_drill_lines(std::set<std::string> addresses);
+  void imitate(PeerFaults faults);
+  DrillLines& drill_lines() { return lines_; }
+
   /// Writes the queued messages and closes failed connections.
   void flush();
 
@@ -116,6 +126,8 @@ class PeerPort final : private io::Stream::Listener {
   Taken take_frames(uint64_t id);
   bool dispatch(PeerLink& link, peer::Frame& frame);
   void on_established(PeerLink& link);
+  PeerFault fault_on(const PeerLink& link) const;
+  bool survives_faults(PeerLink& link);
   void lose(PeerLink& link, const std::string& why);
   void expel(PeerLink& link, std::string_view reason, const std::string& why);
   void keep_budget(const PeerLink& link);
@@ -136,6 +148,8 @@ class PeerPort final : private io::Stream::Listener {
   PeerLinks links_;
   DialedMembers members_;
   PeerOutbox outbox_;
+  DrillLines lines_{links_, local_};
+  PeerFaults faults_;  ///< empty while no fault is active
   uv_tcp_t* listener_ = nullptr;
   uv_timer_t* timer_ = nullptr;
   peer::PeerBudget budget_;

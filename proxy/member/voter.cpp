@@ -205,7 +205,8 @@ void Voter::start_group(const raft::Durable& durable) {
                          .nonce = random_nonce(),
                          .wants_session = true,
                          .coordinator = settings_.role == config::MemberRole::kVoter,
-                         .program = own_program(settings_)};
+                         .program = own_program(settings_),
+                         .zone = settings_.zone};
   group_.emplace(identity_.id, self, options_of(settings_), durable, random_number(),
                  io::monotonic_now());
   io::log_info("member started", {{"member", settings_.member},
@@ -256,6 +257,8 @@ PeerPort::Upcalls Voter::port_upcalls() {
     answer_question(link, text, std::move(answer));
   };
   upcalls.after = [this] { pump(); };
+  upcalls.on_drill_note = upcalls_.on_drill_note;
+  upcalls.on_drill_line = upcalls_.on_drill_line;
   upcalls.timekeeper = upcalls_.timekeeper;
   upcalls.max_memory = upcalls_.max_memory;
   upcalls.on_received = upcalls_.on_received;
@@ -640,6 +643,7 @@ MemberTable Voter::table() const {
     MemberRow row{member.name, raft::number(id), member.address, to_string(member.role), {}, {},
                   {}};
     if (!member.release.empty()) row.release = member.release;
+    row.zone = member.zone;
     add_program(row, programs.members, id);
     const auto peer = std::ranges::find(status.raft.peers, id, &raft::PeerStatus::id);
     if (id == identity_.id) {
@@ -660,6 +664,7 @@ MemberTable Voter::table() const {
   for (const auto& [id, session] : map_->sessions) {
     if (raft::number(session.member) != 0) continue;
     MemberRow row{session.name, 0, session.address, "observer", {}, {}, {}};
+    row.zone = session.zone;
     add_program(row, programs.observers, id);
     const auto seen = std::ranges::find(status.observers, id, &group::ObserverStatus::session);
     const auto told = std::ranges::find(status.sessions, id, &group::SessionStatus::session);

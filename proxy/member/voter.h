@@ -15,7 +15,9 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "consensus/base/result.h"
@@ -54,6 +56,11 @@ class Voter final : public Membership {
   std::map<std::string_view, uint64_t> refusals() const override {
     return port_->refusals().counts();
   }
+  void keep_drill_lines(std::set<std::string> addresses) override {
+    port_->keep_drill_lines(std::move(addresses));
+  }
+  void send_drill_note(DrillNote note) override { port_->drill_lines().send(std::move(note)); }
+  void imitate(PeerFaults faults) override { port_->imitate(std::move(faults)); }
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
   Standing standing() const override;
   void list_members(std::function<void(MemberTable)> answer) override;

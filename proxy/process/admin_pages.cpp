@@ -125,6 +125,7 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
         answer(control::render_metrics(from_.topology.plan(), reports, group, motions(), usage,
                                        kVersion) +
                control::render_shard_metrics(from_.topology.map(), from_.progress) +
+               from_.drills.metrics() +
                control::render_refusals(from_.gate.refusals().counts(), membership_->refusals()));
       });
 }
@@ -141,6 +142,7 @@ void AdminPages::status(std::function<void(std::string)> answer) {
                         .health = from_.health,
                         .copies = from_.copy_alarms,
                         .shards = {from_.topology.map(), from_.progress, io::unix_seconds()},
+                        .drills = from_.drills,
                         .reports = reports,
                         .motions = motions(),
                         .objections = {},

@@ -16,6 +16,7 @@
 #include "proxy/control/progress_book.h"
 #include "proxy/control/where/shares.h"
 #include "proxy/member/timekeeper.h"
+#include "proxy/process/desk/drill_watch.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/drills/imitations.h"
 #include "proxy/process/replica_upkeep.h"
@@ -38,6 +39,7 @@ class AdminPages final : public admin::Pages {
     const SlotAlarms& slot_alarms;
     const control::ProgressBook& progress;
     const admin::Gate& gate;
+    const DrillWatch& drills;
   };
 
   AdminPages(const Sources& sources, WorkerQueries& queries) : from_(sources), queries_(queries) {}

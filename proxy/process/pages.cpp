@@ -10,6 +10,7 @@
 #include "proxy/control/metrics.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
+#include "proxy/process/desk/drill_watch.h"
 #include "proxy/process/pool_terms.h"
 #include "proxy/process/slot_alarms.h"
 
@@ -255,6 +256,7 @@ std::string StatusPage::json() const {
   body["phase"] = phase;
   body["memory"] = memory_json(*this);
   body["cluster"] = group_json(*this);
+  drills.describe(body);
   body["pools"] = Json::array();
   for (const auto& pool : plan.pools) {
     if (pool != nullptr) body["pools"].push_back(pool_json(*this, *pool));

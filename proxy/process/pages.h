@@ -19,6 +19,8 @@
 
 namespace quorate::process {
 
+class DrillWatch;
+
 struct StatusPage {
   const relay::ProcessFacts& facts;
   const config::Settings& settings;
@@ -29,6 +31,7 @@ struct StatusPage {
   const control::Health& health;
   const CopyAlarms& copies;
   ShardPages shards;
+  const DrillWatch& drills;
   const std::vector<control::WorkerReport>& reports;
   std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< replicated pools only
   std::map<cluster::BackendSerial, std::string> objections;    ///< reasons against admission

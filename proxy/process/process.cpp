@@ -134,7 +134,7 @@ Process::Process(RunOptions options)
                    }),
       pages_({phase_, settings_, facts_, topology_, imitations_, evidence_.health(), discoverer_,
               upkeep_.admission(), upkeep_.copy_alarms(), upkeep_.slot_alarms(),
-              shard_watch_.progress(), admin_gate_},
+              shard_watch_.progress(), admin_gate_, drills_},
              queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
@@ -301,6 +301,12 @@ bool Process::start_membership() {
       .after_forwards = [this] { forwarding_.deliver_incoming(); },
       .on_member_lost = [this](raft::MemberId member) { forwarding_.on_member_lost(member); },
       .on_stopped = [this](const std::string&) { publish_facts(); },
+      .on_drill_note =
+          [this](const member::DrillNote& note) {
+            drills_.on_note(note);
+            drill_desk_->update();
+          },
+      .on_drill_line = [this](const std::string& proxy) { drills_.on_line(proxy); },
       .timekeeper = timekeeper_.get(),
       .max_memory = [this] { return facts_.memory.limit.load(); },
       .on_received =
@@ -339,6 +345,8 @@ void Process::set_membership(std::unique_ptr<member::Membership> membership) {
   upkeep_.set_membership(*membership_);
   following_.emplace(&loop_, buffer_, settings_, *membership_);
   pages_.set_membership(*membership_, timekeeper_.get());
+  drills_.set_membership(*membership_);
+  drill_desk_.emplace(settings_, topology_, drills_, *membership_, DrillDesk::Upcalls{});
   operator_steps_.emplace(&loop_, phase_, *membership_);
 }
 
@@ -453,7 +461,7 @@ void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   const bool gave_up = membership_ != nullptr && membership_->session() == cluster::SessionId{} &&
                        topology_.map().sessions.contains(topology_.plan().session);
   if ((differs || gave_up) && phase_ != Phase::kStopping) publish_plan();
-  if (membership_ != nullptr) faults_.update(*membership_);
+  update_drills();
 }
 
 void Process::on_found(const std::string& name) {
@@ -493,11 +501,17 @@ void Process::on_tick() {
         std::max(topology_.map().members.size(), settings_.cluster.bootstrap.size());
     timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
   }
-  faults_.update(*membership_);
+  update_drills();
   upkeep_.on_tick();
   if (phase_ != Phase::kStopping) shard_watch_.on_tick(*membership_);
   following_->on_tick();
   if (phase_ == Phase::kServing) cache_following_.step(*membership_);
+}
+
+void Process::update_drills() {
+  if (!drill_desk_ || phase_ == Phase::kStopping) return;
+  drills_.update();
+  drill_desk_->update();
 }
 
 /// Shares the state of the group with the workers.
@@ -552,6 +566,10 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
   OperatorCommand& command = parsed.value();
   warn_of_passwords(command, settings_, topology_.map());
   operator_steps_->carry_out(std::move(command), std::move(answer));
+}
+
+void Process::order_drill(const std::string& body, std::function<void(int, std::string)> answer) {
+  drill_desk_->take(body, std::move(answer));
 }
 
 admin::ReloadOutcome Process::reload() {

@@ -29,6 +29,7 @@
 #include "proxy/member/last_map.h"
 #include "proxy/member/timekeeper.h"
 #include "proxy/process/admin_pages.h"
+#include "proxy/process/desk/drill_desk.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/drills/fault_keeper.h"
 #include "proxy/process/drills/imitations.h"
@@ -89,11 +90,13 @@ class Process final : private admin::Commands {
   void on_found(const std::string& pool);
   void publish_plan();
   void on_tick();
+  void update_drills();
   void publish_facts();
 
   // Commands of the admin port.
   std::pair<int, std::string> strays(const std::string& body) override;
   void change(const std::string& body, std::function<void(int, std::string)> answer) override;
+  void order_drill(const std::string& body, std::function<void(int, std::string)> answer) override;
   admin::ReloadOutcome reload() override;
   bool unpause(const std::string& name) override;
 
@@ -144,8 +147,10 @@ class Process final : private admin::Commands {
   ShardWatch shard_watch_;
   std::optional<Following> following_;
   CacheFollowing cache_following_{&loop_, buffer_, topology_};
-  FaultKeeper faults_{&loop_, settings_, topology_, facts_};
+  FaultKeeper faults_{&loop_, settings_, facts_};
   Imitations imitations_{&loop_, faults_, topology_, workers_};
+  DrillWatch drills_{topology_, faults_, timeline_};
+  std::optional<DrillDesk> drill_desk_;
 
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;

@@ -39,24 +39,22 @@ void ActiveFaults::end_if(FaultEvent::Kind kind, base::Instant now, Predicate ha
   std::erase_if(active_, has_ended);
 }
 
-void ActiveFaults::on_map(const cluster::ClusterMap& map, base::Instant now, int64_t cluster_ms) {
+void ActiveFaults::on_leases(const std::map<cluster::LeaseId, cluster::Lease>& leases,
+                             base::Instant now, int64_t cluster_ms) {
   on_time(now);
-  const std::pair position(map.generation, map.index);
-  if (position <= newest_map_) return;
-  newest_map_ = position;
   // After a forced recovery, another lease may have the same id.
-  std::erase_if(heard_, [&map](const auto& heard) {
-    const auto lease = map.leases.find(heard.first);
-    return lease == map.leases.end() || lease->second.nonce != heard.second;
+  std::erase_if(heard_, [&leases](const auto& heard) {
+    const auto lease = leases.find(heard.first);
+    return lease == leases.end() || lease->second.nonce != heard.second;
   });
   end_if(FaultEvent::Kind::kLifted, now,
          [this](const ActiveFault& active) { return !heard_.contains(active.lease); });
-  for (const auto& [id, lease] : map.leases) {
+  for (const auto& [id, lease] : leases) {
     if (lease.kind != cluster::LeaseKind::kFault || !heard_.emplace(id, lease.nonce).second) {
       continue;
     }
     auto fault = decode_fault(lease.what);
-    if (!fault || std::ranges::find(stopped_, fault->drill) != stopped_.end()) continue;
+    if (!fault) continue;
     const base::Duration left = time_left(*fault, cluster_ms);
     if (left <= base::Duration{}) continue;
     active_.push_back({.fault = std::move(*fault), .lease = id, .began = now, .ends = now + left});
@@ -67,13 +65,6 @@ void ActiveFaults::on_map(const cluster::ClusterMap& map, base::Instant now, int
 void ActiveFaults::on_time(base::Instant now) {
   end_if(FaultEvent::Kind::kExpired, now,
          [now](const ActiveFault& active) { return active.ends <= now; });
-}
-
-void ActiveFaults::stop(uint64_t drill, base::Instant now) {
-  if (std::ranges::find(stopped_, drill) == stopped_.end()) stopped_.push_back(drill);
-  if (stopped_.size() > kMostStopped) stopped_.pop_front();
-  end_if(FaultEvent::Kind::kStopped, now,
-         [drill](const ActiveFault& active) { return active.fault.drill == drill; });
 }
 
 base::Instant ActiveFaults::next_deadline() const {

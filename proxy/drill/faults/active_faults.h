@@ -1,13 +1,12 @@
-// ActiveFaults: the faults that this proxy imitates now. It reads the leases of the cluster map.
+// ActiveFaults: the faults that this proxy imitates now. It reads the leases that are in force.
 //
-// The proxy counts a fault's length on its own monotonic clock, from the first map that has the
+// The proxy counts a fault's length on its own monotonic clock, from when it first hears of the
 // fault. So the fault ends here even if the leader dies and the lease stays in the map.
 //
 // Invariants: a fault lasts at most its length, and not beyond its `ends_ms`; a fault ends when its
 // lease is gone; a fault that has ended here never begins again.
 #pragma once
 
-#include <deque>
 #include <map>
 #include <span>
 #include <string>
@@ -31,7 +30,6 @@ struct FaultEvent {
     kBegan,
     kExpired,  ///< the fault's time is over
     kLifted,   ///< the lease is gone
-    kStopped,  ///< by ActiveFaults::stop()
   };
   Kind kind{};
   ActiveFault active;  ///< after an end, `ends` is the time of that end
@@ -45,12 +43,10 @@ struct ProxyName {
 
 class ActiveFaults {
  public:
-  /// `cluster_ms` is the cluster's time. REQUIRES: the map is current. A map from the disk or from
-  /// a replayed log has faults of the past, and the clock may be too wrong to show that.
-  void on_map(const cluster::ClusterMap& map, base::Instant now, int64_t cluster_ms);
+  /// `leases` come from the Docket. `cluster_ms` is the cluster's time.
+  void on_leases(const std::map<cluster::LeaseId, cluster::Lease>& leases, base::Instant now,
+                 int64_t cluster_ms);
   void on_time(base::Instant now);
-  /// Ends the faults of a drill at this proxy, also those that later maps bring.
-  void stop(uint64_t drill, base::Instant now);
 
   base::Instant next_deadline() const;
   std::vector<FaultEvent> take_events();
@@ -65,16 +61,11 @@ class ActiveFaults {
   const Fault* between(const ProxyName& one, const ProxyName& other) const;
 
  private:
-  /// The most stopped drills that are remembered. Only one drill runs at a time.
-  static constexpr size_t kMostStopped = 64;
-
   template <class Predicate>
   void end_if(FaultEvent::Kind kind, base::Instant now, Predicate has_ended);
 
   std::vector<ActiveFault> active_;
-  std::map<cluster::LeaseId, cluster::Nonce> heard_;  ///< the fault leases of the last map
-  std::pair<uint32_t, cluster::Index> newest_map_{};  ///< generation and index
-  std::deque<uint64_t> stopped_;
+  std::map<cluster::LeaseId, cluster::Nonce> heard_;  ///< the fault leases of the last call
   std::vector<FaultEvent> events_;
 };
 

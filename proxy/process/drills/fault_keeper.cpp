@@ -23,9 +23,7 @@ void log_fault_event(const drill::FaultEvent& event) {
                                               {"for_ms", length_ms},
                                               {"hint", "quorate drill stop ends it"}});
   }
-  const char* why = event.kind == Kind::kExpired  ? "its time is over"
-                    : event.kind == Kind::kLifted ? "the cluster has ended it"
-                                                  : "the drill was stopped";
+  const char* why = event.kind == Kind::kExpired ? "its time is over" : "the drill has ended it";
   io::log_info("drill fault ended", {{"drill", fault.drill},
                                      {"fault", drill::describe(fault)},
                                      {"after_ms", length_ms},
@@ -34,19 +32,8 @@ void log_fault_event(const drill::FaultEvent& event) {
 
 }  // namespace
 
-void FaultKeeper::update(const member::Membership& membership) {
-  if (!has_caught_up_) {
-    const member::Standing standing = membership.standing();
-    has_caught_up_ =
-        standing.in_touch && standing.behind == 0U && standing.applied == topology_.map().index;
-    if (!has_caught_up_) return;
-  }
-  active_.on_map(topology_.map(), io::monotonic_now(), cluster_ms());
-  set_timer();
-}
-
-void FaultKeeper::stop(uint64_t drill) {
-  active_.stop(drill, io::monotonic_now());
+void FaultKeeper::update(const std::map<cluster::LeaseId, cluster::Lease>& leases) {
+  active_.on_leases(leases, io::monotonic_now(), cluster_ms());
   set_timer();
 }
 
@@ -80,7 +67,8 @@ void FaultKeeper::close() {
 }
 
 drill::ProxyName FaultKeeper::self() const {
-  return {.name = settings_.cluster.grouped() ? settings_.cluster.member : "-", .zone = {}};
+  return {.name = settings_.cluster.grouped() ? settings_.cluster.member : "-",
+          .zone = settings_.cluster.zone};
 }
 
 int64_t FaultKeeper::cluster_ms() const {

@@ -89,7 +89,10 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
                 .followers = {{{BackendSerial{2}, "y"}, FollowerStage::kCounts}}}},
       RemoveShard{PoolSerial{1}, "s"},
       NoteLoss{PoolSerial{1}, 2, {.stage = LossStage::kCounted, .writes = 3, .file = "f"}},
-      NoteObstacle{BackendSerial{1}, {"why", 2, 3}}};
+      NoteObstacle{BackendSerial{1}, {"why", 2, 3}},
+      BeginDrill{{1, 2}, 3, 4, "w"},
+      BeginFault{{1, 2}, 3, 4, "w"},
+      EndDrill{1, "e"}};
   CHECK(changes.size() == std::variant_size_v<Change>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {

@@ -1,0 +1,34 @@
+// Bulletin: all that one proxy knows of the last drill. The proxies tell each other in notes that
+// pass every imitated fault, because the cluster map does not reach a proxy that is cut off.
+//
+// A bulletin carries only leases that the cluster has agreed on. It can end them, but not add one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "consensus/cluster/cluster_map.h"
+
+namespace quorate::drill {
+
+using Leases = std::map<cluster::LeaseId, cluster::Lease>;
+
+struct Bulletin {
+  uint32_t generation = 0;  ///< of the map; a forced recovery may give a number a second time
+  uint64_t number = 0;
+  Leases leases{};            ///< the drill and its faults; empty after the end
+  cluster::LeaseId lifted{};  ///< the faults up to this lease have ended early
+  std::string ending{};       ///< such as "stopped by ops@host"; empty while the drill runs
+  bool is_alive = false;      ///< the drill's command has given a sign of life just now
+
+  bool operator==(const Bulletin&) const = default;
+};
+
+std::string encode(const Bulletin& bulletin);
+/// Returns nullopt if the bytes are not a valid bulletin.
+std::optional<Bulletin> decode_bulletin(std::string_view bytes);
+
+}  // namespace quorate::drill

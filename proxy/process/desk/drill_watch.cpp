@@ -1,0 +1,230 @@
+#include "proxy/process/desk/drill_watch.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "proxy/control/metrics_page.h"
+#include "proxy/io/clock.h"
+#include "proxy/io/log.h"
+
+namespace quorate::process {
+
+namespace {
+
+constexpr const char* kBulletinTopic = "bulletin";
+constexpr const char* kSilentCommand = "its command has given no sign of life for 10 s";
+/// The lines outlast a drill, because its command still collects the testimony.
+constexpr base::Duration kLinesLinger = std::chrono::seconds(60);
+/// A new leader may have been cut off. It listens this long before it believes in silence.
+constexpr base::Duration kNewLeaderListens = std::chrono::seconds(2);
+
+}  // namespace
+
+void DrillWatch::set_membership(member::Membership& membership) {
+  membership_ = &membership;
+  faults_.subscribe([this](const drill::FaultEvent& event) {
+    record(event);
+    membership_->imitate(peer_faults());
+  });
+}
+
+void DrillWatch::update() {
+  const cluster::ClusterMap& map = topology_.map();
+  const member::Standing standing = membership_->standing();
+  const base::Instant now = io::monotonic_now();
+  is_member_ = standing.role != "observer";
+  if (!standing.leads) followed_ = now;
+  has_caught_up_ = has_caught_up_ ||
+                   (standing.in_touch && standing.behind == 0U && standing.applied == map.index);
+  if (has_caught_up_) docket_.on_map(map, now);
+  docket_.on_time(now);
+  if (docket_.is_silent() && now - followed_ >= kNewLeaderListens) docket_.end(kSilentCommand);
+  carry_out();
+  keep_lines(now);
+  if (has_caught_up_ && standing.in_touch) clear_map(standing.leads);
+}
+
+void DrillWatch::on_note(const member::DrillNote& note) {
+  if (note.topic != kBulletinTopic || !note.is_trusted) return;
+  const auto bulletin = drill::decode_bulletin(note.body);
+  if (!bulletin) return;
+  docket_.on_bulletin(*bulletin, io::monotonic_now());
+  carry_out();
+}
+
+void DrillWatch::on_line(const std::string& proxy) {
+  if (docket_.bulletin().number != 0 && !proxy.empty()) tell(proxy, false);
+}
+
+void DrillWatch::alive() {
+  // The faults have ended meanwhile, and the command must not report them as complete.
+  if (docket_.is_silent()) return end(kSilentCommand);
+  docket_.on_alive();
+  tell({}, true);
+}
+
+void DrillWatch::lift() {
+  docket_.lift();
+  if (docket_.take_news()) tell({}, false);
+  update();
+}
+
+void DrillWatch::end(const std::string& ending) {
+  ended_here_ = docket_.bulletin().number;
+  docket_.end(ending);
+  if (docket_.take_news()) tell({}, false);
+  update();
+}
+
+void DrillWatch::carry_out() {
+  // Each member repeats the news, so it passes a broken line. Observers are too many for that.
+  if (docket_.take_news() && is_member_) tell({}, false);
+  faults_.update(docket_.faults());
+  for (const drill::Docket::Event& event : docket_.take_events()) record(event);
+}
+
+void DrillWatch::tell(const std::string& proxy, bool is_alive) {
+  drill::Bulletin bulletin = docket_.bulletin();
+  bulletin.is_alive = is_alive;
+  membership_->send_drill_note({.to = proxy, .topic = kBulletinTopic, .body = encode(bulletin)});
+}
+
+void DrillWatch::record(const drill::Docket::Event& event) {
+  const drill::RunningDrill& one = event.drill;
+  if (event.ending.empty()) {
+    io::log_warn("drill began", {{"drill", one.number},
+                                 {"title", one.title},
+                                 {"by", one.by},
+                                 {"hint", "quorate drill stop ends it"}});
+    return timeline_.add(
+        {.time_ms = static_cast<uint64_t>(one.began_ms),
+         .kind = control::EventKind::kDrillBegan,
+         .level = control::EventLevel::kWarn,
+         .text = fmt::format("drill {} began: {} (by {})", one.number, one.title, one.by)});
+  }
+  io::log_info(
+      "drill ended",
+      {{"drill", one.number}, {"title", one.title}, {"by", one.by}, {"how", event.ending}});
+  timeline_.add({.time_ms = static_cast<uint64_t>(faults_.cluster_ms()),
+                 .kind = control::EventKind::kDrillEnded,
+                 .text = fmt::format("drill {} ended: {}", one.number, event.ending)});
+}
+
+void DrillWatch::record(const drill::FaultEvent& event) {
+  const drill::Fault& fault = event.active.fault;
+  const bool began = event.kind == drill::FaultEvent::Kind::kBegan;
+  const base::Duration ago = io::monotonic_now() - (began ? event.active.began : event.active.ends);
+  timeline_.add(
+      {.time_ms = static_cast<uint64_t>(faults_.cluster_ms() - ago / std::chrono::milliseconds(1)),
+       .kind = began ? control::EventKind::kFaultBegan : control::EventKind::kFaultEnded,
+       .level = began ? control::EventLevel::kWarn : control::EventLevel::kInfo,
+       .backend = fault.backends.size() == 1 ? fault.backends.front() : "",
+       .member = fault.proxies.size() == 1 ? fault.proxies.front() : "",
+       .text = fmt::format("drill {} {}: {}", fault.drill,
+                           began ? "imitates" : "no longer imitates", drill::describe(fault))});
+}
+
+void DrillWatch::keep_lines(base::Instant now) {
+  if (docket_.running()) lines_until_ = now + kLinesLinger;
+  std::set<std::string> addresses;
+  if (now < lines_until_) {
+    const std::string own_name = faults_.self().name;
+    for (const auto& [id, member] : topology_.map().members) {
+      const bool has_joined = member.role != cluster::MemberRole::kObserver;
+      if (has_joined && member.name != own_name) addresses.insert(member.address);
+    }
+  }
+  membership_->keep_drill_lines(std::move(addresses));
+}
+
+/// Proposes one removal. The next map leads to the next one.
+void DrillWatch::clear_map(bool leads) {
+  const cluster::Lease* agreed = topology_.map().drill();
+  const drill::Bulletin& known = docket_.bulletin();
+  if (agreed == nullptr || agreed->drill != known.number) return;
+  if (!known.ending.empty()) {
+    if (!leads && ended_here_ != known.number) return;
+    return propose(agreed->id, cluster::EndDrill{known.number, known.ending});
+  }
+  if (!leads) return;
+  const auto active = faults_.active().all();
+  for (const auto& [id, lease] : topology_.map().leases) {
+    if (lease.drill == 0 || lease.kind != cluster::LeaseKind::kFault) continue;
+    if (std::ranges::find(active, id, &drill::ActiveFault::lease) != active.end()) continue;
+    return propose(id, cluster::EndLease{id, id > known.lifted});
+  }
+}
+
+void DrillWatch::propose(cluster::LeaseId lease, const cluster::Change& change) {
+  if (!removing_.insert(lease).second) return;
+  membership_->request(change, [this, lease](const group::Outcome&) { removing_.erase(lease); });
+}
+
+/// A member leaves an observer's fault to that observer. So an observer that starts during its
+/// fault still gets the map, and with it the fault.
+member::PeerFaults DrillWatch::peer_faults() const {
+  if (faults_.active().all().empty()) return nullptr;
+  return [this](const std::string& name, bool is_member) {
+    drill::ProxyName peer;
+    if (is_member) {
+      const cluster::Member* known = topology_.map().find_member(name);
+      peer = {name, known != nullptr ? known->zone : ""};
+    }
+    const drill::Fault* fault = faults_.active().between(faults_.self(), peer);
+    if (fault == nullptr) return member::PeerFault::kNone;
+    if (!fault->side_a.empty() || fault->kind == drill::FaultKind::kFrozen) {
+      return member::PeerFault::kSilent;
+    }
+    return fault->kind == drill::FaultKind::kDead ? member::PeerFault::kBroken
+                                                  : member::PeerFault::kNone;
+  };
+}
+
+std::vector<drill::KnownProxy> DrillWatch::proxies() const {
+  std::vector<drill::KnownProxy> all = drill::proxies_of(topology_.map());
+  const drill::ProxyName self = faults_.self();
+  if (std::ranges::find(all, self.name, &drill::KnownProxy::name) == all.end()) {
+    all.push_back({self.name, self.zone, membership_->standing().role});
+  }
+  return all;
+}
+
+void DrillWatch::describe(nlohmann::ordered_json& status) const {
+  using Page = nlohmann::ordered_json;
+  Page rows = Page::array();
+  for (const drill::KnownProxy& one : proxies()) {
+    rows.push_back({{"name", one.name}, {"zone", one.zone}, {"role", one.role}});
+  }
+  status["cluster"]["zone"] = faults_.self().zone;
+  status["cluster"]["proxies"] = std::move(rows);
+  status["drill"] = nullptr;
+  const std::optional<drill::RunningDrill>& running = docket_.running();
+  if (!running) return;
+  Page active = Page::array();
+  for (const drill::ActiveFault& one : faults_.active().all()) {
+    const int64_t left_ms = (one.ends - io::monotonic_now()) / std::chrono::milliseconds(1);
+    active.push_back(
+        {{"text", drill::describe(one.fault)}, {"left_ms", std::max<int64_t>(left_ms, 0)}});
+  }
+  status["drill"] = {{"number", running->number},
+                     {"title", running->title},
+                     {"by", running->by},
+                     {"began_ms", running->began_ms},
+                     {"faults", std::move(active)}};
+}
+
+std::string DrillWatch::metrics() const {
+  control::MetricsPage page;
+  page.family("quorate_drill_active", "gauge", "1 while a drill runs. Failures may be imitated.");
+  page.sample({}, docket_.running() ? 1 : 0);
+  page.family("quorate_drill_faults", "gauge", "Faults of a drill that are active at this proxy.");
+  page.sample({}, faults_.active().all().size());
+  return page.take();
+}
+
+}  // namespace quorate::process

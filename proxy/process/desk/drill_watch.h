@@ -1,0 +1,80 @@
+// DrillWatch: runs drill::Docket on the control loop, on every proxy. It exchanges bulletins, hands
+// the faults to the FaultKeeper and to the peer port, and logs each drill's beginning and end.
+//
+//   map, bulletins, DrillDesk ──► Docket ──► FaultKeeper ──► workers, peer port
+//
+// The leader removes from the map what has ended by its own count. So a new leader does not count a
+// lease from the beginning, and a proxy that is alone needs no other expiry. The leader also ends a
+// drill whose command is silent.
+//
+// After a start the map counts only once the proxy has caught up with its cluster. Until then the
+// maps come from the disk or from the replayed log.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "proxy/control/account/timeline.h"
+#include "proxy/drill/desk/docket.h"
+#include "proxy/process/drills/fault_keeper.h"
+#include "proxy/process/topology.h"
+
+namespace quorate::process {
+
+class DrillWatch {
+ public:
+  /// The arguments must outlive this object.
+  DrillWatch(const Topology& topology, FaultKeeper& faults, control::Timeline& timeline)
+      : topology_(topology), faults_(faults), timeline_(timeline) {}
+  DrillWatch(const DrillWatch&) = delete;
+  DrillWatch& operator=(const DrillWatch&) = delete;
+
+  void set_membership(member::Membership& membership);
+
+  /// Called after each map, and ten times a second.
+  void update();
+  void on_note(const member::DrillNote& note);
+  /// Tells a proxy to which a drill line has just opened.
+  void on_line(const std::string& proxy);
+
+  // The orders of this proxy's operator. They concern the running drill, and need no quorum.
+  void alive();
+  void lift();
+  void end(const std::string& ending);
+
+  const drill::Docket& docket() const { return docket_; }
+  const FaultKeeper& faults() const { return faults_; }
+  /// Returns the proxies that the map knows, and this one.
+  std::vector<drill::KnownProxy> proxies() const;
+  /// Adds "drill", and the zone and the proxies of "cluster", to the page /api/v1/status.
+  void describe(nlohmann::ordered_json& status) const;
+  std::string metrics() const;
+
+ private:
+  void carry_out();
+  void tell(const std::string& proxy, bool is_alive);
+  void record(const drill::Docket::Event& event);
+  void record(const drill::FaultEvent& event);
+  void keep_lines(base::Instant now);
+  void clear_map(bool leads);
+  void propose(cluster::LeaseId lease, const cluster::Change& change);
+  member::PeerFaults peer_faults() const;
+
+  const Topology& topology_;
+  FaultKeeper& faults_;
+  control::Timeline& timeline_;
+  member::Membership* membership_ = nullptr;
+  drill::Docket docket_;
+  bool has_caught_up_ = false;
+  bool is_member_ = false;
+  base::Instant followed_{};     ///< the last time at which this proxy did not lead
+  base::Instant lines_until_{};  ///< the drill lines are kept until then
+  uint64_t ended_here_ = 0;      ///< the last drill that this proxy has ended
+  std::set<cluster::LeaseId> removing_;
+};
+
+}  // namespace quorate::process

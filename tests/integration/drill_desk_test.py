@@ -1,0 +1,367 @@
+"""Drills in a cluster: one drill at a time, a drill always ends, and the proxies imitate faults
+between themselves. The orders go to POST /api/v1/drill."""
+
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import drills
+import harness
+from cluster import ClusterTest
+from drills import Drill, faults, order, running
+from harness import HOST, PATIENCE, Test, free_port, wait_until
+from resp import Resp
+
+LONG = 600  # seconds; no test waits for the end of such a fault
+
+
+def timeline(proxy):
+    return json.loads(proxy.get("/api/v1/timeline")[1])["events"]
+
+
+class AProxyThatIsAlone(Test):
+    def setUp(self):
+        super().setUp()
+        self.server = self.redis()
+        self.proxy = self.quorate({"p": {"protocol": "redis", "backends": [self.server.address]}})
+
+    def test_a_drill_shows_in_status_metrics_log_and_timeline(self):
+        proxy = self.proxy
+        self.assertIsNone(running(proxy))
+        self.assertEqual(proxy.metric("quorate_drill_active"), 0)
+        with Drill(proxy, "game day", "ann@desk") as drill:
+            self.assertRegex(drill.secret, "^[0-9a-f]{32}$")
+            drill.fault("slow", LONG, backends=[self.server.address], delay_ms=1)
+            shown = running(proxy)
+            self.assertEqual((shown["number"], shown["title"], shown["by"], shown["began_ms"]),
+                             (1, "game day", "ann@desk", drill.began_ms))
+            self.assertEqual(faults(proxy), [f"backend {self.server.address} slow by 1ms"])
+            self.assertEqual(proxy.metric("quorate_drill_active"), 1)
+            self.assertEqual(proxy.metric("quorate_drill_faults"), 1)
+            for page in ("/api/v1/status", "/metrics"):
+                self.assertNotIn(drill.secret, proxy.get(page)[1])
+            drill.lift()
+            self.assertEqual(running(proxy)["faults"], [])
+            drills.stop(proxy, "bob@call")
+            self.assertEqual(order(proxy, "alive", number=1)[1],
+                             {"ok": True, "running": False,
+                              "why": "drill 1 has ended: stopped by bob@call"})
+        self.assertEqual(proxy.metric("quorate_drill_active"), 0)
+        wait_until(lambda: proxy.events("drill ended"), "the end in the log")
+        self.assertIn("ann@desk", proxy.events("drill began")[0])
+        self.assertIn("stopped by bob@call", proxy.events("drill ended")[0])
+        self.assertNotIn(drill.secret, proxy.log())
+        kinds = [one["kind"] for one in timeline(proxy) if one["kind"][:5] in ("drill", "fault")]
+        self.assertEqual(kinds, ["drill_began", "fault_began", "fault_ended", "drill_ended"])
+
+    def test_faults_and_drills_expire_and_the_numbers_count(self):
+        with Drill(self.proxy) as drill:
+            # More faults than the map holds at a time.
+            for delay in range(1, 41):
+                reply = drill.fault("slow", 0.02, backends=[self.server.address], delay_ms=delay)
+                self.assertEqual(reply["ends_ms"] - reply["began_ms"], 20)
+                wait_until(lambda: not faults(self.proxy), "the fault's end")
+        with Drill(self.proxy, seconds=0.3) as drill:
+            self.assertEqual(drill.number, 2)
+            wait_until(lambda: running(self.proxy) is None, "the drill's end")
+            self.assertIn("its time is over", order(self.proxy, "alive", number=2)[1]["why"])
+        with Drill(self.proxy) as drill:
+            self.assertEqual(drill.number, 3)
+
+    def test_a_repeated_order_has_its_effect_once(self):
+        begin = {"title": "t", "by": "b", "length_ms": 60000, "id": "first"}
+        began = order(self.proxy, "begin", **begin)
+        self.assertEqual(order(self.proxy, "begin", **begin), began)
+        status, reply = order(self.proxy, "begin", **{**begin, "id": "second"})
+        self.assertEqual(status, 409)
+        self.assertIn("drill 1 is running (t, by b)", reply["text"])
+        fault = {"kind": "dead", "length_ms": 50000, "backends": [self.server.address]}
+        first = order(self.proxy, "fault", number=1, fault=fault)
+        self.assertEqual(order(self.proxy, "fault", number=1, fault=fault), first)
+        self.assertEqual(len(faults(self.proxy)), 1)
+        for _ in range(2):
+            self.assertEqual(order(self.proxy, "end", number=1)[0], 200)
+        self.assertEqual(order(self.proxy, "fault", number=1, fault=fault)[0], 409)
+        self.assertEqual(drills.stop(self.proxy)["text"], "no drill runs")
+        with Drill(self.proxy):
+            order(self.proxy, "end", number=1)
+            self.assertEqual(running(self.proxy)["number"], 2)
+
+    def test_hostile_bodies_and_unknown_targets_are_refused(self):
+        begin = '{"do":"begin","by":"b","title":%s,"length_ms":%s}'
+        for body in ["", "[]", "{}", "[" * 20000, '{"do":7}', '{"do":"alive","number":-1}',
+                     begin % ('"\\u001b[2J"', 1), begin % ('"t"', 0), begin % ('"t"', "1e99"),
+                     begin % (f'"{"t" * 600}"', 1), '{"do":"fault","number":1,"fault":[]}']:
+            with self.subTest(body[:60]):
+                self.assertEqual(drills.post(self.proxy, body.encode())[0], 400)
+        self.assertEqual(drills.post(self.proxy, b'{"do":"stop","by":"\xff"}')[0], 400)
+        with Drill(self.proxy):
+            for target, text in [({"backends": ["10.9.9.9:1"]}, 'there is no backend "10.9.9.9:1"'),
+                                 ({"zone": "moon"}, 'there is no zone "moon"'),
+                                 ({"proxies": ["z"]}, 'there is no proxy "z"'),
+                                 ({"side_a": ["-"], "side_b": ["-"]}, "on both sides")]:
+                status, reply = order(self.proxy, "fault", number=1,
+                                      fault={"kind": "dead", "length_ms": 1000, **target})
+                self.assertEqual(status, 409)
+                self.assertIn(text, reply["text"])
+            self.assertEqual(faults(self.proxy), [])
+
+
+class Drilled(ClusterTest):
+    """Has three members, each in a zone with one server of the replicated pool "p"."""
+
+    def setUp(self):
+        super().setUp()
+        self.servers = [self.redis() for _ in range(3)]
+        self.pool = {"consistency": "quorum",
+                     "backends": [{"address": server.address, "zone": f"zone-{name}"}
+                                  for name, server in zip("abc", self.servers)]}
+        peers = {name: f"{HOST}:{free_port()}" for name in "abc"}
+        self.members = [self.member(name, self.pool, listen=peer, zone=f"zone-{name}",
+                                    observer_secret="the secret of observers",
+                                    bootstrap=[f"{one}={at}" for one, at in peers.items()]).start()
+                        for name, peer in peers.items()]
+        for member in self.members:
+            member.proxy.wait_until_ready()
+
+    def observer(self, name, **cluster):
+        one = self.join(name, self.members, self.pool, role="observer", session_expiry="60s", **cluster)
+        wait_until(lambda: all(name in self.zones_at(member) for member in self.members),
+                   "the observer's session")
+        return one
+
+    def zones_at(self, member):
+        return {one["name"]: one["zone"] for one in member.standing()["proxies"]}
+
+    def drill(self, desk, **options):
+        drill = Drill(desk, **options)
+        self.addCleanup(drill.abandon)
+        return drill
+
+    def others(self, one):
+        return [member for member in self.members if member is not one]
+
+    def wait_for_faults(self, proxies, count):
+        wait_until(lambda: all(len(faults(one)) == count for one in proxies),
+                   f"{count} faults at each proxy")
+
+    def wait_until_out_of_touch(self, *proxies):
+        wait_until(lambda: not any(one.standing()["in_touch"] for one in proxies), "the loss of touch")
+
+    def wait_until_it_writes(self, member):
+        def writes():
+            try:
+                with Resp(member.proxy.address()) as client:
+                    return all(client.ask("SET", f"key:{n}", "v") == b"OK" for n in range(12))
+            except (OSError, EOFError):
+                return False
+        wait_until(writes, f"{member.name} to accept writes", 40)
+
+    def wait_until_whole(self, *observers):
+        proxies = [one for one in self.members if one.runs()] + list(observers)
+        self.wait_for_faults(proxies, 0)
+        wait_until(lambda: all(one.standing()["in_touch"] for one in proxies), "all to be in touch")
+        self.leader(self.members)
+        for one in proxies:
+            self.wait_until_it_writes(one)
+
+
+class OneDrillAtATime(Drilled):
+    def test_of_drills_that_begin_at_once_at_three_proxies_one_runs(self):
+        with Drill(self.members[0]):  # waits for the rules
+            pass
+        for number in (2, 3, 4):
+            def begin(member):
+                fields = {"title": "race", "by": member.name, "length_ms": 60000, "id": member.name}
+
+                def decided():
+                    answer = order(member, "begin", **fields)
+                    return answer if answer[0] in (200, 409) else None
+                return wait_until(decided, "a decision", 40)
+            wait_until(lambda: not any(map(running, self.members)), "the last drill's end")
+            with ThreadPoolExecutor(3) as threads:
+                answers = list(threads.map(begin, self.members))
+            self.assertEqual(sorted(status for status, _ in answers), [200, 409, 409], answers)
+            self.assertEqual([reply["number"] for _, reply in answers if reply["ok"]], [number])
+            wait_until(lambda: all(map(running, self.members)), "all to know the drill")
+            self.assertEqual(drills.stop(self.members[number % 3])["number"], number)
+
+    def test_zones_show_and_a_restricted_observer_can_neither_begin_nor_stop(self):
+        guest = self.observer("guest", zone="zone-g", secret=None,
+                              observer_secret="the secret of observers")
+        zones = {"a": "zone-a", "b": "zone-b", "c": "zone-c", "guest": "zone-g"}
+        for one in self.members + [guest]:
+            wait_until(lambda: self.zones_at(one) == zones, "the zones in the status")
+        wait_until(lambda: {name: row["zone"] for name, row in guest.members().items()} == zones,
+                   "the zones in the member list")
+        wait_until(lambda: "zone-g" in guest.cli("member", "list").stdout, "the zone in the table")
+        self.assertEqual(order(guest, "begin", title="t", by="b", length_ms=1000)[0], 403)
+        drill = self.drill(self.members[0])
+        drill.fault("dead", LONG, proxies=["guest"])
+        self.wait_until_out_of_touch(guest)
+        for do in ("stop", "end", "lift"):
+            self.assertEqual(order(guest, do, number=drill.number, by="guest")[0], 403)
+        self.wait_for_faults(self.members + [guest], 1)
+        drills.stop(self.members[1])
+        self.wait_until_whole(guest)
+
+
+class OldRules(ClusterTest):
+    def test_a_cluster_with_old_rules_refuses_drills_and_learns_zones_later(self):
+        pool = {"backends": [self.redis().address]}
+        member, = self.found("a", pool, max_rules=2, zone="here")
+        status, reply = order(member, "begin", title="t", by="b", length_ms=1000)
+        self.assertEqual(status, 409)
+        self.assertIn("drills need rules 3", reply["text"])
+        self.assertEqual(member.members()["a"]["zone"], "")
+        member.end()
+        member.cluster["max_rules"] = None
+        member.write_config()
+        member.start()
+        wait_until(lambda: member.members().get("a", {}).get("zone") == "here", "the zone", 40)
+        with Drill(member) as drill:
+            self.assertEqual(drill.number, 1)
+
+
+class FaultsBetweenProxies(Drilled):
+    def test_a_leader_that_drills_itself_answers_and_is_replaced(self):
+        for kind in ("dead", "frozen"):
+            leader = self.leader(self.members)
+            with Drill(leader) as drill:
+                drill.fault(kind, LONG, proxies=[leader.name])
+                self.wait_for_faults(self.members, 1)
+                self.wait_until_out_of_touch(leader)
+                self.leader(self.others(leader))
+                self.wait_until_it_writes(self.others(leader)[0])
+                self.assertTrue(order(leader, "alive", number=drill.number)[1]["running"])
+                drill.lift()
+                self.wait_until_whole()
+
+    def test_a_proxy_that_is_cut_off_hears_of_later_faults_and_stops_the_drill(self):
+        a, b, c = self.members
+        drill = self.drill(a)
+        drill.fault("dead", LONG, side_a=["a", "b"], side_b=["c"])
+        self.wait_until_out_of_touch(c)
+        self.wait_until_it_writes(a)
+        with Resp(c.proxy.address()) as client:
+            self.assertEqual(client.ask("PING"), b"PONG")
+        drill.fault("slow", LONG, backends=[self.servers[0].address], delay_ms=1)
+        self.wait_for_faults(self.members, 2)
+        self.assertLess(c.standing()["applied"], a.standing()["applied"])
+        drills.stop(c, "cleo")
+        for member in self.members:
+            wait_until(lambda: "stopped by cleo" in "".join(member.proxy.events("drill ended")),
+                       "the end in each log")
+        self.wait_until_whole()
+
+    def test_a_zone_takes_its_members_and_observers_and_ends_by_itself(self):
+        inside, outside = self.observer("in", zone="zone-c"), self.observer("out", zone="zone-a")
+        a, _, c = self.members
+        wait_until(lambda: self.zones_at(outside).get("c") == "zone-c", "the zones")
+        drill = self.drill(outside)
+        drill.fault("dead", 4 * PATIENCE, zone="zone-c")
+        self.wait_until_out_of_touch(c, inside)
+        wait_until(lambda: a.state(self.servers[2].address) == "ejected", "the zone's server to fail")
+        self.wait_until_it_writes(outside)
+        self.wait_until_whole(inside, outside)
+        self.assertEqual(running(inside)["number"], drill.number)
+
+    def test_an_observer_stops_a_drill_that_has_taken_the_quorum_away(self):
+        one, two = self.observer("one"), self.observer("two")
+        everyone = self.members + [one, two]
+        drill = self.drill(self.members[0])
+        drill.fault("frozen", LONG, proxies=["a", "b", "one", "two"])
+        self.wait_for_faults(everyone, 1)
+        self.wait_until_out_of_touch(*everyone)
+        self.assertEqual(drills.stop(one)["number"], drill.number)
+        wait_until(lambda: not any(map(running, everyone)), "the end everywhere")
+        self.assertEqual(self.drill(two).number, drill.number + 1)
+        self.wait_until_whole(one, two)
+
+    def test_a_stop_needs_no_quorum_even_if_the_members_are_really_dead(self):
+        a, b, c = self.members
+        drill = self.drill(a)
+        drill.fault("dead", LONG, backends=[self.servers[0].address])
+        self.wait_for_faults(self.members, 1)
+        b.kill()
+        c.kill()
+        self.assertFalse(drills.stop(a)["agreed"])
+        self.assertIsNone(running(a))
+        b.start()
+        self.assertEqual(self.drill(a).number, drill.number + 1)
+        self.wait_until_whole()
+
+
+class ADrillAlwaysEnds(Drilled):
+    def test_each_kind_of_fault_ends_in_time_although_the_leader_is_killed(self):
+        watcher = self.observer("watcher")
+        drill = self.drill(watcher)
+        backends = [self.servers[0].address]
+        seconds = 2 * PATIENCE
+        kinds = [("dead", {"backends": backends}), ("frozen", {"backends": backends}),
+                 ("slow", {"backends": backends, "delay_ms": 50}),
+                 ("flaky", {"backends": backends, "failing": 0.5}),
+                 ("dead", {"side_a": ["a"], "side_b": ["b"]}), ("dead", {"proxies": ["b"]}),
+                 ("frozen", {"zone": "zone-c"}), ("frozen", "leader")]
+        for kind, target in kinds:
+            with self.subTest(kind=kind, target=target):
+                leader = self.leader(self.members)
+                left = self.others(leader) + [watcher]
+                if target == "leader":
+                    target = {"proxies": [leader.name]}
+                ends_ms = drill.fault(kind, seconds, **target)["ends_ms"]
+                began_ms = ends_ms - seconds * 1000
+
+                def times(proxy, what):
+                    return [one["time_ms"] for one in timeline(proxy)
+                            if one["kind"] == what and one["time_ms"] >= began_ms - 100]
+                wait_until(lambda: all(times(one, "fault_began") for one in left), "the fault")
+                leader.kill()
+                self.wait_for_faults(left, 0)
+                for one in left:
+                    ended = wait_until(lambda: [at for at in times(one, "fault_ended")
+                                                if at > ends_ms - 500], "the fault's whole length")
+                    self.assertLess(ended[0], ends_ms + 1000 * PATIENCE)
+                leader.start()
+                wait_until(lambda: running(leader), "the restarted member to know the drill")
+        self.wait_until_whole(watcher)
+
+    def test_a_restart_neither_escapes_a_fault_nor_brings_a_fault_back(self):
+        a, _, c = self.members
+        watcher = self.observer("watcher", data_dir=self.path("data-watcher"))
+        drill = self.drill(a)
+        drill.fault("dead", LONG, proxies=["c", "watcher"])
+        for one in (c, watcher):
+            self.wait_for_faults([one], 1)
+            one.kill()
+            one.start()
+            self.wait_for_faults([one], 1)
+            self.wait_until_out_of_touch(one)
+            one.kill()
+        drill.end()
+        for one in (c, watcher):
+            one.start()
+        self.wait_until_whole(watcher)
+        for one in (c, watcher):
+            self.assertIsNone(running(one))
+            self.assertEqual(one.proxy.events("drill fault began") + one.proxy.events("drill began"), [])
+
+    def test_a_drill_ends_ten_seconds_after_its_desk_has_died_even_without_a_quorum(self):
+        desk = self.observer("desk")
+        drill = self.drill(desk)
+        drill.fault("frozen", LONG, proxies=["a", "b"])
+        self.wait_for_faults(self.members, 1)
+        self.wait_until_out_of_touch(*self.members)
+        drill.abandon()
+        last_sign = time.monotonic()
+        order(desk, "alive", number=drill.number)
+        desk.kill()
+        wait_until(lambda: not any(map(running, self.members)), "the drill's end", 40)
+        self.assertGreater(time.monotonic() - last_sign, 9.5)
+        self.assertIn("no sign of life", order(self.members[0], "alive", number=drill.number)[1]["why"])
+        self.assertEqual(self.drill(self.members[2]).number, drill.number + 1)
+        self.wait_until_whole()
+
+
+if __name__ == "__main__":
+    harness.main()

@@ -1,0 +1,109 @@
+"""Helpers for tests of drills: orders to POST /api/v1/drill, without the `quorate drill` command.
+A `proxy` is a harness.Quorate or a cluster.Member.
+
+    with Drill(proxy) as drill:
+        drill.fault("dead", 2, backends=[server.address])
+"""
+
+import http.client
+import json
+import os
+import threading
+import uuid
+
+from harness import PATIENCE, wait_until
+
+
+def _process(proxy):
+    return getattr(proxy, "proxy", proxy)
+
+
+def post(proxy, body):
+    """Returns (status, reply) for a body of bytes. The status is 0 if no reply came."""
+    host, port = proxy.admin.rsplit(":", 1)
+    folder = _process(proxy).env["XDG_RUNTIME_DIR"]
+    connection = http.client.HTTPConnection(host, int(port), timeout=20 * PATIENCE)
+    try:
+        with open(os.path.join(folder, "quorate", f"admin-{port}.token")) as file:
+            headers = {"Authorization": f"Bearer {file.read().strip()}"}
+        connection.request("POST", "/api/v1/drill", body, headers)
+        page = connection.getresponse()
+        return page.status, json.loads(page.read())
+    except (OSError, http.client.HTTPException):
+        return 0, {}
+    finally:
+        connection.close()
+
+
+def order(proxy, do, **fields):
+    """Returns (status, reply) for one order."""
+    return post(proxy, json.dumps({"do": do, **fields}).encode())
+
+
+def done(proxy, do, **fields):
+    """Returns the reply to an order that must succeed. Repeats it while there is no leader, or
+    while a new cluster has not raised its rules."""
+    def attempt():
+        status, reply = order(proxy, do, **fields)
+        if status in (503, 504) or "drills need rules" in reply.get("text", ""):
+            return None
+        assert status == 200, (status, reply)
+        return reply
+    return wait_until(attempt, f"the order {do} to succeed", 40)
+
+
+def stop(proxy, by="tester"):
+    return done(proxy, "stop", by=by)
+
+
+def running(proxy):
+    """Returns "drill" of the proxy's status: None if no drill runs."""
+    return _process(proxy).status()["drill"]
+
+
+def faults(proxy):
+    """Returns the texts of the faults that are active at the proxy."""
+    return [fault["text"] for fault in (running(proxy) or {"faults": []})["faults"]]
+
+
+class Drill:
+    """Begins a drill, and sends its sign of life until end() or abandon(). A test may set `desk` to
+    another proxy, which then gets all orders."""
+
+    def __init__(self, proxy, title="a test", by="tester", seconds=3600):
+        self.desk = proxy
+        reply = done(proxy, "begin", title=title, by=by, length_ms=int(seconds * 1000),
+                     id=uuid.uuid4().hex)
+        self.number, self.secret, self.began_ms = reply["number"], reply["secret"], reply["began_ms"]
+        self._over = threading.Event()
+        self._thread = threading.Thread(target=self._keep_alive, daemon=True)
+        self._thread.start()
+
+    def _keep_alive(self):
+        while not self._over.wait(1):
+            order(self.desk, "alive", number=self.number)
+
+    def fault(self, kind, seconds, **fields):
+        """Returns the reply, with began_ms and ends_ms. `fields` are those of drill::encode: backends,
+        zone, proxies, side_a, side_b, delay_ms, failing, clients. Other proxies hear of the fault a
+        moment later: wait for faults(proxy)."""
+        return done(self.desk, "fault", number=self.number,
+                    fault={"kind": kind, "length_ms": int(seconds * 1000), **fields})
+
+    def lift(self):
+        done(self.desk, "lift", number=self.number)
+
+    def abandon(self):
+        """Falls silent, like a command that was killed."""
+        self._over.set()
+        self._thread.join()
+
+    def end(self):
+        self.abandon()
+        return order(self.desk, "end", number=self.number)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.end()
