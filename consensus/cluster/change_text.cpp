@@ -17,10 +17,10 @@ class Describer {
     return "add member " + c.name + " at " + c.address;
   }
   std::string operator()(const DescribeMember& c) const {
-    return "member " + plain(number(c.member)) + " is " + c.name + " at " + c.address;
+    return "member " + c.name + " is at " + c.address;
   }
   std::string operator()(const RemoveMember& c) const {
-    return "remove member " + plain(number(c.member));
+    return "remove member " + name_of(c.member);
   }
   std::string operator()(const OpenSession& c) const {
     return "open a session for " + (c.name.empty() ? "an unnamed proxy" : c.name) +
@@ -58,7 +58,10 @@ class Describer {
                        : ", which evicted keys or replicates another server");
   }
   std::string operator()(const SetSlotOwner& c) const {
-    return slots(c.pool, c.first, c.count) + " go to session " + plain(number(c.owner));
+    const auto owner = map_.sessions.find(c.owner);
+    return slots(c.pool, c.first, c.count) + " go to " +
+           (owner == map_.sessions.end() ? "session " + plain(number(c.owner))
+                                         : owner->second.name);
   }
   std::string operator()(const RaiseSlotConfiguration& c) const {
     return "raise the configuration number of " + slots(c.pool, c.first, c.count);
@@ -99,7 +102,7 @@ class Describer {
     return "raise the rules from version " + plain(map_.rules) + " to " + plain(c.rules);
   }
   std::string operator()(const NoteRelease& c) const {
-    return "member " + plain(number(c.member)) + " runs release " + c.release;
+    return "member " + name_of(c.member) + " runs release " + c.release;
   }
   std::string operator()(const SetShard& c) const {
     std::string text = "shard " + c.next.name + " in view " + plain(c.next.view) + ": " +
@@ -122,6 +125,7 @@ class Describer {
   }
 
  private:
+  std::string name_of(MemberId id) const { return cluster::name_of(map_, id); }
   std::string name_of(PoolSerial serial) const {
     const auto pool = map_.pools.find(serial);
     return pool == map_.pools.end() ? "pool " + plain(number(serial)) : pool->second.rules.name;
@@ -135,11 +139,11 @@ class Describer {
     return "slots " + plain(first) + ".." + plain(first + std::max(count, 1u) - 1) + " of " +
            name_of(pool);
   }
-  static std::string because(Cause cause, const std::vector<MemberId>& witnesses) {
+  std::string because(Cause cause, const std::vector<MemberId>& witnesses) const {
     if (cause == Cause::kOperator) return ", requested by an operator";
     if (cause == Cause::kOperatorForced) return ", forced by an operator";
     std::string text = ", after health checks by members";
-    for (const MemberId id : witnesses) text += " " + plain(number(id));
+    for (const MemberId id : witnesses) text += " " + name_of(id);
     return text;
   }
 
@@ -147,6 +151,12 @@ class Describer {
 };
 
 }  // namespace
+
+std::string name_of(const ClusterMap& map, MemberId id) {
+  const auto member = map.members.find(id);
+  return member != map.members.end() && !member->second.name.empty() ? member->second.name
+                                                                     : plain(number(id));
+}
 
 std::string describe(const ClusterMap& map, const Change& change) {
   return std::visit(Describer(map), change);

@@ -270,6 +270,9 @@ using Change =
                  ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle,
                  BeginDrill, BeginFault, EndDrill>;
 
+/// Returns the member's name, or its number if the map has no name yet.
+std::string name_of(const ClusterMap& map, MemberId id);
+
 /// Returns the oldest rules under which a cluster may make the change.
 RulesVersion rules_of_change(const Change& change);
 

@@ -116,8 +116,7 @@ Verdict check(const ClusterMap& map, const AddMember& change) {
     return refuse(RefusalKind::kInvalid, "the address is empty or too long");
   }
   if (const Member* member = map.find_member(change.name)) {
-    return refuse(RefusalKind::kConflict, "member " + std::to_string(number(member->id)) +
-                                              " is named " + quoted(change.name));
+    return refuse(RefusalKind::kConflict, "a member is already named " + quoted(change.name));
   }
   if (map.members.size() >= kMaxMembersInMap) return too_many("members", kMaxMembersInMap);
   return std::nullopt;
@@ -137,8 +136,7 @@ Verdict check(const ClusterMap& map, const DescribeMember& change) {
   }
   const Member* named = map.find_member(change.name);
   if (named != nullptr && named->id != change.member) {
-    return refuse(RefusalKind::kConflict, "member " + std::to_string(number(named->id)) +
-                                              " is named " + quoted(change.name));
+    return refuse(RefusalKind::kConflict, "a member is already named " + quoted(change.name));
   }
   return std::nullopt;
 }
@@ -167,8 +165,8 @@ Verdict check(const ClusterMap& map, const RemoveMember& change) {
   const auto member = map.members.find(change.member);
   if (member == map.members.end()) return no_such("member");
   if (member->second.role != MemberRole::kObserver) {
-    return refuse(RefusalKind::kConflict, "member " + std::to_string(number(change.member)) +
-                                              " still belongs to the Raft group");
+    return refuse(RefusalKind::kConflict,
+                  "member " + name_of(map, change.member) + " still belongs to the Raft group");
   }
   return std::nullopt;
 }
@@ -193,8 +191,7 @@ Verdict check(const ClusterMap& map, const OpenSession& change) {
   if (map.find_session(change.nonce) != nullptr) return std::nullopt;
   const Member* named = change.name.empty() ? nullptr : map.find_member(change.name);
   if (change.member == MemberId{} && named != nullptr && named->role != MemberRole::kObserver) {
-    return refuse(RefusalKind::kConflict, "member " + std::to_string(number(named->id)) +
-                                              " is named " + quoted(change.name));
+    return refuse(RefusalKind::kConflict, "a member is already named " + quoted(change.name));
   }
   if (map.sessions.size() >= kMaxSessions) return too_many("sessions", kMaxSessions);
   if (map.next_session == UINT32_MAX) {

@@ -71,7 +71,8 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
   const auto proposed = proposed_.find(entry.index);
   Pending* pending = proposed == proposed_.end() ? nullptr : &pending_.at(proposed->second);
   if (!result) {
-    note(EventKind::kRejected, text + ": " + result.error().text);
+    events_.push_back(
+        event_of_change(EventKind::kRejected, text + ": " + result.error().text, *change));
     if (pending != nullptr) {
       pending->applied = Refused{Refused::Reason::kRejected, result.error().text};
     }
@@ -89,7 +90,7 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
   if (const auto* renewal = std::get_if<cluster::RenewLease>(&change.value())) {
     jury_.renewed(renewal->lease, now_);
   } else {
-    note(EventKind::kApplied, text);
+    events_.push_back(event_of_change(EventKind::kApplied, text, *change));
   }
   if (pending != nullptr) {
     pending->applied = Done{entry.index, result.value().id, result.value().epoch};
@@ -105,9 +106,7 @@ void Group::State::watch_map() {
   const SessionId before = std::exchange(session_, own == nullptr ? SessionId{} : own->id);
   if (session_ != before) {
     report_wanted_ = true;
-    note(EventKind::kSession, session_ == SessionId{}
-                                  ? "session " + std::to_string(number(before)) + " has ended"
-                                  : "session " + std::to_string(number(session_)) + " has begun");
+    events_.push_back(event_of_session(before, session_));
   }
   const bool removed = raft_.removed();
   if (removed && !removed_) {

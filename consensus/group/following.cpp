@@ -197,7 +197,7 @@ bool Follower::State::apply(const FeedEntry& entry) {
   const std::string text = cluster::describe(map_, *change);
   if (cluster::apply(map_, entry.index, *change) &&
       !std::holds_alternative<cluster::RenewLease>(*change)) {
-    note(EventKind::kApplied, text);
+    output_.events.push_back(event_of_change(EventKind::kApplied, text, *change));
   }
   return true;
 }
@@ -213,9 +213,7 @@ void Follower::State::watch_map() {
   const cluster::Session* own = map_.find_session(process_.nonce);
   const SessionId before = std::exchange(session_, own == nullptr ? SessionId{} : own->id);
   if (session_ == before) return;
-  note(EventKind::kSession, session_ == SessionId{}
-                                ? "session " + std::to_string(number(before)) + " has ended"
-                                : "session " + std::to_string(number(session_)) + " has begun");
+  output_.events.push_back(event_of_session(before, session_));
 }
 
 void Follower::State::handle(const Beat& message) {

@@ -111,7 +111,16 @@ struct Event {
   EventKind kind{};
   std::string text;
   Condition condition = Condition::kNone;
+  bool is_routine = false;  ///< a step of the group's own work, of which an outage has many
+  /// For an applied ejection: the backend, and the voters that have seen it fail.
+  BackendSerial ejected{};
+  std::vector<MemberId> witnesses{};
 };
+
+/// Returns the event for a change that was applied, or rejected.
+Event event_of_change(EventKind kind, std::string text, const cluster::Change& change);
+/// Returns the event for this process's session, which was `before` and is `now`.
+Event event_of_session(SessionId before, SessionId now);
 
 // ---- Outputs.
 

@@ -13,8 +13,6 @@ namespace {
 /// The connection to a removed member stays open this long, so that it learns of its removal.
 constexpr Duration kFarewell = std::chrono::seconds(2);
 
-std::string plain(MemberId id) { return std::to_string(raft::number(id)); }
-
 bool is_of_leader(const MemberMessage& message) {
   if (std::holds_alternative<Pulse>(message)) return true;
   const auto* from_raft = std::get_if<raft::Message>(&message);
@@ -62,13 +60,13 @@ bool Group::State::on_message(MemberId from, const cluster::Program& program,
   advance(now);
   const auto message = decode_member_message(bytes);
   if (!message) {
-    note(EventKind::kProtocol, "member " + plain(from) + " sent an invalid message");
+    note(EventKind::kProtocol, "member " + name_of(map_, from) + " sent an invalid message");
     return false;
   }
   const auto* of_raft = std::get_if<raft::Message>(&*message);
   if (of_raft != nullptr &&
       raft::jumps_absurdly(*of_raft, term_, raft_.log().last_index(), leader_.has_value())) {
-    note(EventKind::kProtocol, "member " + plain(from) +
+    note(EventKind::kProtocol, "member " + name_of(map_, from) +
                                    " sent an absurd term or index; its term is " +
                                    std::to_string(raft::term_of(*of_raft)));
     return false;
@@ -206,7 +204,7 @@ void Group::State::watch_leader() {
   term_ = status.term;
   if (another) {
     note(EventKind::kLeader,
-         leader_ ? "member " + plain(*leader_) + " leads in term " + std::to_string(term_)
+         leader_ ? "member " + name_of(map_, *leader_) + " leads in term " + std::to_string(term_)
                  : "no leader is known");
   }
   if (began) begin_to_lead();

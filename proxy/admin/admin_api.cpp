@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/base/text.h"
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/query.h"
 #include "proxy/io/log.h"
@@ -64,6 +65,13 @@ void shares(const Call& call) {
   send_about_pool(call, call.pages.shares(*pool));
 }
 
+void timeline(const Call& call) {
+  const auto since_ms =
+      base::parse_integer<uint64_t>(query_value(call.request.query, "since_ms").value_or("0"));
+  if (!since_ms) return call.respond(text(400, "since_ms must be a number\n"));
+  call.respond(json(200, call.pages.timeline(*since_ms)));
+}
+
 void change(const Call& call) {
   call.commands.change(call.request.body, [send = call.respond](int status, std::string body) {
     send(json(status, std::move(body)));
@@ -113,6 +121,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/metrics", [](const Call& call) { call.pages.metrics(call.send_as(kPrometheus)); }},
     {"GET", "/api/v1/status", [](const Call& call) { call.pages.status(call.send_as(kJson)); }},
     {"GET", "/api/v1/members", [](const Call& call) { call.pages.members(call.send_as(kJson)); }},
+    {"GET", "/api/v1/timeline", timeline},
     {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
     {"GET", "/api/v1/where", where},
     {"GET", "/api/v1/shares", shares},

@@ -6,6 +6,7 @@
 //   GET  /metrics          Prometheus text
 //   GET  /api/v1/status    pools and backends, as JSON
 //   GET  /api/v1/members   the group's members, as its leader sees them
+//   GET  /api/v1/timeline  what this proxy has seen happen; ?since_ms=N leaves older events out
 //   GET  /api/v1/ring      the members and the epoch of every pool's ring
 //   GET  /api/v1/where     ?pool=&key=: the servers of a key, and its fate if one of them dies
 //   GET  /api/v1/shares    ?pool=: the share of the keys that each member of the ring holds
@@ -17,6 +18,7 @@
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -52,6 +54,7 @@ class Pages {
   /// These two return nullopt if the pool is unknown.
   virtual std::optional<std::string> where(std::string_view pool, std::string_view key) = 0;
   virtual std::optional<std::string> shares(std::string_view pool) = 0;
+  virtual std::string timeline(uint64_t since_ms) = 0;
 };
 
 /// The target of the POST routes. Called on the control thread.

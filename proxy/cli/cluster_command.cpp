@@ -3,14 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 #include <ostream>
 
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/prefix_table.h"
 #include "proxy/cli/shard_tables.h"
+#include "proxy/cli/status/account_text.h"
+#include "proxy/cli/status/backend_table.h"
 #include "proxy/cli/table.h"
+#include "proxy/control/account/wording.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -19,55 +21,16 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-std::string backend_state(const Json& backend) {
-  std::string state = at(backend, "state");
-  if (backend.value("spare", false)) state += " (spare)";
-  if (backend.contains("damage")) state += " (damaged)";
-  if (backend.contains("stands_in_for")) state += " for " + at(backend, "stands_in_for");
-  if (backend.value("by_operator", false)) state += " by operator";
-  return state;
-}
-
-/// Returns "1024", or "300/1024" while slots move.
-std::string slots_of(const Json& backend) {
-  if (!backend.contains("slots")) return "-";
-  const Json& slots = backend.at("slots");
-  const std::string held = at(slots, "held");
-  const std::string wanted = at(slots, "wanted");
-  return held == wanted ? held : held + "/" + wanted;
-}
-
-Table backend_table(const Json& status) {
-  std::vector<std::string> heading = {"POOL", "NAME",  "ADDRESS",     "STATE", "WEIGHT",
-                                      "ZONE", "EPOCH", "CONNECTIONS", "SLOTS", "VERSION"};
-  std::ranges::move(shard_headings(status), std::back_inserter(heading));
-  Table table(heading);
-  for (const Json& pool : status.at("pools")) {
-    for (const Json& backend : pool.at("backends")) {
-      std::vector<std::string> row = {at(pool, "name"),       at(backend, "name"),
-                                      at(backend, "address"), backend_state(backend),
-                                      at(backend, "weight"),  at(backend, "zone"),
-                                      at(pool, "epoch"),      at(backend, "connections"),
-                                      slots_of(backend),      at(backend, "version")};
-      std::ranges::move(shard_cells(backend), std::back_inserter(row));
-      row.resize(heading.size());
-      table.add(std::move(row));
-    }
-  }
-  return table;
-}
-
 void write_warnings(const Json& owner, std::ostream& err) {
   for (const Json& line : owner.value("warnings", Json::array())) {
     err << "warning: " << shown(line) << "\n";
   }
 }
 
-/// Warns of problems with the copies of keys: in replicated pools, and in pools with shards.
+/// Warns of problems with the copies of keys in replicated pools.
 void write_replica_warnings(const Json& status, std::ostream& err) {
   for (const Json& pool : status.at("pools")) {
-    write_warnings(pool.contains("replication") ? pool.at("replication") : pool, err);
-    warn_of_lacking_primaries(pool, err);
+    if (pool.contains("replication")) write_warnings(pool.at("replication"), err);
   }
 }
 
@@ -138,6 +101,19 @@ int quorum_of(const Json& status, std::ostream& err) {
   return kExitNoQuorum;
 }
 
+int exit_code_of(const Json& status, bool is_strict, std::ostream& err) {
+  if (const int quorum = quorum_of(status, err); quorum != kExitOk) return quorum;
+  // A proxy of an older release has no account.
+  return status.contains("account") && is_failure(status.at("account"), is_strict) ? kExitFailed
+                                                                                   : kExitOk;
+}
+
+std::string member_state(const Json& row) {
+  if (!row.contains("down_seconds")) return at(row, "state");
+  return "down " +
+         control::length_text(static_cast<uint64_t>(row.at("down_seconds").get<double>() * 1000));
+}
+
 }  // namespace
 
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -149,28 +125,32 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   const Json& cluster = status.at("cluster");
   if (options.form == OutputForm::kJson) {
     out << status.dump(2) << "\n";
-    return quorum_of(status, err);
+    return exit_code_of(status, options.is_strict, err);
   }
+  if (status.contains("account")) {
+    write_account(status.at("account"), options.has_colour, out);
+    out << "\n";
+  }
+  // The status is for people, also in a pipe.
+  constexpr OutputForm kForm = OutputForm::kTable;
   Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "LAG", "EPOCH", "RELEASE",
                "RULES"});
   table.add({at(cluster, "name"), at(cluster, "member"), at(cluster, "role"),
              cluster.value("leads", false) ? "this one" : at(cluster, "leader"),
              at(cluster, "term"), at(cluster, "applied"), at(cluster, "behind"),
              at(cluster, "epoch"), at(status, "version"), at(cluster, "rules")});
-  table.write(options.form, out);
+  table.write(kForm, out);
   out << "\n";
-  backend_table(status).write(options.form, out);
-  write_shards(status, options.form, out);
-  write_replication(status, options.form, out);
-  if (status.contains("memory")) write_memory(status.at("memory"), options.form, out);
+  write_backend_table(status, out);
+  write_shards(status, kForm, out);
+  write_replication(status, kForm, out);
+  if (status.contains("memory")) write_memory(status.at("memory"), kForm, out);
   write_replica_warnings(status, err);
   write_rules_note(cluster, err);
   if (cluster.contains("differences")) {
     for (const Json& line : cluster.at("differences")) err << "warning: " << shown(line) << "\n";
   }
-  if (cluster.contains("stopped"))
-    err << "warning: member stopped: " << at(cluster, "stopped") << "\n";
-  return quorum_of(status, err);
+  return exit_code_of(status, options.is_strict, err);
 }
 
 int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -186,7 +166,14 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
       rows.push_back(std::move(backend));
     }
   }
-  write(backend_table(answer.body), rows, options.form, out);
+  if (options.form == OutputForm::kTable && !options.is_wide) {
+    write_backend_table(answer.body, out);
+  } else {
+    write(wide_backend_table(answer.body), rows,
+          options.is_wide && options.form == OutputForm::kLines ? OutputForm::kTable : options.form,
+          out);
+  }
+  for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
   write_replica_warnings(answer.body, err);
   return quorum_of(answer.body, err);
 }
@@ -241,7 +228,7 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
                "KNOWS-RULES", "ZONE"});
   for (const Json& row : rows) {
     const Json& contact = row.at("last_contact");
-    table.add({at(row, "name"), at(row, "id"), at(row, "address"), at(row, "state"),
+    table.add({at(row, "name"), at(row, "id"), at(row, "address"), member_state(row),
                at(answer.body, "term"), at(row, "applied"), at(row, "behind"),
                contact.is_number() ? fmt::format("{:.3f}s", contact.get<double>()) : "-",
                at(row, "release"), at(row, "known_rules"),

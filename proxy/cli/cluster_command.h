@@ -12,6 +12,9 @@ namespace quorate::cli {
 struct ClusterOptions {
   std::string admin = "127.0.0.1:9180";
   OutputForm form = OutputForm::kLines;
+  bool has_colour = false;
+  bool is_strict = false;  ///< `status` also fails if something is only degraded
+  bool is_wide = false;    ///< `backend list` prints every column, under headings
 };
 
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err);

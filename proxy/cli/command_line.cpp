@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <iostream>
 #include <memory>
 
@@ -280,17 +281,23 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
     add_output_option(*command, form);
     command->callback([&, run] {
       options.form = output_form(form);
+      options.has_colour = is_terminal(STDOUT_FILENO) && std::getenv("NO_COLOR") == nullptr;
       result = run(options, std::cout, std::cerr);
     });
+    return command;
   };
-  add_list(app, "status", "show the state of a proxy, its cluster and its pools", run_status);
+  add_list(app, "status", "show what is wrong, and the state of a proxy, its cluster and its pools",
+           run_status)
+      ->footer("Exit codes: 0 all commands are served, 1 a pool refuses commands, 5 no quorum.")
+      ->add_flag("--strict", options.is_strict, "also exit with 1 if something is only degraded");
   auto* member = app.add_subcommand("member", "list and change the members of the cluster");
   member->require_subcommand(1);
   add_list(*member, "list", "list the members as the leader sees them", run_member_list);
   add_member_commands(*member, change, result);
   auto* backend = app.add_subcommand("backend", "list and change the servers behind the pools");
   backend->require_subcommand(1);
-  add_list(*backend, "list", "list the backends and their states", run_backend_list);
+  add_list(*backend, "list", "list the backends with their states and reasons", run_backend_list)
+      ->add_flag("--wide", options.is_wide, "show every column");
   add_backend_commands(*backend, change, result);
   add_strays_command(*backend, change, form, result);
   auto* pool = app.add_subcommand("pool", "list, change and recover pools");

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <ctime>
 #include <ostream>
+#include <vector>
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/table.h"
@@ -31,9 +32,9 @@ std::string followers_text(const Json& shard) {
   return text.empty() ? "-" : text;
 }
 
-std::string shard_note(const Json& pool, const Json& shard) {
+std::string shard_note(const Json& shard) {
   if (shard.contains("heir")) return at(shard, "heir") + " takes over";
-  if (shard.at("copies") == 0 || lacks_primary(pool, shard)) return "does not serve";
+  if (shard.at("copies") == 0) return "does not serve";
   return shard.value("only_one_copy", false) ? "only one copy" : "-";
 }
 
@@ -48,16 +49,6 @@ std::string utc_text(const Json& unix_seconds) {
 
 }  // namespace
 
-std::vector<std::string> shard_headings(const Json& status) {
-  if (!has_shards(status)) return {};
-  return {"SHARD", "ROLE", "LAG-BYTES", "LAG-MS"};
-}
-
-std::vector<std::string> shard_cells(const Json& backend) {
-  return {at(backend, "shard"), at(backend, "role"), at(backend, "lag_bytes"),
-          at(backend, "lag_ms")};
-}
-
 bool lacks_primary(const Json& pool, const Json& shard) {
   for (const Json& follower : shard.at("followers")) {
     if (at(follower, "stage") == "counts") return false;
@@ -67,15 +58,6 @@ bool lacks_primary(const Json& pool, const Json& shard) {
     return at(backend, "state") == "failing" || at(backend, "state") == "ejected";
   }
   return false;
-}
-
-void warn_of_lacking_primaries(const Json& pool, std::ostream& err) {
-  for (const Json& shard : pool.value("shards", Json::array())) {
-    if (!shard.value("only_one_copy", false) || !lacks_primary(pool, shard)) continue;
-    err << "warning: pool " << at(pool, "name") << ": shard " << at(shard, "name")
-        << " waits for its primary " << at(shard, "primary")
-        << ": bring that server back, or give up its data with quorate backend replace --force\n";
-  }
 }
 
 std::string add_copies(const Json& pool, Json& row) {
@@ -97,7 +79,7 @@ void write_shards(const Json& status, OutputForm form, std::ostream& out) {
     if (!pool.contains("shards")) continue;
     for (const Json& shard : pool.at("shards")) {
       shards.add({at(pool, "name"), at(shard, "name"), at(shard, "view"), at(shard, "primary"),
-                  followers_text(shard), at(shard, "copies"), shard_note(pool, shard)});
+                  followers_text(shard), at(shard, "copies"), shard_note(shard)});
     }
     for (const Json& one : pool.at("failovers").at("newest")) {
       has_failovers = true;

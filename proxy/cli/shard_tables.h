@@ -1,10 +1,9 @@
-// The tables and columns that `status`, `backend list` and `pool list` print for pools with shards.
+// The tables and columns that `status` and `pool list` print for pools with shards.
 // Every argument is a part of the status page.
 #pragma once
 
 #include <iosfwd>
 #include <string>
-#include <vector>
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -12,16 +11,9 @@
 
 namespace quorate::cli {
 
-/// Returns the headings that a table of backends gets at its end; none if no pool has shards.
-std::vector<std::string> shard_headings(const nlohmann::ordered_json& status);
-/// Returns a backend's cells below those headings.
-std::vector<std::string> shard_cells(const nlohmann::ordered_json& backend);
-
 /// Returns true if the shard's primary does not answer, and no follower counts. The map alone does
 /// not show this, because min_up keeps the last server of a pool from being ejected.
 bool lacks_primary(const nlohmann::ordered_json& pool, const nlohmann::ordered_json& shard);
-/// Tells the operator what to do about each such shard, if the pool is meant to have followers.
-void warn_of_lacking_primaries(const nlohmann::ordered_json& pool, std::ostream& err);
 
 /// Adds "shards", "fewest_copies" and "most_copies" to a pool's row, and returns the copies that
 /// its shards have now, as "2" or "1-2". REQUIRES: the pool has shards.

@@ -1,4 +1,4 @@
-// The metrics of shards. All but the lag come from the map, so they are the same at every proxy.
+// The metrics of shards. All but the lag and the copies come from the map alone.
 #include <fmt/format.h>
 
 #include <chrono>
@@ -49,11 +49,11 @@ void render_shards(MetricsPage& page, const Labelled<ShardFigures>& shards) {
   render_family(page, "quorate_shard_view", "Grows when the shard's primary or followers change.",
                 shards, [](const auto& shard) { return shard.view; });
   render_family(page, "quorate_shard_copies",
-                "The primary and the followers that count, without ejected servers.", shards,
-                [](const auto& shard) { return shard.copies; });
+                "The primary and the followers that count, without ejected and failing servers.",
+                shards, [](const auto& shard) { return shard.copies; });
   render_family(page, "quorate_shard_only_one_copy",
-                "1 if a shard of a pool with followers would not survive the loss of a server.",
-                shards, [](const auto& shard) { return shard.lacks_copy ? 1 : 0; });
+                "1 if a shard of a pool with followers has exactly one server left.", shards,
+                [](const auto& shard) { return shard.lacks_copy ? 1 : 0; });
 }
 
 void render_servers(MetricsPage& page, const Labelled<ServerFigures>& servers) {
@@ -78,7 +78,8 @@ void render_servers(MetricsPage& page, const Labelled<ServerFigures>& servers) {
 
 }  // namespace
 
-std::string render_shard_metrics(const cluster::ClusterMap& map, const ProgressBook& progress) {
+std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
+                                 const ProgressBook& progress) {
   const auto labels_of = [](const cluster::Pool& pool, const cluster::Shard& shard) {
     return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.rules.name), escaped(shard.name));
   };
@@ -88,8 +89,9 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const ProgressB
     if (pool.shards.empty()) continue;
     pools.emplace_back(fmt::format("pool=\"{}\"", escaped(pool.rules.name)), &pool.losses);
     for (const cluster::Shard& shard : pool.shards) {
-      shards.push_back({labels_of(pool, shard),
-                        {shard.view, copies_of(map, shard), lacks_second_copy(map, pool, shard)}});
+      const uint32_t copies = copies_of(map, failing, shard);
+      shards.push_back(
+          {labels_of(pool, shard), {shard.view, copies, has_only_one_copy(pool, copies)}});
     }
   }
   if (pools.empty()) return {};

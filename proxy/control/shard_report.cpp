@@ -4,39 +4,41 @@
 
 #include <algorithm>
 
+#include "proxy/control/account/wording.h"
+
 namespace quorate::control {
 
 namespace {
 
-std::string amount_of(uint64_t count, std::string_view thing) {
-  return fmt::format("{} {}{}", count, thing, count == 1 ? "" : "s");
+bool is_out(const cluster::ClusterMap& map, const Failing& failing,
+            const cluster::ShardServer& server) {
+  return map.backends.at(server.backend).state == cluster::BackendState::kEjected ||
+         failing.contains(server.backend);
 }
 
-bool is_ejected(const cluster::ClusterMap& map, const cluster::ShardServer& server) {
-  return map.backends.at(server.backend).state == cluster::BackendState::kEjected;
-}
-
-std::string copies_warning(const cluster::ClusterMap& map, const cluster::Shard& shard) {
+std::string copies_warning(const cluster::ClusterMap& map, const Failing& failing,
+                           const cluster::Shard& shard) {
   const std::string& primary = map.backends.at(shard.primary.backend).rules.address;
-  if (!is_ejected(map, shard.primary)) return "has only one copy, on " + primary;
-  return copies_of(map, shard) == 0
-             ? "does not serve: " + primary + " is ejected, and no follower can take the lead"
+  if (!is_out(map, failing, shard.primary)) return "has only one copy, on " + primary;
+  return copies_of(map, failing, shard) == 0
+             ? "does not serve: it waits for its primary " + primary +
+                   ", because no follower can take the lead"
              : "has only one copy, on the follower that takes the lead from " + primary;
 }
 
 }  // namespace
 
-uint32_t copies_of(const cluster::ClusterMap& map, const cluster::Shard& shard) {
-  uint32_t copies = is_ejected(map, shard.primary) ? 0 : 1;
+uint32_t copies_of(const cluster::ClusterMap& map, const Failing& failing,
+                   const cluster::Shard& shard) {
+  uint32_t copies = is_out(map, failing, shard.primary) ? 0 : 1;
   for (const cluster::Follower& one : shard.followers) {
-    if (one.stage == cluster::FollowerStage::kCounts && !is_ejected(map, one.server)) ++copies;
+    if (one.stage == cluster::FollowerStage::kCounts && !is_out(map, failing, one.server)) ++copies;
   }
   return copies;
 }
 
-bool lacks_second_copy(const cluster::ClusterMap& map, const cluster::Pool& pool,
-                       const cluster::Shard& shard) {
-  return has_followers(pool.rules.consistency) && copies_of(map, shard) < 2;
+bool has_only_one_copy(const cluster::Pool& pool, uint32_t copies) {
+  return has_followers(pool.rules.consistency) && copies == 1;
 }
 
 const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend) {
@@ -51,17 +53,17 @@ std::string obstacle_text(const cluster::Obstacle& obstacle, uint64_t unix_secon
       obstacle.next_attempt > unix_seconds
           ? fmt::format(", next attempt in {} s", obstacle.next_attempt - unix_seconds)
           : "";
-  return fmt::format("{} ({}{})", obstacle.text, amount_of(obstacle.failed_joins, "failed join"),
+  return fmt::format("{} ({}{})", obstacle.text, counted(obstacle.failed_joins, "failed join"),
                      next);
 }
 
-std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const cluster::Pool& pool,
-                                        uint64_t unix_seconds) {
+std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
+                                        const cluster::Pool& pool, uint64_t unix_seconds) {
   std::vector<std::string> lines;
   for (const cluster::Shard& shard : pool.shards) {
-    if (!lacks_second_copy(map, pool, shard)) continue;
+    if (!has_followers(pool.rules.consistency) || copies_of(map, failing, shard) >= 2) continue;
     lines.push_back(fmt::format("pool {}: shard {} {}", pool.rules.name, shard.name,
-                                copies_warning(map, shard)));
+                                copies_warning(map, failing, shard)));
   }
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.obstacle.text.empty()) continue;
@@ -71,13 +73,13 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const cl
   return lines;
 }
 
-std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const cluster::Pool& pool,
-                                         uint64_t unix_seconds) {
+std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
+                                         const cluster::Pool& pool, uint64_t unix_seconds) {
   if (!has_followers(pool.rules.consistency)) return {};
-  std::vector<std::string> lines = shard_warnings(map, pool, unix_seconds);
+  std::vector<std::string> lines = shard_warnings(map, failing, pool, unix_seconds);
   for (std::string& line : lines) line.insert(0, "[!]");
   const auto safe = static_cast<size_t>(std::ranges::count_if(
-      pool.shards, [&](const auto& shard) { return !lacks_second_copy(map, pool, shard); }));
+      pool.shards, [&](const auto& shard) { return copies_of(map, failing, shard) >= 2; }));
   lines.push_back(fmt::format("[{}]pool {}: {} of {} shards have a second copy",
                               safe == pool.shards.size() ? '+' : '!', pool.rules.name, safe,
                               pool.shards.size()));
@@ -103,10 +105,9 @@ std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
   }
   std::string text = "an unknown amount";
   if (found.has_size) {
-    text = fmt::format(
-        "{}{} ({})", found.stage == cluster::LossStage::kCounted ? "" : "about ",
-        found.keys > 0 ? amount_of(found.keys, "key") : amount_of(found.writes, "write"),
-        amount_of(found.bytes, "byte"));
+    text = fmt::format("{}{} ({})", found.stage == cluster::LossStage::kCounted ? "" : "about ",
+                       found.keys > 0 ? counted(found.keys, "key") : counted(found.writes, "write"),
+                       counted(found.bytes, "byte"));
   }
   if (found.stage == cluster::LossStage::kUnread) {
     text += "; counted if the former primary answers again without a restart";
@@ -118,13 +119,14 @@ std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
   return found.remark.empty() ? text : text + "; " + found.remark;
 }
 
-relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const ProgressBook& progress,
-                              uint64_t unix_seconds) {
+relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& failing,
+                              const ProgressBook& progress, uint64_t unix_seconds) {
   relay::ShardFacts facts;
   for (const auto& [serial, pool] : map.pools) {
     if (pool.shards.empty()) continue;
     const std::vector<cluster::Loss>& records = pool.losses.records;
-    facts.pools[pool.rules.name] = {shard_warnings(map, pool, unix_seconds), pool.losses.count,
+    facts.pools[pool.rules.name] = {shard_warnings(map, failing, pool, unix_seconds),
+                                    pool.losses.count,
                                     records.empty() ? "" : loss_text(pool, records.back())};
   }
   if (facts.pools.empty()) return facts;

@@ -50,7 +50,7 @@ std::string_view name_of(spdlog::level::level_enum level) {
 }
 
 void log(spdlog::level::level_enum level, std::string_view event,
-         std::initializer_list<LogField> fields) {
+         std::span<const LogField> fields) {
   auto logger = spdlog::default_logger();
   if (!logger->should_log(level)) return;
   std::string line;
@@ -99,6 +99,9 @@ bool open_log(const config::LogSettings& settings) {
   return true;
 }
 
+void log_at(config::LogLevel level, std::string_view event, std::span<const LogField> fields) {
+  log(level_of(level), event, fields);
+}
 void log_debug(std::string_view event, std::initializer_list<LogField> fields) {
   log(spdlog::level::debug, event, fields);
 }

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -28,6 +29,8 @@ struct LogField {
 /// Returns false if the file cannot be opened. The previous log then stays in use.
 bool open_log(const config::LogSettings& settings);
 
+/// For a caller that learns the level and the fields at run time.
+void log_at(config::LogLevel level, std::string_view event, std::span<const LogField> fields);
 void log_debug(std::string_view event, std::initializer_list<LogField> fields = {});
 void log_info(std::string_view event, std::initializer_list<LogField> fields = {});
 void log_warn(std::string_view event, std::initializer_list<LogField> fields = {});

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "proxy/io/log.h"
-
 namespace quorate::member {
 
 bool DialedMembers::add(raft::MemberId member, const std::string& address) {
@@ -49,17 +47,22 @@ bool DialedMembers::on_established(raft::MemberId member) {
   return true;
 }
 
-void DialedMembers::on_lost(raft::MemberId member, const std::string& why, base::Instant now) {
+bool DialedMembers::on_lost(raft::MemberId member, const std::string& why, base::Instant now) {
   Dialed& dialed = members_.at(member);
   dialed.link = 0;
   dialed.tried = true;
   const int64_t pause = dialed.backoff.count();
   dialed.next_try = now + base::Duration{random_.between(pause / 2, pause)};
   dialed.backoff = std::min(dialed.backoff * 2, kBackoffMax);
-  if (std::exchange(dialed.problem, why) != why) {
-    io::log_warn("no connection to member",
-                 {{"member", raft::number(member)}, {"address", dialed.address}, {"why", why}});
+  return std::exchange(dialed.problem, why) != why;
+}
+
+std::map<raft::MemberId, std::string> DialedMembers::problems() const {
+  std::map<raft::MemberId, std::string> found;
+  for (const auto& [member, dialed] : members_) {
+    if (!dialed.problem.empty()) found[member] = dialed.problem;
   }
+  return found;
 }
 
 void DialedMembers::forget_backoffs() {

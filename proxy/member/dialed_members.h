@@ -32,14 +32,15 @@ class DialedMembers {
   /// Returns the members that have no link and whose backoff is over.
   std::vector<raft::MemberId> due(base::Instant now) const;
   bool has_tried_all() const;
+  std::map<raft::MemberId, std::string> problems() const;
 
   void on_dialing(raft::MemberId member, uint64_t link) { members_.at(member).link = link; }
   /// Returns false if the member is unknown. Resets the backoff.
   bool on_established(raft::MemberId member);
-  /// Schedules the next attempt, and logs `why` if the reason has changed.
-  void on_lost(raft::MemberId member, const std::string& why, base::Instant now);
   /// Makes the members without a link due at once.
   void forget_backoffs();
+  /// Returns true if the reason has changed. Schedules the next attempt.
+  bool on_lost(raft::MemberId member, const std::string& why, base::Instant now);
 
  private:
   static constexpr base::Duration kBackoff = std::chrono::milliseconds(50);
@@ -51,7 +52,7 @@ class DialedMembers {
     base::Instant next_try{};
     base::Duration backoff = kBackoff;
     bool tried = false;   ///< true once a connection attempt has succeeded or failed
-    std::string problem;  ///< the problem that was logged last
+    std::string problem;  ///< why there is no connection, or empty
   };
 
   base::Random random_;

@@ -32,23 +32,26 @@ bool is_warning(group::EventKind kind) {
          kind == group::EventKind::kUpgradeNeeded || kind == group::EventKind::kRejected;
 }
 
-}  // namespace
-
-void log_events(const std::vector<group::Event>& events) {
-  for (const group::Event& event : events) {
-    if (is_warning(event.kind)) {
-      io::log_warn(name_of(event), {{"what", event.text}});
-    } else {
-      io::log_info(name_of(event), {{"what", event.text}});
-    }
+/// The account tells of leaders and of backends in its own lines.
+bool is_detail(const group::Event& event, bool is_history) {
+  switch (event.kind) {
+    case group::EventKind::kLeader:
+    case group::EventKind::kOpinion: return true;
+    case group::EventKind::kHeld: return event.condition == group::Condition::kResyncing;
+    case group::EventKind::kApplied:
+    case group::EventKind::kRejected:
+    case group::EventKind::kMembership: return is_history || event.is_routine;
+    default: return event.is_routine;
   }
 }
 
-std::string name_of(const cluster::ClusterMap& map, raft::MemberId id) {
-  const auto member = map.members.find(id);
-  return member != map.members.end() && !member->second.name.empty()
-             ? member->second.name
-             : std::to_string(raft::number(id));
+}  // namespace
+
+void log_event(const group::Event& event, bool is_history) {
+  const auto log = is_detail(event, is_history) ? io::log_debug
+                   : is_warning(event.kind)     ? io::log_warn
+                                                : io::log_info;
+  log(name_of(event), {{"what", event.text}});
 }
 
 std::string text_of(const group::Outcome& outcome) {

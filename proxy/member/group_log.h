@@ -2,17 +2,13 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
-#include "consensus/cluster/cluster_map.h"
 #include "consensus/group/output.h"
 
 namespace quorate::member {
 
-void log_events(const std::vector<group::Event>& events);
-
-/// Returns the member's name, or its number if the map has no name yet.
-std::string name_of(const cluster::ClusterMap& map, raft::MemberId id);
+/// Routine steps have level debug, and so has the history that a starting proxy replays.
+void log_event(const group::Event& event, bool is_history);
 
 /// Returns "done", or the reason for any other outcome.
 std::string text_of(const group::Outcome& outcome);

@@ -95,6 +95,7 @@ std::string encode_table(const MemberTable& table) {
                     {"release", json_of(row.release)},
                     {"known_rules", json_of(row.known_rules)},
                     {"zone", row.zone}});
+    if (row.down_seconds) rows.back()["down_seconds"] = *row.down_seconds;
   }
   return text_of({{"term", table.term},
                   {"rules", table.rules},

@@ -31,6 +31,8 @@ using Pieces = std::vector<std::string>;
 /// Callbacks from the membership to the process.
 struct Upcalls {
   std::function<void(std::shared_ptr<const cluster::ClusterMap>)> on_map;
+  /// Called before on_map() with the map that the events have changed.
+  std::function<void(const std::vector<group::Event>&)> on_events;
   std::function<void(const group::ProbeOrder&)> on_probe_order;
   /// Receives a command of a replicated pool from another member (relay/forward.h).
   std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
@@ -85,6 +87,7 @@ struct MemberRow {
   std::optional<std::string> release{};
   std::optional<cluster::RulesVersion> known_rules{};
   std::string zone{};
+  std::optional<double> down_seconds{};  ///< set by the proxy that shows the table
 };
 
 struct MemberTable {
@@ -137,6 +140,8 @@ class Membership {
   /// Returns the map, which is empty until the group is known. Never returns nullptr.
   virtual std::shared_ptr<const cluster::ClusterMap> map() const = 0;
   virtual Standing standing() const = 0;
+  /// Returns why a voter or learner has no connection to other members, by their names.
+  virtual std::map<std::string, std::string> unreached_members() const { return {}; }
   /// Calls `answer` with the leader's table, or with an empty table if no leader responds.
   virtual void list_members(std::function<void(MemberTable)> answer) = 0;
   /// The loop must keep running until the handles are closed.

@@ -61,6 +61,7 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   port.on_member_lost = [this](raft::MemberId member) {
     if (upcalls_.on_member_lost) upcalls_.on_member_lost(member);
   };
+  port.name_of = [this](raft::MemberId member) { return name_of(*map_, member); };
   port.after = [this] { pump(); };
   port.on_drill_note = upcalls_.on_drill_note;
   port.on_drill_line = upcalls_.on_drill_line;
@@ -110,7 +111,7 @@ void Observer::pump() {
     if (output.disconnect) port_->disconnect_from_voter();
     if (output.connect) port_->connect_to_voter(*output.connect);
     for (const group::Bytes& bytes : output.send) port_->outbox().send_to_voter(*bytes);
-    log_events(output.events);
+    if (upcalls_.on_events && !output.events.empty()) upcalls_.on_events(output.events);
     if (output.map != nullptr) {
       map_ = output.map;
       refused_.clear();

@@ -92,19 +92,20 @@ void PeerPort::dial(const PeerLink& link) {
   const auto parsed = config::parse_address(link.address());
   io::Endpoint endpoint{.host = "127.0.0.1", .port = 0, .path = {}};
   if (parsed.ok()) endpoint = {parsed.value().host, parsed.value().port, {}};
-  dialer_.dial(
-      endpoint, kDialTimeout,
-      [this, id = link.id()](io::Stream* stream, const std::string&) { on_dialed(id, stream); });
+  dialer_.dial(endpoint, kDialTimeout,
+               [this, id = link.id()](io::Stream* stream, const std::string& why) {
+                 on_dialed(id, stream, why);
+               });
 }
 
-void PeerPort::on_dialed(uint64_t id, io::Stream* stream) {
+void PeerPort::on_dialed(uint64_t id, io::Stream* stream, const std::string& why) {
   PeerLink* link = links_.find(id);
   if (link == nullptr) {
     if (stream != nullptr) stream->close();
     return;
   }
   if (stream == nullptr) {
-    lose(*link, "cannot connect");
+    lose(*link, why);
     return finish_event();
   }
   const bool is_line = link->purpose() == Purpose::kDrill;
@@ -369,7 +370,11 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
   switch (link.purpose()) {
     case Purpose::kMember: {
       if (members_.link_of(link.member()) != link.id()) break;
-      members_.on_lost(link.member(), why, io::monotonic_now());
+      if (members_.on_lost(link.member(), why, io::monotonic_now()) && upcalls_.name_of) {
+        io::log_warn("no connection to member", {{"member", upcalls_.name_of(link.member())},
+                                                 {"address", link.address()},
+                                                 {"why", why}});
+      }
       if (was_established && upcalls_.on_member_lost) upcalls_.on_member_lost(link.member());
       if (!was_established && upcalls_.on_member_failed)
         upcalls_.on_member_failed(link.member(), why);

@@ -62,6 +62,7 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void()> after;  ///< called after the other events
     std::function<void(const DrillNote&)> on_drill_note;
     std::function<void(const std::string& proxy)> on_drill_line;
+    std::function<std::string(raft::MemberId member)> name_of;  ///< for the log
     Timekeeper* timekeeper = nullptr;
     std::function<size_t()> max_memory = [] { return SIZE_MAX; };
     std::function<void(size_t bytes)> on_received = [](size_t) {};
@@ -92,6 +93,8 @@ class PeerPort final : private io::Stream::Listener {
   void set_members(const std::map<raft::MemberId, std::string>& addresses);
   /// Returns true if a connection attempt to every member has succeeded or failed.
   bool has_tried_all() const { return members_.has_tried_all(); }
+  /// Returns why the dialed members without a connection have none.
+  std::map<raft::MemberId, std::string> problems() const { return members_.problems(); }
   void close_observer(group::ConnectionId connection);
   /// Closes each established connection for whose peer `objection` returns a reason.
   void review_peers(const std::function<std::string(const peer::Hello&)>& objection);
@@ -117,7 +120,7 @@ class PeerPort final : private io::Stream::Listener {
 
   void dial_member(raft::MemberId member);
   void dial(const PeerLink& link);
-  void on_dialed(uint64_t id, io::Stream* stream);
+  void on_dialed(uint64_t id, io::Stream* stream, const std::string& why);
   void accept();
   struct Taken {
     bool forwards = false;

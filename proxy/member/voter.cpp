@@ -256,6 +256,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
                               std::function<void(std::string)> answer) {
     answer_question(link, text, std::move(answer));
   };
+  upcalls.name_of = [this](raft::MemberId member) { return member_name(member); };
   upcalls.after = [this] { pump(); };
   upcalls.on_drill_note = upcalls_.on_drill_note;
   upcalls.on_drill_line = upcalls_.on_drill_line;
@@ -351,7 +352,7 @@ bool Voter::carry_out(group::Output& output) {
     port_->note_refused_order(group::number(connection));
   }
   for (const group::ConnectionId connection : output.close) port_->close_observer(connection);
-  log_events(output.events);
+  if (upcalls_.on_events && !output.events.empty()) upcalls_.on_events(output.events);
   if (output.map != nullptr) {
     map_ = output.map;
     refused_.clear();
@@ -529,7 +530,7 @@ std::string Voter::objection_to(const peer::Hello& remote) const {
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
   if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
   if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
-  stop_member("member " + std::to_string(raft::number(by)) + ": " + why +
+  stop_member("member " + member_name(by) + ": " + why +
               ". This proxy will not create a new cluster: empty data_dir, and put `join` in place "
               "of `bootstrap`");
 }
@@ -592,6 +593,26 @@ void Voter::answer_admit(const Admit& question, std::function<void(std::string)>
 
 // ---- Status.
 
+/// The map of a member that starts has no names yet.
+std::string Voter::member_name(raft::MemberId id) const {
+  const auto agreed = map_->members.find(id);
+  if (agreed != map_->members.end() && !agreed->second.name.empty()) return agreed->second.name;
+  if (id == identity_.id) return settings_.member;
+  if (const peer::Hello* hello = port_->hello_of(id)) return hello->name;
+  if (const auto stored = named_.find(id); stored != named_.end()) return stored->second;
+  const auto founders = by_name(settings_.bootstrap);
+  const uint64_t number = raft::number(id);
+  if (number >= 1 && number <= founders.size()) return founders[number - 1].name;
+  if (!group_ || !group_->configuration().addresses.contains(id)) return name_of(*map_, id);
+  return group_->configuration().addresses.at(id);
+}
+
+std::map<std::string, std::string> Voter::unreached_members() const {
+  std::map<std::string, std::string> members;
+  for (const auto& [id, why] : port_->problems()) members[member_name(id)] = why;
+  return members;
+}
+
 Standing Voter::standing() const {
   Standing standing;
   standing.role = "voter";
@@ -618,7 +639,7 @@ Standing Voter::standing() const {
   standing.in_touch = stopped_.empty() && status.raft.leader && !group_->outdated();
   standing.outdated = standing.in_touch ? "" : group_->outdated().value_or(refused_);
   standing.rules_wait_for = group_->rules_wait_for();
-  if (status.raft.leader) standing.leader = name_of(*map_, *status.raft.leader);
+  if (status.raft.leader) standing.leader = member_name(*status.raft.leader);
   return standing;
 }
 

@@ -63,6 +63,7 @@ class Voter final : public Membership {
   void imitate(PeerFaults faults) override { port_->imitate(std::move(faults)); }
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
   Standing standing() const override;
+  std::map<std::string, std::string> unreached_members() const override;
   void list_members(std::function<void(MemberTable)> answer) override;
   void close() override;
 
@@ -106,6 +107,7 @@ class Voter final : public Membership {
   std::string objection_to(const peer::Hello& remote) const;
   std::string objection_to_release(const peer::Hello& remote) const;
   void on_refused(raft::MemberId by, const std::string& why);
+  std::string member_name(raft::MemberId id) const;
   MemberTable table() const;
   MemberTable with_programs(MemberTable table) const;
 

@@ -27,6 +27,7 @@ void AdminPages::add_listen_address(cluster::PoolId pool, std::string address) {
 
 admin::Readiness AdminPages::readiness() {
   admin::Readiness result{.ready = from_.phase == Phase::kServing, .lines = {}};
+  result.lines = control::readiness_lines(from_.accountant.fresh_account());
   if (!result.ready) result.lines.emplace_back("[-]draining");
   if (from_.imitations.table().silences_proxy()) {
     result.ready = false;
@@ -41,26 +42,15 @@ admin::Readiness AdminPages::readiness() {
   for (const auto& pool : from_.topology.plan().pools) {
     if (pool != nullptr && !check_pool(*pool, all_motions, result.lines)) result.ready = false;
   }
-  for (const std::string& line : from_.slot_alarms.lines()) result.lines.push_back(line);
   return result;
 }
 
 /// Returns true if the pool is ready. Appends the pool's lines of /readyz?verbose.
 bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
                             std::vector<std::string>& lines) const {
-  if (pool.follows_servers && from_.discoverer.found(pool.name) == nullptr) {
-    lines.push_back("[-]pool " + pool.name + ": discovery has not found its servers yet");
-    return false;
-  }
   const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
-  if (!pool.follows_servers && agreed == nullptr) {
-    const member::Standing now = standing();
-    std::string why = now.in_touch
-                          ? control::wait_for_rules(from_.settings, pool.name, from_.topology.map())
-                      : now.outdated.empty() ? "not served until the cluster is reachable"
-                                             : "not served, because this proxy is too old";
-    if (why.empty()) why = "not defined in the cluster yet";
-    lines.push_back("[-]pool " + pool.name + ": " + why);
+  if (pool.follows_servers ? from_.discoverer.found(pool.name) == nullptr : agreed == nullptr) {
+    lines.push_back("[-]pool " + pool.name + ": " + from_.accountant.problem_of(pool, standing()));
     return false;
   }
   size_t count = 0;
@@ -77,7 +67,8 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
                   " of " + std::to_string(count) + " backends answer");
   if (agreed == nullptr) return ready;  // a pool with discovery
   for (std::string& line :
-       control::shard_readiness(from_.topology.map(), *agreed, io::unix_seconds())) {
+       control::shard_readiness(from_.topology.map(), from_.accountant.backends().failing(),
+                                *agreed, io::unix_seconds())) {
     lines.push_back(std::move(line));
   }
   const auto motion = all_motions.find(agreed->serial);
@@ -99,6 +90,14 @@ AdminPages::Motions AdminPages::motions() {
     all[serial] = reconfiguration_.motion_of(from_.topology.map(), pool);
   }
   return all;
+}
+
+std::string AdminPages::account_metrics() {
+  std::vector<std::string> pools;
+  for (const auto& pool : from_.topology.plan().pools) {
+    if (pool != nullptr) pools.push_back(pool->name);
+  }
+  return control::render_account_metrics(from_.accountant.fresh_account(), pools);
 }
 
 void AdminPages::metrics(std::function<void(std::string)> answer) {
@@ -124,8 +123,10 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
                                          .outdated = !now.outdated.empty()};
         answer(control::render_metrics(from_.topology.plan(), reports, group, motions(), usage,
                                        kVersion) +
-               control::render_shard_metrics(from_.topology.map(), from_.progress) +
                from_.drills.metrics() +
+               control::render_shard_metrics(
+                   from_.topology.map(), from_.accountant.backends().failing(), from_.progress) +
+               account_metrics() +
                control::render_refusals(from_.gate.refusals().counts(), membership_->refusals()));
       });
 }
@@ -141,7 +142,10 @@ void AdminPages::status(std::function<void(std::string)> answer) {
                         .standing = standing(),
                         .health = from_.health,
                         .copies = from_.copy_alarms,
-                        .shards = {from_.topology.map(), from_.progress, io::unix_seconds()},
+                        .account = {from_.accountant.fresh_account(), from_.accountant.backends(),
+                                    from_.accountant.workers(), from_.accountant.now_ms()},
+                        .shards = {from_.topology.map(), from_.accountant.backends().failing(),
+                                   from_.progress, io::unix_seconds()},
                         .drills = from_.drills,
                         .reports = reports,
                         .motions = motions(),
@@ -160,9 +164,14 @@ void AdminPages::status(std::function<void(std::string)> answer) {
 }
 
 void AdminPages::members(std::function<void(std::string)> answer) {
-  membership_->list_members([answer = std::move(answer)](const member::MemberTable& table) {
+  membership_->list_members([this, answer = std::move(answer)](member::MemberTable table) {
+    mark_members_down(from_.accountant.fresh_account(), from_.accountant.now_ms(), table);
     answer(member::encode_table(table) + "\n");
   });
+}
+
+std::string AdminPages::timeline(uint64_t since_ms) {
+  return timeline_json(from_.accountant.timeline(), since_ms, from_.accountant.now_ms());
 }
 
 std::string AdminPages::ring() { return ring_json(from_.topology.map()); }

@@ -16,6 +16,7 @@
 #include "proxy/control/progress_book.h"
 #include "proxy/control/where/shares.h"
 #include "proxy/member/timekeeper.h"
+#include "proxy/process/account/accountant.h"
 #include "proxy/process/desk/drill_watch.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/drills/imitations.h"
@@ -36,7 +37,7 @@ class AdminPages final : public admin::Pages {
     const Discoverer& discoverer;
     const Admission& admission;
     const CopyAlarms& copy_alarms;
-    const SlotAlarms& slot_alarms;
+    Accountant& accountant;
     const control::ProgressBook& progress;
     const admin::Gate& gate;
     const DrillWatch& drills;
@@ -55,6 +56,7 @@ class AdminPages final : public admin::Pages {
   std::string ring() override;
   std::optional<std::string> where(std::string_view pool, std::string_view key) override;
   std::optional<std::string> shares(std::string_view pool) override;
+  std::string timeline(uint64_t since_ms) override;
 
  private:
   using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
@@ -63,6 +65,7 @@ class AdminPages final : public admin::Pages {
                   std::vector<std::string>& lines) const;
   const relay::PoolPlan* served_pool(std::string_view name) const;
   Motions motions();
+  std::string account_metrics();
   member::Standing standing() const { return from_.topology.standing(*membership_); }
 
   const Sources from_;

@@ -121,6 +121,7 @@ void Admission::on_result(const AdmitResult& result) {
         "restarted with stored data and may have the only copy: the resync starts when a majority "
         "of the other replicas answers; see `quorate pool recover`";
   }
+  seen.has_failed = !result.failure.empty();
   log_objection(backend, seen, objection);
   if (!result.failure.empty() || !membership_->standing().leads) return;
   const bool follows = !who.role.empty() && who.role != "master";
@@ -205,9 +206,16 @@ void Admission::propose(const cluster::Change& change, cluster::BackendSerial ba
 void Admission::log_objection(const cluster::Backend& backend, Seen& seen,
                               const std::string& objection) {
   if (std::exchange(seen.objection, objection) == objection || objection.empty()) return;
+  if (seen.has_failed) return;  // the health checks tell of a server that does not answer
   io::log_warn(
       "backend holds no replicas",
       {{"backend", backend.rules.name}, {"address", backend.rules.address}, {"why", objection}});
+}
+
+std::string Admission::standing_objection(cluster::BackendSerial backend) const {
+  const auto found = seen_.find(backend);
+  return found != seen_.end() && !found->second.has_failed ? found->second.objection
+                                                           : std::string();
 }
 
 std::string Admission::objection_to(cluster::BackendSerial backend) const {

@@ -40,6 +40,8 @@ class Admission {
 
   /// Returns why the backend cannot hold replicas, as of the last check, or "".
   std::string objection_to(cluster::BackendSerial backend) const;
+  /// Like objection_to(), but returns "" if the last check has only got no answer.
+  std::string standing_objection(cluster::BackendSerial backend) const;
   /// Returns the backends that restarted with stored data and were not emptied, in ascending order.
   std::vector<cluster::ThawSlots::Returned> returned(const cluster::ClusterMap& map) const;
 
@@ -54,7 +56,8 @@ class Admission {
   struct Seen {
     base::Instant next_check{};
     std::string objection;
-    Asked asked;  ///< the latest check
+    bool has_failed = false;  ///< true if the last check has got no answer
+    Asked asked;              ///< the latest check
     bool proposing = false;
     base::Instant held_at{};  ///< start of the latest check if the marker was right, else 0
     std::string returned_as;  ///< the process that had a fence and keys of a former incarnation

@@ -1,5 +1,5 @@
 // CopyAlarms: reports problems with copying keys between replicas: failed copies, lost keys, and
-// servers of different versions. Reads the workers' reports once a second. SlotAlarms reports
+// servers of different versions. Reads the workers' reports once a second. WorkerSigns reports
 // problems of whole slots.
 //
 // Only the owner of a slot sees a copy fail. While the failure lasts, the owner sends notes to the

@@ -8,7 +8,6 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/config/login.h"
 #include "proxy/io/clock.h"
-#include "proxy/io/log.h"
 #include "proxy/process/control_link.h"
 
 namespace quorate::process {
@@ -33,7 +32,6 @@ struct Discoverer::Pool {
   control::Discovery discovery;
   std::map<control::ServerAddress, Asker*> askers;
   uv_timer_t* timer = new uv_timer_t{};  // freed by the close callback
-  std::string logged_problem;            // the problem that was logged last
 
   Pool(Discoverer& discoverer, const config::PoolSettings& from)
       : owner(&discoverer),
@@ -91,6 +89,11 @@ const control::FoundServers* Discoverer::found(const std::string& name) const {
   const auto pool = pools_.find(name);
   if (pool == pools_.end() || !pool->second->discovery.found()) return nullptr;
   return &*pool->second->discovery.found();
+}
+
+std::string Discoverer::problem(const std::string& name) const {
+  const auto pool = pools_.find(name);
+  return pool != pools_.end() ? pool->second->discovery.problem() : std::string();
 }
 
 std::map<std::string, control::FoundServers> Discoverer::all_found() const {
@@ -162,21 +165,23 @@ void Discoverer::ask(Pool& pool, const control::ServerAddress& address) {
       static_cast<uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(patience).count()), 0);
   if (asker.stream != nullptr) return send_questions(asker);
   asker.link.open(io::monotonic_now(), asker.round);
-  dialer_.dial_backend(
-      {.host = address.host, .port = address.port}, patience,
-      [this, number = asker.number, round = asker.round](io::Stream* stream, const std::string&) {
-        const auto found = askers_.find(number);
-        if (found != askers_.end()) return on_dialed(*found->second, round, stream);
-        if (stream != nullptr) stream->close();
-      });
+  dialer_.dial_backend({.host = address.host, .port = address.port}, patience,
+                       [this, number = asker.number, round = asker.round](io::Stream* stream,
+                                                                          const std::string& why) {
+                         const auto found = askers_.find(number);
+                         if (found != askers_.end())
+                           return on_dialed(*found->second, round, stream, why);
+                         if (stream != nullptr) stream->close();
+                       });
 }
 
-void Discoverer::on_dialed(Asker& asker, uint64_t round, io::Stream* stream) {
+void Discoverer::on_dialed(Asker& asker, uint64_t round, io::Stream* stream,
+                           const std::string& why) {
   if (asker.round != round || !asker.in_round) {
     if (stream != nullptr) stream->close();
     return;
   }
-  if (stream == nullptr) return fail(asker, "cannot connect");
+  if (stream == nullptr) return fail(asker, why);
   asker.stream = stream;
   stream->owner = &asker;
   stream->tune(0);
@@ -276,15 +281,6 @@ void Discoverer::finish(Asker& asker, control::DiscoveryAnswer answer) {
   uv_timer_stop(&asker.timer);
   Pool& pool = *asker.pool;
   const bool changed = pool.discovery.on_answer(asker.address, std::move(answer));
-  const std::string& problem = pool.discovery.problem();
-  if (problem != pool.logged_problem) {
-    pool.logged_problem = problem;
-    if (problem.empty()) {
-      io::log_info("discovery works again", {{"pool", pool.settings.name}});
-    } else {
-      io::log_warn("discovery failed", {{"pool", pool.settings.name}, {"why", problem}});
-    }
-  }
   schedule(pool);
   if (changed) on_found_(pool.settings.name);
 }

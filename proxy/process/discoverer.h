@@ -32,6 +32,8 @@ class Discoverer : public io::Stream::Listener {
   void hint(const std::string& pool);
   /// Returns nullptr if the pool has no discovery or no result yet.
   const control::FoundServers* found(const std::string& pool) const;
+  /// Returns why the last round of the pool has failed, or "".
+  std::string problem(const std::string& pool) const;
   /// Returns the discovered servers by pool name.
   std::map<std::string, control::FoundServers> all_found() const;
   /// The loop must keep running until the handles are closed.
@@ -49,7 +51,7 @@ class Discoverer : public io::Stream::Listener {
   void begin_round(Pool& pool);
   void schedule(Pool& pool);
   void ask(Pool& pool, const control::ServerAddress& address);
-  void on_dialed(Asker& asker, uint64_t round, io::Stream* stream);
+  void on_dialed(Asker& asker, uint64_t round, io::Stream* stream, const std::string& why);
   void send_questions(Asker& asker);
   bool send(Asker& asker);
   void take(Asker& asker, std::string reply);

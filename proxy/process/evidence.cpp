@@ -10,6 +10,7 @@
 #include "proxy/io/log.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/random.h"
+#include "proxy/process/account/accountant.h"
 
 namespace quorate::process {
 
@@ -44,13 +45,14 @@ std::string_view why(const relay::LinkEvent& event) {
 
 Evidence::Evidence(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
                    const config::Settings& settings, const Topology& topology,
-                   const Workers& workers, Discoverer& discoverer)
+                   const Workers& workers, Discoverer& discoverer, Accountant& accountant)
     : loop_(loop),
       phase_(phase),
       settings_(settings),
       topology_(topology),
       workers_(workers),
       discoverer_(discoverer),
+      accountant_(accountant),
       prober_(
           loop, buffer, member::random_number(),
           [this](const ProbeResult& result) { on_probe(result); },
@@ -144,6 +146,7 @@ bool Evidence::is_silenced() const { return io::Imitator::of(loop_)->table().sil
 
 void Evidence::on_probe(const ProbeResult& result) {
   if (is_silenced()) return;
+  accountant_.on_probe(result);  // first, because the result may change the map at once
   if (result.order != 0) {
     const bool refused_only =
         result.backend >= kForeignBackend && result.failure.find("NOAUTH") != std::string::npos;
@@ -160,16 +163,7 @@ void Evidence::on_probe(const ProbeResult& result) {
   }
   if (result.backend >= kForeignBackend) return;
   if (is_alone_) note_identity(result);
-  const bool failed_before = health_.fails(result.backend);
   health_.on_probe(result.backend, result.answered);
-  if (!result.answered && !failed_before) {
-    io::log_warn("probe failed", {{"pool", topology_.pool_of(result.backend)},
-                                  {"backend", topology_.label_of(result.backend)},
-                                  {"why", result.failure}});
-  } else if (result.answered && failed_before) {
-    io::log_info("probe answered", {{"pool", topology_.pool_of(result.backend)},
-                                    {"backend", topology_.label_of(result.backend)}});
-  }
   apply_health();
   if (health_.in_doubt(result.backend)) probe_soon(result.backend);
 }
@@ -205,15 +199,20 @@ void Evidence::on_link_events(uint32_t worker, const std::vector<relay::LinkEven
                                              {"worker", worker}});
         continue;  // a mismatch is no evidence about the backend's health
       case relay::LinkEvent::Kind::kDown:
-        io::log_warn("backend down",
-                     {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
+        io::log_debug(
+            "worker has no connection",
+            {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
+        accountant_.on_no_connection(event.backend,
+                                     event.loss == relay::LinkLoss::kGreeting ? why(event) : "");
         break;
       case relay::LinkEvent::Kind::kUp:
-        io::log_info("backend up", {{"pool", pool}, {"backend", label}, {"worker", worker}});
+        io::log_debug("worker is connected",
+                      {{"pool", pool}, {"backend", label}, {"worker", worker}});
         break;
       case relay::LinkEvent::Kind::kLost:
-        io::log_info("connection lost",
-                     {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
+        io::log_debug(
+            "connection lost",
+            {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
         break;
       case relay::LinkEvent::Kind::kReadonly:
         io::log_warn("backend is read-only, connecting again",
@@ -254,8 +253,12 @@ void Evidence::apply_health() {
   }
   std::vector<cluster::BackendId> joined;
   for (const auto& backend : topology_.plan().backends) {
-    const bool joins = backend != nullptr && backend->state == cluster::BackendState::kJoining;
-    if (joins && health_.steady(backend->id)) joined.push_back(backend->id);
+    if (backend == nullptr || backend->is_nobody()) continue;
+    // A backend with a new login has a new id, under which Health has never ejected it.
+    const bool waits = backend->state == cluster::BackendState::kJoining ||
+                       (backend->state == cluster::BackendState::kEjected &&
+                        !topology_.map().backends.at(backend->serial).by_operator);
+    if (waits && health_.steady(backend->id)) joined.push_back(backend->id);
   }
   for (const cluster::BackendId id : joined) readmit(id);
 }

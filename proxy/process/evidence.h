@@ -23,12 +23,14 @@
 
 namespace quorate::process {
 
+class Accountant;
+
 class Evidence {
  public:
   /// All arguments must outlive this object.
   Evidence(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
            const config::Settings& settings, const Topology& topology, const Workers& workers,
-           Discoverer& discoverer);
+           Discoverer& discoverer, Accountant& accountant);
 
   /// REQUIRES: the loop has not run yet.
   void set_membership(member::Membership& membership);
@@ -63,6 +65,7 @@ class Evidence {
   const Topology& topology_;
   const Workers& workers_;
   Discoverer& discoverer_;
+  Accountant& accountant_;
   member::Membership* membership_ = nullptr;
   bool is_alone_ = false;  ///< true if the membership has no cluster
   control::Health health_;

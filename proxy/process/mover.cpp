@@ -95,11 +95,6 @@ void Mover::log_progress(const cluster::ClusterMap& map, const cluster::Pool& po
   state.next_line = now + kProgressInterval;
   const cluster::SlotCounts slots = reconfiguration_.motion_of(map, pool).slots;
   state.has_moved = slots.moving + slots.waiting > 0 || state.is_proposing;
-  if (slots.frozen > 0) {
-    io::log_warn(
-        "slots lost a majority of their copies and refuse commands; see `quorate pool recover`",
-        {{"pool", pool.rules.name}, {"frozen", slots.frozen}});
-  }
   io::log_info(state.has_moved ? "slots move" : "slots have moved", {{"pool", pool.rules.name},
                                                                      {"in_place", slots.in_place},
                                                                      {"moving", slots.moving},

@@ -12,7 +12,6 @@
 #include "proxy/member/group_log.h"
 #include "proxy/process/desk/drill_watch.h"
 #include "proxy/process/pool_terms.h"
-#include "proxy/process/slot_alarms.h"
 
 namespace quorate::process {
 
@@ -84,6 +83,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
                   : !page.health.was_probed(plan.id) ? "unknown"
                   : page.health.answers(plan.id)     ? "up"
                                                      : "failing";
+  page.account.describe(plan.id, json);
   if (agreed != page.map.backends.end()) {
     const cluster::Backend& backend = agreed->second;
     json["weight"] = backend.rules.weight;
@@ -99,7 +99,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
                          {"wanted", slots->second.wanted}};
       }
       if (const auto* damage = control::find_damage(page.reports, plan.serial)) {
-        json["damage"] = damage_text(*damage);
+        json["damage"] = control::damage_text(*damage);
       }
       if (const std::string failure = page.copies.failure_at(plan.serial); !failure.empty()) {
         json["copy_failure"] = failure;
@@ -195,11 +195,18 @@ Json rules_json(const cluster::PoolRules& rules, bool alone) {
   return json;
 }
 
+bool are_slots_in_place(const StatusPage& page, const relay::PoolPlan& pool) {
+  const cluster::Pool* agreed = page.map.find_pool(pool.name);
+  const auto motion = agreed != nullptr ? page.motions.find(agreed->serial) : page.motions.end();
+  return motion == page.motions.end() || motion->second.slots.left() == 0;
+}
+
 Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   Json json;
   json["name"] = pool.name;
   json["protocol"] = pool.protocol == cluster::Protocol::kRedis ? "redis" : "memcached";
   json["epoch"] = pool.epoch;
+  json["whole"] = page.account.is_whole(pool) && are_slots_in_place(page, pool);
   if (const auto listen = page.listen.find(pool.id); listen != page.listen.end()) {
     json["listen"] = listen->second;
   }
@@ -249,6 +256,7 @@ std::string word_for(group::Refused::Reason reason) {
 
 std::string StatusPage::json() const {
   Json body;
+  body["account"] = account.json();
   body["version"] = facts.version;
   body["pid"] = facts.process_id;
   body["workers"] = facts.workers;

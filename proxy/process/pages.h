@@ -11,6 +11,7 @@
 #include "proxy/control/health.h"
 #include "proxy/control/report.h"
 #include "proxy/member/membership.h"
+#include "proxy/process/account/account_pages.h"
 #include "proxy/process/copy_alarms.h"
 #include "proxy/process/operator_command.h"
 #include "proxy/process/shard_pages.h"
@@ -30,6 +31,7 @@ struct StatusPage {
   member::Standing standing;
   const control::Health& health;
   const CopyAlarms& copies;
+  AccountPages account;
   ShardPages shards;
   const DrillWatch& drills;
   const std::vector<control::WorkerReport>& reports;

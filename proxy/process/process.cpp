@@ -123,7 +123,12 @@ void warn_of_passwords(OperatorCommand& command, const config::Settings& setting
 Process::Process(RunOptions options)
     : options_(std::move(options)),
       discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
-      evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_),
+      accountant_({settings_, options_.config_file, facts_, topology_, discoverer_, upkeep_,
+                   faults_.active(), timeline_},
+                  [this](cluster::PoolSerial pool, uint64_t number) {
+                    return shard_watch_.losses().lost_keys(pool, number);
+                  }),
+      evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_, accountant_),
       upkeep_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
       shard_watch_(&loop_, buffer_, settings_, topology_, facts_,
                    [this](cluster::BackendSerial server) {
@@ -133,8 +138,8 @@ Process::Process(RunOptions options)
                      return report;
                    }),
       pages_({phase_, settings_, facts_, topology_, imitations_, evidence_.health(), discoverer_,
-              upkeep_.admission(), upkeep_.copy_alarms(), upkeep_.slot_alarms(),
-              shard_watch_.progress(), admin_gate_, drills_},
+              upkeep_.admission(), upkeep_.copy_alarms(), accountant_, shard_watch_.progress(),
+              admin_gate_, drills_},
              queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
@@ -287,6 +292,7 @@ bool Process::start_membership() {
   const member::Upcalls upcalls{
       .on_map =
           [this](std::shared_ptr<const cluster::ClusterMap> map) { on_agreed(std::move(map)); },
+      .on_events = [this](const auto& events) { accountant_.on_group_events(events); },
       .on_probe_order = [this](const group::ProbeOrder& order) { evidence_.on_probe_order(order); },
       .on_forward =
           [this](uint64_t way_back, std::string_view bytes, member::Pieces more) {
@@ -343,6 +349,7 @@ void Process::set_membership(std::unique_ptr<member::Membership> membership) {
   forwarding_.set_membership(membership_.get());
   evidence_.set_membership(*membership_);
   upkeep_.set_membership(*membership_);
+  accountant_.set_membership(*membership_, admin_socket_ ? admin_socket_->port() : 0);
   following_.emplace(&loop_, buffer_, settings_, *membership_);
   pages_.set_membership(*membership_, timekeeper_.get());
   drills_.set_membership(*membership_);
@@ -461,6 +468,7 @@ void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   const bool gave_up = membership_ != nullptr && membership_->session() == cluster::SessionId{} &&
                        topology_.map().sessions.contains(topology_.plan().session);
   if ((differs || gave_up) && phase_ != Phase::kStopping) publish_plan();
+  accountant_.on_topology();
   update_drills();
 }
 
@@ -481,6 +489,7 @@ void Process::publish_plan() {
   stray_job_.on_plan(topology_.plan());
   for (auto& worker : workers_) worker->adopt(topology_.shared_plan());
   imitations_.update();
+  accountant_.on_topology();
   evidence_.update_targets();
 }
 
@@ -503,7 +512,13 @@ void Process::on_tick() {
   }
   update_drills();
   upkeep_.on_tick();
-  if (phase_ != Phase::kStopping) shard_watch_.on_tick(*membership_);
+  if (phase_ == Phase::kServing) accountant_.on_tick();
+  if (phase_ == Phase::kServing && ++ticks_ % 10 == 0) {
+    queries_.gather_reports([this](const auto& reports) { accountant_.on_reports(reports); });
+  }
+  if (phase_ != Phase::kStopping) {
+    shard_watch_.on_tick(*membership_, accountant_.backends(), accountant_.has_caught_up());
+  }
   following_->on_tick();
   if (phase_ == Phase::kServing) cache_following_.step(*membership_);
 }
@@ -525,7 +540,8 @@ void Process::publish_facts() {
                                 .term = now.term,
                                 .applied = now.applied,
                                 .behind = now.behind.value_or(0),
-                                .in_touch = now.in_touch};
+                                .in_touch = now.in_touch,
+                                .incidents = accountant_.account().by_pool()};
   facts_.in_touch = now.in_touch;
   if (facts != *facts_.group.load()) {
     facts_.group.store(std::make_shared<const relay::GroupFacts>(facts));

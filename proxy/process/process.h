@@ -28,6 +28,7 @@
 #include "proxy/member/alone.h"
 #include "proxy/member/last_map.h"
 #include "proxy/member/timekeeper.h"
+#include "proxy/process/account/accountant.h"
 #include "proxy/process/admin_pages.h"
 #include "proxy/process/desk/drill_desk.h"
 #include "proxy/process/discoverer.h"
@@ -137,17 +138,19 @@ class Process final : private admin::Commands {
   uint32_t drained_workers_ = 0;
   uint32_t handed_over_ = 0;
   bool workers_drain_ = false;
+  uint64_t ticks_ = 0;
 
   WorkerQueries queries_{workers_, mailbox_};
   Forwarding forwarding_{workers_, mailbox_, facts_.memory};
   // These parts are constructed before loop_ is initialized and before settings_ is loaded.
+  FaultKeeper faults_{&loop_, settings_, facts_};
   Discoverer discoverer_;
+  Accountant accountant_;
   Evidence evidence_;
   ReplicaUpkeep upkeep_;
   ShardWatch shard_watch_;
   std::optional<Following> following_;
   CacheFollowing cache_following_{&loop_, buffer_, topology_};
-  FaultKeeper faults_{&loop_, settings_, facts_};
   Imitations imitations_{&loop_, faults_, topology_, workers_};
   DrillWatch drills_{topology_, faults_, timeline_};
   std::optional<DrillDesk> drill_desk_;

@@ -39,14 +39,7 @@ void ReplicaUpkeep::on_tick() {
   if (phase_ != Phase::kStopping) wishes_.propose_due(*membership_, io::monotonic_now());
   if (phase_ != Phase::kServing) return;
   watch_copies(io::monotonic_now());
-  if (!serves_replicas_) return;
-  const base::Instant now = io::monotonic_now();
-  admit_and_move(now);
-  if (slot_alarms_.wants_reports(now)) {
-    queries_.gather_reports([this](const std::vector<control::WorkerReport>& reports) {
-      slot_alarms_.on_reports(topology_.plan(), reports, io::monotonic_now());
-    });
-  }
+  if (serves_replicas_) admit_and_move(io::monotonic_now());
 }
 
 void ReplicaUpkeep::admit_and_move(base::Instant now) {

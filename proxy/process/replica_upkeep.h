@@ -4,7 +4,6 @@
 //   Admission   decides which servers may hold replicas
 //   Mover       moves slots to the backends where they belong
 //   CopyAlarms  reports failed copies and lost keys
-//   SlotAlarms  reports slots without an owner, and damaged data
 //
 // Runs on the control loop. Process calls on_tick() ten times a second.
 #pragma once
@@ -16,7 +15,6 @@
 #include "proxy/process/copy_alarms.h"
 #include "proxy/process/mover.h"
 #include "proxy/process/phase.h"
-#include "proxy/process/slot_alarms.h"
 #include "proxy/process/topology.h"
 #include "proxy/process/wishes.h"
 #include "proxy/process/worker_queries.h"
@@ -38,7 +36,6 @@ class ReplicaUpkeep {
   Wishes& wishes() { return wishes_; }
   const Admission& admission() const { return admission_; }
   CopyAlarms& copy_alarms() { return copy_alarms_; }
-  const SlotAlarms& slot_alarms() const { return slot_alarms_; }
 
  private:
   void watch_copies(base::Instant now);
@@ -55,7 +52,6 @@ class ReplicaUpkeep {
   Mover mover_;
   Wishes wishes_{topology_, mover_};
   CopyAlarms copy_alarms_;
-  SlotAlarms slot_alarms_;
 };
 
 }  // namespace quorate::process

@@ -24,12 +24,13 @@ Json shard_json(const ShardPages& pages, const cluster::Pool& pool, const cluste
   const auto address_of = [&](cluster::BackendSerial serial) {
     return pages.map.backends.at(serial).rules.address;
   };
+  const uint32_t copies = control::copies_of(pages.map, pages.failing, shard);
   Json json = {{"name", shard.name},
                {"view", shard.view},
                {"primary", address_of(shard.primary.backend)},
                {"followers", Json::array()},
-               {"copies", control::copies_of(pages.map, shard)},
-               {"only_one_copy", control::lacks_second_copy(pages.map, pool, shard)}};
+               {"copies", copies},
+               {"only_one_copy", control::has_only_one_copy(pool, copies)}};
   for (const cluster::Follower& follower : shard.followers) {
     Json one = {{"address", address_of(follower.server.backend)},
                 {"stage", to_string(follower.stage)}};
@@ -86,7 +87,7 @@ void ShardPages::describe(const cluster::Pool& pool, Json& json) const {
                        {"counted_writes", pool.losses.counted_writes},
                        {"estimated_writes", pool.losses.estimated_writes},
                        {"newest", std::move(newest)}};
-  json["warnings"] = control::shard_warnings(map, pool, unix_seconds);
+  json["warnings"] = control::shard_warnings(map, failing, pool, unix_seconds);
 }
 
 void ShardPages::describe(const cluster::Backend& backend, Json& json) const {

@@ -6,12 +6,13 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "consensus/cluster/cluster_map.h"
-#include "proxy/control/progress_book.h"
+#include "proxy/control/shard_report.h"
 
 namespace quorate::process {
 
 struct ShardPages {
   const cluster::ClusterMap& map;
+  control::Failing failing;
   const control::ProgressBook& progress;
   uint64_t unix_seconds;
 

@@ -16,7 +16,7 @@ namespace quorate::process {
 
 class Topology {
  public:
-  /// Returns true if the plan must be rebuilt. Logs backends that restarted or changed state.
+  /// Returns true if the plan must be rebuilt.
   bool set_map(std::shared_ptr<const cluster::ClusterMap> next);
   /// Builds the next plan from the current map; see PlanBuilder::build().
   void build_plan(const config::Settings& settings,
@@ -24,6 +24,7 @@ class Topology {
                   cluster::SessionId session);
 
   const cluster::ClusterMap& map() const { return *map_; }
+  const std::shared_ptr<const cluster::ClusterMap>& shared_map() const { return map_; }
   /// REQUIRES: build_plan() was called.
   const relay::ServingPlan& plan() const { return *plan_; }
   const std::shared_ptr<const relay::ServingPlan>& shared_plan() const { return plan_; }

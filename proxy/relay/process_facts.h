@@ -6,6 +6,7 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -29,6 +30,7 @@ struct GroupFacts {
   uint64_t applied = 0;
   uint64_t behind = 0;
   bool in_touch = true;
+  std::map<std::string, std::string> incidents{};  ///< the worst of each pool that has one
 
   bool operator==(const GroupFacts&) const = default;
 };

@@ -65,10 +65,11 @@ class Backends(harness.Test):
             self.assertEqual(client.ask("SET", keys[0], "w"),
                              Error(f"ERR backend {servers[0].address} unavailable".encode()))
             self.assertEqual([client.ask("GET", key) for key in keys[1:]], [b"v"] * 2)
+            wait_until(lambda: proxy.events("backend down"), "an outage in the log")
             servers[0].start()
             self.serves(client, keys[0])
-        self.assertTrue(proxy.events("backend down"))
-        self.assertTrue(proxy.events("backend up"))
+        wait_until(lambda: len(proxy.events("backend down")) == len(proxy.events("backend in use")) > 0,
+                   "each outage to end in the log")
 
     def test_memcached_killed_and_started_again(self):
         proxy, servers = self.memcached_pool(eject_after=0, request_timeout="1h", **QUICK)
@@ -203,7 +204,7 @@ class Backends(harness.Test):
         wait_until(lambda: proxy.backend_state(servers[0].address) == "up", "it to be readmitted")
         self.serves(client, mine)
         self.assertEqual(len(proxy.events("backend ejected")), 1)
-        self.assertEqual(len(proxy.events("backend readmitted")), 1)
+        self.assertEqual(len(proxy.events("backend in use")), 1)
 
     def test_a_script_without_end_is_killed_though_its_server_was_ejected(self):
         proxy, servers = self.redis_pool(3, eject_after=2, request_timeout="1h", busy_timeout="1s",

@@ -243,7 +243,8 @@ class Observers(ClusterTest):
         self.assertEqual(status, 200)
         self.assertIn("[!]cluster", text)
         self.assertEqual(observer.proxy.metric("quorate_group_in_touch"), 0)
-        leader, term, _, trails_by = observer.cli("status").stdout.splitlines()[0].split("\t")[3:7]
+        leader, term, _, trails_by = \
+            observer.cli("status").stdout.split("\n\n")[1].splitlines()[1].split()[3:7]
         self.assertEqual([leader, term, trails_by], ["-"] * 3)
         self.assertEqual(observer.epoch(), epoch)
         self.assertEqual(observer.cli("backend", "list").returncode, 5)
@@ -329,7 +330,7 @@ class Observers(ClusterTest):
             wait_until(lambda one=one: one.standing()["in_touch"], "it to follow")
         wait_until(lambda: "l" in members[0].members(), "its session")
         self.assertEqual(sorted(members[0].members()), ["a", "b", "c", "l"])
-        wait_until(lambda: "no session: member 2 is named \\\"b\\\"" in namesake.proxy.log(),
+        wait_until(lambda: "no session: a member is already named \\\"b\\\"" in namesake.proxy.log(),
                    "the refusal")
         late.kill()
         began = time.monotonic()

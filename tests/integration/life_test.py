@@ -467,12 +467,12 @@ class Log(Life):
 
         def whys():
             return {backend: why for backend, why in
-                    re.findall(r'"probe failed".* backend=(\S+) why="(.*)"', proxy.log())}
+                    re.findall(r'"backend down".* backend=(\S+) why="(.*)"', proxy.log())}
 
         wait_until(lambda: len(whys()) == 2, "both to be probed")
         self.assertRegex(whys()["nobody.invalid:1"],
                          "^nobody.invalid does not resolve: |^the DNS lookup timed out$|^no answer")
-        self.assertEqual(whys()[closed], "cannot connect: connection refused")
+        self.assertEqual(whys()[closed], "connection refused")
 
     def test_a_file_is_opened_again_on_sighup(self):
         path = self.path("q.log")

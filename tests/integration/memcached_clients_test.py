@@ -365,7 +365,7 @@ class Backends(harness.Test):
         for line in proxy.events("backend down"):
             self.assertIn('pool=wrong', line)
             # The server's error refers to the login, or to a command sent in the same write.
-            self.assertRegex(line, 'why="CLIENT_ERROR (authentication failure|unauthenticated)"')
+            self.assertRegex(line, 'why="wrong password or user: CLIENT_ERROR (authentication failure|unauthenticated)"')
 
 
 if __name__ == "__main__":

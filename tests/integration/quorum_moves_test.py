@@ -394,7 +394,7 @@ class Ends(MovesTest):
             text = member.get("/metrics")[1]
             done = harness.run("promtool", "check", "metrics", stdin=text)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        lines = self.ok(members[0].cli("status")).splitlines()
+        lines = members[0].cli("status").stdout.splitlines()
         self.assertIn("p 3 4096 0 0 0 0", " ".join(" ".join(lines).split()))
 
 

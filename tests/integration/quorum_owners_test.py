@@ -131,10 +131,12 @@ class Owners(OwnersTest):
                 with Resp(server.address) as client:
                     client.ask("HSET", FENCE, 7, fence)
             wait_until(lambda: unowned == member.get("/readyz?verbose")[1].count(
-                "[!]pool p: 1 of 4096 slots have no owner"), "/readyz to tell", 40)
+                ": 1 of 4096 slots have no owner"), "/readyz to tell", 40)
             self.assertEqual(member.proxy.metric("quorate_replication_unowned_slots"), unowned)
             self.assertEqual(self.replication(member)[0]["unowned_slots"], unowned)
-            self.assertIn(f"\t{4096 - unowned}\t{unowned}\n", self.ok(member.cli("status")))
+            status = member.cli("status")
+            self.assertRegex(status.stdout, rf" {4096 - unowned} +{unowned}\n")
+            self.assertEqual(status.returncode, unowned)
 
 
 class OneBadServer(OwnersTest):

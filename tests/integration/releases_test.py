@@ -128,7 +128,7 @@ class Rules(QuorumTest):
                             for name, row in b.members().items()} ==
                    {**dict.fromkeys("abc", (release, newest)), "o": (release, 1)}, "the releases")
         self.assertRegex(self.ok(a.cli("member", "list")), rf"(?m)^o\s.*\s{release}\s+1$")
-        self.assertRegex(self.ok(a.cli("status")), rf"\Aquorate\ta\t.*\t{release}\t1\n")
+        self.assertRegex(a.cli("status").stdout, rf"\nquorate +a .* {release} +1\n")
         wait_until(lambda: self.serves(observer), "the old observer to serve", 30)
 
         self.assertIn("cut off: observer o", self.ok(a.cli("member", "raise-rules", "--dry-run")))

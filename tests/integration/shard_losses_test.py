@@ -131,12 +131,17 @@ class ReadBack(LossesTest):
         loss = self.lose_and_replay("redis-server")
         for member in self.members:
             self.failover(member, "counted")
+            event = [one for one in json.loads(member.get("/api/v1/timeline")[1])["events"]
+                     if one["kind"] == "writes_lost"][-1]
+            self.assertEqual((event["count"], event["exact"], event["file"]), (203, True, loss["file"]))
+            if member.name == loss["member"]:
+                self.assertIn("added", event["keys"])
             self.assertEqual(member.proxy.metric("quorate_lost_writes_total", pool="p"), 203)
             self.assertEqual(member.proxy.metric("quorate_lost_writes_estimated"), 0)
             self.assertEqual(member.proxy.metric("quorate_failovers_total"), 1)
             wait_until(lambda: 'lost="203 writes' in member.proxy.log(), "the count in the log")
         self.assertIn(f"kept in {loss['file']} in the data_dir of member {loss['member']}",
-                      self.ok(self.members[1].cli("status")))
+                      self.members[1].cli("status").stdout)
 
     def test_redis_7_4_hands_its_writes_back(self):
         self.lose_and_replay(harness.newer_redis("7.4"))
@@ -271,10 +276,10 @@ class Watching(LossesTest):
         primary.kill()
         self.assertEqual(self.failover(member, "harmless")["lost"], "no acknowledged write")
         warning = f"has only one copy, on {follower.address}"
-        for command in (["status"], ["backend", "list"], ["pool", "list"]):
+        for command in (["backend", "list"], ["pool", "list"]):
             self.assertIn(warning, member.cli(*command).stderr)
-        self.assertRegex(self.ok(member.cli("status")),
-                         rf"(?s)only one copy\n.*takeover\t{primary.address}\t{follower.address}")
+        self.assertRegex(member.cli("status").stdout,
+                         rf"(?s)only one copy\n.*takeover +{primary.address} +{follower.address}")
         self.assertEqual(replicas(), "1")
         code, ready = member.get("/readyz?verbose")
         self.assertEqual((code, warning in ready), (200, True))
@@ -304,7 +309,7 @@ class Watching(LossesTest):
         member, = self.found_with_shards([servers], "async", protocol="memcached")
         primary.kill()
         self.assertIn("are misses", self.failover(member, "harmless")["lost"])
-        self.assertIn(f"has only one copy, on {follower.address}", member.cli("status").stderr)
+        self.assertIn(f"has only one copy, on {follower.address}", member.cli("backend", "list").stderr)
         self.assertEqual(member.proxy.metric("quorate_shard_only_one_copy"), 1)
         wait_until(lambda: self.objection(member, primary), "the reason")
 

@@ -174,8 +174,8 @@ void Errands::end_order(Server& server, const redis::OrderResult& result) {
       std::visit(DeedText(), std::get<cluster::Order>(server.errand.what).deed);
   if (result.end == OrderEnd::kDone) {
     server.last_failure.clear();
-    io::log_info("server obeyed",
-                 {{"pool", server.pool}, {"backend", server.address}, {"order", text}});
+    io::log_debug("server obeyed",
+                  {{"pool", server.pool}, {"backend", server.address}, {"order", text}});
   } else if (result.end != OrderEnd::kOvertaken &&
              std::exchange(server.last_failure, result.error) != result.error) {
     io::log_warn(result.end == OrderEnd::kRefused ? "server refused an order"

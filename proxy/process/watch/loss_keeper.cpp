@@ -77,6 +77,13 @@ void LossKeeper::on_tick(member::Membership& membership, base::Instant now, uint
   }
 }
 
+std::vector<std::string> LossKeeper::lost_keys(cluster::PoolSerial pool, uint64_t number) const {
+  const auto found = inquiries_.find({pool, number});
+  if (found == inquiries_.end()) return {};
+  const std::optional<ReadBack>& result = found->second.result;
+  return result ? result->keys : std::vector<std::string>();
+}
+
 void LossKeeper::collect_reading(base::Instant now) {
   if (!reading_.valid() || reading_.wait_for(base::Duration::zero()) != std::future_status::ready) {
     return;

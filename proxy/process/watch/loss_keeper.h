@@ -13,6 +13,7 @@
 #include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "proxy/config/settings.h"
 #include "proxy/control/progress_book.h"
@@ -34,6 +35,9 @@ class LossKeeper {
   /// Forgets what was found but not agreed, because the next leader may find more.
   void on_not_leading();
   void close() { reader_.request_stop(); }
+
+  /// Returns some keys of the failover's lost writes, if this member has lately read them back.
+  std::vector<std::string> lost_keys(cluster::PoolSerial pool, uint64_t number) const;
 
  private:
   using Key = std::pair<cluster::PoolSerial, uint64_t>;

@@ -9,6 +9,7 @@
 #include "backends/redis/server_progress.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/text.h"
+#include "proxy/control/account/written_keys.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/server_connection.h"
 #include "proxy/process/watch/lost_file.h"
@@ -23,6 +24,8 @@ constexpr base::Duration kLongestReadBack = std::chrono::minutes(2);
 constexpr uint64_t kLeadInBytes = 16 * limits::kMiB;
 /// A full backlog loses its oldest bytes to each PING and PUBLISH, so they are not asked for.
 constexpr uint64_t kBacklogMargin = 256 * limits::kKiB;
+/// This much of the tail is searched for the names of keys.
+constexpr size_t kSearchedBytes = limits::kMiB;
 
 ReadBack impossible(std::string why) { return {ReadBack::End::kImpossible, std::move(why)}; }
 
@@ -115,6 +118,7 @@ ReadBack read_back(const relay::BackendPlan& server, const cluster::Loss& loss,
   redis::StreamTail tail(tail_offset - begin, server.database, kMostLostFileBytes);
   LostFile lost(file);
   std::string commands;
+  std::string first_commands;
   for (uint64_t left = seen.offset + 1 - begin; left > 0;) {
     const std::string bytes = connection.receive_bytes(left);
     if (!connection.ok()) return {ReadBack::End::kInterrupted, connection.problem()};
@@ -125,8 +129,11 @@ ReadBack read_back(const relay::BackendPlan& server, const cluster::Loss& loss,
     commands.clear();
     if (!tail.feed(bytes, commands)) return impossible("the former primary's stream is malformed");
     lost.append(commands);
+    first_commands.append(commands, 0, kSearchedBytes - first_commands.size());
   }
-  return keep_tail(tail, lost);
+  ReadBack result = keep_tail(tail, lost);
+  result.keys = control::written_keys(first_commands);
+  return result;
 }
 
 }  // namespace quorate::process

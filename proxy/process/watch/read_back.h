@@ -14,6 +14,7 @@
 #include <filesystem>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "backends/redis/stream_tail.h"
 #include "consensus/cluster/loss.h"
@@ -31,6 +32,7 @@ struct ReadBack {
   std::string problem;  ///< with kRead: why the file is missing or not whole, or empty
   redis::StreamTail::Count found{};
   bool has_file = false;
+  std::vector<std::string> keys{};  ///< the first keys that the tail writes; printable
 };
 
 /// `loss.findings` names the stream and the offset. A tail without writes leaves no file.

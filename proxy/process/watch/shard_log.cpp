@@ -70,15 +70,8 @@ ShardLog::KnownPool ShardLog::compare(const cluster::ClusterMap& map, const clus
   KnownPool now;
   for (const cluster::Shard& shard : pool.shards) {
     const auto was = before.shards.find(shard.name);
-    const bool is_known = was != before.shards.end();
-    if (is_known) log_roles(map, pool, was->second.shard, shard);
-    const bool lacked = is_known && was->second.lacks_copy;
-    const bool lacks = control::lacks_second_copy(map, pool, shard);
-    if (lacks && !lacked) io::log_warn("only one copy", {{"pool", name}, {"shard", shard.name}});
-    if (lacked && !lacks && has_followers(pool.rules.consistency)) {
-      io::log_info("second copy counts", {{"pool", name}, {"shard", shard.name}});
-    }
-    now.shards[shard.name] = {shard, lacks};
+    if (was != before.shards.end()) log_roles(map, pool, was->second, shard);
+    now.shards[shard.name] = shard;
   }
   for (const cluster::Loss& loss : pool.losses.records) {
     const cluster::LossStage stage = loss.findings.stage;

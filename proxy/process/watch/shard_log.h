@@ -1,5 +1,5 @@
 // ShardLog: writes the changes of shards to this proxy's log, by comparing each map with the last.
-// The first map is history: only its troubles that still last are logged.
+// The first map is history: only its obstacles, which still last, are logged.
 #pragma once
 
 #include <cstdint>
@@ -17,12 +17,8 @@ class ShardLog {
   void on_map(const cluster::ClusterMap& map);
 
  private:
-  struct KnownShard {
-    cluster::Shard shard;
-    bool lacks_copy = false;
-  };
   struct KnownPool {
-    std::map<std::string, KnownShard> shards;
+    std::map<std::string, cluster::Shard> shards;
     std::map<uint64_t, cluster::LossStage> losses;
     std::map<cluster::BackendSerial, cluster::Obstacle> obstacles;
   };

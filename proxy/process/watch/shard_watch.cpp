@@ -32,18 +32,17 @@ ShardWatch::ShardWatch(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Se
       progress_(loop, buffer),
       losses_(settings, topology, progress_.book()) {}
 
-void ShardWatch::on_tick(member::Membership& membership) {
+void ShardWatch::on_tick(member::Membership& membership, const control::BackendBook& backends,
+                         bool has_caught_up) {
   const member::Standing standing = membership.standing();
   const base::Instant now = io::monotonic_now();
-  has_caught_up_ = has_caught_up_ || (standing.in_touch && standing.behind.value_or(0) == 0 &&
-                                      topology_.map().cluster);
-  if (has_caught_up_) log_.on_map(topology_.map());
+  if (has_caught_up) log_.on_map(topology_.map());
   progress_.on_tick(topology_,
                     standing.leads                ? kLeaderLookInterval
                     : standing.role == "observer" ? kObserverLookInterval
                                                   : kMemberLookInterval,
                     now);
-  publish_facts(now);
+  publish_facts(backends, now);
   if (!standing.leads) {
     not_leading_at_ = now;
     return losses_.on_not_leading();
@@ -53,13 +52,13 @@ void ShardWatch::on_tick(member::Membership& membership) {
   if (now - not_leading_at_ >= kObstaclePause) note_obstacles(membership, now, io::unix_seconds());
 }
 
-void ShardWatch::publish_facts(base::Instant now) {
+void ShardWatch::publish_facts(const control::BackendBook& backends, base::Instant now) {
   const cluster::ClusterMap& map = topology_.map();
   if (map.index == facts_index_ && now < next_facts_) return;
   facts_index_ = map.index;
   next_facts_ = now + kMemberLookInterval;
   facts_.shards = std::make_shared<const relay::ShardFacts>(
-      control::shard_facts(map, progress_.book(), io::unix_seconds()));
+      control::shard_facts(map, backends.failing(), progress_.book(), io::unix_seconds()));
 }
 
 void ShardWatch::note_obstacles(member::Membership& membership, base::Instant now,

@@ -17,6 +17,7 @@
 #include <map>
 
 #include "consensus/cluster/succession/report.h"
+#include "proxy/control/account/backend_book.h"
 #include "proxy/process/watch/loss_keeper.h"
 #include "proxy/process/watch/progress_watch.h"
 #include "proxy/process/watch/shard_log.h"
@@ -33,14 +34,17 @@ class ShardWatch {
   ShardWatch(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
              const Topology& topology, relay::ProcessFacts& facts, ReportOf report_of);
 
-  void on_tick(member::Membership& membership);
+  /// Without `has_caught_up`, the map is history.
+  void on_tick(member::Membership& membership, const control::BackendBook& backends,
+               bool has_caught_up);
   /// The loop must keep running until the handles are closed.
   void close();
 
   const control::ProgressBook& progress() const { return progress_.book(); }
+  const LossKeeper& losses() const { return losses_; }
 
  private:
-  void publish_facts(base::Instant now);
+  void publish_facts(const control::BackendBook& backends, base::Instant now);
   void note_obstacles(member::Membership& membership, base::Instant now, uint64_t unix_seconds);
 
   const Topology& topology_;
@@ -49,7 +53,6 @@ class ShardWatch {
   ProgressWatch progress_;
   LossKeeper losses_;
   ShardLog log_;
-  bool has_caught_up_ = false;
   cluster::Index facts_index_ = 0;
   base::Instant next_facts_{};
   base::Instant not_leading_at_{};

@@ -82,7 +82,10 @@ void QuorateCommand::append_status(const Session& session) {
   MapWriter answer(text_, resp3);
   const auto shards = facts.shards.load();
   const auto sharded = shards->pools.find(pool.name);
-  answer.open(sharded != shards->pools.end() ? 15 : 12);
+  const auto incident = group->incidents.find(pool.name);
+  const bool has_incident = incident != group->incidents.end();
+  answer.open((sharded != shards->pools.end() ? 15 : 12) + (has_incident ? 1 : 0));
+  if (has_incident) answer.add("incident", incident->second);
   answer.add("version", facts.version);
   answer.add("role", group->role);
   answer.add("cluster", group->cluster);

@@ -214,7 +214,7 @@ TEST_CASE("an observer cannot have a voter's name") {
   configuration.voters = {MemberId{1}};
   apply(map, map.index + 1, configuration);
   observer.nonce = {2, 2};
-  CHECK(validate(map, observer)->text == "member 1 is named \"one\"");
+  CHECK(validate(map, observer)->text == "a member is already named \"one\"");
   CHECK(done(map, session(3, true, MemberId{1})).id != 0);
 }
 

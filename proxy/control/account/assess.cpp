@@ -1,0 +1,175 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "proxy/control/account/pool_assessment.h"
+#include "proxy/control/account/situation.h"
+#include "proxy/control/account/wording.h"
+#include "proxy/replicate/copy_problems.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr size_t kMostUnreached = 7;
+constexpr size_t kPrefixBytes = 64;
+
+/// Returns nullptr if the pool serves every command.
+const Finding* refusal_of(const std::vector<Finding>& findings, const std::string& pool) {
+  const auto found = std::ranges::find_if(findings, [&](const Finding& one) {
+    return one.incident.pool == pool && one.incident.severity == Severity::kDown;
+  });
+  return found != findings.end() ? &*found : nullptr;
+}
+
+/// REQUIRES: `findings` has those of the pools that the rules name.
+void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
+                     std::vector<Finding>& findings) {
+  std::vector<std::string> prefixes;
+  Finding finding;
+  for (const relay::PrefixPlan& rule : pool.prefixes) {
+    if (rule.pool.empty()) continue;
+    const Finding* holder = rule.refuser ? nullptr : refusal_of(findings, rule.pool);
+    if (holder == nullptr && !rule.refuser) continue;
+    prefixes.push_back("'" + replicate::printable(rule.prefix, kPrefixBytes) + "'");
+    if (prefixes.size() > 1) continue;
+    Incident& incident = finding.incident;
+    if (holder != nullptr) {
+      finding = *holder;
+      incident.details.clear();
+      incident.why = fmt::format("they live in pool {}, which {}", rule.pool, incident.what);
+    } else {
+      incident.why =
+          fmt::format("they live in pool {}, which this proxy does not serve", rule.pool);
+      incident.advice =
+          fmt::format("add that pool to {}, and restart this proxy", situation.config_file);
+    }
+  }
+  if (prefixes.empty()) return;
+  finding.incident.kind = IncidentKind::kPrefixRefused;
+  finding.incident.severity = Severity::kDown;
+  finding.incident.pool = pool.name;
+  finding.incident.what = "refuses keys that begin with " + listed(prefixes);
+  findings.push_back(std::move(finding));
+}
+
+Finding lost_quorum(const Situation& situation) {
+  const ClusterSight& sight = situation.cluster;
+  Incident incident{.kind = IncidentKind::kNoQuorum,
+                    .severity = Severity::kDown,
+                    .what = "has no quorum, or this proxy is cut off",
+                    .why = "no leader answers, so nothing fails over"};
+  size_t voters = 0;
+  size_t reached = 0;
+  for (const auto& [id, member] : situation.map.members) {
+    if (member.role != cluster::MemberRole::kVoter) continue;
+    ++voters;
+    reached += sight.unreached.contains(member.name) ? 0 : 1;
+  }
+  if (sight.problem.empty() && voters != 0 && reached <= voters / 2) {
+    incident.why =
+        fmt::format("this proxy reaches {} of {} voters, and nothing fails over without a majority",
+                    reached, voters);
+  }
+  if (!sight.problem.empty()) incident.details.push_back(sight.problem);
+  for (const auto& [name, reason] : sight.unreached) {
+    if (incident.details.size() == kMostUnreached) break;
+    incident.details.push_back(fmt::format("member {}  {}", name, reason));
+  }
+  incident.advice = "start the voters again, or mend the network";
+  if (voters != 0 && situation.map.find_member(sight.self) != nullptr) {
+    incident.advice += "; if a majority is lost for good, stop this proxy and see the plan of";
+    incident.command = "quorate member recover --config " + situation.config_file;
+  }
+  if (!situation.imitated.proxies.empty()) incident.drill = situation.imitated.drill;
+  return {std::move(incident), Certainty::kPassing};
+}
+
+Finding out_of_touch(const Situation& situation) {
+  const ClusterSight& sight = situation.cluster;
+  const auto agreed = [](IncidentKind kind, std::string why, std::string advice) {
+    return Finding{{.kind = kind,
+                    .severity = Severity::kDown,
+                    .what = "gets no more changes from its cluster",
+                    .why = std::move(why),
+                    .advice = std::move(advice)},
+                   Certainty::kAgreed};
+  };
+  if (!sight.stopped.empty()) {
+    return agreed(IncidentKind::kStopped, sight.stopped,
+                  "remove the reason, and restart this proxy");
+  }
+  if (!sight.outdated.empty()) {
+    return agreed(IncidentKind::kOutdated, sight.outdated, "upgrade this proxy");
+  }
+  if (sight.is_removed) {
+    return agreed(IncidentKind::kRemoved, "this member was removed", "stop this proxy");
+  }
+  return lost_quorum(situation);
+}
+
+Finding member_down(const Situation& situation, const cluster::Member& member) {
+  const ClusterSight& sight = situation.cluster;
+  Incident incident{.kind = IncidentKind::kMemberDown,
+                    .member = member.name,
+                    .what = "is down",
+                    .why = "the leader does not hear it",
+                    .advice = "start it again; if it is lost for good",
+                    .command = "quorate member remove " + member.name + situation.admin_option};
+  if (const auto reason = sight.unreached.find(member.name); reason != sight.unreached.end()) {
+    incident.details.push_back(member.address + "  " + reason->second);
+  }
+  if (situation.imitated.proxies.contains(member.name)) incident.drill = situation.imitated.drill;
+  // Without a leader, the sessions in the map say nothing.
+  return {std::move(incident), Certainty::kPassing, !sight.in_touch};
+}
+
+std::vector<Finding> assess_cluster(const Situation& situation) {
+  const ClusterSight& sight = situation.cluster;
+  std::vector<Finding> findings;
+  if (sight.is_alone) return findings;
+  if (!sight.in_touch || sight.is_removed) findings.push_back(out_of_touch(situation));
+  // The leader ends the session of a member that it does not hear.
+  std::set<cluster::MemberId> heard;
+  for (const auto& [id, session] : situation.map.sessions) heard.insert(session.member);
+  for (const auto& [id, member] : situation.map.members) {
+    if (member.role == cluster::MemberRole::kObserver || heard.contains(id)) continue;
+    if (member.name.empty()) {
+      cluster::Member founder = member;  // it has never run, so only its address is known
+      founder.name = member.address;
+      Finding finding = member_down(situation, founder);
+      finding.incident.advice = "start it";
+      finding.incident.command.clear();
+      findings.push_back(std::move(finding));
+    } else if (member.name != sight.self && member.name != sight.leader) {
+      findings.push_back(member_down(situation, member));
+    }
+  }
+  return findings;
+}
+
+}  // namespace
+
+std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
+  std::vector<Finding> findings;
+  for (const auto& pool : situation.plan.pools) {
+    if (pool != nullptr) PoolAssessment(situation, *pool, shares, findings).run();
+  }
+  for (const auto& pool : situation.plan.pools) {
+    if (pool != nullptr && pool->routes_keys) assess_prefixes(situation, *pool, findings);
+  }
+  std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
+  for (Finding& finding : findings) {
+    Incident& incident = finding.incident;
+    if (incident.drill == 0) continue;
+    incident.why += fmt::format(" (imitated by drill {})", incident.drill);
+    incident.advice = "nothing, because the drill ends by itself; to end it now";
+    incident.command = "quorate drill stop" + situation.admin_option;
+  }
+  return findings;
+}
+
+}  // namespace quorate::control

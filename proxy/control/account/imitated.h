@@ -1,0 +1,16 @@
+// Imitated: the targets of the faults that a drill imitates now. The account marks what they cause.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+
+namespace quorate::control {
+
+struct Imitated {
+  uint64_t drill = 0;
+  std::set<std::string> backends{};  ///< addresses
+  std::set<std::string> proxies{};   ///< names of the proxies that fail, or are cut from others
+};
+
+}  // namespace quorate::control

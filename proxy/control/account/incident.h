@@ -1,0 +1,95 @@
+// Account: the one statement of what is wrong. `quorate status`, /readyz, the metrics, the log, the
+// page and a drill's report all speak from it.
+//
+//   probes, workers ─► BackendBook ─┐
+//   map, plan, standing ────────────┴─► assess() ── findings ──► Ledger ─► Account, log, Timeline
+//
+// Invariant: a pool has at most one incident of each kind, however many backends it concerns.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace quorate::control {
+
+enum class IncidentKind : uint8_t {
+  // Of a pool.
+  kUnavailable,    ///< some or all keys have no server, or no majority of their servers
+  kNotServed,      ///< this proxy does not know the pool's servers
+  kWritesRefused,  ///< servers answer writes with OOM, READONLY or MISCONF
+  kPrefixRefused,  ///< a rule by prefix leads to a pool that refuses commands
+  kDiscovery,      ///< the seeds do not tell where the servers are
+  kOneCopy,        ///< shards would not survive the loss of a server
+  kFewerCopies,    ///< slots have fewer copies than the pool's `replicas`
+  kDamage,         ///< servers have damaged data
+  kSilent,         ///< servers do not answer, but may only be busy
+  kBackendsOut,    ///< backends are not in use, and no key depends on them
+  // Of the cluster.
+  kNoQuorum,
+  kOutdated,
+  kStopped,
+  kRemoved,
+  kMemberDown,
+};
+inline constexpr size_t kIncidentKinds = static_cast<size_t>(IncidentKind::kMemberDown) + 1;
+
+struct KindWords {
+  std::string_view name;   ///< in JSON and in the metrics
+  std::string_view began;  ///< the events of the log
+  std::string_view ended;
+};
+const KindWords& words_of(IncidentKind kind);
+constexpr bool is_of_pool(IncidentKind kind) { return kind < IncidentKind::kNoQuorum; }
+
+enum class Severity : uint8_t {
+  kDegraded,  ///< every command is served, but with less safety
+  kDown,      ///< a pool refuses commands, or the cluster cannot decide
+};
+const char* to_string(Severity severity);
+
+struct Incident {
+  IncidentKind kind{};
+  Severity severity = Severity::kDegraded;
+  std::string pool{};     ///< empty for an incident of the cluster
+  std::string backend{};  ///< the address, if one backend is the cause
+  std::string member{};
+  std::string what{};  ///< continues subject(): "refuses all writes and reads"
+  std::string why{};
+  std::string advice{};
+  std::string command{};               ///< follows the advice; may be empty
+  std::vector<std::string> details{};  ///< a few lines, such as one for each backend
+  uint64_t since_ms = 0;
+  uint64_t drill = 0;  ///< the drill that imitates all causes, or 0
+
+  /// Returns a text such as "unavailable:sessions", which is the same at every proxy.
+  std::string id() const;
+  /// Returns the pool's name, "member b", "the cluster" or "this proxy".
+  std::string subject() const;
+  /// Returns the subject, what happens and why.
+  std::string sentence() const;
+  /// Returns the advice with its command.
+  std::string next() const;
+};
+
+struct Account {
+  std::vector<Incident> incidents;  ///< the worst first
+
+  /// Returns "well", "degraded" or "down".
+  const char* state() const;
+  std::string headline(uint64_t now_ms) const;
+  /// Returns the pool's worst incident, or nullptr.
+  const Incident* worst_of(std::string_view pool) const;
+  /// Returns the severity and the sentence of each pool's worst incident.
+  std::map<std::string, std::string> by_pool() const;
+};
+
+/// Returns the lines for /readyz?verbose.
+std::vector<std::string> readiness_lines(const Account& account);
+/// Returns the account as metrics, with a sample for each of `pools` and each kind.
+std::string render_account_metrics(const Account& account, const std::vector<std::string>& pools);
+
+}  // namespace quorate::control

@@ -1,0 +1,303 @@
+#include "proxy/control/account/pool_assessment.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "proxy/control/account/wording.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// Commands wait while a shard fails over, or drops a follower. A longer wait is an outage.
+constexpr uint64_t kFailoverMs = 5000;
+
+}  // namespace
+
+PoolAssessment::PoolAssessment(const Situation& situation, const relay::PoolPlan& pool,
+                               KeyShares& shares, std::vector<Finding>& findings)
+    : situation_(situation), pool_(pool), shares_(shares), findings_(findings) {
+  for (const auto& backend : situation.plan.backends) {
+    if (backend == nullptr || backend->pool != pool.id) continue;
+    const BackendSight* sight = situation.backends.find(backend->id);
+    if (sight == nullptr) continue;
+    backends_[backend->id] = sight;
+    ids_[backend->serial] = backend->id;
+  }
+}
+
+void PoolAssessment::run() {
+  if (!is_served()) return;
+  if (pool_.replica_table != nullptr) {
+    assess_slots(*situation_.map.find_pool(pool_.name));
+    assess_damage();
+  } else {
+    assess_members();
+  }
+  assess_write_errors();
+  assess_other_backends();
+}
+
+/// Returns false if this proxy knows no server of the pool.
+bool PoolAssessment::is_served() {
+  const auto problem = situation_.pool_problems.find(pool_.name);
+  if (problem == situation_.pool_problems.end()) return true;
+  const bool has_servers = !backends_.empty();
+  Finding& finding =
+      add(pool_.follows_servers ? IncidentKind::kDiscovery : IncidentKind::kNotServed,
+          has_servers ? Severity::kDegraded : Severity::kDown,
+          has_servers ? "would not notice a failover" : refusal_text(kAllKeys), Ids());
+  Incident& incident = finding.incident;
+  incident.why = problem->second;
+  if (pool_.follows_servers) {
+    finding.certainty = Certainty::kSeen;
+    incident.advice = "start a seed of the pool, or correct the seeds; to test them";
+    incident.command = "quorate check --online " + situation_.config_file;
+  } else if (situation_.cluster.in_touch) {
+    incident.advice = "give the pool to a voter's file, and upgrade old members; to see them";
+    incident.command = "quorate member list" + situation_.admin_option;
+  } else {
+    incident.advice = "bring this proxy in touch with its cluster";
+  }
+  return has_servers;
+}
+
+// ---- Pools in which a key has one server that serves it.
+
+bool PoolAssessment::is_unable(cluster::BackendId id) const {
+  const auto backend = backends_.find(id);
+  return backend == backends_.end() || backend->second->is_unable() ||
+         !situation_.workers.connection_problem(id).empty();
+}
+
+/// Returns true if the backend is unable, and the cluster does not go on without it.
+bool PoolAssessment::is_overdue(cluster::BackendId id) const {
+  if (!is_unable(id)) return false;
+  const BackendSight& backend = *backends_.at(id);
+  return !situation_.cluster.in_touch || !backend.is_unable() ||
+         elapsed_ms(backend.unable_since_ms, situation_.now_ms) > kFailoverMs;
+}
+
+/// Returns the backends that keep a member of the ring from serving; none if it serves.
+PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
+  const cluster::BackendId server = pool_.members[member];
+  const bool has_keys = pool_.holders.contains(server) || !backends_.contains(server);
+  if (!has_keys || std::ranges::count(pool_.without_slots, server) != 0) return {};
+  if (!pool_.has_followers()) return is_unable(server) ? Ids{server} : Ids{};
+  const relay::ShardPlan& shard = pool_.shards[member];
+  Ids blockers;
+  if (!is_unable(server)) {
+    for (const cluster::BackendId follower : shard.awaited) {
+      if (pool_.may_hold_replies() && is_overdue(follower)) blockers.insert(follower);
+    }
+    return blockers;
+  }
+  const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
+  if (std::ranges::any_of(pool_.replicas[member], is_able) && !is_overdue(server)) return {};
+  blockers.insert(server);
+  for (const cluster::BackendId follower : shard.followers) {
+    if (is_unable(follower)) blockers.insert(follower);
+  }
+  return blockers;
+}
+
+std::string PoolAssessment::keys_text(const std::set<size_t>& members) {
+  Ids servers;
+  for (const size_t member : members) servers.insert(pool_.members[member]);
+  if (std::ranges::includes(servers, pool_.holders)) return kAllKeys;
+  const std::vector<double>& shares = shares_.of(pool_);
+  double share = 0;
+  for (const size_t member : members) share += shares[member];
+  return share_text(share);
+}
+
+void PoolAssessment::assess_members() {
+  std::set<size_t> refusing;
+  Ids blockers;
+  bool lacks_primary = false;
+  for (size_t member = 0; member < pool_.members.size(); ++member) {
+    Ids ids = blockers_of(member);
+    if (ids.empty()) continue;
+    refusing.insert(member);
+    lacks_primary = lacks_primary || ids.contains(pool_.members[member]);
+    blockers.merge(ids);
+  }
+  if (!refusing.empty()) {
+    const bool has_placeholder =
+        std::erase_if(blockers, [this](auto id) { return !backends_.contains(id); }) != 0;
+    for (const auto& [id, backend] : backends_) {
+      if (has_placeholder && !pool_.by_slot && !backend->in_use) blockers.insert(id);
+    }
+    const std::string keys = keys_text(refusing);
+    Incident& incident =
+        add(IncidentKind::kUnavailable, Severity::kDown,
+            lacks_primary ? refusal_text(keys) : "cannot confirm writes of " + keys, blockers)
+            .incident;
+    if (blockers.empty()) {
+      incident.why = pool_.by_slot ? "no node of the Redis Cluster serves their slots"
+                                   : "no backend is on the ring";
+      incident.advice = "give these keys a server; to see the ring";
+      incident.command =
+          fmt::format("quorate ring show -p {}{}", pool_.name, situation_.admin_option);
+    } else if (pool_.has_followers()) {
+      incident.why += lacks_primary ? "; no follower has taken the lead"
+                                    : "; replies wait for a follower that is not dropped";
+      // The shard's only copy is given up.
+      if (incident.command.starts_with("quorate backend replace")) incident.command += " --force";
+    }
+  }
+  if (pool_.has_followers()) assess_shard_copies(refusing);
+}
+
+void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
+  std::set<std::string_view> lacking;
+  size_t last = 0;
+  for (size_t member = 0; member < pool_.shards.size(); ++member) {
+    const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
+    const auto copies = std::ranges::count_if(pool_.replicas[member], is_able) +
+                        (is_able(pool_.shards[member].primary) ? 1 : 0);
+    if (copies >= 2 || refusing.contains(member)) continue;
+    lacking.insert(pool_.shards[member].name);
+    last = member;
+  }
+  if (lacking.empty()) {
+    if (refusing.empty()) return;
+    add(IncidentKind::kOneCopy, Severity::kDegraded, {}, Ids()).is_covered = true;
+    return;
+  }
+  Ids ids;
+  for (const auto& [id, backend] : backends_) {
+    if (backend->duty == Duty::kRests || (backend->in_use && !is_unable(id))) continue;
+    const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
+    if (lacking.contains(shard_name_of(rules))) ids.insert(id);
+  }
+  Incident& incident = add(IncidentKind::kOneCopy, Severity::kDegraded,
+                           "has only one copy of " +
+                               (lacking.size() == 1 ? "shard " + pool_.shards[last].name
+                                                    : fmt::format("{} of {} shards", lacking.size(),
+                                                                  pool_.shards.size())),
+                           ids)
+                           .incident;
+  if (!ids.empty()) return;
+  incident.why = "no second server is in service";
+  incident.advice = "add a follower";
+  incident.command = fmt::format("quorate backend add NEW-ADDRESS --shard {} -p {}{}",
+                                 backends_.at(pool_.shards[last].primary)->address, pool_.name,
+                                 situation_.admin_option);
+}
+
+// ---- All pools.
+
+void PoolAssessment::assess_write_errors() {
+  Causes causes;
+  Ids refusers;
+  for (const auto& [id, backend] : backends_) {
+    const std::string_view code = situation_.workers.write_error(id);
+    if (code.empty() || !backend->in_use) continue;
+    causes.push_back({backend, fmt::format("answers writes with {}", code)});
+    refusers.insert(id);
+  }
+  if (causes.empty()) return;
+  std::string keys;
+  if (pool_.replica_table != nullptr) {
+    const cluster::Pool& agreed = *situation_.map.find_pool(pool_.name);
+    uint32_t slots = 0;
+    for (const cluster::SlotRun& run : agreed.slots) {
+      const cluster::SlotMembers& members = agreed.member_sets[run.members];
+      const auto writers = std::ranges::count_if(members.all(), [&](const auto& place) {
+        const auto id = ids_.find(place.backend);
+        return id != ids_.end() && !is_unable(id->second) && !refusers.contains(id->second);
+      });
+      if (writers <= members.count / 2) slots += run.count;
+    }
+    if (slots != 0) keys = slots_text(slots);
+  } else {
+    std::set<size_t> members;
+    for (size_t member = 0; member < pool_.members.size(); ++member) {
+      if (refusers.contains(pool_.members[member])) members.insert(member);
+    }
+    if (!members.empty()) keys = keys_text(members);
+  }
+  Incident& incident =
+      add(IncidentKind::kWritesRefused, keys.empty() ? Severity::kDegraded : Severity::kDown,
+          keys.empty() ? "has copies that miss writes" : "refuses writes of " + keys, causes)
+          .incident;
+  const std::string_view code = situation_.workers.write_error(*refusers.begin());
+  incident.advice = code == "OOM"        ? "raise the server's maxmemory, or delete keys"
+                    : code == "READONLY" ? "make the server a primary, or use its primary's address"
+                    : code == "MISCONF"  ? "mend the server's disk, so that it can save again"
+                                         : "wait until the server has loaded its data";
+  incident.command.clear();
+}
+
+/// Reports the troubled backends that cost no key its service, and no copy.
+void PoolAssessment::assess_other_backends() {
+  Ids silent;
+  Ids out;
+  bool has_any = false;
+  for (const auto& [id, backend] : backends_) {
+    if (!backend->is_troubled()) continue;
+    has_any = true;
+    if (explained_.contains(id)) continue;
+    (backend->reach == Reach::kSilent && backend->duty == Duty::kServes ? silent : out).insert(id);
+  }
+  if (!silent.empty()) {
+    Incident& incident = add(IncidentKind::kSilent, Severity::kDegraded,
+                             "waits for " + counted(silent.size(), "silent server"), silent)
+                             .incident;
+    incident.advice = "look for a long command at the server; after busy_timeout it counts as dead";
+    incident.command.clear();
+  }
+  if (!has_any) return;
+  const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
+  std::string what = fmt::format("runs without {} of {} backends", out.size(), backends_.size());
+  if (agreed != nullptr && pool_.shards.empty() && !pool_.versioned() &&
+      std::ranges::any_of(out, [this](auto id) {
+        return backends_.at(id)->duty == Duty::kEjected &&
+               !situation_.map.backends.at(backends_.at(id)->serial).rules.spare;
+      })) {
+    what += agreed->rules.on_eject == cluster::OnEject::kSpare
+                ? " (spares have their keys, and began empty)"
+                : " (other backends have their keys, and began without the values)";
+  }
+  add(IncidentKind::kBackendsOut, Severity::kDegraded, std::move(what), out).is_covered =
+      out.empty();
+}
+
+Causes PoolAssessment::causes_of(const Ids& ids) const {
+  Causes causes;
+  for (const cluster::BackendId id : ids) {
+    const BackendSight* backend = backends_.at(id);
+    causes.push_back(
+        {backend, backend->in_use ? situation_.workers.connection_problem(id) : backend->reason()});
+  }
+  return causes;
+}
+
+Finding& PoolAssessment::add(IncidentKind kind, Severity severity, std::string what,
+                             const Ids& ids) {
+  explained_.insert(ids.begin(), ids.end());
+  return add(kind, severity, std::move(what), causes_of(ids));
+}
+
+Finding& PoolAssessment::add(IncidentKind kind, Severity severity, std::string what,
+                             const Causes& causes) {
+  Finding& finding = findings_.emplace_back(finding_from(situation_, pool_, kind, causes));
+  Incident& incident = finding.incident;
+  incident.severity = severity;
+  incident.what = std::move(what);
+  if (causes.empty()) return finding;
+  incident.why = summary_of(causes, backends_.size());
+  advise(situation_, pool_, causes, incident);
+  const auto kept = std::ranges::find_if(causes, [](const Cause& one) {
+    return one.backend->reach == Reach::kFails && one.backend->duty == Duty::kServes;
+  });
+  if (kept == causes.end()) return finding;
+  std::string note = why_not_ejected(situation_, *kept->backend);
+  if (!note.empty()) incident.details.push_back(std::move(note));
+  return finding;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,64 @@
+// Situation: all that assess() looks at, and the findings that it returns. Pure.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/control/account/backend_book.h"
+#include "proxy/control/account/imitated.h"
+#include "proxy/control/account/incident.h"
+#include "proxy/control/account/key_shares.h"
+#include "proxy/control/account/worker_signs.h"
+#include "proxy/relay/serving_plan.h"
+
+namespace quorate::control {
+
+/// This proxy's place in its cluster; see member::Standing.
+struct ClusterSight {
+  bool is_alone = true;
+  bool in_touch = true;
+  bool is_removed = false;
+  std::string self{};
+  std::string leader{};
+  std::string stopped{};
+  std::string outdated{};
+  std::string problem{};  ///< why an observer follows no voter
+  /// The members to which this proxy has no connection, by name, with the reason.
+  std::map<std::string, std::string> unreached{};
+};
+
+struct Situation {
+  const cluster::ClusterMap& map;
+  const relay::ServingPlan& plan;
+  const BackendBook& backends;
+  const WorkerSigns& workers;
+  ClusterSight cluster{};
+  /// By pool: why the map does not have the pool, or why its discovery fails.
+  std::map<std::string, std::string> pool_problems{};
+  Imitated imitated{};
+  std::string config_file{};
+  std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"
+  uint64_t now_ms = 0;
+};
+
+/// How soon a finding may go into the log.
+enum class Certainty : uint8_t {
+  kAgreed,   ///< the cluster has decided it
+  kSeen,     ///< this proxy has seen a failure, which may pass at once
+  kPassing,  ///< the state is also part of each start, election or takeover
+};
+
+struct Finding {
+  Incident incident;  ///< `since_ms` is the time of the latest cause, or 0
+  Certainty certainty = Certainty::kSeen;
+  /// True if a worse incident says all about it. It then keeps an incident open, but begins none.
+  bool is_covered = false;
+};
+
+/// Returns everything that is wrong now.
+std::vector<Finding> assess(const Situation& situation, KeyShares& shares);
+
+}  // namespace quorate::control

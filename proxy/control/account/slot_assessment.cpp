@@ -1,0 +1,122 @@
+// The part of PoolAssessment for replicated pools.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "proxy/control/account/pool_assessment.h"
+#include "proxy/control/account/wording.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// Calls `visit` with each set of members whose majority the slots need.
+template <class Visit>
+void for_each_set(const cluster::Pool& pool, const cluster::SlotRun& run, Visit visit) {
+  visit(pool.member_sets[run.members]);
+  if (run.phase == cluster::SlotPhase::kJoint) visit(pool.member_sets[run.next]);
+}
+
+}  // namespace
+
+void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
+  const auto able_in = [this](const cluster::SlotMembers& members) {
+    return std::ranges::count_if(members.all(), [this](const auto& place) {
+      const auto id = ids_.find(place.backend);
+      return id != ids_.end() && !is_unable(id->second) &&
+             situation_.map.backends.at(place.backend).incarnation;
+    });
+  };
+  uint32_t frozen = 0;
+  uint32_t lacking = 0;
+  uint32_t thin = 0;
+  for (const cluster::SlotRun& run : agreed.slots) {
+    bool has_majority = true;
+    for_each_set(agreed, run, [&](const cluster::SlotMembers& members) {
+      has_majority = has_majority && able_in(members) > members.count / 2;
+    });
+    if (is_frozen(agreed, run)) {
+      frozen += run.count;
+    } else if (!has_majority) {
+      lacking += run.count;
+    } else if (able_in(agreed.member_sets[run.members]) < agreed.member_sets[run.members].count) {
+      thin += run.count;
+    }
+  }
+  Ids ids;
+  for (const auto& [id, backend] : backends_) {
+    if (backend->duty != Duty::kRests && (!backend->in_use || is_unable(id))) ids.insert(id);
+  }
+  if (frozen + lacking != 0) {
+    refuse_slots(agreed, frozen, lacking, ids);
+  } else {
+    assess_owners(agreed);
+  }
+  if (frozen + lacking + thin == 0) return;
+  Finding& finding = add(
+      IncidentKind::kFewerCopies, Severity::kDegraded,
+      fmt::format("has fewer than {} copies of {}", agreed.rules.replicas, slots_text(thin)), ids);
+  finding.is_covered = frozen + lacking != 0;
+  if (!ids.empty()) return;
+  finding.incident.why = "the copies of a former backend have no new server yet";
+  finding.incident.advice = "wait for the resync; if the pool has too few backends";
+  finding.incident.command =
+      fmt::format("quorate backend add NEW-ADDRESS -p {}{}", pool_.name, situation_.admin_option);
+}
+
+void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, uint32_t lacking,
+                                  const Ids& ids) {
+  Finding& finding = add(IncidentKind::kUnavailable, Severity::kDown,
+                         refusal_text(slots_text(frozen + lacking)), ids);
+  Incident& incident = finding.incident;
+  std::string without;
+  for (const cluster::BackendId id : ids) {
+    if (backends_.at(id)->reach != Reach::kFails || ids.size() > cluster::kMaxReplicas) continue;
+    without += " --without " + backends_.at(id)->address;
+  }
+  if (frozen != 0) {
+    finding.certainty = Certainty::kAgreed;
+    incident.why =
+        fmt::format("{} of {} slots lost a majority of their copies", frozen, cluster::kSlots);
+    incident.advice = "start the servers with their data; or see what a recovery would lose";
+  } else {
+    incident.why += fmt::format("{}a majority of {} copies is needed", ids.empty() ? "" : "; ",
+                                agreed.rules.replicas);
+    const bool may_be_lost = incident.command.starts_with("quorate backend replace");
+    if (!ids.empty() && !may_be_lost) return;
+    incident.advice = "start the servers again; if they are lost for good";
+  }
+  incident.command = fmt::format("quorate pool recover -p {}{} --dry-run{}", pool_.name, without,
+                                 situation_.admin_option);
+}
+
+void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
+  uint32_t unowned = 0;
+  for (const cluster::SlotRun& run : agreed.slots) {
+    if (run.owner == cluster::SessionId{}) unowned += run.count;
+  }
+  unowned = std::max(unowned, situation_.workers.unowned_slots(pool_.id));
+  if (unowned == 0) return;
+  Incident& incident = add(IncidentKind::kUnavailable, Severity::kDown,
+                           "refuses writes of " + slots_text(unowned), Ids())
+                           .incident;
+  incident.why = fmt::format("{} of {} slots have no owner", unowned, cluster::kSlots);
+  incident.advice = "wait until a member has taken the slots over; to see the members";
+  incident.command = "quorate member list" + situation_.admin_option;
+}
+
+void PoolAssessment::assess_damage() {
+  Causes causes;
+  for (const auto& [id, backend] : backends_) {
+    std::string damage = situation_.workers.damage_at(backend->serial);
+    if (!damage.empty()) causes.push_back({backend, std::move(damage)});
+  }
+  if (causes.empty()) return;
+  Incident& incident =
+      add(IncidentKind::kDamage, Severity::kDegraded, "has damaged data", causes).incident;
+  incident.advice = "restart this server while all others are up; a resync follows";
+  incident.command.clear();
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,254 @@
+#include "proxy/process/account/accountant.h"
+
+#include <fmt/format.h>
+
+#include <filesystem>
+#include <system_error>
+
+#include "proxy/control/account/wording.h"
+#include "proxy/control/seed.h"
+#include "proxy/io/log.h"
+#include "proxy/member/group_log.h"
+#include "proxy/process/account/cluster_time.h"
+
+namespace quorate::process {
+
+namespace {
+
+constexpr uint16_t kUsualAdminPort = 9180;
+/// The account is also made this often while nothing happens, for the reasons that only time shows.
+constexpr uint64_t kAssessEveryMs = 400;
+/// A proxy that gets no session has caught up when it has been in touch this long, without a lag.
+constexpr uint64_t kWithoutSessionMs = 2000;
+/// The cluster needs this long to recover from a drill's fault.
+constexpr uint64_t kAfterFaultMs = 3000;
+
+config::LogLevel log_level_of(control::EventLevel level) {
+  switch (level) {
+    case control::EventLevel::kInfo: break;
+    case control::EventLevel::kWarn: return config::LogLevel::kWarn;
+    case control::EventLevel::kError: return config::LogLevel::kError;
+  }
+  return config::LogLevel::kInfo;
+}
+
+std::string admin_option_of(const config::Settings& settings, uint16_t port) {
+  if (!settings.admin.listen) return {};
+  config::Address address = *settings.admin.listen;
+  if (address.host == "0.0.0.0" || address.host == "::") address.host = "127.0.0.1";
+  address.port = port;
+  return address.host == "127.0.0.1" && port == kUsualAdminPort ? "" : " --admin " + address.text();
+}
+
+}  // namespace
+
+uint64_t Accountant::now_ms() const { return cluster_time_ms(from_.facts); }
+
+void Accountant::set_membership(member::Membership& membership, uint16_t admin_port) {
+  membership_ = &membership;
+  admin_option_ = admin_option_of(from_.settings, admin_port);
+  std::error_code error;
+  config_file_ = std::filesystem::absolute(from_.config_file, error).string();
+  if (error) config_file_ = from_.config_file;
+  has_caught_up_ = !from_.settings.cluster.grouped();
+}
+
+void Accountant::on_group_events(const std::vector<group::Event>& events) {
+  for (const group::Event& event : events) {
+    member::log_event(event, !has_caught_up_);
+    if (event.kind == group::EventKind::kApplied && !has_caught_up_) ++old_changes_;
+    if (!event.witnesses.empty() && has_caught_up_) {
+      story_.on_witnesses(event.ejected, event.witnesses);
+    }
+    if (event.kind == group::EventKind::kLeader && has_caught_up_) {
+      note_leader(membership_->standing());
+    }
+  }
+}
+
+void Accountant::on_topology() {
+  is_stale_ = true;
+  const Topology& topology = from_.topology;
+  if (plan_epoch_ != topology.plan().epoch) {
+    plan_epoch_ = topology.plan().epoch;
+    const uint64_t now = now_ms();
+    note_drill();
+    story_.on_plan(topology.shared_map(), topology.plan(), has_caught_up_, now, news_);
+    backends_.on_plan(topology.map(), topology.plan(), has_caught_up_, now, news_);
+    publish();
+  }
+  if (!has_caught_up_ && membership_ != nullptr) catch_up(membership_->standing());
+}
+
+/// The map has this process's session only after all that was decided before the process began.
+void Accountant::catch_up(const member::Standing& standing) {
+  const cluster::ClusterMap& map = from_.topology.map();
+  if (!standing.in_touch || standing.behind != 0 || !map.cluster) {
+    in_touch_since_ms_ = 0;
+    return;
+  }
+  if (in_touch_since_ms_ == 0) in_touch_since_ms_ = now_ms();
+  const bool gets_none = standing.role == "observer" && !from_.settings.cluster.session;
+  if (!map.sessions.contains(membership_->session()) && !gets_none &&
+      control::elapsed_ms(in_touch_since_ms_, now_ms()) < kWithoutSessionMs) {
+    return;
+  }
+  has_caught_up_ = is_stale_ = true;
+  io::log_info("caught up", {{"changes", old_changes_}, {"applied", map.index}});
+  note_leader(standing);
+}
+
+void Accountant::note_leader(const member::Standing& standing) {
+  if (standing.leader.empty() || std::exchange(leader_, standing.leader) == standing.leader) return;
+  io::log_info("leader", {{"member", leader_}, {"term", standing.term}});
+  from_.timeline.add({.time_ms = now_ms(),
+                      .kind = control::EventKind::kLeader,
+                      .member = leader_,
+                      .text = fmt::format("member {} leads the cluster", leader_)});
+}
+
+void Accountant::note_drill() {
+  const uint64_t now = now_ms();
+  const cluster::ClusterMap& map = from_.topology.map();
+  if (control::elapsed_ms(imitated_ms_, now) > kAfterFaultMs) imitated_.proxies.clear();
+  imitated_.backends.clear();
+  for (const drill::ActiveFault& active : from_.faults.all()) {
+    const drill::Fault& fault = active.fault;
+    if (fault.clients < 1) continue;  // health checks and members do not notice such a fault
+    imitated_ms_ = now;
+    imitated_.drill = fault.drill;
+    imitated_.backends.insert(fault.backends.begin(), fault.backends.end());
+    for (const auto* names : {&fault.proxies, &fault.side_a, &fault.side_b}) {
+      imitated_.proxies.insert(names->begin(), names->end());
+    }
+    if (fault.zone.empty()) continue;
+    for (const auto& [id, member] : map.members) {
+      if (member.zone == fault.zone) imitated_.proxies.insert(member.name);
+    }
+    for (const auto& [serial, backend] : map.backends) {
+      if (backend.rules.zone == fault.zone) imitated_.backends.insert(backend.rules.address);
+    }
+  }
+  backends_.set_imitated(imitated_, now);
+}
+
+void Accountant::on_probe(const ProbeResult& result) {
+  using End = control::Check::End;
+  const control::BackendSight* sight = backends_.find(result.backend);
+  if (sight == nullptr) return;
+  if (!result.answered && !sight->is_away) note_drill();
+  const End end = result.answered    ? End::kAnswered
+                  : result.undecided ? End::kUndecided
+                                     : End::kFailed;
+  backends_.on_check(result.backend, {end, result.failure, result.run_id}, now_ms(), news_);
+  publish();
+}
+
+void Accountant::on_no_connection(cluster::BackendId backend, std::string_view refusal) {
+  note_drill();
+  backends_.on_no_connection(backend, refusal, now_ms(), news_);
+  publish();
+}
+
+void Accountant::on_reports(const std::vector<control::WorkerReport>& reports) {
+  workers_.on_reports(reports, from_.topology.plan(), backends_, now_ms());
+}
+
+void Accountant::on_tick() {
+  const member::Standing standing = membership_->standing();
+  if (has_caught_up_) {
+    note_leader(standing);
+  } else {
+    catch_up(standing);
+  }
+  const bool has_changed = std::exchange(was_in_touch_, standing.in_touch) != standing.in_touch;
+  const uint64_t now = now_ms();
+  if (is_stale_ || has_changed || now < assessed_ms_ || now - assessed_ms_ >= kAssessEveryMs) {
+    fresh_account();
+  }
+}
+
+void Accountant::note_objections() {
+  const cluster::ClusterMap& map = from_.topology.map();
+  for (const auto& backend : from_.topology.plan().backends) {
+    const auto agreed =
+        backend != nullptr ? map.backends.find(backend->serial) : map.backends.end();
+    if (agreed == map.backends.end()) continue;
+    std::string objection = agreed->second.obstacle.text;
+    if (objection.empty()) objection = from_.upkeep.admission().standing_objection(backend->serial);
+    if (objection.empty()) objection = from_.upkeep.copy_alarms().failure_at(backend->serial);
+    backends_.set_objection(backend->id, std::move(objection));
+  }
+}
+
+control::ClusterSight Accountant::cluster_sight(const member::Standing& standing) const {
+  return {.is_alone = !from_.settings.cluster.grouped(),
+          .in_touch = standing.in_touch,
+          .is_removed = standing.role == "removed",
+          .self = standing.member,
+          .leader = standing.leader,
+          .stopped = standing.stopped,
+          .outdated = standing.outdated,
+          .problem = standing.problem,
+          .unreached = membership_->unreached_members()};
+}
+
+std::string Accountant::problem_of(const relay::PoolPlan& pool,
+                                   const member::Standing& standing) const {
+  if (pool.follows_servers) {
+    const std::string problem = from_.discoverer.problem(pool.name);
+    if (from_.discoverer.found(pool.name) != nullptr) return problem;
+    return "discovery has not found its servers yet" + (problem.empty() ? "" : ": " + problem);
+  }
+  const cluster::Pool* agreed = from_.topology.map().find_pool(pool.name);
+  if (agreed != nullptr) {
+    return agreed->rules.protocol == pool.protocol ? ""
+                                                   : "the cluster has it with another protocol";
+  }
+  if (!standing.in_touch) {
+    return standing.outdated.empty() ? "not served until the cluster is reachable"
+                                     : "not served, because this proxy is too old";
+  }
+  const std::string why = control::wait_for_rules(from_.settings, pool.name, from_.topology.map());
+  return why.empty() ? "not defined in the cluster yet" : why;
+}
+
+const control::Account& Accountant::fresh_account() {
+  const member::Standing standing = membership_->standing();
+  note_drill();
+  note_objections();
+  control::Situation situation{.map = from_.topology.map(),
+                               .plan = from_.topology.plan(),
+                               .backends = backends_,
+                               .workers = workers_,
+                               .cluster = cluster_sight(standing),
+                               .imitated = imitated_,
+                               .config_file = config_file_,
+                               .admin_option = admin_option_,
+                               .now_ms = now_ms()};
+  for (const auto& pool : situation.plan.pools) {
+    std::string problem = pool != nullptr ? problem_of(*pool, standing) : std::string();
+    if (!problem.empty()) situation.pool_problems[pool->name] = std::move(problem);
+  }
+  ledger_.on_findings(control::assess(situation, shares_), !has_caught_up_, situation.now_ms,
+                      news_);
+  publish();
+  is_stale_ = false;
+  assessed_ms_ = situation.now_ms;
+  return account();
+}
+
+void Accountant::publish() {
+  if (!news_.events.empty()) is_stale_ = true;
+  for (control::TimelineEvent& event : news_.events) from_.timeline.add(std::move(event));
+  for (control::LogLine& line : news_.lines) {
+    std::vector<io::LogField> fields;
+    for (auto& [name, value] : line.fields) {
+      if (!value.empty()) fields.emplace_back(name, std::move(value));
+    }
+    io::log_at(log_level_of(line.level), line.event, fields);
+  }
+  news_ = {};
+}
+
+}  // namespace quorate::process

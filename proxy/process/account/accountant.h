@@ -1,0 +1,103 @@
+// Accountant: keeps the account of what is wrong (control/account/incident.h). It gives the pure
+// classes their time and their facts, and writes their news to the log and the timeline.
+//
+// A proxy that starts or joins first gets its cluster's history. That is not news: it is logged at
+// level debug, and ends with one line, "caught up".
+//
+// Runs on the control loop. Process and Evidence call it when something happens, so the times in
+// the timeline are exact.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "proxy/control/account/backend_book.h"
+#include "proxy/control/account/ledger.h"
+#include "proxy/control/account/map_story.h"
+#include "proxy/control/account/timeline.h"
+#include "proxy/drill/faults/active_faults.h"
+#include "proxy/process/discoverer.h"
+#include "proxy/process/prober.h"
+#include "proxy/process/replica_upkeep.h"
+#include "proxy/process/topology.h"
+#include "proxy/relay/process_facts.h"
+
+namespace quorate::process {
+
+class Accountant {
+ public:
+  /// All must outlive the accountant, which uses none of them before set_membership().
+  struct Sources {
+    const config::Settings& settings;
+    const std::string& config_file;
+    const relay::ProcessFacts& facts;
+    const Topology& topology;
+    const Discoverer& discoverer;
+    ReplicaUpkeep& upkeep;
+    const drill::ActiveFaults& faults;
+    control::Timeline& timeline;
+  };
+
+  Accountant(const Sources& sources, control::MapStory::LostKeys lost_keys)
+      : from_(sources), story_(std::move(lost_keys)) {}
+
+  /// `admin_port` is the port that was bound, or 0.
+  void set_membership(member::Membership& membership, uint16_t admin_port);
+
+  /// Logs the events. They come before the map that they have changed.
+  void on_group_events(const std::vector<group::Event>& events);
+  /// Call it after each map, and after each plan that the workers have got.
+  void on_topology();
+  void on_probe(const ProbeResult& result);
+  void on_no_connection(cluster::BackendId backend, std::string_view refusal);
+  void on_reports(const std::vector<control::WorkerReport>& reports);
+  void on_tick();
+
+  /// Returns the account of this moment.
+  const control::Account& fresh_account();
+  /// Returns the account of the last tick.
+  const control::Account& account() const { return ledger_.account(); }
+  const control::BackendBook& backends() const { return backends_; }
+  const control::WorkerSigns& workers() const { return workers_; }
+  const control::Timeline& timeline() const { return from_.timeline; }
+  /// Returns why this proxy does not know the pool's servers, or may have old ones; or "".
+  std::string problem_of(const relay::PoolPlan& pool, const member::Standing& standing) const;
+  bool has_caught_up() const { return has_caught_up_; }
+  uint64_t now_ms() const;
+
+ private:
+  void catch_up(const member::Standing& standing);
+  void note_leader(const member::Standing& standing);
+  void note_drill();
+  void note_objections();
+  control::ClusterSight cluster_sight(const member::Standing& standing) const;
+  void publish();
+
+  const Sources from_;
+  member::Membership* membership_ = nullptr;
+  std::string config_file_;
+  std::string admin_option_;
+
+  control::BackendBook backends_;
+  control::MapStory story_;
+  control::WorkerSigns workers_;
+  control::KeyShares shares_;
+  control::Ledger ledger_;
+  control::News news_;
+
+  bool has_caught_up_ = false;
+  uint64_t old_changes_ = 0;
+  uint64_t in_touch_since_ms_ = 0;
+  uint64_t plan_epoch_ = 0;
+  std::string leader_;
+  control::Imitated imitated_;
+  uint64_t imitated_ms_ = 0;  ///< the last time at which a fault was active
+  bool is_stale_ = true;      ///< true if the next tick must assess again
+  bool was_in_touch_ = false;
+  uint64_t assessed_ms_ = 0;
+};
+
+}  // namespace quorate::process
