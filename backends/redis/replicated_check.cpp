@@ -3,13 +3,16 @@
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/replicated_command.h"
 #include "backends/redis/script_effects.h"
+#include "consensus/cluster/canary_keys.h"
 
 namespace quorate::redis {
 
 bool ReplicatedCommand::is_allowed_to_clients() const {
   const bool has_no_key =
       key() == kNoKey && (touches_no_key() || (kind_ == Kind::kScript && shown_keys_ == 0));
-  if (key().starts_with(acceptor::kReservedPrefix) && !has_no_key) return false;
+  const bool is_reserved =
+      key().starts_with(acceptor::kReservedPrefix) && !cluster::is_canary_key(key());
+  if (is_reserved && !has_no_key) return false;
   switch (kind_) {
     case Kind::kCommand: return is_allowed_command();
     case Kind::kTransaction: return is_allowed_transaction();

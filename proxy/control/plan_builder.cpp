@@ -270,6 +270,17 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.placement = placed.placement;
 }
 
+void PlanBuilder::reserve_canary_keys(relay::ServingPlan& plan, relay::PoolPlan& pool) {
+  pool.is_drilled = true;
+  if (pool.protocol != cluster::Protocol::kMemcached) return;
+  relay::BackendPlan refuser;
+  refuser.pool = pool.id;
+  refuser.label = "of this key (only a drill may use ~q:d:, and it may use no other key):";
+  refuser.host = "invalid.";
+  refuser.state = cluster::BackendState::kEjected;
+  pool.key_refuser = add(plan, std::move(refuser), "nobody");
+}
+
 void PlanBuilder::find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool) {
   for (relay::PrefixPlan& rule : pool.prefixes) {
     if (rule.pool.empty()) continue;
@@ -292,8 +303,10 @@ void PlanBuilder::find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool) 
 
 std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const config::Settings& settings, const cluster::ClusterMap& map,
-    const std::map<std::string, FoundServers>& found, cluster::SessionId session) {
+    const std::map<std::string, FoundServers>& found, cluster::SessionId session,
+    const relay::DrillPlan& drill) {
   auto plan = std::make_shared<relay::ServingPlan>();
+  plan->drill = drill;
   plan->session = session;
   plan->rules = map.rules;
   plan->epoch = ++version_;
@@ -318,6 +331,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     } else {
       place_nobody(*plan, *pool, from);
     }
+    if (drill.is_running()) reserve_canary_keys(*plan, *pool);
     if (pool->routes_keys) routing.push_back(pool.get());
     if (plan->pools.size() <= pool->id) plan->pools.resize(pool->id + 1);
     plan->pools[pool->id] = std::move(pool);

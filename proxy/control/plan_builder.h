@@ -25,7 +25,8 @@ class PlanBuilder {
   /// file (config/login.h). `session` is this process's session in the group.
   std::shared_ptr<const relay::ServingPlan> build(
       const config::Settings& settings, const cluster::ClusterMap& map,
-      const std::map<std::string, FoundServers>& found = {}, cluster::SessionId session = {});
+      const std::map<std::string, FoundServers>& found = {}, cluster::SessionId session = {},
+      const relay::DrillPlan& drill = {});
 
  private:
   cluster::PoolId pool_id(const config::PoolSettings& pool);
@@ -40,6 +41,7 @@ class PlanBuilder {
                    const config::PoolSettings& from, const FoundServers& found);
   cluster::BackendId add_found(relay::ServingPlan& plan, const relay::PoolPlan& pool,
                                const config::PoolSettings& from, const ServerAddress& address);
+  void reserve_canary_keys(relay::ServingPlan& plan, relay::PoolPlan& pool);
   /// Looks up the pools that the rules of `pool` name, in the plan.
   void find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool);
 

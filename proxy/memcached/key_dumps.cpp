@@ -4,10 +4,12 @@
 #include <utility>
 
 #include "backends/wire/memcached_reply.h"
+#include "proxy/memcached/canary_keys.h"
 
 namespace quorate::memcached {
 
 Progress KeyDumps::begin(Session& session, const wire::TextRequest& request) {
+  if (session.is_canary) return replies_.finish(session, kOnlyKeysOfDrill);
   const bool is_raw = request.verb == wire::TextVerb::kRawDump;
   if (session.slots.in_flight() != 0) {
     if (is_raw) return session::Wait::kAnswered;
@@ -62,13 +64,25 @@ void KeyDumps::on_reply(link::Link& link, link::Pending& pending, const link::Re
   const auto part = read_piece(*session, piece);
   if (part.ends) session->dump.reset();
   const bool shown_ends = part.ends && part.error.empty();
-  if (!part.shown.empty()) relay_.output.stream(link, *session, slot, part.shown, shown_ends);
+  if (!part.shown.empty()) show(link, *session, slot, part.shown, shown_ends);
   if (session->dead) return;
   if (!part.error.empty()) {
     relay_.output.fill_slot(*session, slot, part.error.data(), part.error.size(), true);
   } else if (piece.last && !part.ends) {
     relay_.clients.schedule(*session);
   }
+}
+
+void KeyDumps::show(link::Link& link, Session& session, uint32_t slot, std::string_view lines,
+                    bool ends) {
+  std::string rest;
+  const bool may_have_canaries = relay_.pools.plan().drill.may_have_keys(relay_.turn.wall_time());
+  if (!may_have_canaries || !remove_canaries(lines, rest)) {
+    return relay_.output.stream(link, session, slot, lines, ends);
+  }
+  if (rest.empty()) return;
+  relay_.output.stream(link, session, slot, rest, ends);
+  relay_.clients.copy_borrowed();  // the output must not point into `rest`
 }
 
 void KeyDumps::on_no_reply(link::Backend& backend, const link::Pending& pending,

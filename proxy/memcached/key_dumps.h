@@ -47,6 +47,8 @@ class KeyDumps final : public relay::Receiver {
   };
 
   DumpPart read_piece(Session& session, const link::ReplyPiece& piece);
+  /// Sends whole lines of the list to the client, without the keys of a drill.
+  void show(link::Link& link, Session& session, uint32_t slot, std::string_view lines, bool ends);
   void fail(Session& session, std::string_view error);
 
   relay::Core& relay_;

@@ -8,6 +8,7 @@
 #include "backends/wire/memcached_reply.h"
 #include "consensus/base/release.h"
 #include "proxy/memcached/broadcast.h"
+#include "proxy/memcached/canary_keys.h"
 #include "proxy/memcached/text_request.h"
 
 namespace quorate::memcached {
@@ -28,13 +29,14 @@ relay::Consumed TextDialect::step(Session& session, const char* begin, const cha
     case wire::MemcachedStatus::kLarge: return {begin_large(session), request_.size};
     case wire::MemcachedStatus::kAnswered: break;
   }
-  return reject(session);
+  return reject(session, begin);
 }
 
 relay::Consumed TextDialect::log_in(Session& session, const char* begin, const char* end) {
   const wire::TextLogin login = wire::read_text_login(begin, end);
   if (login.closes) session.closing = true;
   if (login.size == 0 || login.closes) return login.size;
+  if (log_in_to_drill(relay_, replies_, session, {begin, login.size})) return login.size;
   if (!login.answer.empty()) {
     replies_.send(session, login.answer);
     return login.size;
@@ -52,7 +54,11 @@ relay::Consumed TextDialect::log_in(Session& session, const char* begin, const c
   return login.size;
 }
 
-size_t TextDialect::reject(Session& session) {
+size_t TextDialect::reject(Session& session, const char* frame) {
+  if (request_.verb == TextVerb::kUnknown &&
+      log_in_to_drill(relay_, replies_, session, {frame, request_.size})) {
+    return request_.size;
+  }
   if (!request_.answer.empty()) {
     text_.assign(request_.answer).append("\r\n");
     relay_.output.reply_own_error(session, text_);
@@ -223,6 +229,7 @@ Progress TextDialect::to_any(Session& session, const char* frame) {
 }
 
 Progress TextDialect::to_all(Session& session, const char* frame) {
+  if (session.is_canary) return replies_.finish(session, kOnlyKeysOfDrill);
   const bool has_one_backend = relay_.pools[session.pool].plan->members.size() == 1;
   if (has_one_backend && !TextBroadcasts::needs_fences(request_)) return to_any(session, frame);
   return broadcasts_.send(session, request_, frame);

@@ -40,7 +40,7 @@ class TextDialect final : public CommonDialect {
   /// Returns the number of bytes consumed. Replaces step() until the client has logged in.
   relay::Consumed log_in(Session& session, const char* begin, const char* end);
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
-  size_t reject(Session& session);
+  size_t reject(Session& session, const char* frame);
   Progress begin_large(Session& session);
   Progress dispatch(Session& session, const char* frame);
   Progress to_owner(Session& session, const char* frame);

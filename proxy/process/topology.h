@@ -45,6 +45,7 @@ class Topology {
 
  private:
   control::PlanBuilder builder_;
+  relay::DrillPlan drill_;
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<const cluster::ClusterMap>();
   std::shared_ptr<const relay::ServingPlan> plan_;
 };

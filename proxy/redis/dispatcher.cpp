@@ -9,8 +9,10 @@
 #include "backends/wire/learnt_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/canary_keys.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/view_key.h"
+#include "proxy/redis/drills/canary_commands.h"
 
 namespace quorate::redis {
 
@@ -21,6 +23,7 @@ using wire::RedisCommand;
 Progress Dispatcher::dispatch(const Command& command) {
   Session& session = command.session;
   if (session.restricted) [[unlikely]] {
+    if (session.is_canary) return dispatch_of_canary(command);
     if (!session.authenticated && !command.spec.flags.has(CommandFlag::kNoAuth)) {
       return replies_.refuse(session, "NOAUTH Authentication required.");
     }
@@ -39,6 +42,8 @@ Progress Dispatcher::dispatch(const Command& command) {
 
 Progress Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,
                                        Arguments arguments, std::string_view raw) {
+  if (const Stop stop = log_in_to_drill(relay_, replies_, session, arguments)) return *stop;
+  if (session.is_canary) return replies_.refuse(session, kOnlyCanaryCommands);
   const bool is_client = lookup.error == wire::CommandError::kUnknownSubcommand &&
                          lookup.spec->id == RedisCommand::kClient;
   if (session.authenticated && !is_client && wire::server_may_accept(lookup, arguments.size())) {
@@ -125,6 +130,14 @@ Stop Dispatcher::check_user(const Command& command) {
   return replies_.refuse(session, *error);
 }
 
+Progress Dispatcher::dispatch_of_canary(const Command& command) {
+  Session& session = command.session;
+  if (!is_canary_command(command)) return replies_.refuse(session, kOnlyCanaryCommands);
+  session.reads_replicas =
+      relay_.pools[session.pool].plan->reads_from_replicas && !is_check_of_canary(command);
+  return dispatch_permitted(command);  // no rule by prefix covers these keys
+}
+
 Progress Dispatcher::dispatch_by_rules(const Command& command) {
   if (command.session.user == nullptr && users_.needs_named_user(command)) {
     return replies_.refuse_and_abort(command.session, no_permission(command.spec));
@@ -148,12 +161,17 @@ Progress Dispatcher::dispatch_permitted(const Command& command) {
     if (const Stop stop = paused_writes_.check(command)) return *stop;
   }
   if (session.versioned()) return versioned_router_.route(command);
-  if (command.spec.id == RedisCommand::kPublish &&
-      relay_.pools[session.pool].plan->is_echo_channel(command.arguments[1])) [[unlikely]] {
+  const PoolPlan& pool = *relay_.pools[session.pool].plan;
+  if ((pool.shards.empty() && !pool.is_drilled) || session.is_canary)
+    return dispatch_checked(command);
+  if (pool.is_drilled && names_key_with(command, cluster::kCanaryPrefix)) {
+    return replies_.refuse_and_abort(session, kKeyOfDrill);
+  }
+  if (pool.shards.empty()) return dispatch_checked(command);
+  if (command.spec.id == RedisCommand::kPublish && pool.is_echo_channel(command.arguments[1])) {
     return replies_.refuse_and_abort(session,
                                      "ERR channels that begin with ~q:e: belong to quorate");
   }
-  if (relay_.pools[session.pool].plan->shards.empty()) return dispatch_checked(command);
   if (const auto error = harm_to_shard(command)) return replies_.refuse_and_abort(session, *error);
   std::string script;
   if (!append_hiding_script(relay_, command, command.arguments, script))

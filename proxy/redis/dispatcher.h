@@ -75,6 +75,7 @@ class Dispatcher {
   /// Returns nothing if the rules of the session's user allow the command. Otherwise refuses the
   /// command.
   Stop check_user(const Command& command);
+  Progress dispatch_of_canary(const Command& command);
   Progress dispatch_by_rules(const Command& command);
   Progress dispatch_with_guard(const Command& command);
   Progress dispatch_permitted(const Command& command);

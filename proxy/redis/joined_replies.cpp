@@ -8,6 +8,7 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/data/config_secrets.h"
+#include "proxy/redis/drills/hidden_canaries.h"
 #include "proxy/redis/prefixes/commands_across.h"
 #include "proxy/redis/prefixes/listings_across.h"
 #include "proxy/redis/versioned/versioned_commands.h"
@@ -75,6 +76,10 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
     case JoinKind::kParts: VersionedCommands::render(session, join, text_); break;
     case JoinKind::kAcross: CommandsAcross::render(relay_, session, join, text_); break;
     case JoinKind::kListing: ListingsAcross::render(relay_, session, join, text_); break;
+    case JoinKind::kWithoutCanaries:
+      append_failure(join);
+      if (text_.empty()) render_without_canaries(session, join, text_);
+      break;
     default:
       append_failure(join);
       if (text_.empty()) append_rewritten(join);

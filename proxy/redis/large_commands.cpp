@@ -118,7 +118,7 @@ void LargeCommands::upload(const Command& command, link::Link& link) {
 
 bool LargeCommands::must_collect(const Command& command) const {
   const Session& session = command.session;
-  if (!users_.may_stream(command)) return true;
+  if (session.is_canary || !users_.may_stream(command)) return true;
   // A Redis Cluster can redirect the command, which is then sent again.
   if (relay_.pools[session.pool].plan->by_slot) return true;
   const auto is_own_key = [](std::string_view word) { return word.starts_with(kOwnKeyPrefix); };
@@ -137,8 +137,9 @@ link::Backend* LargeCommands::target_of(const Command& command) {
   const auto to = wire::route_of(spec, arguments).to;
   const bool by_one_key =
       to == RouteClass::kByKey && spec.single_key != 0 && spec.single_key < arguments.size();
-  // In a pool with shards, every key must be seen, because one of them may be the view key.
+  // With shards or a drill, every key must be seen, because one of them may be reserved.
   const bool any_key_will_do = pool.plan->members.size() == 1 && pool.plan->shards.empty() &&
+                               !pool.plan->is_drilled &&
                                (to == RouteClass::kByKey || to == RouteClass::kSplitGet ||
                                 to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
   if (by_one_key)
@@ -160,8 +161,9 @@ Stop LargeCommands::try_to_split(Session& session, const session::LargeInput& la
   wire::frame_request(raw.data(), raw.data() + std::min(raw.size(), limits::kKiB), {}, start);
   const CommandSpec* spec = start.arguments.empty() ? nullptr : wire::find_command(start.name());
   if (spec == nullptr || !splits_plainly(session, *spec)) return std::nullopt;
-  const bool has_shards = !relay_.pools[session.pool].plan->shards.empty();
-  if (has_shards && raw.find(kOwnKeyPrefix) != std::string_view::npos) return std::nullopt;
+  const PoolPlan& pool = *relay_.pools[session.pool].plan;
+  const bool has_own_keys = !pool.shards.empty() || pool.is_drilled;
+  if (has_own_keys && raw.find(kOwnKeyPrefix) != std::string_view::npos) return std::nullopt;
   const wire::Route route = wire::route_of(spec->id);
   const uint32_t step = route.to == RouteClass::kSplitSet ? 2 : 1;
   if (large.arguments <= step || (large.arguments - 1) % step != 0) return std::nullopt;

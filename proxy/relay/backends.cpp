@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "consensus/cluster/canary_keys.h"
+
 namespace quorate::relay {
 
 using link::Backend;
@@ -50,7 +52,12 @@ void Backends::limit_queues(size_t bytes) {
 }
 
 link::Backend& Backends::by_rules(const Session& session, std::string_view key) {
-  const PrefixPlan* rule = cluster::rule_for(pools_[session.home].plan->prefixes, key);
+  const PoolPlan& home = *pools_[session.home].plan;
+  if (home.is_drilled && home.protocol == cluster::Protocol::kMemcached &&
+      cluster::is_canary_key(key) != session.is_canary) {
+    return *table_[home.key_refuser];
+  }
+  const PrefixPlan* rule = cluster::rule_for(home.prefixes, key);
   if (rule != nullptr && rule->refuser) return *table_[*rule->refuser];
   return for_key(pools_[rule != nullptr ? rule->holder : session.home], key);
 }

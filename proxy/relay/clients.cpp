@@ -30,7 +30,7 @@ Session& Clients::open(cluster::PoolId pool_id, uint64_t client_id) {
                         client_id, turn_.now(), runtime.counters);
   session.last_input = turn_.now();
   session.consistency = runtime.plan->consistency;
-  session.routes_keys = runtime.plan->routes_keys;
+  session.routes_keys = runtime.plan->looks_at_keys();
   session.pacing.limit_window(runtime.plan->limits.max_pipeline);
   if (session.versioned()) session.pacing.begin_carefully();
   dialects_.of(session).begin(session);
@@ -125,6 +125,16 @@ void Clients::on_prefixes_changed(const PoolPlan& pool) {
     session.routes_keys = session.routes_keys || pool.routes_keys;
     if (pool.protocol == cluster::Protocol::kRedis) session.restrict_commands();
   });
+}
+
+std::vector<Session*> Clients::on_drill_changed() {
+  std::vector<Session*> canaries;
+  sessions_.for_each([&](Session& session) {
+    const PoolPlan& pool = *pools_[session.home].plan;
+    if (pool.protocol == cluster::Protocol::kMemcached) session.routes_keys = pool.looks_at_keys();
+    if (session.is_canary && !session.dead) canaries.push_back(&session);
+  });
+  return canaries;
 }
 
 void Clients::count_blocked(Session& session, bool is_blocked) {

@@ -62,6 +62,8 @@ class Clients {
   void on_keys_moved(cluster::PoolId id);
   /// Applies new rules by prefix to the pool's sessions.
   void on_prefixes_changed(const PoolPlan& pool);
+  /// Returns the connections of the former drill, which must be closed.
+  std::vector<Session*> on_drill_changed();
   /// Marks the session as blocked, or as no longer blocked, for CLIENT LIST and INFO.
   void count_blocked(Session& session, bool is_blocked);
   /// Returns a number that grows whenever count_blocked() changes a mark.

@@ -34,10 +34,10 @@ class Pools {
   /// REQUIRES: a plan has had this pool. A pool that was removed keeps its last PoolPlan.
   PoolRuntime& operator[](cluster::PoolId id) const { return *runtimes_[id]; }
 
-  /// Stores the plan. Each pool keeps its old PoolPlan until update().
-  void adopt(std::shared_ptr<const ServingPlan> plan) {
-    plan_ = std::move(plan);
-    runtimes_.resize(std::max(runtimes_.size(), plan_->pools.size()));
+  /// Returns the previous plan, or nullptr. Each pool keeps its old PoolPlan until update().
+  std::shared_ptr<const ServingPlan> adopt(std::shared_ptr<const ServingPlan> plan) {
+    runtimes_.resize(std::max(runtimes_.size(), plan->pools.size()));
+    return std::exchange(plan_, std::move(plan));
   }
   /// Returns the pool's previous PoolPlan, or nullptr if the pool is new. Switches the pool to the
   /// adopted plan.

@@ -43,7 +43,7 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
 
 void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   core_.turn.set_now(now);
-  core_.pools.adopt(plan);
+  const auto former = core_.pools.adopt(plan);
   std::vector<cluster::BackendId> newly_ejected;
   std::vector<link::Backend*> removed_from_shards;
   // A plan ends with its last backend, so removed backends may lie behind its end.
@@ -65,6 +65,9 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   Leads::Changes changes;
   for (cluster::PoolId id = 0; id < plan->pools.size(); ++id) {
     if (plan->pools[id] != nullptr) adopt_pool(id, changes);
+  }
+  if (former != nullptr && former->drill.secret != plan->drill.secret) {
+    for (Session* canary : core_.clients.on_drill_changed()) core_.clients.kill(*canary);
   }
   failover_.on_leads_changed(changes);
   for (link::Backend* removed : removed_from_shards) failover_.on_removed(*removed);

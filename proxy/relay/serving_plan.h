@@ -23,6 +23,7 @@
 #include "consensus/cluster/rules.h"
 #include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
+#include "proxy/relay/drill_plan.h"
 
 namespace quorate::relay {
 
@@ -108,7 +109,14 @@ struct PoolPlan {
   std::vector<PrefixPlan> prefixes;
   bool routes_keys = false;        ///< one of `prefixes` names another pool
   bool has_other_promise = false;  ///< one of `prefixes` has another consistency than the pool
+  bool is_drilled = false;         ///< a drill is running, so the canaries' keys are reserved
+  /// memcached, with `is_drilled`: a placeholder that refuses the requests for forbidden keys.
+  cluster::BackendId key_refuser{};
 
+  /// Returns true if the keys of each request of a new session must be looked at.
+  bool looks_at_keys() const {
+    return routes_keys || (is_drilled && protocol == cluster::Protocol::kMemcached);
+  }
   bool versioned() const { return cluster::versioned(consistency); }
   /// Returns true if a follower may take the lead of a shard.
   bool has_followers() const { return !shards.empty() && cluster::has_followers(consistency); }
@@ -151,6 +159,7 @@ struct ServingPlan {
   cluster::RulesVersion rules = cluster::kFirstRules;  ///< the rules that the cluster uses
   /// this process's session in the group, or 0
   cluster::SessionId session{};
+  DrillPlan drill;
   std::vector<std::shared_ptr<const PoolPlan>> pools;        ///< by PoolId
   std::vector<std::shared_ptr<const BackendPlan>> backends;  ///< by BackendId
 };

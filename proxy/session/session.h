@@ -214,8 +214,10 @@ struct Session : link::Channel, Detours {
   bool runnable = false;               ///< on the relay's list of sessions to resume
   cluster::Consistency consistency{};  ///< the pool's mode
   bool reads_replicas = false;         ///< redis: the pool sends read-only commands to replicas
-  bool routes_keys = false;            ///< a rule of `home` names another pool, or did so earlier
+  /// A rule of `home` names another pool, or did so earlier. memcached: or a drill is running.
+  bool routes_keys = false;
   bool dead = false;                   ///< about to be closed; receives no more output
+  bool is_canary = false;              ///< the connection belongs to a drill, and is no real client
   uint16_t last_command = UINT16_MAX;  ///< redis: for CLIENT LIST; see redis::note_command()
   link::Selection database = 0;        ///< redis: the SELECTed database, and the modes
 
@@ -294,7 +296,7 @@ struct Session : link::Channel, Detours {
   /// Returns true if commands need extra checks, apart from the rules by prefix.
   bool needs_checks() const {
     return versioned() || !authenticated || user != nullptr || transaction != nullptr ||
-           in_subscriber_mode() || reads_replicas;
+           in_subscriber_mode() || reads_replicas || is_canary;
   }
   /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
   void restrict_commands() { restricted = needs_checks() || routes_keys; }

@@ -43,7 +43,9 @@ Request redis_request(const Order& order, const std::string& life) {
   const Key& key = order.key;
   if (order.action == Action::kDelete) return {{resp({"DEL", key.name})}};
   if (order.action == Action::kRead) {
-    return {{resp({key.shape == Shape::kSet ? "SMEMBERS" : "GET", key.name})}};
+    // quorate sends a canary's read in lower case to the primary, also if replicas serve reads.
+    const std::string verb = key.shape == Shape::kSet ? "SMEMBERS" : "GET";
+    return {{resp({order.is_check ? base::lower(verb) : verb, key.name})}};
   }
   const std::string value = value_of(key, order.write);
   if (key.shape == Shape::kRegister) return {{resp({"SET", key.name, value, "EX", life})}};

@@ -7,14 +7,13 @@
 #include <string>
 
 #include "consensus/base/time.h"
+#include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::canary {
 
 /// A closed key costs about 1.5 KB in the program.
 inline constexpr size_t kMostKeys = 50'000;
-/// A server keeps a key so much longer than the canaries watch it.
-inline constexpr std::chrono::seconds kSpareLife = std::chrono::minutes(10);
 
 struct Rules {
   cluster::Protocol protocol = cluster::Protocol::kRedis;
@@ -28,10 +27,10 @@ struct Rules {
   bool is_cache = false;
   bool checks_linearizability = false;
 
-  std::chrono::seconds life() const { return watch_for + kSpareLife; }
+  std::chrono::seconds life() const { return watch_for + cluster::kSpareCanaryLife; }
   /// Returns true if a key may have expired, by a server's clock that is some minutes ahead.
   bool may_have_expired(base::Instant created, base::Instant now) const {
-    return now - created > watch_for + kSpareLife / 2;
+    return now - created > watch_for + cluster::kSpareCanaryLife / 2;
   }
 };
 

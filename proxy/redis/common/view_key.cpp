@@ -9,6 +9,7 @@
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/shard.h"
 #include "proxy/redis/common/errors.h"
 
@@ -36,21 +37,8 @@ constexpr std::string_view kListScript =
 
 bool is_own_key(std::string_view key) { return key.starts_with(kOwnKeyPrefix); }
 
-bool names_own_key(const Command& command) {
-  // For many keys, one search of the frame is far cheaper than a walk.
-  constexpr size_t kManyArguments = 8;
-  if (command.arguments.size() > kManyArguments && command.raw.starts_with('*') &&
-      command.raw.find(kOwnKeyPrefix) == std::string_view::npos) {
-    return false;
-  }
-  const wire::KeyWalk keys(command.spec, command.arguments);
-  if (keys.error() == wire::KeyError::kAskServer) {
-    return std::ranges::any_of(command.arguments, is_own_key);
-  }
-  for (const wire::KeyPosition key : keys) {
-    if (is_own_key(command.arguments[key.index])) return true;
-  }
-  return false;
+bool is_hidden_key(const PoolPlan& pool, std::string_view key) {
+  return cluster::is_canary_key(key) || (!pool.shards.empty() && key == cluster::kViewKey);
 }
 
 /// Returns true if CONFIG SET names a setting on which the replication of a shard depends.
@@ -102,6 +90,24 @@ std::string_view script_for(RedisCommand id, Arguments arguments) {
 
 }  // namespace
 
+bool names_key_with(const Command& command, std::string_view prefix) {
+  // For many keys, one search of the frame is far cheaper than a walk.
+  constexpr size_t kManyArguments = 8;
+  if (command.arguments.size() > kManyArguments && command.raw.starts_with('*') &&
+      command.raw.find(prefix) == std::string_view::npos) {
+    return false;
+  }
+  const auto has_prefix = [prefix](std::string_view key) { return key.starts_with(prefix); };
+  const wire::KeyWalk keys(command.spec, command.arguments);
+  if (keys.error() == wire::KeyError::kAskServer) {
+    return std::ranges::any_of(command.arguments, has_prefix);
+  }
+  for (const wire::KeyPosition key : keys) {
+    if (has_prefix(command.arguments[key.index])) return true;
+  }
+  return false;
+}
+
 std::optional<std::string_view> harm_to_shard(const Command& command) {
   constexpr std::string_view kOfCluster =
       "ERR the cluster manages the replication of this pool: see 'quorate backend'";
@@ -121,7 +127,7 @@ std::optional<std::string_view> harm_to_shard(const Command& command) {
       break;
     default: break;
   }
-  if (names_own_key(command)) return kReservedKey;
+  if (names_key_with(command, kOwnKeyPrefix)) return kReservedKey;
   return std::nullopt;
 }
 
@@ -140,21 +146,24 @@ bool append_hiding_script(Core& relay, const Command& command, Arguments argumen
 }
 
 bool remove_view_key(const PoolPlan& pool, std::string_view keys, std::string& rest) {
-  if (pool.shards.empty() || keys.find(cluster::kViewKey) == std::string_view::npos) return false;
+  if (pool.shards.empty() && !pool.is_drilled) return false;
+  if (keys.find(kOwnKeyPrefix) == std::string_view::npos) return false;
   std::vector<std::string_view> others;
   wire::RespCursor cursor(keys);
   for (wire::RespElement element; cursor.read(element);) {
-    if (element.is_bulk() && element.text != cluster::kViewKey) others.push_back(element.text);
+    if (element.is_bulk() && !is_hidden_key(pool, element.text)) others.push_back(element.text);
   }
   if (!others.empty()) wire::append_command(rest, others);
   return true;
 }
 
 bool is_event_of_view_key(const PoolPlan& pool, std::string_view channel, std::string_view text) {
-  if (pool.shards.empty()) return false;
-  constexpr std::string_view kOfKey = "__keyspace@0__:";
-  if (channel.starts_with(kOfKey)) return channel.substr(kOfKey.size()) == cluster::kViewKey;
-  return channel.starts_with("__keyevent@0__:") && text == cluster::kViewKey;
+  const size_t colon = channel.find(':');
+  if (colon == std::string_view::npos) return false;
+  const std::string_view key =
+      channel.starts_with("__keyspace@") ? channel.substr(colon + 1) : text;
+  return cluster::is_canary_key(key) ||
+         (is_hidden_key(pool, key) && channel.substr(0, colon).ends_with("@0__"));
 }
 
 bool is_about_view_key(std::string_view words) {

@@ -18,6 +18,9 @@ namespace quorate::redis {
 
 inline constexpr std::string_view kOwnKeyPrefix = "~q:";
 
+/// Returns true if one of the command's keys begins with `prefix`.
+bool names_key_with(const Command& command, std::string_view prefix);
+
 /// Returns the error, without its "-", if the command could break a shard.
 std::optional<std::string_view> harm_to_shard(const Command& command);
 
@@ -26,11 +29,12 @@ std::optional<std::string_view> harm_to_shard(const Command& command);
 bool append_hiding_script(Core& relay, const Command& command, Arguments arguments,
                           std::string& out);
 
-/// Returns false if the array `keys` of an invalidation does not name the view key. Otherwise sets
-/// `rest` to the array of the other keys, or leaves it empty if there are none.
+/// Returns false if the array `keys` of an invalidation names neither the view key nor a key of a
+/// drill. Otherwise sets `rest` to the array of the other keys, or leaves it empty if there are
+/// none.
 bool remove_view_key(const PoolPlan& pool, std::string_view keys, std::string& rest);
 
-/// Returns true if a message is a keyspace notification about the view key.
+/// Returns true if a message is a keyspace notification about the view key, or a key of a drill.
 bool is_event_of_view_key(const PoolPlan& pool, std::string_view channel, std::string_view text);
 
 /// Returns true if the words of a line of MONITOR are the proxies' own use of the view key.

@@ -8,6 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/connection/info_text.h"
+#include "proxy/redis/drills/hidden_canaries.h"
 
 namespace quorate::redis {
 
@@ -50,15 +51,32 @@ std::string keys_of_clients(std::string_view line, size_t answered, size_t serve
   return std::string(kKeys) + std::to_string(keys) + ",expires=0,avg_ttl=0";
 }
 
-/// Takes the view key of each of the `answered` shards out of the line "db0:keys=75,…".
-void hide_view_keys(InfoText& info, size_t answered) {
-  constexpr std::string_view kKeys = "keys=";
-  std::string* line = info.find("db0");
-  if (line == nullptr || !line->starts_with(kKeys)) return;
-  const size_t digits = std::min(line->find(','), line->size()) - kKeys.size();
-  const auto all = base::parse_integer<uint64_t>(line->substr(kKeys.size(), digits)).value_or(0);
-  if (all <= answered) return info.remove("db0");
-  line->replace(kKeys.size(), digits, std::to_string(all - answered));
+/// Returns what is left of the number behind `name` in the line, after `amount` is taken from it.
+uint64_t lower_field(std::string& line, std::string_view name, uint64_t amount) {
+  const size_t at = line.find(name);
+  if (at == std::string::npos) return UINT64_MAX;
+  const size_t begin = at + name.size();
+  const size_t digits = std::min(line.find(',', begin), line.size()) - begin;
+  const auto all = base::parse_integer<uint64_t>(line.substr(begin, digits)).value_or(0);
+  const uint64_t left = all - std::min(all, amount);
+  line.replace(begin, digits, std::to_string(left));
+  return left;
+}
+
+/// Takes keys of the proxies out of a line such as "db0:keys=75,expires=3,…".
+void hide_keys(InfoText& info, std::string_view database, uint64_t keys, uint64_t expiring) {
+  std::string* line = info.find(database);
+  if (line == nullptr) return;
+  lower_field(*line, "expires=", expiring);
+  if (lower_field(*line, "keys=", keys) == 0) info.remove(database);
+}
+
+bool may_show_keyspace(Arguments arguments) {
+  return arguments.size() == 1 || std::ranges::any_of(arguments, [](std::string_view word) {
+           const std::string section = base::lower(word);
+           return section == "keyspace" || section == "default" || section == "all" ||
+                  section == "everything";
+         });
 }
 
 }  // namespace
@@ -78,29 +96,37 @@ Progress InfoCommand::send(const Command& command) {
   }
   if (links_.empty()) {
     text_.clear();
-    append_info(session, {}, text_);
+    append_info(session, {}, 0, text_);
     return replies_.send(session, text_);
   }
-  Join& join =
-      relay_.joins.open(session, JoinKind::kInfo, static_cast<uint32_t>(links_.size()), false);
-  for (uint32_t i = 0; i < links_.size(); ++i) {
-    relay_.requests.append(*links_[i], command.raw);
-    relay_.joins.forward_fragment(session, *links_[i], join, i, false);
+  const bool counts_canaries = hides_canaries(relay_) && may_show_keyspace(command.arguments);
+  const auto fragments = static_cast<uint32_t>(links_.size() * (counts_canaries ? 2 : 1));
+  Join& join = relay_.joins.open(session, JoinKind::kInfo, fragments, false);
+  uint32_t fragment = 0;
+  for (link::Link* link : links_) {
+    relay_.requests.append(*link, command.raw);
+    relay_.joins.forward_fragment(session, *link, join, fragment++, false);
+    if (!counts_canaries) continue;
+    relay_.requests.append(
+        *link, script_to_hide_canaries(relay_, relay_.backends.of(*link), command.spec.id));
+    relay_.joins.forward_fragment(session, *link, join, fragment++, false);
   }
   return kDone;
 }
 
 void InfoCommand::render(const Session& session, const Join& join, std::string& out) {
   std::vector<std::string_view> texts;
+  uint64_t canaries = 0;
   for (const relay::Fragment& fragment : join.memory.fragments) {
     if (fragment.end != relay::FragmentEnd::kAnswered) continue;
     if (const auto text = bulk_text_of(fragment.reply)) texts.push_back(*text);
+    canaries += count_in_reply(fragment.reply);
   }
-  append_info(session, texts, out);
+  append_info(session, texts, canaries, out);
 }
 
 void InfoCommand::append_info(const Session& session, const std::vector<std::string_view>& texts,
-                              std::string& out) {
+                              uint64_t canaries, std::string& out) {
   InfoText info = InfoText::parse(texts.empty() ? kOwnSections : texts.front());
   if (!texts.empty()) info.merge(std::span(texts).subspan(1));
 
@@ -121,13 +147,19 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
     number("used_memory_rss", bytes);
     info.set("used_memory_human", std::to_string(bytes >> 20) + "M");
   }
+  if (canaries != 0) {
+    // In a replicated pool each key has a meta key, which has no time to live.
+    const uint16_t database = relay_.backends.plan_of(plan.members.front()).database;
+    hide_keys(info, "db" + std::to_string(database), canaries * (plan.versioned() ? 2 : 1),
+              canaries);
+  }
   if (plan.replica_table != nullptr) {
     if (std::string* line = info.find("db0")) {
       *line =
           keys_of_clients(*line, texts.size(), plan.holders.size(), plan.replica_table->replicas());
     }
   }
-  if (!plan.shards.empty()) hide_view_keys(info, texts.size());
+  if (!plan.shards.empty()) hide_keys(info, "db0", texts.size(), 0);  // the view keys
   info.put("Server", "quorate_version", facts.version);
   for (const std::string_view name : {"redis_mode", "server_mode"}) {  // Valkey has the second name
     info.set(name, plan.emulates_cluster ? "cluster" : "standalone");

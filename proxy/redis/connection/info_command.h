@@ -5,6 +5,7 @@
 // backend. If no backend replies, the reply has only the proxy's fields.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,8 +26,9 @@ class InfoCommand {
   void render(const Session& session, const Join& join, std::string& out);
 
  private:
+  /// `canaries` is the number of a drill's keys that the backends have counted.
   void append_info(const Session& session, const std::vector<std::string_view>& texts,
-                   std::string& out);
+                   uint64_t canaries, std::string& out);
 
   Core& relay_;
   OwnReplies& replies_;

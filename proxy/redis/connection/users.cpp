@@ -28,6 +28,7 @@ void Users::begin(Session& session) {
 }
 
 bool Users::renew(Session& session) {
+  if (session.is_canary) return true;
   const bool is_named = session.details != nullptr && session.details->user != kDefault;
   const std::string_view name = is_named ? std::string_view(session.details->user) : kDefault;
   const auto before = std::exchange(session.user, find(session, name));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/drills/hidden_canaries.h"
 
 namespace quorate::redis {
 
@@ -26,6 +27,9 @@ Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[members.front()]);
   const bool kills = spec.id == RedisCommand::kScriptKill || spec.id == RedisCommand::kFunctionKill;
   if (const Stop stop = kills ? pick_links_for_kill(session) : pick_links(session)) return *stop;
+  if (const uint32_t requests = requests_to_hide_canaries(relay_, spec.id)) {
+    return send_without_canaries(command, requests);
+  }
   const wire::CommandForm form = command.form();
   if (parts_.size() == 1) {
     const relay::Fenced fenced(relay_.fences, *parts_[0].link, !form.is_known);
@@ -46,6 +50,25 @@ Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
     relay_.requests.append(*parts_[i].link, command.raw);
     relay_.joins.forward_fragment(session, *parts_[i].link, join, i, join.is_write,
                                   form.wrong_types);
+  }
+  return kDone;
+}
+
+Progress Broadcasts::send_without_canaries(const Command& command, uint32_t requests) {
+  Session& session = command.session;
+  Join& join = relay_.joins.open(session, JoinKind::kWithoutCanaries,
+                                 static_cast<uint32_t>(parts_.size()) * requests, false);
+  join.opcode = static_cast<uint16_t>(command.spec.id);
+  join.opaque = static_cast<uint32_t>(relay_.random.below(parts_.size()));
+  uint32_t fragment = 0;
+  for (const Part& part : parts_) {
+    relay_.requests.append(*part.link, command.raw);
+    relay_.joins.forward_fragment(session, *part.link, join, fragment++, false,
+                                  command.form().wrong_types);
+    if (requests == 1) continue;
+    relay_.requests.append(*part.link,
+                           script_to_hide_canaries(relay_, *part.backend, command.spec.id));
+    relay_.joins.forward_fragment(session, *part.link, join, fragment++, false);
   }
   return kDone;
 }

@@ -8,6 +8,7 @@
 #include "consensus/base/text.h"
 #include "consensus/cluster/hash.h"
 #include "proxy/redis/common/view_key.h"
+#include "proxy/redis/drills/hidden_canaries.h"
 
 namespace quorate::redis {
 
@@ -23,6 +24,9 @@ std::optional<cluster::BackendId> backend_from(const PoolPlan& pool, uint64_t nu
   if (found == pool.holders.end()) return std::nullopt;
   return *found;
 }
+
+/// In the place of a shard's number: the client gets the server's own cursor.
+constexpr uint16_t kKeepsCursor = UINT16_MAX;
 
 uint64_t cursor_of(uint64_t number, uint64_t place) { return (number + 1) * kPlaces + place; }
 
@@ -61,10 +65,12 @@ Progress Scans::send(const Command& command) {
   const PoolPlan& plan = *pool.plan;
   if (!plan.shards.empty()) return send_to_shard(command);
   const bool may_be_replaced = plan.follows_servers && !plan.by_slot;
-  if (plan.members.size() == 1 && !may_be_replaced) {
-    return forwarder_.send(command, relay_.backends.any(pool, session));
-  }
   const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
+  if (plan.members.size() == 1 && !may_be_replaced) {
+    link::Backend& only = relay_.backends.any(pool, session);
+    if (!cursor || !hides_canaries(relay_)) return forwarder_.send(command, only);
+    return send_part(command, only, *cursor, kKeepsCursor);
+  }
   if (!cursor) return replies_.refuse(session, "ERR invalid cursor");
   const uint64_t number = *cursor < kPlaces ? 0 : *cursor / kPlaces - 1;
   const auto member = may_be_replaced ? plan.members.front() : backend_from(plan, number);
@@ -121,12 +127,14 @@ bool Scans::render(const Join& join, std::string& out) {
   const size_t end = reply.find("\r\n", begin);
   if (end == std::string_view::npos) return false;
   const auto place = base::parse_integer<uint64_t>(reply.substr(begin, end - begin));
-  if (!place || *place >= kPlaces) return false;
+  if (!place || (*place >= kPlaces && join.opcode != kKeepsCursor)) return false;
 
   uint64_t cursor = 0;
   const cluster::BackendId member = fragment.backend;
   const PoolPlan& plan = *relay_.pools[relay_.backends[member].pool()].plan;
-  if (join.opaque != 0) {
+  if (join.opcode == kKeepsCursor) {
+    cursor = *place;
+  } else if (join.opaque != 0) {
     cursor = cursor_in_shards(plan, join, *place);
   } else if (plan.follows_servers && !plan.by_slot) {
     if (*place != 0) cursor = cursor_of(number_of(relay_.backends[member]), *place);
@@ -138,7 +146,8 @@ bool Scans::render(const Join& join, std::string& out) {
   }
   wire::append_array(out, 2);
   wire::append_bulk(out, std::to_string(cursor));
-  out.append(reply.substr(end + 2));
+  const std::string_view keys = reply.substr(end + 2);
+  if (!hides_canaries(relay_) || !append_without_canaries(keys, out)) out.append(keys);
   return true;
 }
 

@@ -9,6 +9,7 @@
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/hash.h"
 #include "consensus/cluster/shard.h"
 #include "proxy/redis/prefixes/commands_across.h"
@@ -56,7 +57,8 @@ bool take_held_keys(wire::RespCursor& reply, const PoolPlan& home, const PoolPla
   while (!reply.at_end()) {
     if (!reply.read(element) || !element.is_bulk()) return false;
     const bool is_view = !pool.shards.empty() && element.text == cluster::kViewKey;
-    if (!is_view && holder_of(home, element.text) == Holder{pool.id}) keys.push_back(element.text);
+    if (is_view || cluster::is_canary_key(element.text)) continue;
+    if (holder_of(home, element.text) == Holder{pool.id}) keys.push_back(element.text);
   }
   return true;
 }

@@ -106,7 +106,9 @@ void VersionedCommands::render(const Session& session, const Join& join, std::st
 
 bool VersionedCommands::names_reserved_key(const Command& command) {
   for (const auto key : wire::KeyWalk(command.spec, command.arguments)) {
-    if (command.arguments[key.index].starts_with(acceptor::kReservedPrefix)) return true;
+    if (command.arguments[key.index].starts_with(acceptor::kReservedPrefix)) {
+      return !command.session.is_canary;  // the dispatcher has checked a canary's key
+    }
   }
   return false;
 }

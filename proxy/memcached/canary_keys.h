@@ -1,0 +1,24 @@
+// The connections of a drill in the text protocol. "quorate drill SECRET" makes a connection the
+// drill's own. It then needs no password, and may use only keys that begin with "~q:d:". While a
+// drill runs, no other connection may name such a key (relay::Backends::for_client_key).
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "proxy/memcached/text_replies.h"
+
+namespace quorate::memcached {
+
+inline constexpr std::string_view kOnlyKeysOfDrill =
+    "CLIENT_ERROR a drill's connection may only use the keys of the drill";
+
+/// Returns false if `line`, with its line end, is not the drill's login. Otherwise answers it.
+bool log_in_to_drill(relay::Core& relay, TextReplies& replies, Session& session,
+                     std::string_view line);
+
+/// Returns false if whole lines of a key listing name no key of a drill. Otherwise sets `rest` to
+/// the other lines.
+bool remove_canaries(std::string_view lines, std::string& rest);
+
+}  // namespace quorate::memcached
