@@ -2,33 +2,94 @@
 // get copies.
 #pragma once
 
-#include <algorithm>
 #include <array>
-#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
-#include "consensus/base/time.h"
+#include "backends/link/histogram.h"
 
 namespace quorate::link {
 
-/// Latencies in buckets that double: up to 16 µs, 32 µs, … 16.8 s, and longer.
-struct LatencyHistogram {
-  static constexpr size_t kBounds = 21;
-  /// Returns the upper bound of bucket `i`, in microseconds.
-  static constexpr uint64_t bound_us(size_t i) { return uint64_t{16} << i; }
-
-  void record(base::Duration latency) {
-    const uint64_t us = static_cast<uint64_t>(std::max<int64_t>(latency.count(), 0)) / 1000;
-    const size_t bucket = us <= 16 ? 0 : static_cast<size_t>(std::bit_width((us - 1) >> 4));
-    ++buckets[std::min(bucket, kBounds)];
-    sum_us += us;
-  }
-
-  std::array<uint64_t, kBounds + 1> buckets{};  ///< the last bucket has no upper bound
-  uint64_t sum_us = 0;
+/// The codes of a backend's error replies. An error of memcached has the Redis code of the same
+/// meaning, if there is one.
+enum class ErrorCode : uint8_t {
+  kOom,
+  kReadonly,
+  kLoading,
+  kMisconf,
+  kBusy,
+  kMasterdown,
+  kNoreplicas,
+  kClusterdown,
+  kTryagain,
+  kMoved,
+  kAsk,
+  kNoauth,
+  kNoperm,
+  kWrongpass,
+  kWrongtype,
+  kNoscript,
+  kExecabort,
+  kErr,
+  kServerError,
+  kClientError,
+  kTooLarge,
+  kOther,
 };
+inline constexpr auto kErrorCodeNames = std::to_array<std::string_view>(
+    {"OOM",          "READONLY",     "LOADING",   "MISCONF",  "BUSY",      "MASTERDOWN",
+     "NOREPLICAS",   "CLUSTERDOWN",  "TRYAGAIN",  "MOVED",    "ASK",       "NOAUTH",
+     "NOPERM",       "WRONGPASS",    "WRONGTYPE", "NOSCRIPT", "EXECABORT", "ERR",
+     "SERVER_ERROR", "CLIENT_ERROR", "TOO_LARGE", "other"});
+static_assert(kErrorCodeNames.size() == static_cast<size_t>(ErrorCode::kOther) + 1);
+
+/// The ways in which a client's command fails.
+enum class Failure : uint8_t {
+  // The fleet's fault. The command certainly had no effect.
+  kUnavailable,
+  kTimeout,
+  kTryagain,
+  kClusterdown,
+  kOom,
+  kRefused,  ///< READONLY, LOADING, MISCONF, BUSY, MASTERDOWN, NOREPLICAS, SERVER_ERROR
+  // The fleet's fault. The command may have had an effect.
+  kUnknown,
+  kUnknownClosed,  ///< the proxy closed the client's connection before the reply
+  // The client's own fault.
+  kClientWrongtype,
+  kClientDenied,
+  kClientNoscript,
+  kClientExecabort,  ///< a queued command has failed, and was counted with its own kind
+  kClientError,
+};
+inline constexpr auto kFailureNames = std::to_array<std::string_view>(
+    {"unavailable", "timeout", "tryagain", "clusterdown", "oom", "refused", "unknown",
+     "unknown_closed", "client_wrongtype", "client_denied", "client_noscript", "client_execabort",
+     "client_error"});
+static_assert(kFailureNames.size() == static_cast<size_t>(Failure::kClientError) + 1);
+
+constexpr bool is_clients_own(Failure failure) { return failure >= Failure::kClientWrongtype; }
+constexpr bool is_unknown(Failure failure) {
+  return failure == Failure::kUnknown || failure == Failure::kUnknownClosed;
+}
+
+using Failures = std::array<uint64_t, kFailureNames.size()>;  ///< by Failure
+
+/// Returns the failures that are the fleet's fault, unknown outcomes included.
+constexpr uint64_t fleet_failures(const Failures& failures) {
+  uint64_t sum = 0;
+  for (size_t i = 0; !is_clients_own(static_cast<Failure>(i)); ++i) sum += failures[i];
+  return sum;
+}
+constexpr uint64_t unknown_failures(const Failures& failures) {
+  return failures[static_cast<size_t>(Failure::kUnknown)] +
+         failures[static_cast<size_t>(Failure::kUnknownClosed)];
+}
+
+enum class CommandClass : uint8_t { kRead, kWrite, kScript, kTransaction, kBlocking, kOther };
+inline constexpr auto kCommandClassNames = std::to_array<std::string_view>(
+    {"read", "write", "script", "transaction", "blocking", "other"});
 
 struct BackendCounters {
   uint64_t requests = 0;  ///< sent or queued
@@ -51,6 +112,9 @@ struct BackendCounters {
   uint64_t rounds = 0;             ///< times that a primary's followers were asked for an echo
   uint64_t repeated_rounds = 0;    ///< rounds that were sent because an earlier round had failed
   LatencyHistogram latency;
+  std::array<uint64_t, kErrorCodeNames.size()> error_replies{};  ///< by ErrorCode
+
+  void count_error(ErrorCode code) { ++error_replies[static_cast<size_t>(code)]; }
 };
 
 /// Limits that a client can run into, and their keys in quorate.toml.
@@ -80,6 +144,10 @@ struct PoolCounters {
   uint64_t scripts_without_keys = 0;          ///< see redis::UndeclaredKeys
   uint64_t scripts_with_undeclared_keys = 0;  ///< see redis::UndeclaredKeys
   std::array<uint64_t, kClientLimitKeys.size()> limits_reached{};  ///< by ClientLimit
+  Failures failures{};
+  /// As the clients see it, by CommandClass. relay/meter.h says how the commands are sampled.
+  std::array<LatencyHistogram, kCommandClassNames.size()> latency_by_class;
+  FineHistogram latency;  ///< of all classes but the blocking commands
 };
 
 }  // namespace quorate::link

@@ -100,6 +100,10 @@ class ByteChain {
   size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
   const Chunk* head() const { return head_; }
+  /// Returns the bytes of the first chunk.
+  std::string_view first_piece() const {
+    return head_ != nullptr ? std::string_view(head_->data() + head_->begin, head_->size()) : "";
+  }
 
   [[gnu::always_inline]] void append(ChunkPool& pool, const char* bytes, size_t count) {
     if (count == 0) [[unlikely]]

@@ -40,6 +40,7 @@ class RingBuffer {
     return slots_[tail_++ & mask_];
   }
   void pop_front() { ++head_; }
+  void pop_back() { --tail_; }
 
   void clear() { head_ = tail_ = 0; }
   /// Frees the block if the queue is empty and has room for more than `capacity` entries.

@@ -123,14 +123,18 @@ void add(PoolCounters& sum, const PoolCounters& more) {
   for (size_t i = 0; i < sum.limits_reached.size(); ++i) {
     sum.limits_reached[i] += more.limits_reached[i];
   }
+  for (size_t i = 0; i < sum.failures.size(); ++i) sum.failures[i] += more.failures[i];
+  for (size_t i = 0; i < sum.latency_by_class.size(); ++i) {
+    sum.latency_by_class[i] += more.latency_by_class[i];
+  }
 }
 
 void add(BackendCounters& sum, const BackendCounters& more) {
   for (const auto& figure : kBackendFigures) sum.*figure.counter += more.*figure.counter;
-  for (size_t i = 0; i < sum.latency.buckets.size(); ++i) {
-    sum.latency.buckets[i] += more.latency.buckets[i];
+  sum.latency += more.latency;
+  for (size_t i = 0; i < sum.error_replies.size(); ++i) {
+    sum.error_replies[i] += more.error_replies[i];
   }
-  sum.latency.sum_us += more.latency.sum_us;
 }
 
 using Page = MetricsPage;
@@ -280,6 +284,41 @@ void render_figures(Page& page, std::span<const Figure<Counters>> rows,
   }
 }
 
+void render_commands(Page& page, const std::vector<PoolSum>& pools) {
+  page.family("quorate_commands_failed_total", "counter",
+              "Commands of clients that failed, each counted once. The kinds client_* are the "
+              "client's own fault. After the kinds unknown* the command may have had an effect.");
+  for (const PoolSum& pool : pools) {
+    for (size_t i = 0; i < link::kFailureNames.size(); ++i) {
+      page.sample(fmt::format("{},kind=\"{}\"", pool.labels, link::kFailureNames[i]),
+                  pool.counters.failures[i]);
+    }
+  }
+  page.family("quorate_command_latency_seconds", "histogram",
+              "Time from a command's arrival to its reply, as the client sees it. Estimated from "
+              "samples under load; a client's pause of 50 ms or more is always recorded.");
+  for (const PoolSum& pool : pools) {
+    for (size_t i = 0; i < link::kCommandClassNames.size(); ++i) {
+      render_histogram(page,
+                       fmt::format("{},class=\"{}\"", pool.labels, link::kCommandClassNames[i]),
+                       pool.counters.latency_by_class[i]);
+    }
+  }
+}
+
+void render_error_replies(Page& page, const std::vector<BackendSum>& backends) {
+  page.family("quorate_backend_error_replies_total", "counter",
+              "Error replies of the backend, by their code. A code other than OOM, READONLY, "
+              "LOADING and MISCONF is listed from its first reply on.");
+  for (const BackendSum& one : backends) {
+    for (size_t i = 0; i < link::kErrorCodeNames.size(); ++i) {
+      const uint64_t count = one.counters.error_replies[i];
+      if (count == 0 && static_cast<link::ErrorCode>(i) > link::ErrorCode::kMisconf) continue;
+      page.sample(fmt::format("{},code=\"{}\"", one.labels, link::kErrorCodeNames[i]), count);
+    }
+  }
+}
+
 void render_pools(Page& page, const std::vector<PoolSum>& pools) {
   render_figures<PoolCounters>(page, kPoolFigures, pools);
   page.family("quorate_client_limits_reached_total", "counter",
@@ -396,7 +435,9 @@ std::string render_metrics(const relay::ServingPlan& plan, const std::vector<Wor
   render_process(page, usage, version);
   render_group(page, group);
   render_pools(page, pools);
+  render_commands(page, pools);
   render_backends(page, backends);
+  render_error_replies(page, backends);
   render_replication(page, pools, backends);
   page.family("quorate_worker_buffered_bytes", "gauge",
               "Buffered bytes of unsent replies and unanswered requests.");

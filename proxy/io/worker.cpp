@@ -292,6 +292,17 @@ void Worker::report(std::function<void(control::WorkerReport)> answer) {
   });
 }
 
+void Worker::report_samples(std::function<void(std::vector<relay::Sample>)> answer) {
+  mailbox_.post([this, answer = std::move(answer)] {
+    relay_.handle(now(), [&] { answer(core_.meter.take_samples()); });
+  });
+}
+
+void Worker::report_witnessed(uint64_t drill, std::function<void(relay::WitnessedPools)> answer) {
+  mailbox_.post(
+      [this, drill, answer = std::move(answer)] { answer(relay_.witness(drill, now())); });
+}
+
 // --- clients ---
 
 void Worker::close_listeners() {

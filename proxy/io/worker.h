@@ -69,6 +69,10 @@ class Worker {
   void answer(session::ClientQuestion question, std::function<void(session::ClientAnswer)> then);
   void gathered(relay::Gathering gathering, std::vector<session::ClientAnswer> answers);
   void report(std::function<void(control::WorkerReport)> answer);
+  /// Gives away the samples since the previous call.
+  void report_samples(std::function<void(std::vector<relay::Sample>)> answer);
+  /// Tells what the real clients have seen since the first call with this drill's number.
+  void report_witnessed(uint64_t drill, std::function<void(relay::WitnessedPools)> answer);
   void take_forwards(std::vector<relay::Forward> forwards);
   void take_notices(std::vector<relay::Notice> notices);
   /// Ends the unanswered commands that were forwarded to this proxy: the connection is lost.

@@ -12,6 +12,7 @@
 #include "proxy/memcached/binary_replies.h"
 #include "proxy/memcached/common_dialect.h"
 #include "proxy/memcached/followers.h"
+#include "proxy/memcached/request_facts.h"
 #include "proxy/memcached/sasl_logins.h"
 
 namespace quorate::memcached {
@@ -22,6 +23,9 @@ class BinaryDialect final : public CommonDialect {
       : CommonDialect(relay), relay_(relay), followers_(followers) {}
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
+  relay::CommandFacts describe(const Session&, uint64_t) const override {
+    return facts_of_request(request_);
+  }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session&) override { return kDone; }
   void on_gathered(link::Link& link, std::string_view request) override;

@@ -67,7 +67,7 @@ void KeyDumps::on_reply(link::Link& link, link::Pending& pending, const link::Re
   if (!part.shown.empty()) show(link, *session, slot, part.shown, shown_ends);
   if (session->dead) return;
   if (!part.error.empty()) {
-    relay_.output.fill_slot(*session, slot, part.error.data(), part.error.size(), true);
+    relay_.output.answer(*session, slot, part.error);
   } else if (piece.last && !part.ends) {
     relay_.clients.schedule(*session);
   }
@@ -112,7 +112,7 @@ KeyDumps::DumpPart KeyDumps::read_piece(Session& session, const link::ReplyPiece
 void KeyDumps::fail(Session& session, std::string_view error) {
   const auto dump = std::move(session.dump);
   ++relay_.pools[session.pool].counters.own_errors;
-  relay_.output.fill_slot(session, dump->slot, error.data(), error.size(), true);
+  relay_.output.answer(session, dump->slot, error);
 }
 
 }  // namespace quorate::memcached

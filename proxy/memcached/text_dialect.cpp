@@ -33,6 +33,7 @@ relay::Consumed TextDialect::step(Session& session, const char* begin, const cha
 }
 
 relay::Consumed TextDialect::log_in(Session& session, const char* begin, const char* end) {
+  request_.verb = TextVerb::kUnknown;  // describe() must not find an earlier command
   const wire::TextLogin login = wire::read_text_login(begin, end);
   if (login.closes) session.closing = true;
   if (login.size == 0 || login.closes) return login.size;

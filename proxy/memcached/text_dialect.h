@@ -14,6 +14,7 @@
 #include "proxy/memcached/key_dumps.h"
 #include "proxy/memcached/meta_commands.h"
 #include "proxy/memcached/multi_gets.h"
+#include "proxy/memcached/request_facts.h"
 #include "proxy/memcached/text_broadcasts.h"
 #include "proxy/memcached/text_replies.h"
 
@@ -25,6 +26,9 @@ class TextDialect final : public CommonDialect {
       : CommonDialect(relay), relay_(relay), followers_(followers) {}
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
+  relay::CommandFacts describe(const Session&, uint64_t choice) const override {
+    return facts_of_request(request_, choice);
+  }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session& session) override;
   void on_gathered(link::Link& link, std::string_view request) override;

@@ -10,7 +10,10 @@ void TextReplies::send(Session& session, std::string_view line) {
 }
 
 Progress TextReplies::refuse(Session& session, const link::Backend& backend, bool silently) {
-  if (silently) return kDone;
+  if (silently) {
+    relay_.meter.on_refused_silently(session);
+    return kDone;
+  }
   text_.clear();
   wire::append_text_unavailable(backend.label(), text_);
   relay_.output.reply_own_error(session, text_);

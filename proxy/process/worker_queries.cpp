@@ -6,23 +6,51 @@
 
 namespace quorate::process {
 
-void WorkerQueries::gather_reports(std::function<void(std::vector<control::WorkerReport>)> answer) {
+template <class Reply, class Ask>
+void WorkerQueries::gather(Ask ask, std::function<void(std::vector<Reply>)> answer) {
   struct Gathering {
-    std::vector<control::WorkerReport> reports;
-    std::function<void(std::vector<control::WorkerReport>)> answer;
+    std::vector<Reply> replies;
+    std::function<void(std::vector<Reply>)> answer;
   };
   auto gathering = std::make_shared<Gathering>();
   gathering->answer = std::move(answer);
   for (auto& worker : workers_) {
-    worker->report([this, gathering](control::WorkerReport report) {
-      mailbox_.post([this, gathering, report = std::move(report)]() mutable {
-        gathering->reports.push_back(std::move(report));
-        if (gathering->reports.size() == workers_.size()) {
-          gathering->answer(std::move(gathering->reports));
+    ask(*worker, [this, gathering](Reply reply) {
+      mailbox_.post([this, gathering, reply = std::move(reply)]() mutable {
+        gathering->replies.push_back(std::move(reply));
+        if (gathering->replies.size() == workers_.size()) {
+          gathering->answer(std::move(gathering->replies));
         }
       });
     });
   }
+}
+
+void WorkerQueries::gather_reports(std::function<void(std::vector<control::WorkerReport>)> answer) {
+  gather([](io::Worker& worker, auto then) { worker.report(std::move(then)); }, std::move(answer));
+}
+
+void WorkerQueries::gather_samples(std::function<void(std::vector<relay::Sample>)> answer) {
+  gather<std::vector<relay::Sample>>(
+      [](io::Worker& worker, auto then) { worker.report_samples(std::move(then)); },
+      [answer = std::move(answer)](const std::vector<std::vector<relay::Sample>>& replies) {
+        std::vector<relay::Sample> all;
+        for (const auto& samples : replies) all.insert(all.end(), samples.begin(), samples.end());
+        answer(std::move(all));
+      });
+}
+
+void WorkerQueries::gather_witnessed(uint64_t drill,
+                                     std::function<void(relay::WitnessedPools)> answer) {
+  gather<relay::WitnessedPools>(
+      [drill](io::Worker& worker, auto then) { worker.report_witnessed(drill, std::move(then)); },
+      [answer = std::move(answer)](const std::vector<relay::WitnessedPools>& replies) {
+        relay::WitnessedPools sum;
+        for (const relay::WitnessedPools& pools : replies) {
+          for (const auto& [id, witnessed] : pools) sum[id] += witnessed;
+        }
+        answer(std::move(sum));
+      });
 }
 
 void WorkerQueries::ask_for_client(uint32_t asker, const relay::Gathering& gathering,

@@ -21,6 +21,12 @@ class WorkerQueries {
 
   /// Calls `answer` later, with one report from each worker.
   void gather_reports(std::function<void(std::vector<control::WorkerReport>)> answer);
+  /// Calls `answer` later, with the samples of all workers since the previous call.
+  void gather_samples(std::function<void(std::vector<relay::Sample>)> answer);
+  /// Calls `answer` later, with what the real clients of all workers have seen since the first call
+  /// with this drill's number. The workers time every command until 10 s after the last call. A
+  /// pool without commands is left out.
+  void gather_witnessed(uint64_t drill, std::function<void(relay::WitnessedPools)> answer);
   /// Runs a client's command, such as CLIENT LIST, on all workers. Worker `asker` gets the replies.
   void ask_for_client(uint32_t asker, const relay::Gathering& gathering,
                       const relay::ServingPlan& plan);
@@ -28,6 +34,10 @@ class WorkerQueries {
   void unpause(cluster::PoolId pool);
 
  private:
+  /// Calls `ask(worker, callback)` for each worker, and `answer` when all workers have replied.
+  template <class Reply, class Ask>
+  void gather(Ask ask, std::function<void(std::vector<Reply>)> answer);
+
   const Workers& workers_;
   io::Mailbox& mailbox_;
 };

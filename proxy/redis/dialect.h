@@ -31,6 +31,7 @@
 #include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/blocking/unblocker.h"
 #include "proxy/redis/blocking/write_marks.h"
+#include "proxy/redis/command_facts.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/failed_questions.h"
@@ -91,6 +92,12 @@ class RedisDialect final : public relay::Dialect {
   explicit RedisDialect(Core& relay);
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
+  relay::CommandFacts describe(const Session&, uint64_t choice) const override {
+    return facts_of_command(request_.arguments, choice);
+  }
+  link::CommandClass guess_class(const Session& session, uint32_t slot) const override {
+    return guess_command_class(session, slot);
+  }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
   Progress step_held(Session& session) override;
   void next_step(Session& session) override;

@@ -16,6 +16,7 @@ void ClientReader::read(Session& session, const char* begin, const char* end) {
       session.output.size() > limits::kOutputHighWater / 2) [[unlikely]] {
     consume_with_care(session, begin, end, fresh);
   } else {
+    meter_.on_arrival(session);
     consume(session, begin, end);
   }
   turn_.allow_borrowing(false);
@@ -51,6 +52,7 @@ void ClientReader::consume_with_care(Session& session, const char* begin, const 
     session.pacing.on_sent_without_reading(fresh);
   }
   if (session.wait == Wait::kNone && session.backlog == nullptr) {
+    meter_.on_arrival(session);
     consume(session, begin, end);
   } else {
     keep_in_backlog(session, begin, end);
@@ -74,9 +76,16 @@ void ClientReader::consume_with_care(Session& session, const char* begin, const 
 }
 
 void ClientReader::begin_wait(Session& session, Wait wait) {
+  Meter::on_wait(session, wait);
   if (wait == Wait::kPaused) return pauses_.hold(session);
   if (wait == Wait::kMemory) return memory_.hold(session);
   if (wait != Wait::kNone) session.wait = wait;
+}
+
+Consumed ClientReader::continue_upload(Session& session, const char* begin, const char* end) {
+  const Consumed used = uploads_.consume(session, begin, end);
+  meter_.on_upload(session, used.bytes);
+  return used;
 }
 
 const char* ClientReader::dispatch_all(Session& session, const char* begin, const char* end) {
@@ -88,6 +97,7 @@ const char* ClientReader::dispatch_all(Session& session, const char* begin, cons
     }
   }
   Dialect& dialect = dialects_.of(session);
+  Sampler& sampler = pools_[session.home].sampler;
   const char* p = begin;
   const auto has_more = [&] {
     return p != end || (session.large != nullptr && session.large->complete);
@@ -100,7 +110,8 @@ const char* ClientReader::dispatch_all(Session& session, const char* begin, cons
         wait = is_gathered ? uploads_.send_gathered(session) : dialect.step_held(session).wait();
         if (wait == Wait::kNone) continue;
       } else {
-        const Consumed used = session.large != nullptr ? uploads_.consume(session, p, end)
+        const Consumed used = session.large != nullptr ? continue_upload(session, p, end)
+                              : sampler.count_down()   ? meter_.step(session, p, end)
                                                        : dialect.step(session, p, end);
         p += used.bytes;
         if (used.bytes != 0) [[likely]]
@@ -154,6 +165,7 @@ void ClientReader::resume(Session& session) {
   }
   if (session.postponed != nullptr && !session.dead) delivery_.retry_postponed(session);
   if (session.wait != Wait::kNone) return;
+  meter_.on_resumed(session);
   if (session.backlog != nullptr) [[unlikely]] {
     dispatch_backlog(session);
     unfinished_.watch(session);

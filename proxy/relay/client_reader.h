@@ -8,6 +8,7 @@
 #include "proxy/relay/departures.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/memory.h"
+#include "proxy/relay/meter.h"
 #include "proxy/relay/output.h"
 #include "proxy/relay/pauses.h"
 #include "proxy/relay/turn.h"
@@ -18,12 +19,14 @@ namespace quorate::relay {
 
 class ClientReader {
  public:
-  ClientReader(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Clients& clients,
-               Memory& memory, Pauses& pauses, Output& output, Delivery& delivery, Uploads& uploads,
-               Unfinished& unfinished, Departures& departures)
+  ClientReader(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Meter& meter,
+               Clients& clients, Memory& memory, Pauses& pauses, Output& output, Delivery& delivery,
+               Uploads& uploads, Unfinished& unfinished, Departures& departures)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
+        pools_(pools),
+        meter_(meter),
         clients_(clients),
         memory_(memory),
         pauses_(pauses),
@@ -44,6 +47,7 @@ class ClientReader {
   void consume_with_care(Session& session, const char* begin, const char* end, size_t fresh);
   /// Returns the first byte that was not used: the rest is incomplete, or has to wait.
   const char* dispatch_all(Session& session, const char* begin, const char* end);
+  Consumed continue_upload(Session& session, const char* begin, const char* end);
   /// Returns the reason why the session may dispatch no command now, or Wait::kNone.
   Wait backpressure(Session& session);
   /// Stores the wait of the session's next command. Wait::kNone means that more bytes are needed.
@@ -55,6 +59,8 @@ class ClientReader {
   base::ChunkPool& chunks_;
   Dialects& dialects_;
   Turn& turn_;
+  Pools& pools_;
+  Meter& meter_;
   Clients& clients_;
   Memory& memory_;
   Pauses& pauses_;

@@ -41,6 +41,7 @@ Session& Clients::open(cluster::PoolId pool_id, uint64_t client_id) {
 
 void Clients::erase(Session& session) {
   count_blocked(session, false);
+  meter_.forget(session);
   release_buffers(session);
   dialects_.of(session).forget(session);
   if (turn_.borrowed().session == &session) turn_.take_borrowed();
@@ -201,6 +202,7 @@ void Clients::kill(Session& session) {
   session.wants_close = true;
   session.closing = true;
   session.wants_reading = false;
+  meter_.on_closing(session);
   session.slots.clear(chunks_);
   // The output stays until the socket is closed, because a write may still use it.
   if (turn_.borrowed().session == &session) turn_.take_borrowed();
@@ -237,6 +239,7 @@ void Clients::end_unanswered(Session& session) {
   session.closing = true;
   decide_on_reading(session);
   if (session.has_lent) check_stalls_soon();
+  meter_.on_closing(session);
   session.slots.clear(chunks_);
   turn_.attend(session);
 }

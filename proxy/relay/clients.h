@@ -15,6 +15,7 @@
 #include "consensus/base/byte_chain.h"
 #include "consensus/base/slab.h"
 #include "proxy/relay/dialect.h"
+#include "proxy/relay/meter.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/turn.h"
 
@@ -22,8 +23,8 @@ namespace quorate::relay {
 
 class Clients {
  public:
-  Clients(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools)
-      : chunks_(chunks), dialects_(dialects), turn_(turn), pools_(pools) {}
+  Clients(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Meter& meter)
+      : chunks_(chunks), dialects_(dialects), turn_(turn), pools_(pools), meter_(meter) {}
   ~Clients();
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
@@ -117,6 +118,7 @@ class Clients {
   Dialects& dialects_;
   Turn& turn_;
   Pools& pools_;
+  Meter& meter_;
   base::Slab<Session> sessions_;
   std::vector<base::SlabId> runnable_;
   base::Instant next_idle_sweep_ = base::kNever;

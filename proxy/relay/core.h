@@ -22,6 +22,7 @@ struct Core {
       : worker(worker_number),
         facts(process_facts),
         random(seed),
+        meter(seed + 2, dialects, turn, pools),
         fences(chunks, turn, backends, ~seed) {}
 
   const uint32_t worker;
@@ -32,15 +33,16 @@ struct Core {
   Pools pools;
   Dialects dialects;
   Receivers receivers{turn};
+  Meter meter;
 
   // The two sides.
   Backends backends{chunks, random, turn, pools};
-  Clients clients{chunks, dialects, turn, pools};
+  Clients clients{chunks, dialects, turn, pools, meter};
   Memory memory{facts, turn, clients};
   Pauses pauses{turn, clients};
   Leads leads{turn, backends, clients};
   Logins logins{facts, turn, pools, clients};
-  Output output{chunks, turn, pools, backends, clients};
+  Output output{chunks, turn, pools, meter, backends, clients};
 
   // The start of a request.
   Fences fences;
@@ -55,8 +57,8 @@ struct Core {
   Losses losses{chunks, random, dialects, receivers, turn,  pools, backends, clients,
                 output, fences, requests, joins,     links, held,  leads};
   LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
-  Delivery delivery{dialects, receivers, turn,   pools, backends, clients, output,
-                    requests, links,     losses, lent,  leads,    held};
+  Delivery delivery{dialects, receivers, turn,  pools,  meter, backends, clients,
+                    output,   requests,  links, losses, lent,  leads,    held};
   Uploads uploads{chunks, dialects, turn,     pools, backends, clients, memory,
                   output, fences,   requests, links, losses,   lent,    leads};
   Unfinished unfinished{dialects, turn, pools, clients, uploads};

@@ -68,6 +68,7 @@ void Delivery::deliver_large(Link& link, Pending& pending, Session& session,
       pending.kind = PendingKind::kDiscard;
       return;
     }
+    meter_.judge(session, pending.slot, piece.view());
   }
   if (is_hidden(session, pending, piece)) {
     if (piece.last) output_.fill_slot(session, pending.slot, nullptr, 0, true);
@@ -77,11 +78,7 @@ void Delivery::deliver_large(Link& link, Pending& pending, Session& session,
 }
 
 void Delivery::fill_shaped(Session& session, Pending& pending, const ReplyPiece& piece) {
-  if (is_hidden(session, pending, piece)) {
-    output_.fill_slot(session, pending.slot, nullptr, 0, true);
-  } else {
-    output_.fill_slot(session, pending.slot, piece.bytes, piece.size, true);
-  }
+  output_.answer(session, pending.slot, piece.view(), is_hidden(session, pending, piece));
 }
 
 bool Delivery::is_hidden(Session& session, Pending& pending, const ReplyPiece& piece) {

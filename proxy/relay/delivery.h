@@ -15,6 +15,7 @@
 #include "proxy/relay/lent_links.h"
 #include "proxy/relay/links.h"
 #include "proxy/relay/losses.h"
+#include "proxy/relay/meter.h"
 #include "proxy/relay/output.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/receiver.h"
@@ -25,13 +26,14 @@ namespace quorate::relay {
 
 class Delivery {
  public:
-  Delivery(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Backends& backends,
-           Clients& clients, Output& output, Requests& requests, Links& links, Losses& losses,
-           LentLinks& lent, Leads& leads, HeldRequests& held)
+  Delivery(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Meter& meter,
+           Backends& backends, Clients& clients, Output& output, Requests& requests, Links& links,
+           Losses& losses, LentLinks& lent, Leads& leads, HeldRequests& held)
       : dialects_(dialects),
         receivers_(receivers),
         turn_(turn),
         pools_(pools),
+        meter_(meter),
         backends_(backends),
         clients_(clients),
         output_(output),
@@ -80,6 +82,7 @@ class Delivery {
   Receivers& receivers_;
   Turn& turn_;
   Pools& pools_;
+  Meter& meter_;
   Backends& backends_;
   Clients& clients_;
   Output& output_;
@@ -104,6 +107,7 @@ class Delivery {
   if (session->bulky > 0 && postpone_whole(link, pending, *session, piece.size)) [[unlikely]]
     return;
   if (pending.shape == kAsIs) [[likely]] {
+    if (!piece.is_plain) meter_.judge(*session, pending.slot, piece.view());
     output_.fill_slot(*session, pending.slot, piece.bytes, piece.size, true);
   } else if (pending.shape != kRepeat ||
              !dialects_.of(*session).repeat(*session, link, pending, piece.view())) {

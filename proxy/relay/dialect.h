@@ -17,6 +17,7 @@
 #include "proxy/relay/join.h"
 #include "proxy/relay/pick.h"
 #include "proxy/relay/progress.h"
+#include "proxy/relay/sample.h"
 #include "proxy/relay/serving_plan.h"
 #include "proxy/session/session.h"
 
@@ -48,6 +49,13 @@ class Dialect {
 
   /// Frames and dispatches one command.
   virtual Consumed step(Session& session, const char* begin, const char* end) = 0;
+  /// Describes the command that step() has just consumed. `choice` selects one of several keys.
+  virtual CommandFacts describe(const Session& session, uint64_t choice) const = 0;
+  /// Returns the likely class of the command in `slot`, which has not been described.
+  virtual link::CommandClass guess_class(const Session& session, uint32_t slot) const {
+    const bool has_written = session.has_written && session.last_write_slot == slot;
+    return has_written ? link::CommandClass::kWrite : link::CommandClass::kRead;
+  }
   /// Continues a command that has several steps (Session::has_steps()), after Clients::schedule().
   virtual void next_step(Session&) {}
 

@@ -241,9 +241,8 @@ void HeldRequests::give_up(HeldRequest& held) {
 void HeldRequests::answer(const Pending& pending, std::string_view reply) {
   if (joins_.receives(pending)) {
     joins_.end_fragment(pending, reply);
-  } else if (Session* session = clients_.find_live(pending.owner)) {
-    const size_t size = pending.shape == kSilent ? 0 : reply.size();
-    output_.fill_slot(*session, pending.slot, reply.data(), size, true);
+  } else {
+    output_.answer_slot(pending.owner, pending.slot, reply, pending.shape == kSilent);
   }
 }
 

@@ -190,9 +190,8 @@ void Joins::finish(Join& join) {
   } else if (session != nullptr) {
     base::ByteChain rendered;
     dialects_.of(*session).render_join(*session, join, rendered);
-    if (join.is_silent) rendered.clear(chunks_);
     if (join.held_bytes > limits::kReadBytes) output_.note_large_value(*session, join.held_bytes);
-    output_.fill_joined(*session, join.slot, rendered, join.held_bytes);
+    output_.fill_joined(*session, join.slot, rendered, join.held_bytes, join.is_silent);
   }
   recycle(join.memory);
   open_.erase(join.id);

@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "backends/link/error_replies.h"
+
 namespace quorate::relay {
 
 using link::Backend;
@@ -41,8 +43,10 @@ void LinkReader::resume(Link& link) {
 [[gnu::always_inline]] inline void LinkReader::on_reply(Link& link, ReplyPiece& piece) {
   if (!guard_.accepts(link, piece)) [[unlikely]]
     return guard_.close_out_of_step(link, "a reply with the wrong type, key or opaque");
-  if (*piece.bytes == '-' && intercept_error(link, piece)) [[unlikely]]
-    return;
+  if (!piece.is_plain) [[unlikely]] {
+    count_errors(link, piece);
+    if (*piece.bytes == '-' && intercept_error(link, piece)) return;
+  }
   if (link.redis.follows_redirects && !held_.empty() && hold_if_overtaking(link, piece))
       [[unlikely]]
     return;
@@ -69,6 +73,7 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
           link, may_be_broken_by_client(link) ? LinkLoss::kUnwanted : LinkLoss::kProtocol);
     }
     if (link.state() == LinkState::kHandshake) [[unlikely]] {
+      count_errors(link, piece);
       handshakes_.on_reply(link, piece);
     } else if (link.framer.piece_is_push() || link.pendings().empty()) [[unlikely]] {
       // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.
@@ -83,6 +88,20 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
   link.end_bytes(chunks_);
   if (link.framer.in_large_reply()) [[unlikely]]
     on_incomplete_reply(link);
+}
+
+void LinkReader::count_errors(Link& link, const ReplyPiece& piece) {
+  if (!piece.first) return;
+  if (link::may_be_error(link.flavor(), piece.view())) {
+    const auto code = link::code_of_reply(link.flavor(), piece.view());
+    // A handshake tries commands that an older server does not know.
+    const bool is_expected = code == link::ErrorCode::kErr && link.state() == LinkState::kHandshake;
+    if (code && !is_expected) backends_.of(link).counters.count_error(*code);
+  } else if (*piece.bytes == '*' && piece.last && link.speaks_resp()) {
+    const bool may_be_exec =
+        link.is_lent() || link.redis.follows_redirects || backends_.pool_of(link).plan->versioned();
+    if (may_be_exec) link::count_inner_errors(piece.view(), backends_.of(link).counters);
+  }
 }
 
 bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {

@@ -49,6 +49,7 @@ class LinkReader {
   void read_replies(link::Link& link, const char* begin, const char* end);
   /// Handles a piece of the reply to the link's oldest request. The link may be closed afterwards.
   void on_reply(link::Link& link, link::ReplyPiece& piece);
+  void count_errors(link::Link& link, const link::ReplyPiece& piece);
   /// Returns true if the error was handled and must not be delivered.
   bool intercept_error(link::Link& link, const link::ReplyPiece& piece);
   /// Returns true if the reply must not be delivered. A server may answer a command that its client

@@ -102,12 +102,11 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
   Session* session = clients_.find_live(pending.owner);
   if (session == nullptr) return;
   ++pools_[session->pool].counters.own_errors;
+  const bool is_silent = pending.shape == kSilent;
+  if (!is_silent && clients_.hang_up(*session)) return;
   scratch_.clear();
-  if (pending.shape != kSilent) {
-    if (clients_.hang_up(*session)) return;
-    dialects_.of(*session).append_end(scratch_, backend, pending, end);
-  }
-  output_.fill_slot(*session, pending.slot, scratch_.data(), scratch_.size(), true);
+  dialects_.of(*session).append_end(scratch_, backend, pending, end);
+  output_.answer(*session, pending.slot, scratch_, is_silent);
 }
 
 void Losses::cancel_partial_reply(Link& link) {

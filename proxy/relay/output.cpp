@@ -12,17 +12,14 @@ using link::PendingKind;
 
 void Output::reply(Session& session, std::string_view bytes) {
   ++pools_[session.home].counters.commands;
-  if (session.replies_off || session.skip_next_reply) [[unlikely]] {
-    session.skip_next_reply = false;
-    bytes = {};
-  }
-  fill_slot(session, session.slots.open(), bytes.data(), bytes.size(), true);
+  const bool is_silent = std::exchange(session.skip_next_reply, false) || session.replies_off;
+  answer(session, session.slots.open(), bytes, is_silent);
 }
 
 void Output::reply_always(Session& session, std::string_view bytes) {
   ++pools_[session.home].counters.commands;
   session.skip_next_reply = false;
-  fill_slot(session, session.slots.open(), bytes.data(), bytes.size(), true);
+  answer(session, session.slots.open(), bytes);
 }
 
 void Output::reply_own_error(Session& session, std::string_view bytes) {
@@ -36,9 +33,13 @@ uint32_t Output::open_slot(Session& session, bool& is_silent) {
   return session.slots.open();
 }
 
-void Output::answer_slot(base::SlabId id, uint32_t slot, std::string_view reply) {
-  Session* session = clients_.find_live(id);
-  if (session != nullptr) fill_slot(*session, slot, reply.data(), reply.size(), true);
+void Output::answer(Session& session, uint32_t slot, std::string_view reply, bool is_silent) {
+  meter_.judge(session, slot, reply);
+  fill_slot(session, slot, reply.data(), is_silent ? 0 : reply.size(), true);
+}
+
+void Output::answer_slot(base::SlabId id, uint32_t slot, std::string_view reply, bool is_silent) {
+  if (Session* session = clients_.find_live(id)) answer(*session, slot, reply, is_silent);
 }
 
 void Output::stream(Link& link, Session& session, uint32_t slot, std::string_view bytes,
@@ -54,6 +55,7 @@ void Output::stream(Link& link, Session& session, uint32_t slot, std::string_vie
     } else {
       session.slots.begin_front();
     }
+    meter_.on_filled(session, slot, bytes.size());
     after_fill(session, bytes.size(), last);
   } else {
     fill_slot(session, slot, bytes.data(), bytes.size(), last);
@@ -97,6 +99,7 @@ void Output::end_session(base::SlabId id, std::string_view error, bool is_lost) 
   session->closing = true;
   clients_.decide_on_reading(*session);
   if (is_lost && clients_.hang_up(*session, true)) return turn_.attend(*session);
+  meter_.on_resumed(*session);  // the error answers no command, so nobody has waited for it
   fill_slot(*session, session->slots.open(), error.data(), error.size(), true);
 }
 
@@ -187,9 +190,14 @@ char Output::type_of_push(const Session& session, std::string_view message) {
   return message[0] == '*' && session.flavor == link::Flavor::kResp3 ? '>' : message[0];
 }
 
-void Output::fill_joined(Session& session, uint32_t slot, base::ByteChain& reply, size_t held) {
+void Output::fill_joined(Session& session, uint32_t slot, base::ByteChain& reply, size_t held,
+                         bool is_silent) {
+  meter_.judge(session, slot, reply.first_piece());
+  if (is_silent) reply.clear(chunks_);
+  const size_t size = reply.size();
   clients_.copy_borrowed(session);
   session.slots.fill(chunks_, slot, reply, true, session.output);
+  meter_.on_filled(session, slot, size);
   after_fill(session, held, true);
 }
 

@@ -12,6 +12,7 @@
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends.h"
 #include "proxy/relay/clients.h"
+#include "proxy/relay/meter.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/turn.h"
 
@@ -19,8 +20,14 @@ namespace quorate::relay {
 
 class Output {
  public:
-  Output(base::ChunkPool& chunks, Turn& turn, Pools& pools, Backends& backends, Clients& clients)
-      : chunks_(chunks), turn_(turn), pools_(pools), backends_(backends), clients_(clients) {}
+  Output(base::ChunkPool& chunks, Turn& turn, Pools& pools, Meter& meter, Backends& backends,
+         Clients& clients)
+      : chunks_(chunks),
+        turn_(turn),
+        pools_(pools),
+        meter_(meter),
+        backends_(backends),
+        clients_(clients) {}
 
   /// Answers a command without a backend. The reply leaves behind all earlier replies.
   void reply(Session& session, std::string_view bytes);
@@ -31,12 +38,16 @@ class Output {
   /// Returns a new slot for a command that is answered later. Sets `is_silent` if the client wants
   /// no reply.
   uint32_t open_slot(Session& session, bool& is_silent);
-  /// Fills a slot with its whole reply. Does nothing if the session is gone.
-  void answer_slot(base::SlabId id, uint32_t slot, std::string_view reply);
-  /// Appends bytes to a slot. `last` completes the slot.
+  /// Fills a slot with its whole reply, and counts an error as a failed command. `is_silent` means
+  /// that the client wants no reply.
+  void answer(Session& session, uint32_t slot, std::string_view reply, bool is_silent = false);
+  /// Like answer(). Does nothing if the session is gone.
+  void answer_slot(base::SlabId id, uint32_t slot, std::string_view reply, bool is_silent = false);
+  /// Appends bytes to a slot, and counts no failure. `last` completes the slot.
   void fill_slot(Session& session, uint32_t slot, const char* bytes, size_t count, bool last);
-  /// Fills a slot with a joined reply, which was made from `held` bytes.
-  void fill_joined(Session& session, uint32_t slot, base::ByteChain& reply, size_t held);
+  /// Like answer(), for a joined reply, which was made from `held` bytes.
+  void fill_joined(Session& session, uint32_t slot, base::ByteChain& reply, size_t held,
+                   bool is_silent);
   /// Appends a piece of a large reply from `link` to a slot, without a copy where possible.
   void stream(link::Link& link, Session& session, uint32_t slot, std::string_view bytes, bool last);
 
@@ -74,6 +85,7 @@ class Output {
   base::ChunkPool& chunks_;
   Turn& turn_;
   Pools& pools_;
+  Meter& meter_;
   Backends& backends_;
   Clients& clients_;
 };
@@ -82,6 +94,7 @@ class Output {
                                                      const char* bytes, size_t count, bool last) {
   clients_.copy_borrowed(session);
   session.slots.fill(chunks_, slot, bytes, count, last, session.output);
+  meter_.on_filled(session, slot, count);
   after_fill(session, count, last);
 }
 

@@ -9,6 +9,7 @@
 
 #include "backends/link/counters.h"
 #include "backends/wire/resp_request.h"
+#include "proxy/relay/sampler.h"
 #include "proxy/relay/serving_plan.h"
 #include "proxy/session/session.h"
 
@@ -18,6 +19,7 @@ namespace quorate::relay {
 struct PoolRuntime {
   std::shared_ptr<const PoolPlan> plan;
   wire::RequestLimits request_limits;  ///< Redis: the limits for framing, from the plan
+  Sampler sampler;
   link::PoolCounters counters;
 };
 
@@ -59,6 +61,12 @@ class Pools {
     if (session.is_visiting()) visit(session, session.home);
   }
 
+  template <class Visit>
+  void for_each(Visit&& visit) {
+    for (const auto& runtime : runtimes_) {
+      if (runtime != nullptr) visit(*runtime);
+    }
+  }
   bool any_has_idle_timeout() const {
     return std::ranges::any_of(runtimes_, [](const auto& runtime) {
       return runtime != nullptr &&

@@ -23,9 +23,9 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
     : core_(worker, seed, facts),
       departures_(core_.dialects, core_.receivers, core_.turn, core_.pools, core_.clients,
                   core_.pauses, core_.joins, core_.losses, core_.uploads),
-      client_reader_(core_.chunks, core_.dialects, core_.turn, core_.clients, core_.memory,
-                     core_.pauses, core_.output, core_.delivery, core_.uploads, core_.unfinished,
-                     departures_),
+      client_reader_(core_.chunks, core_.dialects, core_.turn, core_.pools, core_.meter,
+                     core_.clients, core_.memory, core_.pauses, core_.output, core_.delivery,
+                     core_.uploads, core_.unfinished, departures_),
       failover_(core_.turn, core_.backends, core_.clients, core_.losses, core_.leads,
                 core_.dialects, core_.receivers),
       timeouts_(core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
@@ -217,6 +217,13 @@ void Relay::renew_memory(base::Instant now) {
     core_.memory.renew();
     core_.receivers.notify(&Receiver::on_memory_renewed);
   });
+}
+
+WitnessedPools Relay::witness(uint64_t drill, base::Instant now) {
+  core_.turn.set_now(now);
+  core_.meter.watch(drill);
+  core_.clients.for_each([this](const Session& session) { core_.meter.note_waiting(session); });
+  return core_.meter.take_witnessed();
 }
 
 void Relay::drain(base::Instant now) {

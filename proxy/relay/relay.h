@@ -71,6 +71,8 @@ class Relay {
     if (echoes_.is_used()) [[unlikely]]
       run_echoes();
   }
+  /// Returns what the real clients have seen since the first call with this drill's number.
+  WitnessedPools witness(uint64_t drill, base::Instant now);
   /// Begins the shutdown: each session is closed as soon as its commands are answered.
   void drain(base::Instant now);
   /// Runs `event()` as an event of the relay. Messages for a dialect or a receiver enter here.

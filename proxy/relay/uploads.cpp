@@ -199,7 +199,7 @@ void Uploads::give_up(Session& session, std::string_view error) {
         std::exchange(pending.kind, PendingKind::kDiscard) != PendingKind::kClient ||
         pending.shape == kSilent;
     ++pools_[session.pool].counters.own_errors;
-    output_.fill_slot(session, pending.slot, error.data(), silent ? 0 : error.size(), true);
+    output_.answer(session, pending.slot, error, silent);
   } else if (!error.empty() && (large == nullptr || large->request.shape != kSilent)) {
     output_.reply_own_error(session, error);
   }

@@ -62,7 +62,9 @@ void WaitingReplies::hold_from_main(Link& link, Session& session, const ReplyPie
     core_.joins.on_reply(link, pending,
                          {.bytes = piece.bytes, .size = piece.size, .first = piece.first});
   }
-  const bool is_kept = !is_fragment && pending.shape != kSilent;
+  // An error is kept even if the client wants no reply, so that the failure is counted.
+  const bool is_error = piece.whole() && link::may_be_error(link.flavor(), piece.view());
+  const bool is_kept = !is_fragment && (pending.shape != kSilent || is_error);
   Entry& entry = add(link, piece, is_kept ? piece.view() : std::string_view(), round);
   const uint64_t begin = link.front_begin();
   if (!pending.is_write && !pending.is_upload && begin < pending.end) {
@@ -144,7 +146,9 @@ void WaitingReplies::release(Round round) {
       core_.joins.answer_fragment(pending.owner, pending.slot, {});
     } else if (Session* session = core_.clients.find_live(pending.owner)) {
       session->joined_bytes -= reply.size();
-      core_.output.fill_slot(*session, pending.slot, reply.data(), reply.size(), true);
+      if (entry.is_whole) core_.meter.judge(*session, pending.slot, reply);
+      core_.output.fill_slot(*session, pending.slot, reply.data(),
+                             pending.shape == kSilent ? 0 : reply.size(), true);
     }
     bytes_.consume(core_.chunks, entry.reply_size + entry.request_size);
   } while (!empty() && entries_.front().round <= round);

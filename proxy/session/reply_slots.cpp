@@ -58,6 +58,13 @@ bool ReplySlots::take_back(base::ChunkPool& pool, uint32_t slot) {
   return true;
 }
 
+std::optional<std::string_view> ReplySlots::whole_reply_start(uint32_t slot) const {
+  if (held_ == nullptr || slot - head_ > held_mask_) return std::nullopt;
+  const Held& held = held_[slot & held_mask_];
+  if (!held.complete) return std::nullopt;
+  return held.bytes.first_piece();
+}
+
 void ReplySlots::drain(base::ChunkPool& pool, base::ByteChain& output) {
   while (head_ != tail_) {
     Held& held = held_[head_ & held_mask_];

@@ -7,6 +7,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string_view>
 
 #include "consensus/base/byte_chain.h"
 
@@ -54,6 +56,10 @@ class ReplySlots {
   /// Returns false if `slot` is the front, whose bytes may have been sent. Otherwise discards the
   /// slot's incomplete reply.
   bool take_back(base::ChunkPool& pool, uint32_t slot);
+
+  /// Returns the first bytes of the reply that waits in an open slot, or nullopt if that reply is
+  /// not complete.
+  std::optional<std::string_view> whole_reply_start(uint32_t slot) const;
 
   bool holds_any() const { return held_ != nullptr; }
   /// Returns the number of bytes held behind the front slot.

@@ -34,6 +34,7 @@
 #include "proxy/session/postponed_reads.h"
 #include "proxy/session/reply_slots.h"
 #include "proxy/session/subscriber.h"
+#include "proxy/session/timing.h"
 #include "proxy/session/tracking.h"
 #include "proxy/session/traffic.h"
 
@@ -225,6 +226,7 @@ struct Session : link::Channel, Detours {
   base::ByteChain output;
   Pacing pacing;
   Traffic traffic;
+  Timing timing;
   base::Instant side_deadline = base::kNever;  ///< end of the last wait for a side connection
   size_t joined_bytes = 0;    ///< bytes of replies that wait for other fragments, or for followers
   size_t expected_reply = 0;  ///< replicated pools: the size of recent replies; 0 before the first

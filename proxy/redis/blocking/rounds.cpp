@@ -34,8 +34,7 @@ void Rounds::end(Session& session, std::string_view reply) {
   waiters_.remove(session);
   const auto blocked = std::move(session.blocked);
   relay_.pools.go_home(session);
-  if (blocked->is_silent) reply = {};
-  relay_.output.fill_slot(session, blocked->slot, reply.data(), reply.size(), true);
+  relay_.output.answer(session, blocked->slot, reply, blocked->is_silent);
 }
 
 bool Rounds::end_unsent(Session& session, std::string_view reply) {
@@ -51,8 +50,7 @@ bool Rounds::end_unsent(Session& session, std::string_view reply) {
   if (receives(waiting)) {
     relay_.clients.schedule(session);
   } else {
-    if (waiting.shape == relay::kSilent) reply = {};
-    relay_.output.fill_slot(session, waiting.slot, reply.data(), reply.size(), true);
+    relay_.output.answer(session, waiting.slot, reply, waiting.shape == relay::kSilent);
   }
   return true;
 }
@@ -67,7 +65,7 @@ void Rounds::end_early(Session& session, std::string_view reply) {
   relay_.lent.lose_pin(session);
   if (session.dead) return;
   if (receives(waiting)) return end(session, reply);
-  relay_.output.answer_slot(session.id, waiting.slot, waiting.shape == relay::kSilent ? "" : reply);
+  relay_.output.answer_slot(session.id, waiting.slot, reply, waiting.shape == relay::kSilent);
 }
 
 void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) {

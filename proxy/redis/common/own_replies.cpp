@@ -76,11 +76,14 @@ Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& b
     failed_.end_command(session);
     return Wait::kLead;
   }
-  if (auto failure = failed_.take(session)) {
+  auto failure = failed_.take(session);
+  if ((!failure || failure->is_lost) && relay_.clients.hang_up(session, true)) {
+    relay_.meter.on_refused_silently(session);
+    return kDone;
+  }
+  if (failure) {
     text_ = std::move(failure->reply);
-    if (failure->is_lost && relay_.clients.hang_up(session, true)) return kDone;
   } else {
-    if (relay_.clients.hang_up(session, true)) return kDone;
     text_.clear();
     append_no_reply(text_, backend, RequestEnd::kNotExecuted);
   }

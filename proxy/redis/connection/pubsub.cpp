@@ -124,7 +124,9 @@ Stop PubSub::add_topics(Session& session, TopicKind kind, Arguments names) {
       return replies_.refuse(session, subscriptions_.refusal());
     case Subscriptions::Verdict::kLost:
       // Clients subscribe again only after a reconnect, so the connection is closed.
-      if (!relay_.clients.hang_up(session, true)) {
+      if (relay_.clients.hang_up(session, true)) {
+        relay_.meter.on_refused_silently(session);
+      } else {
         replies_.send_error(session, subscriptions_.refusal());
       }
       session.closing = true;

@@ -131,8 +131,8 @@ void ReadTransactions::abort(const Sent& sent) {
   if (!reply.starts_with("-EXECABORT")) {
     reply.insert(1, "EXECABORT Transaction discarded because of: ");
   }
-  if (sent.exec.shape == relay::kSilent) reply.clear();
-  relay_.output.answer_slot(sent.exec.owner, sent.exec.slot, reply);
+  relay_.output.answer_slot(sent.exec.owner, sent.exec.slot, reply,
+                            sent.exec.shape == relay::kSilent);
 }
 
 }  // namespace quorate::redis

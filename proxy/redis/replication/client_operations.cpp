@@ -142,14 +142,14 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
     reply = reply_;
   }
   if (!operation->wakes.empty()) key_waiters_.on_written(operation->pool, operation->wakes);
-  if (operation->is_silent) reply = {};
+  const bool is_silent = operation->is_silent;
   const base::SlabId owner = operation->owner;
   const uint32_t slot = operation->slot;
   const Kind kind = operation->kind;
   room_.remove(operation->weight);
   operations_.erase(id);
   if (kind == Kind::kCommand || kind == Kind::kWatch) {
-    relay_.output.answer_slot(owner, slot, reply);
+    relay_.output.answer_slot(owner, slot, reply, is_silent);
   } else if (kind == Kind::kPop) {
     Session* session = relay_.clients.find_live(owner);
     if (session != nullptr && session->blocked != nullptr) on_tried_(*session, got_nothing, reply);

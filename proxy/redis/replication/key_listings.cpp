@@ -11,7 +11,7 @@ Progress KeyListings::begin(Session& session, replicate::Listing::Wanted wanted)
   bool is_silent = false;
   const uint32_t slot = relay_.output.open_slot(session, is_silent);
   if (pools_.find(session.pool) == nullptr) {
-    relay_.output.answer_slot(session.id, slot, is_silent ? "" : kUnknownPoolError);
+    relay_.output.answer_slot(session.id, slot, kUnknownPoolError, is_silent);
     return kDone;
   }
   RunningListing& listing = open(session, session.pool, std::move(wanted));

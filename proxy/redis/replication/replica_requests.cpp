@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/link/error_replies.h"
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/resp_write.h"
@@ -44,6 +45,16 @@ bool fails_by_drill(Core& relay, const link::Link& link) {
 bool must_be_renewed(const acceptor::Answer& answer) {
   return answer.kind == acceptor::AnswerKind::kBroken ||
          (answer.kind == acceptor::AnswerKind::kNack && answer.nack == acceptor::Nack::kNoScript);
+}
+
+/// Counts an error that a script has caught and returned as a string. The relay counts the errors
+/// that come as errors, whose text follows a '-'.
+void count_caught_error(link::Backend& backend, const acceptor::Answer& answer) {
+  const bool is_error =
+      answer.kind == acceptor::AnswerKind::kError || answer.kind == acceptor::AnswerKind::kNack;
+  if (is_error && !answer.reply.empty() && *(answer.reply.data() - 1) != '-') {
+    backend.counters.count_error(link::code_of_text(answer.reply));
+  }
 }
 
 }  // namespace
@@ -178,6 +189,7 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
   const base::SlabId listing = open->listing;
   const uint32_t tag = open->tag;
   open_.erase(open->id);
+  count_caught_error(relay_.backends.of(link), answer);
   if (must_be_renewed(answer)) broken_.emplace_back(link.backend(), link.opening());
   if (listing != base::SlabId{}) return on_listed_(listing, tag, &answer);
   pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
@@ -193,6 +205,7 @@ void ReplicaRequests::on_puts_answered(link::Link& link, AcceptorRequest& open,
   bool is_fine = true;
   for (const replicate::RequestId request : requests) {
     const acceptor::Answer answer = answers.next();
+    count_caught_error(relay_.backends.of(link), answer);
     is_fine = is_fine && !must_be_renewed(answer);
     pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
   }

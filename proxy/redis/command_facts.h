@@ -1,0 +1,19 @@
+// The name, class and key of a Redis command, for relay::Meter.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "proxy/relay/sample.h"
+#include "proxy/session/session.h"
+
+namespace quorate::redis {
+
+/// `arguments` may be empty, or only the first ones. `choice` selects one of several keys.
+relay::CommandFacts facts_of_command(std::span<const std::string_view> arguments, uint64_t choice);
+
+/// Returns the class of the command in `slot`. The result is exact for the session's last command.
+link::CommandClass guess_command_class(const session::Session& session, uint32_t slot);
+
+}  // namespace quorate::redis
