@@ -72,6 +72,11 @@ void timeline(const Call& call) {
   call.respond(json(200, call.pages.timeline(*since_ms)));
 }
 
+/// REQUIRES: a token, if the request has one, was checked.
+void top(const Call& call) {
+  call.respond(json(200, call.pages.top(call.request.headers.contains("authorization"))));
+}
+
 void change(const Call& call) {
   call.commands.change(call.request.body, [send = call.respond](int status, std::string body) {
     send(json(status, std::move(body)));
@@ -112,7 +117,8 @@ struct Route {
   std::string_view method;
   std::string_view path;
   void (*handle)(const Call&);
-  bool is_polled = false;  ///< true for a POST that is too frequent for the log
+  bool is_polled = false;    ///< true for a POST that is too frequent for the log
+  bool takes_token = false;  ///< true for a GET that shows more with the token
 };
 
 constexpr Route kRoutes[] = {
@@ -125,6 +131,9 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
     {"GET", "/api/v1/where", where},
     {"GET", "/api/v1/shares", shares},
+    {"GET", "/api/v1/history",
+     [](const Call& call) { call.respond(json(200, call.pages.history())); }},
+    {.method = "GET", .path = "/api/v1/top", .handle = top, .takes_token = true},
     {"POST", "/api/v1/change", change},
     {"POST", "/api/v1/drill", drill_order, true},
     {"POST", "/api/v1/strays", strays, true},
@@ -155,6 +164,10 @@ Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, std::string
       }
     } else if (request.method != "GET" && request.method != "HEAD") {
       return respond(text(405, "GET only\n"));
+    }
+    if (is_known && route->takes_token && request.headers.contains("authorization") &&
+        !gate.accepts_token(request, token)) {
+      return respond(text(401, "wrong token\n"));
     }
     if (is_known) return route->handle({pages, commands, request, std::move(respond)});
     if (auto file = page_file(request.path)) return respond(std::move(*file));

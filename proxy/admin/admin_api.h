@@ -10,6 +10,8 @@
 //   GET  /api/v1/ring      the members and the epoch of every pool's ring
 //   GET  /api/v1/where     ?pool=&key=: the servers of a key, and its fate if one of them dies
 //   GET  /api/v1/shares    ?pool=: the share of the keys that each member of the ring holds
+//   GET  /api/v1/history   requests, errors and p99 of each pool in the last ten minutes
+//   GET  /api/v1/top       figures by backend and command; with the token also hot and large keys
 //   POST /api/v1/change    runs an operator's command (process/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
 //   POST /api/v1/drill     begins, feeds and ends a drill (process/desk/drill_desk.h)
@@ -51,6 +53,8 @@ class Pages {
   virtual void status(std::function<void(std::string json)> answer) = 0;
   virtual void members(std::function<void(std::string json)> answer) = 0;
   virtual std::string ring() = 0;
+  virtual std::string history() = 0;
+  virtual std::string top(bool with_keys) = 0;
   /// These two return nullopt if the pool is unknown.
   virtual std::optional<std::string> where(std::string_view pool, std::string_view key) = 0;
   virtual std::optional<std::string> shares(std::string_view pool) = 0;

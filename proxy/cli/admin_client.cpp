@@ -82,6 +82,11 @@ AdminAnswer admin_get(const std::string& admin, const std::string& path, std::os
   return ask(admin, "GET " + path, {}, false, patience, err);
 }
 
+AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
+                                 std::ostream& err) {
+  return ask(admin, "GET " + path, {}, true, kAnswerPatience, err);
+}
+
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err, base::Duration patience) {
   return ask(admin, "POST " + path, body, true, patience, err);

@@ -21,6 +21,7 @@
 #include "proxy/cli/reload_command.h"
 #include "proxy/cli/ring_command.h"
 #include "proxy/cli/strays_command.h"
+#include "proxy/cli/top/top_command.h"
 #include "proxy/cli/unpause_command.h"
 #include "proxy/cli/voter_key_command.h"
 #include "proxy/config/nearest.h"
@@ -323,6 +324,23 @@ void add_unpause_command(CLI::App& pool, UnpauseOptions& options, int& result) {
   unpause->callback([&] { result = run_unpause(options, std::cout, std::cerr); });
 }
 
+void add_top_command(CLI::App& app, TopOptions& options, std::string& form, int& result) {
+  auto* top = app.add_subcommand("top", "show rates, errors, latency and hot keys of one proxy");
+  top->add_option("-p,--pool", options.pool, "only this pool");
+  auto* count = top->add_option("-n,--count", options.count,
+                                "end after so many pictures, one each second; 0 for no end\n"
+                                "(default: 0 on a terminal, else 1)");
+  top->add_flag_callback(
+         "--once", [&options] { options.count = 1; }, "the same as -n 1")
+      ->excludes(count);
+  add_admin_option(*top, options.admin);
+  add_output_option(*top, form);
+  top->callback([&] {
+    options.form = output_form(form);
+    result = run_top(options, std::cout, std::cerr);
+  });
+}
+
 void add_voter_key_command(CLI::App& member, std::string& file, int& result) {
   auto* key = member.add_subcommand("voter-key",
                                     "print the public key with which observers verify the voters");
@@ -409,6 +427,8 @@ int run_command_line(int argc, char** argv) {
   ClusterOptions cluster_options;
   ChangeOptions change_options;
   add_cluster_commands(app, cluster_options, change_options, form, result);
+  TopOptions top_options;
+  add_top_command(app, top_options, form, result);
   RecoverOptions recover_options;
   add_recover_command(*app.get_subcommand("member"), recover_options, result);
   UnpauseOptions unpause_options;

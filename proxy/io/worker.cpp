@@ -263,8 +263,8 @@ void Worker::measure_memory() {
   mailbox_.post([this] { core_.memory.measure_soon(); });
 }
 
-void Worker::report(std::function<void(control::WorkerReport)> answer) {
-  mailbox_.post([this, answer = std::move(answer)] {
+void Worker::report(bool with_clients, std::function<void(control::WorkerReport)> answer) {
+  mailbox_.post([this, with_clients, answer = std::move(answer)] {
     control::WorkerReport report;
     report.worker = number_;
     report.buffered_bytes = core_.chunks.bytes_in_use();
@@ -278,7 +278,9 @@ void Worker::report(std::function<void(control::WorkerReport)> answer) {
                               .owned_slots = redis_.replication().pools().owned_slots(id),
                               .sweep = redis_.replication().pools().sweep_progress(id)});
     }
-    core_.clients.for_each([&report](const Session& session) { report.add_client(session); });
+    if (with_clients) {
+      core_.clients.for_each([&report](const Session& session) { report.add_client(session); });
+    }
     for (cluster::BackendId id = 0; id < plan.backends.size(); ++id) {
       const link::Backend* backend = core_.backends.find(id);
       if (plan.backends[id] == nullptr || backend == nullptr) continue;

@@ -68,7 +68,8 @@ class Worker {
   void stop();
   void answer(session::ClientQuestion question, std::function<void(session::ClientAnswer)> then);
   void gathered(relay::Gathering gathering, std::vector<session::ClientAnswer> answers);
-  void report(std::function<void(control::WorkerReport)> answer);
+  /// `with_clients` adds the memory of the clients, which takes a visit to each of them.
+  void report(bool with_clients, std::function<void(control::WorkerReport)> answer);
   /// Gives away the samples since the previous call.
   void report_samples(std::function<void(std::vector<relay::Sample>)> answer);
   /// Tells what the real clients have seen since the first call with this drill's number.

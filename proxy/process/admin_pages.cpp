@@ -2,12 +2,14 @@
 
 #include <utility>
 
+#include "proxy/control/figures/top_page.h"
 #include "proxy/control/metrics.h"
 #include "proxy/control/seed.h"
 #include "proxy/control/shard_report.h"
 #include "proxy/control/where/where.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/joining.h"
+#include "proxy/process/account/cluster_time.h"
 #include "proxy/process/pages.h"
 #include "proxy/process/process_usage.h"
 #include "proxy/version.h"
@@ -148,6 +150,7 @@ void AdminPages::status(std::function<void(std::string)> answer) {
                                    from_.progress, io::unix_seconds()},
                         .drills = from_.drills,
                         .reports = reports,
+                        .recent = from_.figures.recent(),
                         .motions = motions(),
                         .objections = {},
                         .listen = listen_addresses_,
@@ -172,6 +175,15 @@ void AdminPages::members(std::function<void(std::string)> answer) {
 
 std::string AdminPages::timeline(uint64_t since_ms) {
   return timeline_json(from_.accountant.timeline(), since_ms, from_.accountant.now_ms());
+}
+
+std::string AdminPages::history() {
+  return from_.figures.recent().history_json(io::monotonic_now(), cluster_time_ms(from_.facts));
+}
+
+std::string AdminPages::top(bool with_keys) {
+  return control::top_json(from_.topology.plan(), from_.figures.recent(), from_.figures.top(),
+                           with_keys);
 }
 
 std::string AdminPages::ring() { return ring_json(from_.topology.map()); }

@@ -20,6 +20,7 @@
 #include "proxy/process/desk/drill_watch.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/drills/imitations.h"
+#include "proxy/process/figures/figure_keeper.h"
 #include "proxy/process/replica_upkeep.h"
 
 namespace quorate::process {
@@ -41,6 +42,7 @@ class AdminPages final : public admin::Pages {
     const control::ProgressBook& progress;
     const admin::Gate& gate;
     const DrillWatch& drills;
+    const FigureKeeper& figures;
   };
 
   AdminPages(const Sources& sources, WorkerQueries& queries) : from_(sources), queries_(queries) {}
@@ -54,6 +56,8 @@ class AdminPages final : public admin::Pages {
   void status(std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
   std::string ring() override;
+  std::string history() override;
+  std::string top(bool with_keys) override;
   std::optional<std::string> where(std::string_view pool, std::string_view key) override;
   std::optional<std::string> shares(std::string_view pool) override;
   std::string timeline(uint64_t since_ms) override;

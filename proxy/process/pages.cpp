@@ -128,6 +128,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
   }
   json["connections"] = connections;
   json["requests"] = requests;
+  json["figures"] = control::json_of(page.recent.of_backend(plan));
   return json;
 }
 
@@ -218,6 +219,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   }
   json["clients"] = clients;
   describe_terms(page, pool, json);
+  json["figures"] = control::json_of(page.recent.of_pool(pool.name));
   for (const relay::PrefixPlan& rule : pool.prefixes) json["prefixes"].push_back(prefix_json(rule));
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
     json["rules"] = rules_json(agreed->rules, page.standing.role == "alone");

@@ -8,6 +8,7 @@
 
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/config/settings.h"
+#include "proxy/control/figures/recent.h"
 #include "proxy/control/health.h"
 #include "proxy/control/report.h"
 #include "proxy/member/membership.h"
@@ -35,6 +36,7 @@ struct StatusPage {
   ShardPages shards;
   const DrillWatch& drills;
   const std::vector<control::WorkerReport>& reports;
+  const control::Recent& recent;
   std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< replicated pools only
   std::map<cluster::BackendSerial, std::string> objections;    ///< reasons against admission
   std::map<cluster::PoolId, std::vector<std::string>> listen;

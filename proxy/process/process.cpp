@@ -139,13 +139,16 @@ Process::Process(RunOptions options)
                    }),
       pages_({phase_, settings_, facts_, topology_, imitations_, evidence_.health(), discoverer_,
               upkeep_.admission(), upkeep_.copy_alarms(), accountant_, shard_watch_.progress(),
-              admin_gate_, drills_},
+              admin_gate_, drills_, figures_},
              queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
   uv_timer_init(&loop_, &facts_timer_);
   uv_timer_init(&loop_, &drain_timer_);
   facts_timer_.data = drain_timer_.data = this;
+  figures_.subscribe([this](const std::vector<control::WorkerReport>& reports) {
+    if (phase_ == Phase::kServing) accountant_.on_reports(reports);
+  });
 }
 
 Process::~Process() {
@@ -511,11 +514,9 @@ void Process::on_tick() {
     timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
   }
   update_drills();
+  if (phase_ != Phase::kStopping) figures_.on_tick(io::monotonic_now());
   upkeep_.on_tick();
   if (phase_ == Phase::kServing) accountant_.on_tick();
-  if (phase_ == Phase::kServing && ++ticks_ % 10 == 0) {
-    queries_.gather_reports([this](const auto& reports) { accountant_.on_reports(reports); });
-  }
   if (phase_ != Phase::kStopping) {
     shard_watch_.on_tick(*membership_, accountant_.backends(), accountant_.has_caught_up());
   }

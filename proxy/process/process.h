@@ -35,6 +35,7 @@
 #include "proxy/process/drills/fault_keeper.h"
 #include "proxy/process/drills/imitations.h"
 #include "proxy/process/evidence.h"
+#include "proxy/process/figures/figure_keeper.h"
 #include "proxy/process/forwarding.h"
 #include "proxy/process/memory_keeper.h"
 #include "proxy/process/operator_steps.h"
@@ -138,9 +139,9 @@ class Process final : private admin::Commands {
   uint32_t drained_workers_ = 0;
   uint32_t handed_over_ = 0;
   bool workers_drain_ = false;
-  uint64_t ticks_ = 0;
 
   WorkerQueries queries_{workers_, mailbox_};
+  FigureKeeper figures_{topology_, queries_};
   Forwarding forwarding_{workers_, mailbox_, facts_.memory};
   // These parts are constructed before loop_ is initialized and before settings_ is loaded.
   FaultKeeper faults_{&loop_, settings_, facts_};

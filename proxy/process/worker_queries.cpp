@@ -27,7 +27,14 @@ void WorkerQueries::gather(Ask ask, std::function<void(std::vector<Reply>)> answ
 }
 
 void WorkerQueries::gather_reports(std::function<void(std::vector<control::WorkerReport>)> answer) {
-  gather([](io::Worker& worker, auto then) { worker.report(std::move(then)); }, std::move(answer));
+  gather([](io::Worker& worker, auto then) { worker.report(true, std::move(then)); },
+         std::move(answer));
+}
+
+void WorkerQueries::gather_counters(
+    std::function<void(std::vector<control::WorkerReport>)> answer) {
+  gather([](io::Worker& worker, auto then) { worker.report(false, std::move(then)); },
+         std::move(answer));
 }
 
 void WorkerQueries::gather_samples(std::function<void(std::vector<relay::Sample>)> answer) {

@@ -21,6 +21,8 @@ class WorkerQueries {
 
   /// Calls `answer` later, with one report from each worker.
   void gather_reports(std::function<void(std::vector<control::WorkerReport>)> answer);
+  /// Like gather_reports(), but cheaper: the reports say nothing about the memory of clients.
+  void gather_counters(std::function<void(std::vector<control::WorkerReport>)> answer);
   /// Calls `answer` later, with the samples of all workers since the previous call.
   void gather_samples(std::function<void(std::vector<relay::Sample>)> answer);
   /// Calls `answer` later, with what the real clients of all workers have seen since the first call

@@ -47,8 +47,7 @@ struct Core {
   // The start of a request.
   Fences fences;
   Requests requests{chunks, turn, pools, backends, clients, fences};
-  Joins joins{chunks,  dialects, turn,   pools,    backends,
-              clients, memory,   output, requests, receivers};
+  Joins joins{dialects, turn, pools, backends, clients, memory, output, requests, receivers};
   Links links{chunks, dialects, turn, backends, clients, memory, requests, leads};
   HeldRequests held{chunks, dialects, turn,     pools, backends, clients, memory,
                     output, fences,   requests, joins, links,    leads};

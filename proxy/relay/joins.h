@@ -27,10 +27,9 @@ class Joins final : public Receiver {
   /// A command up to this size needs no count_keys().
   static constexpr size_t kShortCommandBytes = 512;
 
-  Joins(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
-        Clients& clients, Memory& memory, Output& output, Requests& requests, Receivers& receivers)
+  Joins(Dialects& dialects, Turn& turn, Pools& pools, Backends& backends, Clients& clients,
+        Memory& memory, Output& output, Requests& requests, Receivers& receivers)
       : Receiver(receivers),
-        chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
         pools_(pools),
@@ -90,7 +89,6 @@ class Joins final : public Receiver {
   /// Keeps the join's buffers for a later join, unless they are large.
   void recycle(JoinMemory& memory);
 
-  base::ChunkPool& chunks_;
   Dialects& dialects_;
   Turn& turn_;
   Pools& pools_;

@@ -1,0 +1,25 @@
+// `quorate top`: the busiest, slowest and failing backends, commands and keys of one proxy.
+#pragma once
+
+#include <cstdint>
+#include <iosfwd>
+#include <optional>
+#include <string>
+
+#include "proxy/cli/output_form.h"
+
+namespace quorate::cli {
+
+struct TopOptions {
+  std::string admin = "127.0.0.1:9180";
+  std::string pool;  ///< empty for all pools
+  OutputForm form = OutputForm::kTable;
+  /// The number of pictures, one each second; 0 for no end. Without it, a terminal is drawn again
+  /// and again, and other outputs get one picture.
+  std::optional<uint64_t> count;
+};
+
+/// Returns the exit code.
+int run_top(const TopOptions& options, std::ostream& out, std::ostream& err);
+
+}  // namespace quorate::cli

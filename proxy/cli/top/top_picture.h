@@ -1,0 +1,17 @@
+// The text of `quorate top`: tables of pools, backends, commands, hot keys and large keys. Pure.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "proxy/cli/output_form.h"
+
+namespace quorate::cli {
+
+/// `top` is the answer of /api/v1/top; another shape throws nlohmann's exception. The tables are
+/// cut to fit into `rows` lines, unless `rows` is 0. REQUIRES: `form` is not kJson.
+std::string top_picture(const nlohmann::ordered_json& top, OutputForm form, size_t rows);
+
+}  // namespace quorate::cli
