@@ -41,9 +41,10 @@ relay::CommandFacts facts_of_command(std::span<const std::string_view> arguments
 
 link::CommandClass guess_command_class(const session::Session& session, uint32_t slot) {
   if (session.last_command >= wire::kRedisCommandCount) return link::CommandClass::kOther;
-  const bool is_last = slot + 1 == session.slots.next();
-  if (!is_last && session.has_written && session.last_write_slot == slot) {
-    return link::CommandClass::kWrite;
+  const bool is_last = slot + 1 == session.slots.next() && !session.timing.is_held;
+  if (!is_last && !session.versioned() && !session.has_write_after(slot)) {
+    const bool has_written = session.has_written && session.last_write_slot == slot;
+    return has_written ? link::CommandClass::kWrite : link::CommandClass::kRead;
   }
   return class_for_figures(wire::redis_command_table()[session.last_command]);
 }

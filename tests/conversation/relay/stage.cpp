@@ -5,6 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/replication/versioned_links.h"
+#include "tests/conversation/relay/figure_words.h"
 
 namespace quorate::conversation {
 
@@ -106,6 +107,14 @@ bool Stage::understand(std::string_view line) {
     return tell_news(line);
   } else if (who == "show") {
     show();
+  } else if (who == "figures") {
+    said_ = show_figures(loop_->core());
+  } else if (who == "samples") {
+    said_ = show_samples(loop_->core().meter.take_samples());
+  } else if (who == "witness") {
+    said_ = show_witnessed(loop_->relay().witness(size_of(line), loop_->now()));
+  } else if (who == "busy") {
+    make_busy(loop_->core().pools[0].sampler, loop_->now());
   } else {
     return act(who, line);
   }
@@ -341,7 +350,9 @@ bool Stage::act(std::string_view who, std::string_view what) {
   Socket* socket = is_number(who) ? client(size_of(who)) : socket_named(who);
   if (socket == nullptr) return false;
   if (verb == "connects") return true;
-  if (verb == "ends") {
+  if (verb == "canary") {
+    loop_->core().clients.find(socket->session)->is_canary = true;
+  } else if (verb == "ends") {
     socket->ended = true;
     if (together_) loop_->read(*socket);
   } else if (verb == "breaks") {

@@ -22,6 +22,7 @@
 //   drain
 //   max_memory 1000000 · resident 900000      the limit; one measurement of the process, in bytes
 //   show                          counters that are not zero
+//   figures · samples · witness 7 · busy · 1 canary     what the meter counts (figure_words.h)
 //
 // Connection names: A is the main connection to backend A, and A:2 the second main connection. A3
 // uses RESP3 and Ab the binary protocol. A+1, A+2 … are side links, A*1 is pinned, A~ is the feed,
