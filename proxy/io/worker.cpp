@@ -161,7 +161,9 @@ void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan) {
 }
 
 void Worker::imitate(std::shared_ptr<const link::FaultTable> faults) {
-  mailbox_.post([this, faults = std::move(faults)] { faults_.set_table(faults); });
+  mailbox_.post([this, faults = std::move(faults)] {
+    relay_.handle(now(), [&] { faults_.set_table(faults); });
+  });
 }
 
 void Worker::hand_over() {

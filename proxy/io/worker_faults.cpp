@@ -5,9 +5,21 @@
 namespace quorate::io {
 
 void WorkerFaults::set_table(std::shared_ptr<const link::FaultTable> table) {
+  const bool revives = imitator_.table().silences_proxy() && !table->silences_proxy();
   imitator_.set_table(std::move(table));
+  if (revives) forget_failures();
   on_plan();
   core_.clients.for_each([this](relay::Session& session) { on_client(session); });
+}
+
+void WorkerFaults::forget_failures() {
+  core_.backends.for_each([this](link::Backend& backend) {
+    if (backend.removed()) return;
+    backend.end_backoff(core_.turn.now());
+    if (!backend.down()) return;
+    backend.set_added_again();
+    core_.backends.reconnect(backend);
+  });
 }
 
 void WorkerFaults::on_plan() {

@@ -16,6 +16,7 @@ class WorkerFaults {
   /// `core` must outlive this object.
   WorkerFaults(uv_loop_t* loop, relay::Core& core) : imitator_(loop, true), core_(core) {}
 
+  /// REQUIRES: the call is an event of the relay (Relay::handle()).
   void set_table(std::shared_ptr<const link::FaultTable> table);
   /// Gives the backends of a new plan their faults.
   void on_plan();
@@ -23,6 +24,9 @@ class WorkerFaults {
   void on_client(relay::Session& session) const;
 
  private:
+  /// Makes the worker try its backends at once, as a proxy does after a restart.
+  void forget_failures();
+
   Imitator imitator_;
   relay::Core& core_;
 };

@@ -8,6 +8,7 @@
 
 #include "backends/io/imitator.h"
 #include "proxy/process/drills/fault_keeper.h"
+#include "proxy/process/topology.h"
 #include "proxy/process/worker_queries.h"
 
 namespace quorate::process {

@@ -35,10 +35,12 @@ bool has_unknown_form(const acceptor::Request& request) {
          !wire::form_of(lookup.spec->id, framed.arguments).is_known;
 }
 
-/// Returns true if a drill makes the replica flaky, and the next request is one that fails.
-bool fails_by_drill(Core& relay, const link::Link& link) {
-  const link::ImitatedFault& fault = relay.backends.of(link).request_fault();
-  return fault && fault.clients == 1 && fault.fails(relay.random.next());
+/// Returns true if the next request to a replica that a drill makes flaky is one that fails.
+[[gnu::noinline]] bool fails_by_drill(Core& relay, link::Backend& replica) {
+  const link::ImitatedFault& fault = replica.request_fault();
+  const bool fails = fault.clients == 1 && fault.fails(relay.random.next());
+  if (fails) ++replica.counters.unavailable;
+  return fails;
 }
 
 /// Returns true if the answer is malformed, or the server has lost the scripts.
@@ -137,13 +139,15 @@ void ReplicaRequests::send(ReplicatedPool& pool) {
     link::Link* link = pools_.link_to(pool, batch.backend);
     std::string_view rest = batch.bytes;
     if (link != nullptr) relay_.fences.add(*link, link::FencePurpose::kCheck);
+    const bool is_drilled = link != nullptr && relay_.backends.of(*link).request_fault();
     size_t since_fence = 0;
     const auto add_fence = [&] {
       since_fence = 0;
       relay_.fences.add(*link, link::FencePurpose::kBatch);
     };
     for (const BatchedRequest& request : batch.requests) {
-      if (link != nullptr && link->has_room() && !fails_by_drill(relay_, *link)) {
+      if (link != nullptr && link->has_room() &&
+          !(is_drilled && fails_by_drill(relay_, relay_.backends.of(*link)))) {
         if (request.is_alone) add_fence();
         send_versioned(relay_, *this, *link, rest.substr(0, request.size), request.id,
                        request.replies);
