@@ -113,11 +113,20 @@ void unpause(const Call& call) {
       200, pool.empty() ? "no pool is paused now\n" : "pool " + pool + " is not paused now\n"));
 }
 
+void testimony(const Call& call) {
+  send_testimony(call.commands.drills(), call.request, call.respond);
+}
+
+template <auto page>
+void about_drills(const Call& call) {
+  call.respond(page(call.commands.drills(), call.request));
+}
+
 struct Route {
   std::string_view method;
-  std::string_view path;
+  std::string_view path;  ///< a "*" at the end stands for any rest
   void (*handle)(const Call&);
-  bool is_polled = false;    ///< true for a POST that is too frequent for the log
+  bool is_polled = false;    ///< true for a POST that is too frequent or too long for the log
   bool takes_token = false;  ///< true for a GET that shows more with the token
 };
 
@@ -134,12 +143,29 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/history",
      [](const Call& call) { call.respond(json(200, call.pages.history())); }},
     {.method = "GET", .path = "/api/v1/top", .handle = top, .takes_token = true},
+    {"GET", "/api/v1/drill/testimony", testimony},
+    {"GET", "/api/v1/drills", about_drills<kept_drills>},
+    {"GET", "/api/v1/drills/*", about_drills<kept_drill>},
+    {"POST", "/api/v1/drills", about_drills<keep_drill>, true},
     {"POST", "/api/v1/change", change},
     {"POST", "/api/v1/drill", drill_order, true},
     {"POST", "/api/v1/strays", strays, true},
     {"POST", "/api/v1/reload", reload},
     {"POST", "/api/v1/unpause", unpause},
 };
+
+/// Returns the end of kRoutes if no route has the path. Prefers the route with the same method.
+const Route* find_route(const HttpRequest& request) {
+  const Route* found = std::end(kRoutes);
+  for (const Route& route : kRoutes) {
+    const std::string_view stem = route.path.substr(0, route.path.size() - 1);
+    if (route.path.ends_with('*') ? !request.path.starts_with(stem) : request.path != route.path) {
+      continue;
+    }
+    if (found == std::end(kRoutes) || route.method == request.method) found = &route;
+  }
+  return found;
+}
 
 }  // namespace
 
@@ -152,7 +178,7 @@ Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, std::string
     if (!gate.accepts_origin(request)) {
       return respond(text(403, "foreign Origin: only the page of this port may ask\n"));
     }
-    const Route* route = std::ranges::find(kRoutes, request.path, &Route::path);
+    const Route* route = find_route(request);
     const bool is_known = route != std::end(kRoutes);
     if (is_known && route->method == "POST") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));

@@ -15,6 +15,7 @@
 //   POST /api/v1/change    runs an operator's command (process/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
 //   POST /api/v1/drill     begins, feeds and ends a drill (process/desk/drill_desk.h)
+//        /api/v1/drills    the reports of drills, and /api/v1/drill/testimony (drill_routes.h)
 //   POST /api/v1/strays    counts or deletes strays (process/stray_job.h)
 //   POST /api/v1/reload    reloads the configuration
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names
@@ -28,6 +29,7 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/admin/drill_routes.h"
 #include "proxy/admin/gate.h"
 #include "proxy/admin/http_server.h"
 
@@ -71,6 +73,7 @@ class Commands {
                       std::function<void(int status, std::string json)> answer) = 0;
   virtual void order_drill(const std::string& body,
                            std::function<void(int status, std::string json)> answer) = 0;
+  virtual Drills& drills() = 0;
   virtual ReloadOutcome reload() = 0;
   /// Returns false if the pool is unknown. Ends CLIENT PAUSE; an empty `name` means all pools.
   virtual bool unpause(const std::string& name) = 0;

@@ -5,7 +5,9 @@
 #include <algorithm>
 
 #include "consensus/base/limits.h"
+#include "consensus/base/release.h"
 #include "consensus/base/text.h"
+#include "proxy/drill/report/report.h"
 #include "proxy/io/refusals.h"
 
 namespace quorate::admin {
@@ -56,6 +58,7 @@ struct HttpServer::Connection {
     header_value.clear();
   }
   void begin_request() {
+    base::release(request.body);
     request = {};
     url.clear();
     header_name.clear();
@@ -63,6 +66,12 @@ struct HttpServer::Connection {
     has_value = false;
     received = 0;
     complete = false;
+  }
+
+  /// Returns the most bytes that the current request may have.
+  size_t limit() const {
+    const bool has_report = parser.method == HTTP_POST && url == "/api/v1/drills";
+    return limits::kAdminRequestBytes + (has_report ? drill::kMaxReportBytes : 0);
   }
 
   static Connection& of(http_parser* parser) { return *static_cast<Connection*>(parser->data); }
@@ -160,6 +169,15 @@ void HttpServer::make_room() {
   drop(*(idle != connections_.end() ? idle : connections_.begin())->second);
 }
 
+/// One long request is read at a time, so that strangers cannot hold a report's size for each of
+/// their connections. The newer request wins, because the older one may have stalled.
+void HttpServer::drop_other_long_request(const Connection& connection) {
+  const auto other = std::ranges::find_if(connections_, [&](const auto& entry) {
+    return entry.first != connection.id && entry.second->received > limits::kAdminRequestBytes;
+  });
+  if (other != connections_.end()) drop(*other->second);
+}
+
 void HttpServer::drop(Connection& connection) {
   connection.stream->close();
   connections_.erase(connection.id);
@@ -168,7 +186,8 @@ void HttpServer::drop(Connection& connection) {
 void HttpServer::on_read(io::Stream& stream, const char* bytes, size_t count) {
   auto& connection = *static_cast<Connection*>(stream.owner);
   connection.unparsed.append(bytes, count);
-  if (connection.unparsed.size() > limits::kAdminRequestBytes) return drop(connection);
+  const bool waits = connection.complete || stream.is_writing();
+  if (waits && connection.unparsed.size() > limits::kAdminRequestBytes) return drop(connection);
   dispatch(connection);
 }
 
@@ -189,9 +208,10 @@ void HttpServer::dispatch(Connection& connection) {
   connection.received += parsed;
   const auto error = HTTP_PARSER_ERRNO(&connection.parser);
   if ((error != HPE_OK && error != HPE_PAUSED) || connection.parser.upgrade != 0 ||
-      connection.received > limits::kAdminRequestBytes) {
+      connection.received > connection.limit()) {
     return drop(connection);
   }
+  if (connection.received > limits::kAdminRequestBytes) drop_other_long_request(connection);
   connection.unparsed.erase(0, parsed);
   if (!connection.complete) return;
   http_parser_pause(&connection.parser, 0);

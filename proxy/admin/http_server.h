@@ -57,6 +57,7 @@ class HttpServer : public io::Stream::Listener {
 
   void accept();
   void make_room();
+  void drop_other_long_request(const Connection& connection);
   void drop(Connection& connection);
   void dispatch(Connection& connection);
   void respond(uint64_t connection_id, const HttpResponse& response);

@@ -314,6 +314,7 @@ bool Process::start_membership() {
           [this](const member::DrillNote& note) {
             drills_.on_note(note);
             drill_desk_->update();
+            drill_office_->on_note(note);
           },
       .on_drill_line = [this](const std::string& proxy) { drills_.on_line(proxy); },
       .timekeeper = timekeeper_.get(),
@@ -356,7 +357,10 @@ void Process::set_membership(std::unique_ptr<member::Membership> membership) {
   following_.emplace(&loop_, buffer_, settings_, *membership_);
   pages_.set_membership(*membership_, timekeeper_.get());
   drills_.set_membership(*membership_);
-  drill_desk_.emplace(settings_, topology_, drills_, *membership_, DrillDesk::Upcalls{});
+  drill_office_ = std::make_unique<DrillOffice>(&loop_, settings_, topology_, timeline_, faults_,
+                                                queries_, *membership_);
+  drill_desk_.emplace(settings_, topology_, drills_, *membership_,
+                      DrillDesk::Upcalls{[this] { return drill_office_->highest_number() + 1; }});
   operator_steps_.emplace(&loop_, phase_, *membership_);
 }
 
@@ -527,6 +531,7 @@ void Process::on_tick() {
 void Process::update_drills() {
   if (!drill_desk_ || phase_ == Phase::kStopping) return;
   drills_.update();
+  if (!workers_.empty()) drill_office_->update(drills_.docket().running());
   drill_desk_->update();
 }
 
@@ -697,6 +702,7 @@ void Process::stop(std::string_view why) {
   cache_following_.close();
   discoverer_.close();
   faults_.close();
+  if (drill_office_) drill_office_->close();
   if (admin_) admin_->close();
   if (admin_socket_) admin::remove_token(admin_socket_->port());
   for (uv_signal_t& signal : signals_) uv_close(reinterpret_cast<uv_handle_t*>(&signal), nullptr);

@@ -45,6 +45,7 @@
 #include "proxy/process/stray_job.h"
 #include "proxy/process/topology.h"
 #include "proxy/process/watch/shard_watch.h"
+#include "proxy/process/witness/drill_office.h"
 #include "proxy/process/worker_queries.h"
 
 namespace quorate::process {
@@ -99,6 +100,7 @@ class Process final : private admin::Commands {
   std::pair<int, std::string> strays(const std::string& body) override;
   void change(const std::string& body, std::function<void(int, std::string)> answer) override;
   void order_drill(const std::string& body, std::function<void(int, std::string)> answer) override;
+  admin::Drills& drills() override { return *drill_office_; }
   admin::ReloadOutcome reload() override;
   bool unpause(const std::string& name) override;
 
@@ -155,6 +157,7 @@ class Process final : private admin::Commands {
   Imitations imitations_{&loop_, faults_, topology_, workers_};
   DrillWatch drills_{topology_, faults_, timeline_};
   std::optional<DrillDesk> drill_desk_;
+  std::unique_ptr<DrillOffice> drill_office_;
 
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;

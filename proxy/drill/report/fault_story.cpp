@@ -53,8 +53,10 @@ class FaultStory {
 
   /// Returns true if the fault may have caused the event. An operator's command names no targets.
   bool concerns(const SeenEvent& event) const {
-    return event.backend.empty() || window_.backends.empty() ||
-           std::ranges::find(window_.backends, event.backend) != window_.backends.end();
+    const auto is_among = [](const std::string& name, const Rows& targets) {
+      return name.empty() || targets.empty() || std::ranges::find(targets, name) != targets.end();
+    };
+    return is_among(event.backend, window_.backends) && is_among(event.member, window_.proxies);
   }
 
   /// Returns the events of a kind from `from_ms` until the next fault.

@@ -114,6 +114,7 @@ loose::Json canaries_json(const PoolRecord& pool, const Detail& detail) {
   return {{"commands", found.commands},
           {"acknowledged", found.acknowledged},
           {"lost", found.lost},
+          {"missed", found.missed},
           {"unchecked", found.unchecked},
           {"errors", found.errors},
           {"unknown", found.unknown},

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <string_view>
 #include <utility>
 
 #include "proxy/drill/report/story.h"
@@ -50,7 +51,8 @@ std::string client_text(const HitClient& client) {
   text +=
       fmt::format(": {}, {} unknown, longest pause {}", wording::counted(client.errors, "error"),
                   wording::number(client.unknown), wording::time_us(client.longest_us));
-  if (client.waited > 0) text += "; " + wording::counted(client.waited, "command") + " waited";
+  if (client.waited > 0)
+    text += "; " + wording::counted(client.waited, "command") + " took over 50 ms";
   return text;
 }
 
@@ -60,10 +62,24 @@ void tell_clients(const PoolEvidence& evidence, std::vector<ReportLine>& lines) 
     return;
   }
   const Tally& all = evidence.clients;
-  lines.push_back(
-      {"clients",
-       traffic_text(all.commands, errors_text(all.errors, evidence.traffic->errors_by_kind),
-                    all.unknown, all.longest_us)});
+  std::map<std::string, uint64_t> of_fleet;
+  std::map<std::string, uint64_t> of_clients;
+  uint64_t own_errors = 0;
+  for (const auto& [kind, count] : evidence.traffic->errors_by_kind) {
+    constexpr std::string_view kOwn = "client_";
+    if (kind.starts_with(kOwn)) {
+      of_clients[kind.substr(kOwn.size())] = count;
+      own_errors += count;
+    } else {
+      of_fleet[kind] = count;
+    }
+  }
+  lines.push_back({"clients", traffic_text(all.commands, errors_text(all.errors, of_fleet),
+                                           all.unknown, all.longest_us)});
+  if (own_errors > 0) {
+    lines.push_back({"clients", "not counted, because the commands themselves were wrong: " +
+                                    errors_text(own_errors, of_clients)});
+  }
   if (evidence.before.errors > 0) {
     lines.push_back({"clients", wording::counted(evidence.before.errors, "error") +
                                     " came before the first fault"});
@@ -77,10 +93,10 @@ void tell_clients(const PoolEvidence& evidence, std::vector<ReportLine>& lines) 
 }
 
 void tell_canaries(const Record& record, const Findings& found, std::vector<ReportLine>& lines) {
-  const uint64_t missing = std::min(found.acknowledged, found.lost + found.unchecked);
-  std::string writes = fmt::format(
-      "{} acknowledged, {} there, {} lost", wording::counted(found.acknowledged, "write"),
-      wording::number(found.acknowledged - missing), wording::number(found.lost));
+  std::string writes = fmt::format("{} acknowledged, {} there, {} lost",
+                                   wording::counted(found.acknowledged, "write"),
+                                   wording::number(found.there()), wording::number(found.lost));
+  if (found.missed > 0) writes += ", " + wording::number(found.missed) + " forgotten by the cache";
   if (found.unchecked > 0) writes += ", " + wording::number(found.unchecked) + " not checked";
   if (found.stale_reads > 0) writes += "; " + wording::counted(found.stale_reads, "stale read");
   if (found.unexpected > 0) writes += "; " + wording::counted(found.unexpected, "unexpected write");

@@ -37,13 +37,17 @@ Found judge_losses(const PoolEvidence& evidence, uint64_t limit) {
   if (lost > limit) return {Judgement::kFailed, text};
   if (canaries.acknowledged == 0)
     return {Judgement::kUnproven, "no checked write was acknowledged"};
+  if (canaries.missed > 0) {
+    text += fmt::format(", and the cache forgot the keys of {}", wording::number(canaries.missed));
+  }
   if (canaries.unchecked > 0) {
     text += fmt::format(", and {} could not be checked", wording::number(canaries.unchecked));
   }
   if (evidence.has_uncounted_loss()) {
     return {Judgement::kUnproven, text + ", but the writes that a failover lost were not counted"};
   }
-  return {canaries.unchecked > limit - lost ? Judgement::kUnproven : Judgement::kHeld, text};
+  const bool is_proven = canaries.unchecked <= limit - lost && canaries.there() > 0;
+  return {is_proven ? Judgement::kHeld : Judgement::kUnproven, text};
 }
 
 Found judge_pause(const PoolEvidence& evidence, base::Duration limit) {

@@ -79,9 +79,6 @@ void Traffic::add_errors(const std::string& kind, uint64_t count) {
 }
 
 void Traffic::add_client(HitClient client) {
-  std::erase_if(worst, [&](const HitClient& known) {
-    return known.proxy == client.proxy && known.address == client.address;
-  });
   const auto harm = [](const HitClient& one) {
     return std::tuple(one.errors + one.unknown, one.longest_us);
   };

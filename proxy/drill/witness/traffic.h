@@ -44,12 +44,12 @@ struct TrafficSample {
   bool operator==(const TrafficSample&) const = default;
 };
 
-/// A client connection that has felt the drill.
+/// A client that has felt the drill (relay::HitClient).
 struct HitClient {
   std::string proxy;
   std::string address;
-  std::string name;  ///< from CLIENT SETNAME, or empty
-  uint64_t waited = 0;
+  std::string name;     ///< from CLIENT SETNAME, or empty
+  uint64_t waited = 0;  ///< commands that took 50 ms or longer
   uint64_t errors = 0;
   uint64_t unknown = 0;
   uint64_t longest_us = 0;
@@ -62,13 +62,13 @@ struct Traffic {
   static constexpr size_t kMostClients = 3;
 
   std::vector<TrafficSample> samples;
+  /// The kinds that begin with "client_" are the clients' own fault, and are in no tally's errors.
   std::map<std::string, uint64_t> errors_by_kind;
   std::vector<HitClient> worst;  ///< the client hit worst comes first
 
   void add(Traffic other);
   void add_sample(TrafficSample sample);
   void add_errors(const std::string& kind, uint64_t count);
-  /// Replaces the older figures of the same connection.
   void add_client(HitClient client);
   /// Joins samples until at most `most` are left. REQUIRES: most > 0.
   void shorten(size_t most);

@@ -1,0 +1,53 @@
+#include "proxy/admin/drill_routes.h"
+
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "consensus/base/text.h"
+#include "proxy/admin/query.h"
+#include "proxy/io/log.h"
+
+namespace quorate::admin {
+
+namespace {
+
+HttpResponse drill_json(int status, std::string body) {
+  return {.status = status, .content_type = "application/json", .body = std::move(body)};
+}
+
+}  // namespace
+
+std::string refusal_json(std::string_view text) {
+  return nlohmann::ordered_json{{"ok", false}, {"text", text}}.dump() + "\n";
+}
+
+void send_testimony(Drills& drills, const HttpRequest& request, const Respond& respond) {
+  const auto number =
+      base::parse_integer<uint64_t>(query_value(request.query, "number").value_or(""));
+  if (!number) return respond(drill_json(400, refusal_json("needs ?number=N")));
+  drills.testimony(
+      *number, query_value(request.query, "brief") == "1",
+      [respond](int status, std::string body) { respond(drill_json(status, std::move(body))); });
+}
+
+HttpResponse kept_drills(const Drills& drills, const HttpRequest&) {
+  return drill_json(200, drills.list());
+}
+
+HttpResponse kept_drill(const Drills& drills, const HttpRequest& request) {
+  const auto number =
+      base::parse_integer<uint64_t>(request.path.substr(request.path.rfind('/') + 1));
+  const std::string* report = drills.find(number.value_or(0));
+  if (report == nullptr) return drill_json(404, refusal_json("there is no report of that drill"));
+  return drill_json(200, *report);
+}
+
+HttpResponse keep_drill(Drills& drills, const HttpRequest& request) {
+  io::log_info("admin request", {{"path", request.path}, {"bytes", request.body.size()}});
+  const std::string refusal = drills.keep(request.body);
+  if (!refusal.empty()) return drill_json(400, refusal_json(refusal));
+  return drill_json(200, "{\"ok\":true}\n");
+}
+
+}  // namespace quorate::admin

@@ -1,0 +1,41 @@
+// The admin port's routes for what drills have seen.
+//
+//   GET  /api/v1/drill/testimony   ?number=N: what all proxies have seen; &brief=1: only the totals
+//   GET  /api/v1/drills            the kept reports, the newest first
+//   GET  /api/v1/drills/N          one report
+//   POST /api/v1/drills            keeps the report in the body
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "proxy/admin/http_server.h"
+
+namespace quorate::admin {
+
+/// The target of the routes. Called on the control thread.
+class Drills {
+ public:
+  using Answer = std::function<void(int status, std::string json)>;
+
+  virtual ~Drills() = default;
+  virtual void testimony(uint64_t number, bool is_brief, Answer answer) = 0;
+  /// Returns why the report is refused, or an empty string.
+  virtual std::string keep(std::string report) = 0;
+  virtual std::string list() const = 0;
+  /// Returns nullptr if there is no such report.
+  virtual const std::string* find(uint64_t number) const = 0;
+};
+
+/// Returns {"ok":false,"text":…}.
+std::string refusal_json(std::string_view text);
+
+void send_testimony(Drills& drills, const HttpRequest& request, const Respond& respond);
+HttpResponse kept_drills(const Drills& drills, const HttpRequest&);
+/// The last part of the request's path is the drill's number.
+HttpResponse kept_drill(const Drills& drills, const HttpRequest& request);
+HttpResponse keep_drill(Drills& drills, const HttpRequest& request);
+
+}  // namespace quorate::admin

@@ -1,0 +1,60 @@
+// Witness: watches a drill in this proxy. It samples what the real clients see, and takes the
+// events of this proxy's timeline. The testimony stays until the next drill begins.
+//
+// The workers time their commands only while the witness asks them, which ends with the drill.
+// Runs on the control loop.
+#pragma once
+
+#include <uv.h>
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "proxy/control/account/timeline.h"
+#include "proxy/drill/running_drill.h"
+#include "proxy/drill/witness/testimony.h"
+#include "proxy/process/drills/fault_keeper.h"
+#include "proxy/process/topology.h"
+#include "proxy/process/worker_queries.h"
+#include "proxy/relay/witnessed.h"
+
+namespace quorate::process {
+
+class Witness {
+ public:
+  /// The arguments must outlive this object. `faults` has this proxy's name and the time.
+  Witness(uv_loop_t* loop, const Topology& topology, const control::Timeline& timeline,
+          const FaultKeeper& faults, WorkerQueries& queries);
+  Witness(const Witness&) = delete;
+  Witness& operator=(const Witness&) = delete;
+
+  /// REQUIRES: the workers run.
+  void update(const std::optional<drill::RunningDrill>& running);
+  /// Returns the number of the running or last drill, or 0.
+  uint64_t drill() const { return testimony_.drill; }
+  /// Calls `answer`, now or later, with all that was seen until this call.
+  void testify(bool is_brief, std::function<void(drill::Testimony)> answer);
+  /// The loop must keep running until the timer is closed.
+  void close();
+
+ private:
+  void set_timer();
+  void sample(std::function<void()> then);
+  void take(relay::WitnessedPools pools);
+  /// Adds the events from `events_from_ms_` until before `until_ms`.
+  void add_events(drill::Testimony& testimony, int64_t until_ms) const;
+
+  const Topology& topology_;
+  const control::Timeline& timeline_;
+  const FaultKeeper& faults_;
+  WorkerQueries& queries_;
+  uv_timer_t timer_{};
+  drill::Testimony testimony_;
+  relay::WitnessedPools counted_;  ///< the workers' sums at the last sample
+  int64_t sampled_ms_ = 0;
+  int64_t events_from_ms_ = 0;  ///< earlier events are in `testimony_`
+  bool is_running_ = false;
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,327 @@
+#include "proxy/drill/report/report.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <functional>
+#include <sstream>
+#include <string>
+
+#include <nlohmann/json.hpp>
+
+#include "proxy/drill/report/shelf.h"
+#include "proxy/drill/report/wording.h"
+#include "tests/unit/proxy/drill/report/records.h"
+
+namespace quorate::drill {
+namespace {
+
+using namespace std::chrono_literals;
+using records::canaries;
+
+/// Returns the verdict and the first reason for the good record after `spoil`.
+std::string verdict_after(const std::function<void(Record&)>& spoil) {
+  Record record = records::record();
+  spoil(record);
+  const auto json = nlohmann::json::parse(make_report(record));
+  const std::string verdict = json.at("verdict");
+  return json.at("reasons").empty() ? verdict
+                                    : verdict + " | " + json.at("reasons")[0].get<std::string>();
+}
+
+/// Returns the terminal text on one line, with single blanks.
+std::string flat_text(const Record& record, const std::string& earlier = "") {
+  std::istringstream text(render_text(make_report(record, earlier), false));
+  std::string flat;
+  for (std::string word; text >> word;) flat += word + " ";
+  return flat;
+}
+
+bool has(const std::string& text, const std::string& part) {
+  return text.find(part) != std::string::npos;
+}
+
+void add_loss(Record& record, uint64_t count, bool is_exact) {
+  Testimony testimony = records::testimony();
+  testimony.add_event({.kind = "writes_lost",
+                       .pool = "sessions",
+                       .member = "a",
+                       .text = "failover 1 of sessions has lost writes",
+                       .seen = {{"a", records::kFaultEnded}},
+                       .failover = 1,
+                       .count = count,
+                       .is_exact = is_exact,
+                       .keys = {"cart:7", "user:1"},
+                       .file = "lost/1.resp"});
+  record.pools[0].consistency = "async";
+  record.testimony = encode(testimony);
+}
+
+TEST_CASE("the report of a good drill reads like this") {
+  CHECK(render_text(make_report(records::record()), false) ==
+        R"(Drill 14: backend 10.0.1.1:6379 dead for 60s   PASSED
+  by         ops@host, 24 Dec 2026 14:00:03 UTC
+  fault      backend 10.0.1.1:6379 dead: began after 5 s, lasted 60 s
+  noticed    10.0.1.1:6379: after 48 ms by b, 52 ms by a and c
+  ejected    sessions: 10.0.1.1:6379 was out after 61 ms
+  ring       sessions: epoch 18 after 61 ms; 2 proxies had it within 4 ms by their own clocks
+  back       sessions: 10.0.1.1:6379 answered after 20 ms, was filled in 2.6 s and was in use after 2.7 s (epoch 21)
+  whole      2.7 s after the last fault ended
+  witnesses  a, b and c
+
+Pool sessions (quorum)   PASSED
+  plan       every key keeps 2 of 3 copies
+  held       no write lost: 0 of 12,212 acknowledged writes lost
+  held       no pause over 500 ms: a real client waited 75 ms
+  held       at most 0.1 % errors: real clients 0.00025 % (3 of 1,204,331), canaries 0 % (0 of 16,000)
+  held       whole again within 60 s: whole after 2.7 s
+  held       a linearizable history: 16,000 commands checked
+  clients    1,204,331 commands; 0 errors; 3 unknown; longest pause 75 ms
+  latency    p50 / p99: before 1 ms / 1 ms; during 2 ms / 2 ms; after 0.51 ms / 0.51 ms
+  worst hit  app-7 (10.2.0.7:4711) at proxy b: 0 errors, 3 unknown, longest pause 75 ms; 61 commands took over 50 ms
+  canaries   12,212 writes acknowledged, 12,212 there, 0 lost
+             16,000 commands; 0 errors; 0 unknown; longest pause 71 ms
+)");
+}
+
+TEST_CASE("a failed expectation is named with its figures") {
+  CHECK(verdict_after([](Record&) {}) == "passed");
+  CHECK(verdict_after([](Record& record) { canaries(record).lost = 1; }) ==
+        "failed | sessions: expected no write lost; found: 1 of 12,212 acknowledged writes lost");
+  CHECK(verdict_after([](Record& record) { canaries(record).longest_pause = 501ms; }) ==
+        "failed | sessions: expected no pause over 500 ms; found: the canaries waited 501 ms");
+  CHECK(verdict_after([](Record& record) { record.pools[0].hypothesis.longest_pause = 74ms; }) ==
+        "failed | sessions: expected no pause over 74 ms; found: a real client waited 75 ms");
+  CHECK(verdict_after([](Record& record) { record.pools[0].hypothesis.whole_within = 2s; }) ==
+        "failed | sessions: expected whole again within 2 s; found: whole after 2.7 s");
+  CHECK(verdict_after([](Record& record) {
+          canaries(record).linearizable = false;
+          canaries(record).violation = "GET k\nreturned 1";
+        }) ==
+        "failed | sessions: expected a linearizable history; found: not linearizable: GET k "
+        "returned 1");
+  CHECK(
+      verdict_after([](Record& record) { canaries(record).unexpected = 1; }).starts_with("failed"));
+  CHECK(verdict_after([](Record& record) {
+          record.whole_ms.reset();
+          record.ended_ms = records::kFaultEnded + 60'000;
+        }).starts_with("failed"));
+}
+
+TEST_CASE("many real commands do not dilute the canaries' errors, and unknown outcomes count") {
+  CHECK(verdict_after([](Record& record) { canaries(record).errors = 16; }) == "passed");
+  CHECK(verdict_after([](Record& record) {
+          canaries(record).errors = 16;
+          canaries(record).unknown = 16;
+        }) ==
+        "failed | sessions: expected at most 0.1 % errors; found: real clients 0.00025 % (3 of "
+        "1,204,331), canaries 0.2 % (32 of 16,000)");
+}
+
+TEST_CASE("a drill never passes without evidence") {
+  const std::function<void(Record&)> gaps[] = {
+      [](Record& record) { canaries(record).unchecked = 1; },
+      [](Record& record) { canaries(record).acknowledged = 0; },
+      [](Record& record) { canaries(record).missed = canaries(record).acknowledged; },
+      [](Record& record) { canaries(record).linearizable.reset(); },
+      [](Record& record) { record.pools[0].canaries.reset(); },
+      [](Record& record) { record.pools = {{.name = "p", .consistency = "none"}}; },
+      [](Record& record) { record.pools = {{.name = "p", .canaries = Findings{}}}; },
+      [](Record& record) { record.pools.clear(); },
+      [](Record& record) { record.windows.clear(); },
+      [](Record& record) { record.whole_ms.reset(); },
+      [](Record& record) { add_loss(record, 0, false); }};
+  for (const auto& gap : gaps) CHECK(verdict_after(gap).starts_with("inconclusive | "));
+}
+
+TEST_CASE("a drill that ended early is aborted, or failed if an expectation had failed") {
+  CHECK(verdict_after([](Record& record) { record.aborted = "Ctrl-C"; }) ==
+        "aborted | the drill ended early: Ctrl-C");
+  CHECK(verdict_after([](Record& record) {
+          record.aborted = "errors > 1%";
+          canaries(record).lost = 1;
+        }).starts_with("failed"));
+}
+
+TEST_CASE("an async pool's lost writes are named, and count although no canary was lost") {
+  Record record = records::record();
+  add_loss(record, 2, true);
+  const std::string text = flat_text(record);
+  CHECK(has(text, "FAILED no write lost: 2 writes lost, as the proxies have counted"));
+  CHECK(has(text, "keys: cart:7 and user:1; the writes are in lost/1.resp at proxy a"));
+  record.pools[0].hypothesis.lost_writes = 2;
+  CHECK(has(flat_text(record), "60s PASSED"));
+}
+
+TEST_CASE("a pool without replicas is told what the outage cost, and what would have helped") {
+  Record record = records::record();
+  Testimony testimony = records::testimony();
+  testimony.pools["sessions"].samples[1].tally.errors = 18'019;
+  testimony.pools["sessions"].errors_by_kind = {{"unavailable", 18'019}, {"client_wrongtype", 4}};
+  record.testimony = encode(testimony);
+  CHECK_FALSE(has(flat_text(record), "cost"));
+  record.pools[0].consistency = "none";
+  const std::string text = flat_text(record);
+  CHECK(has(text, "18,019 errors (unavailable 18,019);"));
+  CHECK(has(text, "themselves were wrong: 4 errors (wrongtype 4)"));
+  CHECK(has(text,
+            "34 % of the keys were hit, and 18,022 commands of real clients failed. With "
+            "on_eject = \"rehash\""));
+  record.pools[0].on_eject = "rehash";
+  CHECK_FALSE(has(flat_text(record), "on_eject"));
+  CHECK(has(flat_text(record), "With replicas"));
+}
+
+TEST_CASE("the report names the proxies that were silent or late") {
+  Record record = records::record();
+  Testimony testimony = records::testimony();
+  testimony.silent = {"app-9"};
+  testimony.witnesses["c"] = records::kBegan + 30'000;
+  record.testimony = encode(testimony);
+  CHECK(has(flat_text(record), "a, b and c; c missed the first 30 s; app-9 did not testify"));
+  record.testimony = "";
+  CHECK(has(flat_text(record), "no proxy testified"));
+  CHECK_FALSE(has(flat_text(record), "no real client sent"));
+}
+
+TEST_CASE("the report of another endpoint speaks only of the canaries") {
+  Record record = records::record();
+  record.number = 0;
+  record.testimony = "";
+  record.pools[0].consistency = "";
+  canaries(record).lost = 7;
+  canaries(record).lost_writes = {{"k", "SADD k c2-1041", records::kBegan + 4990}};
+  const std::string text = flat_text(record);
+  CHECK(text.starts_with("Drill: "));
+  CHECK(has(text, "lost SADD k c2-1041, acknowledged 4.99 s into the drill and 6 more"));
+  CHECK_FALSE(has(text, "prox"));
+}
+
+TEST_CASE("a drill is compared with the last one of its kind") {
+  Record earlier = records::record();
+  earlier.number = 9;
+  canaries(earlier).longest_pause = 90ms;
+  const std::string text = flat_text(records::record(), make_report(earlier));
+  CHECK(has(text, "compare drill 9 of 24 Dec 2026 14:00:03 UTC"));
+  CHECK(has(text, "compare drill 9: longest pause 90 ms → 75 ms; lost writes 0 → 0"));
+  CHECK_FALSE(has(flat_text(records::record(), "{damaged"), "compare"));
+}
+
+TEST_CASE("hostile names cannot steer a terminal, widen a line, or break XML and Markdown") {
+  Record record = records::record();
+  const std::string hostile = "\x1b[2J<b>&\"|\r\n\xff\xef\xbf\xbe]]>" + std::string(300, 'x');
+  record.title = record.by = record.aborted = record.pools[0].name = hostile;
+  const std::string report = make_report(record);
+  std::istringstream text(render_text(report, false));
+  for (std::string line; std::getline(text, line);) {
+    CHECK(std::ranges::count_if(line, [](char c) { return (c & 0xC0) != 0x80; }) <= 120);
+    CHECK(wording::harmless(line) == line);
+  }
+  const std::string junit = render_junit(report);
+  for (const char* raw : {"<b>", "&\"", "\x1b", "\xff", "\xef\xbf\xbe", "]]>"}) {
+    CHECK_FALSE(has(junit, raw));
+  }
+  CHECK(has(render_markdown(report), "\\<b\\>\\&\"\\|"));
+}
+
+TEST_CASE("JUnit has a case for each expectation, and missing proof is no pass") {
+  Record record = records::record();
+  CHECK(
+      has(render_junit(make_report(record)), R"(tests="6" failures="0" errors="0" time="70.000")"));
+  canaries(record).unchecked = 1;
+  canaries(record).longest_pause = 1s;
+  CHECK(has(render_junit(make_report(record)), R"(tests="6" failures="2" errors="1")"));
+  CHECK(has(render_junit("damaged"), R"(tests="1" failures="0" errors="1")"));
+}
+
+TEST_CASE("colour changes nothing but the colour") {
+  const std::string report = make_report(records::record());
+  std::string text = render_text(report, true);
+  CHECK(has(text, "\x1b[32mPASSED\x1b[0m"));
+  for (size_t at = text.find('\x1b'); at != std::string::npos; at = text.find('\x1b')) {
+    text.erase(at, text.find('m', at) + 1 - at);
+  }
+  CHECK(text == render_text(report, false));
+}
+
+TEST_CASE("a report with any field of a wrong type is still rendered") {
+  using Json = nlohmann::json;
+  const Json good = Json::parse(make_report(records::record()));
+  for (const char* path : {"", "/number", "/title", "/verdict", "/began_ms", "/reasons", "/lines",
+                           "/lines/0", "/lines/0/label", "/pools", "/pools/0", "/pools/0/verdict",
+                           "/pools/0/clients", "/pools/0/expectations/0"}) {
+    for (const Json& wrong :
+         {Json(), Json(-1e300), Json(UINT64_MAX), Json("é"), Json::array({1})}) {
+      Json json = good;
+      json[Json::json_pointer(path)] = wrong;
+      const std::string report = json.dump();
+      CHECK(render_text(report, true).ends_with("\n"));
+      CHECK(render_markdown(report).ends_with("\n"));
+      CHECK(render_junit(report).ends_with("</testsuites>\n"));
+      CHECK(read_heading(make_report(records::record(), report)));
+    }
+  }
+  CHECK(has(render_text(std::string(100'000, '['), false), "damaged"));
+}
+
+TEST_CASE("a report of 256 pools that all lost writes stays within its bound") {
+  Record record = records::record();
+  canaries(record).lost = 100;
+  canaries(record).lost_writes.assign(20, {std::string(200, 'k'), std::string(200, 'c'), 0});
+  record.pools.assign(256, PoolRecord(record.pools[0]));
+  const std::string report = make_report(record);
+  CHECK(report.size() <= kMaxReportBytes);
+  CHECK(read_heading(report).value_or(Heading{}).verdict == "failed");
+}
+
+TEST_CASE("figures are rounded, but never to nothing or to all") {
+  CHECK(wording::percent(0) == "0 %");
+  CHECK(wording::percent(1e-7) == "0.00001 %");
+  CHECK(wording::percent(0.015) == "1.5 %");
+  CHECK(wording::percent(0.9999) == "over 99 %");
+  CHECK(wording::percent(1) == "100 %");
+  CHECK(wording::time_us(310) == "0.31 ms");
+  CHECK(wording::time_us(100'000) == "100 ms");
+  CHECK(wording::time_ms(-3) == "0 ms");
+  CHECK(wording::time_ms(86'400'000) == "1440 min");
+}
+
+std::string numbered_report(uint64_t number, size_t padding = 0) {
+  return nlohmann::json{{"format", 1},
+                        {"number", number},
+                        {"verdict", "passed"},
+                        {"scenario", std::string(padding, ' ')}}
+      .dump();
+}
+
+TEST_CASE("a shelf keeps the newest reports, by number and by size") {
+  Shelf shelf;
+  for (uint64_t number = 1; number <= 120; ++number)
+    REQUIRE(shelf.keep(numbered_report(number)).ok());
+  CHECK(shelf.offer().size() == Shelf::kMostReports);
+  CHECK(shelf.find(20) == nullptr);
+  CHECK_FALSE(shelf.lacks(20));
+  for (uint64_t number = 121; number <= 130; ++number) {
+    REQUIRE(shelf.keep(numbered_report(number, 1'000'000)).ok());
+  }
+  CHECK(shelf.offer().size() == 8);
+  CHECK(shelf.highest_number() == 130);
+  CHECK(shelf.list().starts_with(R"({"drills":[{"number":130,)"));
+}
+
+TEST_CASE("a shelf refuses what is no report, and replaces an abandoned drill by its report") {
+  Shelf shelf;
+  for (const std::string& wrong :
+       {std::string("{}"), numbered_report(0), numbered_report(UINT64_MAX),
+        numbered_report(1, kMaxReportBytes)}) {
+    CHECK_FALSE(shelf.keep(wrong).ok());
+  }
+  REQUIRE(shelf.keep(abandoned_report({.number = 3, .title = "cut"})).ok());
+  CHECK(shelf.offer().empty());
+  CHECK(shelf.lacks(3));
+  REQUIRE(shelf.keep(numbered_report(3)).ok());
+  CHECK_FALSE(shelf.lacks(3));
+}
+
+}  // namespace
+}  // namespace quorate::drill
