@@ -168,6 +168,7 @@ void AdminPages::status(std::function<void(std::string)> answer) {
 
 void AdminPages::members(std::function<void(std::string)> answer) {
   membership_->list_members([this, answer = std::move(answer)](member::MemberTable table) {
+    if (is_alone_) table.rows.front().zone = from_.settings.cluster.zone;
     mark_members_down(from_.accountant.fresh_account(), from_.accountant.now_ms(), table);
     answer(member::encode_table(table) + "\n");
   });

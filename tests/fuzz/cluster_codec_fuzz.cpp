@@ -31,6 +31,8 @@ const ClusterMap& one_of_everything() {
     must(DefinePool{.rules = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
                     .backends = {{.name = "a", .address = "a:2"}}});
     must(TakeLease{.nonce = {3, 3}, .ttl_ms = 1});
+    must(BeginDrill{.nonce = {4, 4}, .ttl_ms = 1});
+    must(BeginFault{.nonce = {5, 5}, .drill = 1, .ttl_ms = 1});
     must(EjectBackend{BackendSerial{1}, Cause::kEvidence, false, {MemberId{1}}});
     return made;
   }();

@@ -2,14 +2,16 @@
 between themselves. The orders go to POST /api/v1/drill."""
 
 import json
+import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import drills
 import harness
-from cluster import ClusterTest
+from cluster import SECRET, ClusterTest
 from drills import Drill, faults, order, running
 from harness import HOST, PATIENCE, Test, free_port, wait_until
+from peer import DRILL_NOTE, Peer, counted
 from resp import Resp
 
 LONG = 600  # seconds; no test waits for the end of such a fault
@@ -205,6 +207,19 @@ class OneDrillAtATime(Drilled):
         drills.stop(self.members[1])
         self.wait_until_whole(guest)
 
+    def test_a_note_that_ends_a_drill_counts_only_with_the_secret_of_the_members(self):
+        a = self.members[0]
+        drill = self.drill(a)
+        wait_until(lambda: running(a), "the drill")
+        bulletin = struct.pack("<IQQ", 1, drill.number, 0) + counted(b"by a note") + bytes(5)
+        note = b"".join(map(counted, [b"", b"bulletin", bulletin, b"b"])) + b"\1\1"
+        for secret, is_heard in [("the secret of observers", False), (SECRET, True)]:
+            with Peer(a.peer, secret, restricted=not is_heard, drill_line=True) as peer:
+                peer.send(DRILL_NOTE, note)
+                peer.send(DRILL_NOTE, note[:-1])
+                peer.wait_for_end()
+            self.assertEqual(running(a) is None, is_heard)
+
 
 class OldRules(ClusterTest):
     def test_a_cluster_with_old_rules_refuses_drills_and_learns_zones_later(self):
@@ -247,22 +262,26 @@ class FaultsBetweenProxies(Drilled):
             self.assertEqual(client.ask("PING"), b"PONG")
         drill.fault("slow", LONG, backends=[self.servers[0].address], delay_ms=1)
         self.wait_for_faults(self.members, 2)
-        self.assertLess(c.standing()["applied"], a.standing()["applied"])
+        wait_until(lambda: c.standing()["applied"] < a.standing()["applied"], "the map of c to be old")
         drills.stop(c, "cleo")
         for member in self.members:
             wait_until(lambda: "stopped by cleo" in "".join(member.proxy.events("drill ended")),
                        "the end in each log")
         self.wait_until_whole()
 
-    def test_a_zone_takes_its_members_and_observers_and_ends_by_itself(self):
+    def test_a_zone_takes_its_members_and_observers_and_servers(self):
         inside, outside = self.observer("in", zone="zone-c"), self.observer("out", zone="zone-a")
         a, _, c = self.members
         wait_until(lambda: self.zones_at(outside).get("c") == "zone-c", "the zones")
         drill = self.drill(outside)
-        drill.fault("dead", 4 * PATIENCE, zone="zone-c")
+        drill.fault("dead", LONG, zone="zone-c")
         self.wait_until_out_of_touch(c, inside)
-        wait_until(lambda: a.state(self.servers[2].address) == "ejected", "the zone's server to fail")
+        wait_until(lambda: a.proxy.metric("quorate_backend_errors_total", backend=self.servers[2].address),
+                   "the zone's server to fail")
         self.wait_until_it_writes(outside)
+        with self.assertRaises((OSError, EOFError)), Resp(inside.proxy.address()) as client:
+            client.ask("PING")
+        drill.lift()
         self.wait_until_whole(inside, outside)
         self.assertEqual(running(inside)["number"], drill.number)
 
@@ -338,7 +357,7 @@ class ADrillAlwaysEnds(Drilled):
             self.wait_for_faults([one], 1)
             self.wait_until_out_of_touch(one)
             one.kill()
-        drill.end()
+        wait_until(lambda: drill.end()[1].get("agreed"), "the agreement on the end")
         for one in (c, watcher):
             one.start()
         self.wait_until_whole(watcher)

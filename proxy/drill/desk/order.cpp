@@ -9,6 +9,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/drill/faults/active_faults.h"
+#include "proxy/drill/faults/objections.h"
 #include "proxy/io/untrusted_json.h"
 
 namespace quorate::drill {
@@ -132,9 +134,13 @@ std::optional<std::string> objection_to(const Fault& fault, const Targets& targe
   if (!is_total && !(fault.proxies.empty() && fault.side_a.empty())) {
     return "only backends can be slow or flaky; a proxy is dead, frozen or cut off";
   }
-  if (!fault.side_a.empty() && fault.clients < 1) {
-    return "a cut is between proxies, so it cannot be limited to a share of the clients";
-  }
+  const auto replica = std::ranges::find_if(targets.replicas, [&](const Targets::Replica& one) {
+    return hits_backend(fault, one.address, one.zone);
+  });
+  std::string why = replica == targets.replicas.end()
+                        ? objection_to_share(fault, {}, cluster::Consistency::kNone)
+                        : objection_to_share(fault, replica->pool, cluster::Consistency::kQuorum);
+  if (!why.empty()) return why;
   if (fault.kind == FaultKind::kSlow && fault.delay == base::Duration{}) {
     return "a slow fault needs a delay of at least 1 ms";
   }

@@ -13,6 +13,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "consensus/base/result.h"
 #include "proxy/drill/fault.h"
@@ -36,9 +37,16 @@ base::Result<Order, std::string> parse_order(std::string_view body);
 
 /// All that a fault can name.
 struct Targets {
+  struct Replica {
+    std::string address;
+    std::string zone;
+    std::string pool;
+  };
+
   std::set<std::string> backends;  ///< addresses
   std::set<std::string> zones;
   std::set<std::string> proxies;
+  std::vector<Replica> replicas;  ///< the backends of the quorum pools
 };
 
 /// Returns the reason why the proxies cannot imitate the fault, or nullopt.

@@ -23,6 +23,7 @@ using OrderKind = drill::Order::Kind;
 constexpr base::Duration kBetweenProposals = std::chrono::milliseconds(100);
 /// The time for this proxy's map to catch up with the leader's answer.
 constexpr base::Duration kMapFollows = std::chrono::milliseconds(500);
+constexpr base::Duration kAboutToEnd = std::chrono::seconds(1);
 /// An end has taken effect at once. Its answer waits only this long for the cluster's agreement.
 constexpr base::Duration kEndAwaited = std::chrono::seconds(2);
 
@@ -111,8 +112,8 @@ std::optional<DrillDesk::Reply> DrillDesk::carry_out(drill::Order& order) {
     case OrderKind::kAlive: {
       if (is_running(order.number)) watch_.alive();
       // A proxy that has just started must not make the command believe that its drill is over.
-      if (order.number > watch_.docket().bulletin().number && !membership_.standing().in_touch) {
-        return Reply{503, desk_refusal("this proxy is out of touch with its cluster")};
+      if (order.number > watch_.docket().bulletin().number && may_miss_a_drill()) {
+        return Reply{503, desk_refusal("this proxy is not up to date with its cluster")};
       }
       const bool runs = is_running(order.number);
       return Reply{200, desk_json({{"ok", true},
@@ -136,9 +137,9 @@ std::optional<DrillDesk::Reply> DrillDesk::carry_out(drill::Order& order) {
         watch_.end("stopped by " + order.by);
         return std::nullopt;
       }
-      if (!membership_.standing().in_touch && topology_.map().drill() == nullptr) {
-        return Reply{503, desk_refusal("this proxy knows of no drill, but it is out of touch with "
-                                       "its cluster: ask another proxy, too")};
+      if (may_miss_a_drill()) {
+        return Reply{503, desk_refusal("this proxy knows of no running drill, but it is not up to "
+                                       "date with its cluster: try again, or ask another proxy")};
       }
       return Reply{200, desk_json({{"ok", true}, {"number", nullptr}, {"text", "no drill runs"}})};
   }
@@ -212,6 +213,8 @@ std::optional<DrillDesk::Reply> DrillDesk::reply_to_fault(const Waiting& waiting
     drill::Fault same = active.fault;
     same.ends_ms = 0;
     if (same != waiting.order.fault) continue;
+    // The next step of a drill may repeat a fault that is about to end here. That is no retry.
+    if (active.ends - io::monotonic_now() < std::min(same.length / 2, kAboutToEnd)) continue;
     const int64_t ends_ms = active.fault.ends_ms;
     return Reply{200, fault_has_begun(ends_ms - length_ms_of(same),
                                       std::min(ends_ms, watch_.docket().running()->ends_ms))};
@@ -278,6 +281,13 @@ bool DrillDesk::is_running(uint64_t number) const {
   return running && running->number == number;
 }
 
+/// Returns true if a drill may run of which this proxy has not heard.
+bool DrillDesk::may_miss_a_drill() const {
+  const cluster::ClusterMap& map = topology_.map();
+  if (map.drill() == nullptr) return !membership_.standing().in_touch;
+  return map.last_drill > watch_.docket().bulletin().number;
+}
+
 std::string DrillDesk::why_not_running(uint64_t number) const {
   const drill::Bulletin& known = watch_.docket().bulletin();
   if (number > known.number) return fmt::format("this proxy knows of no drill {}", number);
@@ -291,6 +301,9 @@ drill::Targets DrillDesk::targets() const {
     if (backend.state == cluster::BackendState::kRemoved) continue;
     known.backends.insert(backend.rules.address);
     known.zones.insert(backend.rules.zone);
+    const cluster::PoolRules& pool = topology_.map().pools.at(backend.pool).rules;
+    if (pool.versioned())
+      known.replicas.push_back({backend.rules.address, backend.rules.zone, pool.name});
   }
   // The servers of a pool with discovery are only in the plan.
   for (const auto& backend : topology_.plan().backends) {

@@ -75,6 +75,7 @@ class DrillDesk {
   void propose(uint64_t id, base::Instant now);
   void on_outcome(uint64_t id, const group::Outcome& outcome);
   bool is_running(uint64_t number) const;
+  bool may_miss_a_drill() const;
   std::string why_not_running(uint64_t number) const;
   drill::Targets targets() const;
 

@@ -22,6 +22,8 @@ constexpr const char* kSilentCommand = "its command has given no sign of life fo
 constexpr base::Duration kLinesLinger = std::chrono::seconds(60);
 /// A new leader may have been cut off. It listens this long before it believes in silence.
 constexpr base::Duration kNewLeaderListens = std::chrono::seconds(2);
+/// A follower that catches up knows of no commit beyond its own log, so it seems to be current.
+constexpr base::Duration kRestOfLogComes = std::chrono::seconds(2);
 
 }  // namespace
 
@@ -39,14 +41,22 @@ void DrillWatch::update() {
   const base::Instant now = io::monotonic_now();
   is_member_ = standing.role != "observer";
   if (!standing.leads) followed_ = now;
-  has_caught_up_ = has_caught_up_ ||
-                   (standing.in_touch && standing.behind == 0U && standing.applied == map.index);
-  if (has_caught_up_) docket_.on_map(map, now);
+  const bool is_trusted = trusts_map(standing, now);
+  if (is_trusted) docket_.on_map(map, now);
   docket_.on_time(now);
   if (docket_.is_silent() && now - followed_ >= kNewLeaderListens) docket_.end(kSilentCommand);
   carry_out();
   keep_lines(now);
-  if (has_caught_up_ && standing.in_touch) clear_map(standing.leads);
+  if (is_trusted && standing.in_touch) clear_map(standing.leads);
+}
+
+bool DrillWatch::trusts_map(const member::Standing& standing, base::Instant now) {
+  const cluster::ClusterMap& map = topology_.map();
+  if (!caught_up_ && standing.in_touch && standing.behind == 0U && standing.applied == map.index) {
+    caught_up_ = now;
+  }
+  return caught_up_ && (now - *caught_up_ >= kRestOfLogComes || standing.leads ||
+                        map.drill() == nullptr || map.last_drill == docket_.bulletin().number);
 }
 
 void DrillWatch::on_note(const member::DrillNote& note) {
@@ -130,7 +140,7 @@ void DrillWatch::record(const drill::FaultEvent& event) {
 }
 
 void DrillWatch::keep_lines(base::Instant now) {
-  if (docket_.running()) lines_until_ = now + kLinesLinger;
+  if (docket_.running() || topology_.map().drill() != nullptr) lines_until_ = now + kLinesLinger;
   std::set<std::string> addresses;
   if (now < lines_until_) {
     const std::string own_name = faults_.self().name;

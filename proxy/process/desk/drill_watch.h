@@ -7,11 +7,12 @@
 // lease from the beginning, and a proxy that is alone needs no other expiry. The leader also ends a
 // drill whose command is silent.
 //
-// After a start the map counts only once the proxy has caught up with its cluster. Until then the
-// maps come from the disk or from the replayed log.
+// After a start the maps come from the disk or from the replayed log, and may have a drill that is
+// long over. So at first the proxy believes in a running drill only if a bulletin confirms it.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -55,6 +56,7 @@ class DrillWatch {
   std::string metrics() const;
 
  private:
+  bool trusts_map(const member::Standing& standing, base::Instant now);
   void carry_out();
   void tell(const std::string& proxy, bool is_alive);
   void record(const drill::Docket::Event& event);
@@ -69,7 +71,7 @@ class DrillWatch {
   control::Timeline& timeline_;
   member::Membership* membership_ = nullptr;
   drill::Docket docket_;
-  bool has_caught_up_ = false;
+  std::optional<base::Instant> caught_up_;  ///< when the map first seemed to be current
   bool is_member_ = false;
   base::Instant followed_{};     ///< the last time at which this proxy did not lead
   base::Instant lines_until_{};  ///< the drill lines are kept until then

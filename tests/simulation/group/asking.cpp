@@ -5,6 +5,18 @@
 
 namespace quorate::group_simulation {
 
+namespace {
+
+/// The asker's map may be old, so drills begin at once, and faults come after their drill's end.
+cluster::Change draw_drill_change(const ClusterMap& map, const cluster::Nonce& nonce,
+                                  uint32_t ttl_ms) {
+  if (map.drill() == nullptr) return cluster::BeginDrill{nonce, 0, ttl_ms, "drill"};
+  if (ttl_ms % 3 == 0) return cluster::EndDrill{map.last_drill, "stopped"};
+  return cluster::BeginFault{nonce, map.last_drill, ttl_ms, "fault"};
+}
+
+}  // namespace
+
 void Town::ask_turn() {
   if (healed_) return;
   const Voter* any = any_voter();
@@ -48,6 +60,9 @@ std::optional<group::Request> Town::draw_request(const ClusterMap& map) {
   const cluster::Nonce nonce{world_.random.next(), unique_};
   switch (below(8)) {
     case 0:
+      if (map.rules >= 3)
+        return draw_drill_change(map, nonce, static_cast<uint32_t>(1 + below(3000)));
+      [[fallthrough]];
     case 1:
       return cluster::TakeLease{.nonce = nonce,
                                 .kind = cluster::LeaseKind::kDrill,

@@ -23,7 +23,8 @@ void Observer::start() {
                    .wants_session = ttl_ms_.has_value(),
                    .coordinator = ttl_ms_ == 0,
                    .session_ttl_ms = ttl_ms_.value_or(0),
-                   .program = program()};
+                   .program = program(),
+                   .zone = "zone-1"};
   line_.reset();
   shown_ = nullptr;
   followed_.clear();

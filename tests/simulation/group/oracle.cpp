@@ -45,7 +45,9 @@ bool is_unique(const std::string& bytes) {
   const auto change = cluster::decode_change(bytes);
   return change && (std::holds_alternative<cluster::AddBackend>(change.value()) ||
                     std::holds_alternative<cluster::AddMember>(change.value()) ||
-                    std::holds_alternative<cluster::TakeLease>(change.value()));
+                    std::holds_alternative<cluster::TakeLease>(change.value()) ||
+                    std::holds_alternative<cluster::BeginDrill>(change.value()) ||
+                    std::holds_alternative<cluster::BeginFault>(change.value()));
 }
 
 }  // namespace

@@ -48,7 +48,8 @@ void Voter::start() {
                    .address = address(),
                    .nonce = {world_.random.next(), world_.random.next() | 1},
                    .coordinator = true,
-                   .program = program()};
+                   .program = program(),
+                   .zone = raft::number(id_) % 2 == 0 ? "" : "zone-0"};
   if (const auto problem = group::Group::problem_with(durable_)) throw Violation{*problem};
   group_ = std::make_unique<group::Group>(id_, self, setting_.options, durable_,
                                           world_.random.next(), local_now());

@@ -27,6 +27,13 @@ TEST_CASE("a map survives its bytes, under all rules") {
   done(map, RaiseRules{2});
   done(map, NoteRelease{MemberId{1}, "0.2.0"});
   CHECK(decode_map(encode(map)).value() == map);
+  done(map, RaiseRules{3});
+  done(map, OpenSession{.nonce = {8, 8}, .member = MemberId{1}, .zone = "z"});
+  done(map, BeginDrill{{5, 5}, 0, 1000, "drill"});
+  done(map, BeginFault{{6, 6}, 1, 1000, "fault"});
+  CHECK(decode_map(encode(map)).value() == map);
+  done(map, EndDrill{1, "finished"});
+  CHECK(decode_map(encode(map)).value() == map);
 }
 
 TEST_CASE("a change is refused until the cluster uses its rules, and the rules only rise") {
