@@ -24,6 +24,7 @@ base::Duration time_left(const Fault& fault, int64_t cluster_ms) {
 }  // namespace
 
 bool hits_proxy(const Fault& fault, const ProxyName& proxy) {
+  if (fault.kind != FaultKind::kDead && fault.kind != FaultKind::kFrozen) return false;
   return is_named(fault.proxies, proxy.name) || (!fault.zone.empty() && fault.zone == proxy.zone);
 }
 

@@ -69,6 +69,7 @@ class ActiveFaults {
   std::vector<FaultEvent> events_;
 };
 
+/// Only dead and frozen hit a proxy. A slow or flaky zone means the zone's backends.
 bool hits_proxy(const Fault& fault, const ProxyName& proxy);
 /// `zone` is the backend's zone, and may be empty.
 bool hits_backend(const Fault& fault, std::string_view address, std::string_view zone);

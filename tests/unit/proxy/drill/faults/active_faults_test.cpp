@@ -105,14 +105,15 @@ TEST_CASE("a zone's fault hits its servers, and silences its proxy without refus
   DrilledProxy proxy;
   proxy.map.backends[cluster::BackendSerial{1}].rules = {.address = "[::1]:1", .zone = "east"};
   proxy.map.backends[cluster::BackendSerial{2}].rules = {.address = "unix:/s", .zone = "west"};
+  proxy.lease({.kind = FaultKind::kSlow, .delay = 1s, .zone = "east"});
   proxy.lease({.zone = "west"});
   proxy.hear();
   CHECK(proxy.table().on_connection("/s", true).kind == Imitated::kDead);
-  CHECK(!proxy.table().on_connection("::1:1", true));
+  CHECK(proxy.table().on_connection("::1:1", true).kind == Imitated::kSlow);
   CHECK(!proxy.table().on_client(1));
   proxy.lease({.zone = "east"});
   proxy.hear();
-  CHECK(proxy.table().servers.contains("::1:1"));
+  CHECK(proxy.table().servers.at("::1:1").kind == Imitated::kDead);
   CHECK(proxy.table().on_connection("/s", false).kind == Imitated::kUnreachable);
   CHECK(proxy.table().on_client(1).kind == Imitated::kDead);
 }
