@@ -10,6 +10,7 @@ import shutil
 import subprocess
 
 import harness
+from drills import Drill
 from harness import HOST, QUORATE, free_port, run, wait_until
 from resp import Error, Resp
 from shard_faults import ask
@@ -148,6 +149,32 @@ class Alone(AccountTest):
         self.ok(self.follow(incident))
         wait_until(lambda: proxy.metric("quorate_pool_down", pool="p") == 0, "the pool to serve")
 
+    def test_a_server_that_is_full_or_a_replica_refuses_writes_although_it_answers(self):
+        full, replica = self.redis("--maxmemory", "1"), self.redis("--replicaof", HOST, str(free_port()))
+        proxy = self.quorate({"p": {"backends": [full.address, self.redis().address]},
+                              "r": {"backends": [replica.address]}})
+
+        def is_told(pool):
+            with Resp(proxy.address(pool)) as client:
+                client.ask_all([("SET", f"k{number}", "v") for number in range(30)])
+            return proxy.metric("quorate_pool_incident", pool=pool, kind="writes_refused")
+        wait_until(lambda: is_told("p"), "the refusals to be told")
+        incident = self.incident(proxy, "writes_refused:p", "refuses writes of about", "OOM", "maxmemory")
+        self.assertEqual((incident["backend"], incident["severity"]), (full.address, "down"))
+        self.assertIn("answers writes with OOM", self.ok(self.cli(proxy, "backend", "list")))
+        wait_until(lambda: is_told("r"), "the refusals to be told")
+        self.incident(proxy, "writes_refused:r", "refuses writes of all keys", "READONLY")
+
+    def test_a_drill_is_named_as_the_cause(self):
+        proxy, servers = self.redis_pool(2, **QUICK)
+        with Drill(proxy, title="a test") as drill:
+            drill.fault("dead", 600, backends=[servers[0].address])
+            incident = self.incident(proxy, "unavailable:p", "(imitated by drill 1)")
+            self.assertRegex(self.cli(proxy, "status").stdout, r"Drill 1 runs: .*\n  imitated now: backend")
+            self.assertIn("drill=1", proxy.events("backend down")[0])
+            self.ok(self.follow(incident))
+            self.wait_until_well(proxy)
+
     def test_a_frozen_server_is_told_before_it_counts_as_dead(self):
         proxy, servers = self.redis_pool(2, busy_timeout="1h", **QUICK)
         self.wait_until_well(proxy)
@@ -208,11 +235,12 @@ class Replicated(AccountTest):
         wait_until(lambda: all(member.state(one.address) == "ejected" for one in servers[:2]), "both to go")
         self.assertIn("recover 4096 slots", self.ok(self.follow(incident)))
 
+        in_use = proxy.events("backend in use")
         servers[0].start()
         servers[1].start()
         incident = self.incident(proxy, "unavailable:p", "4096 of 4096 slots lost a majority")
         wait_until(lambda: "--without" not in self.incident(proxy, "unavailable:p")["command"], "both")
-        self.assertEqual(proxy.events("backend in use"), [])
+        self.assertEqual(proxy.events("backend in use"), in_use)
         wait_until(lambda: member.cli("pool", "recover", "--yes").returncode == 0, "the recovery")
         self.wait_until_well(proxy)
         wait_until(lambda: len(self.lines_of(proxy, "fewer_copies:p")) == 2, "the end in the log")
@@ -243,6 +271,21 @@ class Replicated(AccountTest):
             self.assertLessEqual(len(story), 12, "\n".join(story))
             self.assertRegex("\n".join(story), '(?s)"backend has restarted".*"backend in use"')
             self.assertNotRegex(member.proxy.log(), r'readmitted|"backend up"|member[ =]\d+\b')
+
+    def test_full_replicas_first_miss_writes_and_then_refuse_them(self):
+        servers = [self.redis() for _ in range(3)]
+        member, = self.found("a", {"consistency": "quorum", "replicas": 3,
+                                   "backends": [one.address for one in servers]})
+        self.wait_until_well(member.proxy)
+
+        def severities():
+            with Resp(member.proxy.address()) as client:
+                client.ask("SET", "k", "v")
+            return [one["severity"] for one in member.proxy.status()["account"]["incidents"]
+                    if one["kind"] == "writes_refused"]
+        for server, severity in zip(servers, ("degraded", "down")):
+            ask(server, "CONFIG", "SET", "maxmemory", "1")
+            wait_until(lambda wanted=severity: severities() == [wanted], severity, 40)
 
     def test_a_server_with_data_says_why_it_may_not_join(self):
         member, = self.found("a", {"consistency": "quorum", "replicas": 3,

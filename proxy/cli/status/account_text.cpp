@@ -68,6 +68,17 @@ void write_account(const nlohmann::ordered_json& account, bool has_colour, std::
   }
 }
 
+void write_running_drill(const nlohmann::ordered_json& drill, bool has_colour, std::ostream& out) {
+  out << painted(fmt::format("Drill {} runs", drill.value("number", uint64_t{0})), kYellow,
+                 has_colour)
+      << ": " << text_at(drill, "title") << " (by " << text_at(drill, "by")
+      << "); `quorate drill stop` ends it\n";
+  for (const auto& fault : drill.at("faults")) {
+    out << "  imitated now: " << text_at(fault, "text") << ", "
+        << control::length_text(fault.value("left_ms", uint64_t{0})) << " left\n";
+  }
+}
+
 bool is_failure(const nlohmann::ordered_json& account, bool is_strict) {
   const nlohmann::ordered_json& incidents = account.at("incidents");
   return std::any_of(incidents.begin(), incidents.end(), [is_strict](const auto& incident) {

@@ -84,7 +84,11 @@ Finding lost_quorum(const Situation& situation) {
     incident.advice += "; if a majority is lost for good, stop this proxy and see the plan of";
     incident.command = "quorate member recover --config " + situation.config_file;
   }
-  if (!situation.imitated.proxies.empty()) incident.drill = situation.imitated.drill;
+  const std::set<std::string>& imitated = situation.imitated.proxies;
+  const auto is_imitated = [&imitated](const auto& one) { return imitated.contains(one.first); };
+  if (imitated.contains(sight.self) ||
+      (!imitated.empty() && std::ranges::all_of(sight.unreached, is_imitated)))
+    incident.drill = situation.imitated.drill;
   return {std::move(incident), Certainty::kPassing};
 }
 

@@ -87,12 +87,13 @@ void add_event(News& news, const BackendSight& sight, EventKind kind, uint64_t t
 }
 
 void add_line(News& news, const BackendSight& sight, std::string_view event, uint64_t now_ms) {
-  news.lines.push_back({EventLevel::kInfo,
-                        event,
-                        {{"pool", sight.pool},
-                         {"backend", sight.address},
-                         {"after", length_word(elapsed_ms(sight.since_ms, now_ms))},
-                         {"drill", drill_field(sight)}}});
+  news.lines.push_back(
+      {EventLevel::kInfo,
+       event,
+       {{"pool", sight.pool},
+        {"backend", sight.address},
+        {"after", sight.is_away ? length_word(elapsed_ms(sight.since_ms, now_ms)) : ""},
+        {"drill", drill_field(sight)}}});
 }
 
 }  // namespace
@@ -162,6 +163,7 @@ void BackendBook::set_duty(Entry& entry, Duty duty, bool is_news, uint64_t now_m
     if (entry.has_missed && sight.reach != Reach::kFails) lose(entry, Reach::kFails, news);
     begin_outage(entry, now_ms);
   }
+  entry.is_arriving = is_news && duty == Duty::kServes;
   if (duty == Duty::kRests) sight.is_away = false;
   if (!sight.is_away) sight.since_ms = now_ms;
   if (duty != Duty::kFills || !is_news) return;
@@ -182,6 +184,7 @@ void BackendBook::on_check(cluster::BackendId id, const Check& check, uint64_t n
   if (found == entries_.end()) return;
   Entry& entry = found->second;
   entry.run_id = check.run_id;
+  entry.sight.since_ms = std::min(entry.sight.since_ms, now_ms);  // the clock may be set back
   if (check.end == Check::End::kAnswered) {
     regain(entry, now_ms, news);
   } else {
@@ -195,6 +198,7 @@ void BackendBook::on_check(cluster::BackendId id, const Check& check, uint64_t n
                elapsed_ms(entry.first_sign_ms, now_ms) >= kSilenceMs) {
       lose(entry, Reach::kSilent, news);
     }
+    if (imitated_.backends.contains(entry.sight.address)) entry.imitated_at_ms = now_ms;
     if (elapsed_ms(entry.imitated_at_ms, now_ms) > kAfterImitationMs) entry.sight.drill = 0;
   }
   settle(entry, now_ms, news);
@@ -251,6 +255,10 @@ void BackendBook::settle(Entry& entry, uint64_t now_ms, News& news) {
   const bool is_fit = !sight.is_unable() && sight.reach != Reach::kSilent && !may_be_stranger;
   sight.in_use = is_fit && sight.duty == Duty::kServes;
   const bool is_back = is_fit && (sight.duty == Duty::kSpare || sight.duty == Duty::kRests);
+  if (sight.in_use && std::exchange(entry.is_arriving, false) && !sight.is_away) {
+    add_event(news, sight, EventKind::kInUse, now_ms, "is in use");
+    add_line(news, sight, "backend in use", now_ms);
+  }
   if (!sight.is_away || !(sight.in_use || is_back)) return;
   if (sight.in_use) {
     add_event(news, sight, EventKind::kInUse, now_ms,
@@ -265,14 +273,6 @@ void BackendBook::settle(Entry& entry, uint64_t now_ms, News& news) {
 void BackendBook::set_objection(cluster::BackendId id, std::string objection) {
   const auto found = entries_.find(id);
   if (found != entries_.end()) found->second.sight.objection = std::move(objection);
-}
-
-void BackendBook::set_imitated(Imitated imitated, uint64_t now_ms) {
-  if (imitated.backends.empty() && imitated_.backends.empty()) return;
-  imitated_ = std::move(imitated);
-  for (auto& [id, entry] : entries_) {
-    if (imitated_.backends.contains(entry.sight.address)) entry.imitated_at_ms = now_ms;
-  }
 }
 
 const BackendSight* BackendBook::find(cluster::BackendId id) const {

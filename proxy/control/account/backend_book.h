@@ -12,6 +12,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/control/account/imitated.h"
@@ -83,7 +84,7 @@ class BackendBook {
                         News& news);
   void set_objection(cluster::BackendId id, std::string objection);
   /// Outages of the targets that begin from now on are the drill's.
-  void set_imitated(Imitated imitated, uint64_t now_ms);
+  void set_imitated(Imitated imitated) { imitated_ = std::move(imitated); }
 
   /// Returns nullptr for a placeholder, and for a backend that the plan does not have.
   const BackendSight* find(cluster::BackendId id) const;
@@ -103,7 +104,8 @@ class BackendBook {
     bool has_missed = false;
     bool lacks_connection = false;
     bool was_unable = false;
-    uint64_t imitated_at_ms = 0;
+    bool is_arriving = false;     ///< true from a change of its duty to kServes until it is in use
+    uint64_t imitated_at_ms = 0;  ///< the last failed check under a drill's fault
   };
 
   void set_duty(Entry& entry, Duty duty, bool is_news, uint64_t now_ms, News& news);

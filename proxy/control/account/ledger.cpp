@@ -68,7 +68,7 @@ void Ledger::on_findings(std::vector<Finding> findings, bool is_history, uint64_
     troubled.insert(finding.incident.pool);
     ids.insert(finding.incident.id());
   }
-  if (started_ms_ == 0) started_ms_ = now_ms;
+  if (started_ms_ == 0 || now_ms < started_ms_) started_ms_ = now_ms;
   if (is_history || started_ms_ == now_ms) starting_ = troubled;
   std::erase_if(starting_, [&](const std::string& pool) { return !troubled.contains(pool); });
   for (auto place = entries_.begin(); place != entries_.end();) {
@@ -93,10 +93,12 @@ void Ledger::note(Finding finding, bool is_history, uint64_t now_ms, News& news)
   Entry& entry = place->second;
   if (is_new) {
     const bool is_recent = elapsed_ms(incident.since_ms, now_ms) <= kLongestDelayMs;
-    entry.incident.since_ms = is_recent ? std::min(incident.since_ms, now_ms) : now_ms;
+    entry.incident.since_ms = is_recent ? incident.since_ms : now_ms;
   }
   entry.ended_ms = 0;
-  if (is_new || finding.is_covered) entry.seen_ms = now_ms;
+  // A proxy that starts adopts the cluster's time, which may be earlier than its own.
+  entry.incident.since_ms = std::min(entry.incident.since_ms, now_ms);
+  if (is_new || finding.is_covered || now_ms < entry.seen_ms) entry.seen_ms = now_ms;
   if (finding.is_covered) return;
   incident.since_ms = entry.incident.since_ms;
   entry.incident = incident;

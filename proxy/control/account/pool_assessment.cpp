@@ -144,11 +144,21 @@ void PoolAssessment::assess_members() {
     } else if (pool_.has_followers()) {
       incident.why += lacks_primary ? "; no follower has taken the lead"
                                     : "; replies wait for a follower that is not dropped";
-      // The shard's only copy is given up.
-      if (incident.command.starts_with("quorate backend replace")) incident.command += " --force";
+      advise_of_shard(lacks_primary, incident);
     }
   }
   if (pool_.has_followers()) assess_shard_copies(refusing);
+}
+
+void PoolAssessment::advise_of_shard(bool lacks_primary, Incident& incident) const {
+  if (!incident.command.starts_with("quorate backend replace")) return;
+  if (!situation_.cluster.in_touch) {
+    incident.advice = "start the server again, or restore the quorum, which a failover needs";
+    incident.command.clear();
+  } else if (lacks_primary) {
+    incident.advice = "start a server of the shard again; or give up the shard's data";
+    incident.command += " --force";
+  }
 }
 
 void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {

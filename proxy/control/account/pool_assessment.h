@@ -24,6 +24,7 @@ class PoolAssessment {
 
   bool is_served();
   void assess_members();
+  void advise_of_shard(bool lacks_primary, Incident& incident) const;
   void assess_shard_copies(const std::set<size_t>& refusing);
   void assess_slots(const cluster::Pool& agreed);
   void refuse_slots(const cluster::Pool& agreed, uint32_t frozen, uint32_t lacking, const Ids& ids);

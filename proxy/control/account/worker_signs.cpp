@@ -11,7 +11,14 @@ namespace quorate::control {
 
 namespace {
 
-constexpr std::string_view kWriteErrorWords[] = {"OOM", "READONLY", "MISCONF", "LOADING"};
+struct WriteError {
+  link::ErrorCode code;
+  std::string_view word;
+};
+constexpr WriteError kWriteErrorCodes[] = {{link::ErrorCode::kOom, "OOM"},
+                                           {link::ErrorCode::kReadonly, "READONLY"},
+                                           {link::ErrorCode::kMisconf, "MISCONF"},
+                                           {link::ErrorCode::kLoading, "LOADING"}};
 
 /// READONLY and LOADING are part of a failover, and the proxy retries them for a while.
 constexpr uint64_t kRetriedMs = 2000;
@@ -40,6 +47,10 @@ void WorkerSigns::on_reports(const std::vector<WorkerReport>& reports,
     }
     for (const WorkerReport::Backend& backend : report.backends) {
       Counts& sum = sums[backend.id];
+      for (size_t i = 0; i < kWriteErrors; ++i) {
+        sum.write_errors[i] +=
+            backend.counters.error_replies[static_cast<size_t>(kWriteErrorCodes[i].code)];
+      }
       sum.unavailable += backend.counters.unavailable;
       sum.is_down = sum.is_down || backend.down;
       if (backend.down && !backend.last_refusal.empty()) sum.refusal = backend.last_refusal;
@@ -72,12 +83,13 @@ void WorkerSigns::compare(Backend& backend, Counts counts, bool is_in_use, bool 
   }
   for (size_t i = 0; i < kWriteErrors; ++i) {
     if (now.write_errors[i] <= before.write_errors[i]) continue;
-    const std::string_view word = kWriteErrorWords[i];
-    const bool may_pass = word == "LOADING" || (word == "READONLY" && may_fail_over);
+    const link::ErrorCode code = kWriteErrorCodes[i].code;
+    const bool may_pass =
+        code == link::ErrorCode::kLoading || (code == link::ErrorCode::kReadonly && may_fail_over);
     backend.write_error_ms = now_ms;
     if (backend.first_write_error_ms == 0) backend.first_write_error_ms = now_ms;
     if (may_pass && elapsed_ms(backend.first_write_error_ms, now_ms) < kRetriedMs) continue;
-    backend.write_error = word;
+    backend.write_error = kWriteErrorCodes[i].word;
     break;
   }
   if (!now.is_down) {

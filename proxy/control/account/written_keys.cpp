@@ -40,12 +40,9 @@ std::vector<std::string_view> take_command(std::string_view& bytes) {
 std::vector<std::string> written_keys(std::string_view commands) {
   std::vector<std::string> keys;
   for (auto words = take_command(commands); !words.empty(); words = take_command(commands)) {
-    const wire::CommandSpec* spec = wire::find_command(words.front());
-    if (spec != nullptr && spec->first_subcommand != nullptr) {
-      spec = words.size() > 1 ? wire::find_subcommand(*spec, words[1]) : nullptr;
-    }
-    if (spec == nullptr || !spec->accepts_count(words.size())) continue;
-    for (const wire::KeyPosition key : wire::KeyWalk(*spec, words)) {
+    const wire::CommandLookup command = wire::look_up_command(words);
+    if (command.error != wire::CommandError::kNone) continue;
+    for (const wire::KeyPosition key : wire::KeyWalk(*command.spec, words)) {
       std::string name = replicate::printable(words[key.index], kWrittenKeyBytes);
       if (std::ranges::find(keys, name) == keys.end()) keys.push_back(std::move(name));
       if (keys.size() == kMostWrittenKeys) return keys;

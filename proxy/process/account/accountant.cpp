@@ -88,8 +88,12 @@ void Accountant::catch_up(const member::Standing& standing) {
     return;
   }
   if (in_touch_since_ms_ == 0) in_touch_since_ms_ = now_ms();
-  const bool gets_none = standing.role == "observer" && !from_.settings.cluster.session;
-  if (!map.sessions.contains(membership_->session()) && !gets_none &&
+  const bool is_observer = standing.role == "observer";
+  const bool gets_none = is_observer && !from_.settings.cluster.session;
+  // An observer's id is its session.
+  const auto session =
+      is_observer ? static_cast<cluster::SessionId>(standing.id) : membership_->session();
+  if (!map.sessions.contains(session) && !gets_none &&
       control::elapsed_ms(in_touch_since_ms_, now_ms()) < kWithoutSessionMs) {
     return;
   }
@@ -110,12 +114,18 @@ void Accountant::note_leader(const member::Standing& standing) {
 void Accountant::note_drill() {
   const uint64_t now = now_ms();
   const cluster::ClusterMap& map = from_.topology.map();
-  if (control::elapsed_ms(imitated_ms_, now) > kAfterFaultMs) imitated_.proxies.clear();
+  if (fault_leases_.empty() && control::elapsed_ms(imitated_ms_, now) > kAfterFaultMs)
+    imitated_.proxies.clear();
+  std::vector<cluster::LeaseId> leases;
+  for (const drill::ActiveFault& active : from_.faults.all()) leases.push_back(active.lease);
+  if (!leases.empty()) imitated_ms_ = now;
+  if (leases == fault_leases_) return;
+  fault_leases_ = std::move(leases);
   imitated_.backends.clear();
+  if (!fault_leases_.empty()) imitated_.proxies.clear();
   for (const drill::ActiveFault& active : from_.faults.all()) {
     const drill::Fault& fault = active.fault;
     if (fault.clients < 1) continue;  // health checks and members do not notice such a fault
-    imitated_ms_ = now;
     imitated_.drill = fault.drill;
     imitated_.backends.insert(fault.backends.begin(), fault.backends.end());
     for (const auto* names : {&fault.proxies, &fault.side_a, &fault.side_b}) {
@@ -129,14 +139,12 @@ void Accountant::note_drill() {
       if (backend.rules.zone == fault.zone) imitated_.backends.insert(backend.rules.address);
     }
   }
-  backends_.set_imitated(imitated_, now);
+  backends_.set_imitated(imitated_);
 }
 
 void Accountant::on_probe(const ProbeResult& result) {
   using End = control::Check::End;
-  const control::BackendSight* sight = backends_.find(result.backend);
-  if (sight == nullptr) return;
-  if (!result.answered && !sight->is_away) note_drill();
+  if (!result.answered) note_drill();
   const End end = result.answered    ? End::kAnswered
                   : result.undecided ? End::kUndecided
                                      : End::kFailed;

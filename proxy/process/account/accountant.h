@@ -93,6 +93,7 @@ class Accountant {
   uint64_t in_touch_since_ms_ = 0;
   uint64_t plan_epoch_ = 0;
   std::string leader_;
+  std::vector<cluster::LeaseId> fault_leases_;  ///< the faults that `imitated_` was made from
   control::Imitated imitated_;
   uint64_t imitated_ms_ = 0;  ///< the last time at which a fault was active
   bool is_stale_ = true;      ///< true if the next tick must assess again

@@ -1,7 +1,6 @@
 #include <doctest/doctest.h>
 
 #include <string>
-#include <vector>
 
 #include "proxy/control/account/timeline.h"
 #include "proxy/control/account/wording.h"
@@ -204,18 +203,51 @@ TEST_CASE("without a quorum, a dead follower stops the writes that wait for it")
 
 TEST_CASE("the account marks what a drill imitates, but not a fault that was there before") {
   AccountScene scene(3);
-  scene.book.set_imitated({14, {AccountScene::address(1)}}, scene.now_ms);
+  scene.book.set_imitated({14, {AccountScene::address(1)}});
   scene.fail(1);
   CHECK(scene.incident().why.ends_with("(imitated by drill 14)"));
   CHECK(scene.incident().command == "quorate drill stop");
   scene.fail(2);
-  scene.book.set_imitated({14, {AccountScene::address(1), AccountScene::address(2)}}, scene.now_ms);
+  scene.book.set_imitated({14, {AccountScene::address(1), AccountScene::address(2)}});
   CHECK(scene.incident().drill == 0);
   CHECK(scene.incident().details.front().ends_with("(drill 14)"));
-  scene.book.set_imitated({}, scene.now_ms);
+  scene.book.set_imitated({});
   scene.now_ms += 6000;
   scene.fail(1);
   CHECK(scene.book.find(AccountScene::id(1))->drill == 0);
+}
+
+TEST_CASE("refused writes are an incident until ten seconds after the last one") {
+  AccountScene scene(1);
+  WorkerReport report{.backends = {{.id = AccountScene::id(1), .down = false}}};
+  const auto report_after = [&](uint64_t ms, uint64_t refusals) {
+    report.backends[0].counters.error_replies[static_cast<size_t>(link::ErrorCode::kOom)] +=
+        refusals;
+    scene.workers.on_reports({report}, *scene.plan, scene.book, scene.now_ms += ms);
+  };
+  report_after(1000, 12);
+  CHECK(scene.incident().sentence() ==
+        "p refuses writes of all keys: 127.0.0.1:1: answers writes with OOM");
+  report_after(WorkerSigns::kKeptMs, 0);
+  CHECK(scene.incident().severity == Severity::kDown);
+  report_after(1000, 0);
+  CHECK(scene.account().incidents.empty());
+}
+
+TEST_CASE("a server that passes its checks is unavailable while it refuses the workers") {
+  AccountScene scene(1);
+  WorkerReport report{.backends = {{.id = AccountScene::id(1),
+                                    .down = true,
+                                    .last_refusal = "ERR max number of clients reached"}}};
+  for (int second = 0; second < 2; ++second) {
+    CHECK(scene.account().incidents.empty());
+    ++report.backends[0].counters.unavailable;
+    scene.workers.on_reports({report}, *scene.plan, scene.book, scene.now_ms += 1000);
+  }
+  CHECK(scene.incident().why.ends_with("commands fail: ERR max number of clients reached"));
+  report.backends[0].down = false;
+  scene.workers.on_reports({report}, *scene.plan, scene.book, scene.now_ms += 1000);
+  CHECK(scene.account().incidents.empty());
 }
 
 TEST_CASE("the log has no line for a cluster that is only starting, or electing") {
@@ -253,7 +285,9 @@ TEST_CASE("the keys of lost writes are found, wherever the commands are cut off"
       "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*5\r\n$4\r\nMSET\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\n\n\r\n$"
       "1\r\n2\r\n"
       "*2\r\n$4\r\nincr\r\n$1\r\na\r\n*1\r\n$3\r\nDEL\r\n*2\r\n$3\r\nDEL\r\n$1\r\nc\r\n";
-  CHECK(written_keys(commands) == std::vector<std::string>{"a", "\\x0a", "c"});
+  std::string names;
+  for (const std::string& key : written_keys(commands)) names += key + " ";
+  CHECK(names == "a \\x0a c ");
   for (size_t cut = 0; cut < commands.size(); ++cut)
     CHECK(written_keys(commands.substr(0, cut)).size() < 3);
   CHECK(written_keys("*1\r\n$18446744073709551615\r\nx\r\n").empty());
