@@ -529,6 +529,7 @@ void Process::on_tick() {
 }
 
 void Process::update_drills() {
+  if (topology_.renew_canary_pass(io::wall_now()) && phase_ != Phase::kStopping) publish_plan();
   if (!drill_desk_ || phase_ == Phase::kStopping) return;
   drills_.update();
   if (!workers_.empty()) drill_office_->update(drills_.docket().running());

@@ -1,43 +1,25 @@
 #include "proxy/process/topology.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
-
-#include "consensus/cluster/canary_keys.h"
-#include "proxy/drill/running_drill.h"
 
 namespace quorate::process {
 
-namespace {
-
-/// Returns true if a drill has begun or ended. `plan` remembers how long its keys may live.
-bool note_drill(const cluster::ClusterMap& map, relay::DrillPlan& plan) {
-  const auto running = drill::running_drill(map);
-  const std::string secret = running ? drill::secret_text(running->secret) : "";
-  if (running) {
-    // The canaries watch a key for as long as the drill may take, and may write it at the very end.
-    const std::chrono::milliseconds last_watch(2 * running->ends_ms - running->began_ms);
-    plan.keys_until =
-        std::max<base::WallTime>(plan.keys_until, last_watch + cluster::kSpareCanaryLife);
-  }
-  return std::exchange(plan.secret, secret) != secret;
-}
-
-}  // namespace
-
 bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   const auto before = std::exchange(map_, std::move(next));
-  const bool has_drill_changed = note_drill(*map_, drill_);
   // The plan does not depend on members. Sessions matter only as owners of slots.
-  return has_drill_changed || before->pools != map_->pools || before->backends != map_->backends ||
+  return before->pools != map_->pools || before->backends != map_->backends ||
          before->rules != map_->rules || (before->sessions != map_->sessions && has_replicas());
+}
+
+bool Topology::renew_canary_pass(base::WallTime now) {
+  return canary_pass_.update(drill::running_drill(*map_), now);
 }
 
 void Topology::build_plan(const config::Settings& settings,
                           const std::map<std::string, control::FoundServers>& found,
                           cluster::SessionId session) {
-  plan_ = builder_.build(settings, *map_, found, session, drill_);
+  plan_ = builder_.build(settings, *map_, found, session, canary_pass_.plan());
 }
 
 bool Topology::has_replicas() const {

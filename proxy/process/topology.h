@@ -10,6 +10,7 @@
 #include <string>
 
 #include "proxy/control/plan_builder.h"
+#include "proxy/drill/canary_pass.h"
 #include "proxy/member/membership.h"
 
 namespace quorate::process {
@@ -18,6 +19,8 @@ class Topology {
  public:
   /// Returns true if the plan must be rebuilt.
   bool set_map(std::shared_ptr<const cluster::ClusterMap> next);
+  /// Returns true if the plan must be rebuilt, because a drill has begun or is over.
+  bool renew_canary_pass(base::WallTime now);
   /// Builds the next plan from the current map; see PlanBuilder::build().
   void build_plan(const config::Settings& settings,
                   const std::map<std::string, control::FoundServers>& found,
@@ -45,7 +48,7 @@ class Topology {
 
  private:
   control::PlanBuilder builder_;
-  relay::DrillPlan drill_;
+  drill::CanaryPass canary_pass_;
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<const cluster::ClusterMap>();
   std::shared_ptr<const relay::ServingPlan> plan_;
 };

@@ -70,9 +70,10 @@ class RedisKeys(ShardsTest):
             wait_until(lambda: canary.ask("GET", CANARIES[0]) == b"v", "the unchanged value")
             self.assert_hidden(client)
         # The drill has ended without deleting its keys, as if it was killed.
-        self.assertTrue(canary.at_end())
-        self.assertIn(b"no drill", client.ask("QUORATE", "DRILL", drill.secret))
         self.assert_hidden(client)
+        with Drill(proxy):
+            self.assertTrue(canary.at_end())
+            self.assertIn(b"no drill", client.ask("QUORATE", "DRILL", drill.secret))
 
     def test_a_pool_of_one_server(self):
         backend = {"address": self.redis().address, "db": 2}
@@ -89,6 +90,18 @@ class RedisKeys(ShardsTest):
         member, = self.found("a", {"consistency": "quorum", "password": "word",
                                    "backends": [self.redis().address for _ in range(3)]})
         self.check_pool(member.proxy)
+
+    def test_the_last_checks_ask_the_primary_although_replicas_serve_reads(self):
+        shard, = self.shard_servers(1, 2)
+        member, = self.found_with_shards([shard], "async", reads="replica")
+        follower, = (one for one in shard if one is not self.primary_of(member, shard))
+        with Drill(member) as drill, Resp(follower.address) as copy:
+            canary = self.client(member.proxy, "QUORATE", "DRILL", drill.secret)
+            for _ in range(20):
+                canary.ask("smembers", CANARIES[0])
+            self.assertNotIn(b"smembers", copy.ask("INFO", "commandstats"))
+            wait_until(lambda: canary.ask("SMEMBERS", CANARIES[0]) == []
+                       and b"smembers" in copy.ask("INFO", "commandstats"), "a read from the follower")
 
     def test_a_server_without_scripts_still_answers(self):
         server = self.redis("--rename-command", "EVAL", "")
@@ -160,9 +173,8 @@ class MemcachedKeys(harness.Test):
                             b"set ~q:d:1:0 0 0 200000\r\n" + b"x" * 200_000):
                 self.assertRegex(client(request + b"\r\n"), rb"SERVER_ERROR .*drill", request[:20])
             self.assertEqual(len(self.listing(client, b"lru_crawler metadump hash\r\n")), 1)
-        self.assertEqual(canary(), b"")
-        self.assertEqual(len(self.listing(client, b"lru_crawler metadump hash\r\n")), 1)
-        self.assertEqual(client(b"set ~q:d:1:0 0 0 1\r\nv\r\n"), b"STORED\r\n")
+        with Drill(proxy):
+            self.assertEqual(canary(), b"")
 
 
 if __name__ == "__main__":

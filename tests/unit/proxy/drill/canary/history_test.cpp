@@ -165,5 +165,72 @@ TEST_CASE("history: many operations with unknown ends do not make the search lon
   CHECK(history.violation());
 }
 
+/// An event of the histories below. An empty reply stands for an unknown outcome.
+struct Row {
+  int64_t began;
+  int64_t ended;
+  Verb verb;
+  std::string text;
+  std::string reply;
+};
+
+std::optional<bool> verdict_on(const std::vector<Row>& rows, uint64_t steps = 1000) {
+  History history;
+  for (const Row& row : rows) {
+    history.add({.client = static_cast<uint32_t>(history.size()),
+                 .verb = row.verb,
+                 .text = row.text,
+                 .began = at(row.began),
+                 .ended = at(row.ended),
+                 .known = row.reply.empty() ? Known::kUnknown : Known::kSucceeded,
+                 .reply = row.reply});
+  }
+  return history.is_linearizable(steps);
+}
+
+// The histories of tests/integration/linearizable_test.py. A set stands for the hash.
+TEST_CASE("history: the search agrees with the checker of the integration tests") {
+  using enum Verb;
+  const auto get = [](int64_t began, const std::string& value) {
+    return Row{began, began + 1, kGet, "", value.empty() ? "_\r\n" : bulk(value)};
+  };
+  const auto set = [](int64_t ended) { return Row{0, ended, kSet, "v1", "+OK\r\n"}; };
+  CHECK(verdict_on({set(1), get(2, "v1")}) == true);
+  CHECK(verdict_on({set(1), get(2, "")}) == false);
+  CHECK(verdict_on({set(3), get(1, "")}) == true);
+  CHECK(verdict_on({set(3), get(1, "v1")}) == true);
+  CHECK(verdict_on({set(9), get(1, "v1"), get(3, "")}) == false);
+
+  const Row open{0, 0, kSet, "v1", ""};
+  CHECK(verdict_on({open, get(5, ""), get(7, "v1")}) == true);
+  CHECK(verdict_on({open, get(5, "")}) == true);
+  CHECK(verdict_on({open, get(5, "v1"), get(7, "")}) == false);
+
+  const auto incr = [](int64_t began, int sum) {
+    return Row{began, began + 1, kIncrement, "1",
+               sum == 0 ? "" : ":" + std::to_string(sum) + "\r\n"};
+  };
+  CHECK(verdict_on({incr(0, 1), incr(2, 2), get(4, "2")}) == true);
+  CHECK(verdict_on({incr(0, 1), incr(2, 3)}) == false);
+  CHECK(verdict_on({incr(0, 1), incr(1, 0), incr(2, 3)}) == true);
+  CHECK(verdict_on({incr(0, 1), incr(2, 1)}) == false);
+
+  const auto add = [](int64_t began, const char* member) {
+    return Row{began, began + 1, kAdd, member, ":1\r\n"};
+  };
+  const Row both{4, 5, kMembers, "", "*2\r\n" + bulk("v1") + bulk("v2")};
+  CHECK(verdict_on({add(0, "v2"), add(2, "v1"), both}) == true);
+  CHECK(verdict_on({add(0, "v1"), add(2, "v1")}) == false);
+  CHECK(verdict_on({add(0, "v1"), both}) == false);
+}
+
+TEST_CASE("history: a search that runs out of steps gives no verdict") {
+  std::vector<Row> rows;
+  for (int i = 0; i < 8; ++i) rows.push_back({i, i, Verb::kAdd, "v" + std::to_string(i), ""});
+  rows.push_back({10, 11, Verb::kMembers, "", "*1\r\n" + bulk("v9")});
+  CHECK_FALSE(verdict_on(rows, 100).has_value());
+  CHECK(verdict_on(rows, 100'000) == false);
+}
+
 }  // namespace
 }  // namespace quorate::canary

@@ -1,0 +1,29 @@
+// CanaryPass: decides how long the workers treat a drill as running, for its canaries.
+//
+// The pass lasts kLastChecks longer than the drill's lease. So a drill that was stopped can still
+// look for its writes, and can delete its keys. Pure.
+#pragma once
+
+#include <chrono>
+#include <optional>
+
+#include "consensus/base/time.h"
+#include "proxy/drill/running_drill.h"
+#include "proxy/relay/drill_plan.h"
+
+namespace quorate::drill {
+
+class CanaryPass {
+ public:
+  static constexpr std::chrono::seconds kLastChecks{60};
+
+  /// Returns true if the workers need plan() anew. `running` is the drill of the current map.
+  bool update(const std::optional<RunningDrill>& running, base::WallTime now);
+  const relay::DrillPlan& plan() const { return plan_; }
+
+ private:
+  relay::DrillPlan plan_;
+  base::WallTime last_running_{};
+};
+
+}  // namespace quorate::drill
