@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build test check soak format sim group-sim replicate-sim mutations suites \
-  copies-sim shards-sim record-release bench bench-cluster bench-quorum bench-shards deps \
-  deps-test clean
+  copies-sim shards-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
+  deps deps-test clean
 
 define HELP
 make run            build quickly (unoptimized), start real servers behind a proxy, show it working
@@ -22,6 +22,7 @@ make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
 make bench-quorum   measure a replicated pool: cost, failover times, lost writes (35 min)
 make bench-shards   measure pools with followers: lost writes, cost, failover times (12 min)
+make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (5 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef
@@ -66,6 +67,8 @@ bench: deps-test
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
 bench-cluster bench-quorum bench-shards: bench-%: deps-test
 	$(RELEASE) quorate replicated_load memcached_load && $(PYTHON) bench/$* $(MEASURE)
+bench-drills: deps-test
+	$(RELEASE) quorate && $(PYTHON) bench/drills $(MEASURE)
 deps:
 	@.ci/install build
 deps-test: deps

@@ -17,11 +17,16 @@ OTHERS = ""  # the name of every process that dials a relay
 
 
 class Group(Sentinel):
+    def __init__(self, *arguments, dialers=None, **options):
+        """`dialers` names who dials a server's relay, as in Links.front()."""
+        self.dialers = dialers or {}
+        super().__init__(*arguments, **options)
+
     def _server(self, *options):
         server = self.on.redis("--appendonly", "yes", "--dir", tempfile.mkdtemp(dir=self.on.folder),
                                "--repl-diskless-sync-delay", "0")
         server.kill()  # it must announce its relay, which needs its address first
-        fronted = Fronted(server, self.on.links, {})
+        fronted = Fronted(server, self.on.links, self.dialers)
         server.command += [str(word) for word in ("--replica-announce-ip", HOST,
                                                   "--replica-announce-port", fronted.port)]
         server.start()

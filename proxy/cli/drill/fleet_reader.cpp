@@ -82,11 +82,12 @@ DrillResult<drill::Fleet> fleet_at(const std::string& admin, Reply& status,
     const auto state = field<std::string>(row, "state");
     const bool leads = state == "leader";
     const auto silence = field<double>(row, "last_contact", kOutOfTouchSeconds);
-    fleet.proxies.push_back({.name = field<std::string>(row, "name"),
-                             .zone = field<std::string>(row, "zone"),
-                             .votes = leads || state == "voter",
-                             .leads = leads,
-                             .in_touch = leads || silence < kOutOfTouchSeconds});
+    fleet.proxies.push_back(
+        {.name = field<std::string>(row, "name"),
+         .zone = field<std::string>(row, "zone"),
+         .votes = leads || state == "voter",
+         .leads = leads,
+         .in_touch = leads || (silence < kOutOfTouchSeconds && !row.contains("down_seconds"))});
   }
   if (fleet.proxies.empty()) return base::Failure{no_leader};
   return fleet;
