@@ -96,6 +96,7 @@ std::string encode_table(const MemberTable& table) {
                     {"known_rules", json_of(row.known_rules)},
                     {"zone", row.zone}});
     if (row.down_seconds) rows.back()["down_seconds"] = *row.down_seconds;
+    if (row.epoch) rows.back()["epoch"] = *row.epoch;
   }
   return text_of({{"term", table.term},
                   {"rules", table.rules},

@@ -88,6 +88,7 @@ struct MemberRow {
   std::optional<cluster::RulesVersion> known_rules{};
   std::string zone{};
   std::optional<double> down_seconds{};  ///< set by the proxy that shows the table
+  std::optional<uint64_t> epoch{};       ///< at `applied`; also set by that proxy
 };
 
 struct MemberTable {

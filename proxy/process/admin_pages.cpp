@@ -27,6 +27,11 @@ void AdminPages::add_listen_address(cluster::PoolId pool, std::string address) {
   listen_addresses_[pool].push_back(std::move(address));
 }
 
+void AdminPages::on_topology() {
+  const cluster::ClusterMap& map = from_.topology.map();
+  epochs_.on_map(map.generation, map.index, map.epoch);
+}
+
 admin::Readiness AdminPages::readiness() {
   admin::Readiness result{.ready = from_.phase == Phase::kServing, .lines = {}};
   result.lines = control::readiness_lines(from_.accountant.fresh_account());
@@ -170,6 +175,12 @@ void AdminPages::members(std::function<void(std::string)> answer) {
   membership_->list_members([this, answer = std::move(answer)](member::MemberTable table) {
     if (is_alone_) table.rows.front().zone = from_.settings.cluster.zone;
     mark_members_down(from_.accountant.fresh_account(), from_.accountant.now_ms(), table);
+    // Entries that change nothing bring no new map.
+    const cluster::ClusterMap& map = from_.topology.map();
+    epochs_.on_map(map.generation, standing().applied, map.epoch);
+    for (member::MemberRow& row : table.rows) {
+      if (row.applied) row.epoch = epochs_.epoch_at(*row.applied);
+    }
     answer(member::encode_table(table) + "\n");
   });
 }

@@ -14,6 +14,7 @@
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/admin/admin_api.h"
 #include "proxy/control/progress_book.h"
+#include "proxy/control/where/epoch_book.h"
 #include "proxy/control/where/shares.h"
 #include "proxy/member/timekeeper.h"
 #include "proxy/process/account/accountant.h"
@@ -50,6 +51,8 @@ class AdminPages final : public admin::Pages {
   /// `timekeeper` is nullptr without a cluster. REQUIRES: the loop has not run yet.
   void set_membership(member::Membership& membership, const member::Timekeeper* timekeeper);
   void add_listen_address(cluster::PoolId pool, std::string address);
+  /// Called after each new map.
+  void on_topology();
 
   admin::Readiness readiness() override;
   void metrics(std::function<void(std::string)> answer) override;
@@ -80,6 +83,7 @@ class AdminPages final : public admin::Pages {
   std::map<cluster::PoolId, std::vector<std::string>> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;
   control::Shares shares_;
+  control::EpochBook epochs_;
 };
 
 }  // namespace quorate::process

@@ -476,6 +476,7 @@ void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
                        topology_.map().sessions.contains(topology_.plan().session);
   if ((differs || gave_up) && phase_ != Phase::kStopping) publish_plan();
   accountant_.on_topology();
+  pages_.on_topology();
   update_drills();
 }
 

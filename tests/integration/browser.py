@@ -114,6 +114,7 @@ class Tab:
         return done["result"].get("value")
 
     def texts(self, selector):
+        time.sleep(0.03)  # tests call this in a loop, and the browser needs the CPU more
         return self.run(f"[...document.querySelectorAll({json.dumps(selector)})].map(e => e.innerText)")
 
     def text(self, selector):
@@ -122,7 +123,6 @@ class Tab:
     def wait_for(self, selector, *words):
         """Waits until the elements show all `words`."""
         def shown():
-            time.sleep(0.05)  # the browser needs the CPU more
             text = self.text(selector)
             return text and all(word in text for word in words)
         try:

@@ -5,20 +5,21 @@ import {length, time} from './words.js';
 
 const limit = new Limit(3);
 
-function advice({next = '', command: line}) {
+function advice({next, command: line}) {
   if (!next) return null;
   const endsWithCommand = line && next.endsWith(line);
-  return h('p.next', h('span.soft', 'Next: '),
+  return h('p.detail.next', h('span.soft', 'Next: '),
     endsWithCommand ? [next.slice(0, -line.length), command(line)] : next);
 }
 
-function incident(one, nowMs) {
+/** The sentence has already told the first incident. */
+function incident(one, isFirst, nowMs) {
+  const lasts = `${length(nowMs - one.since_ms)}${one.drill ? `, caused by drill ${one.drill}` : ''}`;
   return h('li', {key: one.id},
-    h('p', mark(one.severity), h('b', one.pool || one.member || 'cluster'), ' ', one.what,
-      one.why && `: ${one.why}`, ' ',
-      h('span.soft', `since ${time(one.since_ms)}, for ${length(nowMs - one.since_ms)}`,
-        one.drill && `, by drill ${one.drill}`)),
-    h('ul.soft', (one.details ?? []).map(line => h('li', line))),
+    isFirst ? h('p.soft.detail', `For ${lasts}.`)
+      : h('p', mark(one.severity), h('b', one.subject), ` ${one.what}: ${one.why} `,
+        h('span.soft', `since ${time(one.since_ms)}, for ${lasts}`)),
+    h('ul.detail', one.details.map(line => h('li', line))),
     advice(one));
 }
 
@@ -32,23 +33,23 @@ function showSentence(level, sentence) {
   if (level !== 'idle' && byId('icon').getAttribute('href') !== icon) byId('icon').href = icon;
 }
 
-export function showAccount(feed, nowMs) {
+export function showAccount(feed) {
   const isOld = feed.problem !== null;
   document.body.classList.toggle('old', isOld);
   byId('old').hidden = !isOld || !feed.value;
   if (isOld) {
     showSentence('idle', 'The proxy does not answer');
-    show(byId('old'), mark('down'), `Old data: the proxy last answered at ${time(feed.heardMs)}, ` +
+    show(byId('old'), mark('down'), `Old data: the proxy last answered at ${time(feed.heardMs)} UTC, ` +
       `${length(Date.now() - feed.heardMs)} ago.`);
     show(byId('incidents'),
       h('p', `${location.host}: ${feed.problem}. The page keeps asking.`),
-      feed.value && h('p.soft', `Its last words: ${feed.value.account.headline}`));
+      feed.value && h('p.soft', `Its last answer was: ${feed.value.account.headline}`));
     return;
   }
   if (!feed.value) return;
-  const {state, headline, incidents} = feed.value.account;
+  const {state, headline, incidents, now_ms: nowMs} = feed.value.account;
   showSentence(state, headline);
   show(byId('incidents'),
-    incidents.length > 0 && h('ul', limit.take(incidents).map(one => incident(one, nowMs))),
+    incidents.length > 0 && h('ul', limit.take(incidents).map((one, i) => incident(one, i === 0, nowMs))),
     incidents.length > 0 && limit.button(incidents.length - limit.most));
 }

@@ -3,12 +3,17 @@ import {byId, h, show} from './dom.js';
 import {Limit, note, state, table} from './pieces.js';
 import {count, length} from './words.js';
 
+const SILENT_SECONDS = 5;
 const limit = new Limit(12);
 
-function conditionOf(row, incidents) {
-  const isDown = row.down || incidents.some(one => one.member === row.name);
-  if (!isDown) return state('well', row.state);
-  return state('down', row.last_contact == null ? 'down' : `down ${length(1000 * row.last_contact)}`);
+const isDown = row => row.down_seconds != null;
+
+function conditionOf(row) {
+  if (isDown(row)) return state('down', `down ${length(1000 * row.down_seconds)}`);
+  if (row.last_contact > SILENT_SECONDS) {
+    return state('degraded', `${row.state}, silent for ${length(1000 * row.last_contact)}`);
+  }
+  return state('well', row.state);
 }
 
 function standing(cluster) {
@@ -23,7 +28,7 @@ function standing(cluster) {
     h('span.soft', `This is ${cluster.role} ${cluster.member}, at epoch ${cluster.epoch}.`)];
 }
 
-export function showCluster({cluster, account}, members) {
+export function showCluster({cluster}, members) {
   const view = byId('cluster-view');
   if (cluster.role === 'alone') {
     return show(view, note('This proxy runs alone. With a [cluster], several proxies agree on the ' +
@@ -37,11 +42,11 @@ export function showCluster({cluster, account}, members) {
     cells: [
       [h('b', row.name), row.address && h('p.soft.small', row.address)],
       row.zone || '–',
-      isFromLeader ? conditionOf(row, account.incidents) : state('idle', row.role),
+      isFromLeader ? conditionOf(row) : state('idle', row.role),
       count(row.behind),
       row.epoch == null ? '–' : row.epoch < newest ? state('degraded', row.epoch) : row.epoch]});
   if (!isFromLeader) all = cluster.proxies ?? [];
-  if (all.length > limit.first) all = [...all].sort((a, b) => !!b.down - !!a.down);
+  if (all.length > limit.first) all = [...all].sort((a, b) => isDown(b) - isDown(a));
   show(view, h('p', standing(cluster)),
     all.length > 0 && table(['Member', 'Zone', 'State', '#Lag', '#Epoch'], limit.take(all).map(rowOf)),
     limit.button(all.length - limit.most),

@@ -1,9 +1,12 @@
 // The token, and the names of keys, which only its owner may see.
 import {byId, h, show} from './dom.js';
 import {unlockButton} from './drills.js';
-import {note, table} from './pieces.js';
+import {Limit, note, table} from './pieces.js';
 import {Feed, ask, token} from './proxy.js';
-import {bytes, count} from './words.js';
+import {bytes, count, percent} from './words.js';
+
+const hotLimit = new Limit(8);
+const largeLimit = new Limit(8);
 
 const feed = new Feed(3000, async () => {
   if (!token.get()) return null;
@@ -45,10 +48,27 @@ export function watchToken() {
   feed.refresh();
 }
 
+/** Returns a table of the list `name` of all pools, descending by the field `measure`. */
+function ranking(name, measure, limit, headings, cellsOf, ifEmpty) {
+  const all = feed.value.pools.flatMap(pool => (pool[name] ?? []).map(one => ({...one, pool: pool.name})));
+  all.sort((a, b) => b[measure] - a[measure]);
+  const rows = limit.take(all).map(
+    one => ({key: `${one.pool} ${one.key}`, cells: [h('code', one.key), one.pool, ...cellsOf(one)]}));
+  return h('div', rows.length > 0 ? table(headings, rows) : note(ifEmpty),
+    limit.button(all.length - limit.most));
+}
+
 export function showKeys() {
   show(byId('lock-state'), token.get() ? 'With the token' : 'Read-only');
   if (!token.get()) {
     return show(byId('keys-view'), h('p.controls',
       h('span.soft', 'The names of keys are shown only with the token.'), unlockButton('Enter the token')));
   }
+  if (feed.problem) return show(byId('keys-view'), note(`No answer about keys: ${feed.problem}.`));
+  if (!feed.value) return show(byId('keys-view'));
+  show(byId('keys-view'), h('div.keys',
+    ranking('hot_keys', 'rate', hotLimit, ['Hot key', 'Pool', '#Requests/s', '#Share'],
+      one => [count(one.rate), percent(one.share)], 'No key was used in the last minute.'),
+    ranking('large_keys', 'bytes', largeLimit, ['Large key', 'Pool', 'Command', '#Size'],
+      one => [one.command, bytes(one.bytes)], 'No large key was seen in the last minute.')));
 }

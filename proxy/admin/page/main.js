@@ -17,21 +17,15 @@ const history = new Feed(2000, () => ask('history'));
 const members = new Feed(2000, () => ask('members'));
 const drills = new Feed(3000, () => ask('drills'));
 
-/** Returns the proxy's time, which stands still while the proxy does not answer. */
-function proxyNowMs() {
-  return status.heardMs + (timeline.value ? timeline.value.now_ms - timeline.heardMs : 0);
-}
-
 function draw() {
-  const nowMs = proxyNowMs();
-  showAccount(status, nowMs);
+  showAccount(status);
   const now = status.value;
   if (!now) return;
   const {name, member} = now.cluster;
   show(byId('identity'), `${now.version} · `, member ? `${member} in cluster ${name}` : location.host);
   const backends = now.pools.flatMap(pool => describeBackends(pool, now.account.incidents));
   showPools(now, history.value);
-  showBackends(backends, nowMs);
+  showBackends(backends, now.account.now_ms);
   showRing(now, backends);
   showCluster(now, members);
   showTimeline(timeline.value);

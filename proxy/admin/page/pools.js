@@ -6,8 +6,8 @@ import {count, counted, latency} from './words.js';
 const SPAN_MS = 600_000;
 const limit = new Limit(12);
 
-/** Draws the newest value at the right edge. With `hasGaps`, a 0 means "nothing was measured". */
-function sparkline(values, stepMs, hasGaps) {
+/** Draws the newest value at the right edge. A null is a gap. */
+function sparkline(values, stepMs) {
   const top = Math.max(...values) || 1;
   const width = 100 * stepMs / SPAN_MS;
   let line = '';
@@ -22,7 +22,7 @@ function sparkline(values, stepMs, hasGaps) {
     run = [];
   };
   values.forEach((value, i) => {
-    if (value == null || (hasGaps && value === 0)) return endRun();
+    if (value == null) return endRun();
     run.push({x: 100 - (values.length - i) * width, y: (100 - 96 * value / top).toFixed(1)});
   });
   endRun();
@@ -36,7 +36,7 @@ function figure(label, now, format, values = [], stepMs) {
   return h('div.figure', {class: tone},
     h('p', h('b', format(now)), h('span.soft.small', label),
       highest > 0 && h('span.soft.small.highest', `max ${format(highest)}`)),
-    sparkline(values, stepMs, format === latency));
+    sparkline(values, stepMs));
 }
 
 function conditionOf(pool, incidents) {

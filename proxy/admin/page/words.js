@@ -1,10 +1,11 @@
 // Numbers and times as text. A value that is not known is a dash.
 
 const NONE = '–';
+const DAY_MS = 86_400_000;
 const whole = new Intl.NumberFormat('en', {maximumFractionDigits: 0});
 const brief = new Intl.NumberFormat('en', {maximumSignificantDigits: 2});
-const clock = new Intl.DateTimeFormat('en-GB', {timeStyle: 'medium'});
-const calendar = new Intl.DateTimeFormat('en-GB', {day: 'numeric', month: 'short'});
+const clock = new Intl.DateTimeFormat('en-GB', {timeStyle: 'medium', timeZone: 'UTC'});
+const calendar = new Intl.DateTimeFormat('en-GB', {day: 'numeric', month: 'short', timeZone: 'UTC'});
 
 export const count = value => value == null ? NONE : (value < 10 ? brief : whole).format(value);
 export const counted = (value, thing) => `${count(value)} ${thing}${value === 1 ? '' : 's'}`;
@@ -28,10 +29,10 @@ export function bytes(value) {
   return value < 2 ** 20 ? `${count(value / 1024)} KiB` : `${count(value / 2 ** 20)} MiB`;
 }
 
-/** Returns "14:00:03", with the day if that is not today. */
+/** Returns "14:00:03", with the day if that is not today. Times are in UTC, as in the log. */
 export function time(unixMs) {
   const date = new Date(unixMs);
   if (Number.isNaN(date.getTime())) return NONE;
-  const isToday = date.toDateString() === new Date().toDateString();
+  const isToday = Math.floor(unixMs / DAY_MS) === Math.floor(Date.now() / DAY_MS);
   return (isToday ? '' : `${calendar.format(date)} `) + clock.format(date);
 }

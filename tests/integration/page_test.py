@@ -1,0 +1,280 @@
+"""The page on the admin port and the HTML report of a drill, in Debian's chromium."""
+
+import http.client
+import json
+import os
+import re
+import unittest
+
+import harness
+from browser import Browser, Tab
+from cluster import ClusterTest
+from drills import Drill, running
+from harness import HOST, QUORATE, free_port, run, wait_until
+from resp import Resp
+
+MARKUP = "<img/src=x/onerror=alert(1)><b/id=planted>&amp;'\""
+# Adds markup and a long word to every text of every answer, except for the words that the page
+# compares or sends back. The configuration accepts no such names, but another release might.
+SPOIL_ANSWERS = """{
+  const parse = JSON.parse;
+  const kept = new Set(['state', 'severity', 'level', 'outcome', 'stage', 'role']);
+  JSON.parse = text => parse(text, function (key, value) {
+    const isKept = kept.has(key) || (key === 'name' && this.backends) || key === 'pool';
+    return typeof value === 'string' && !isKept ? value + %s : value;
+  });
+}""" % json.dumps(MARKUP + "W" * 120)
+# Returns the visible elements that reach beyond the right edge of the window.
+TOO_WIDE = """[document.documentElement.scrollWidth > innerWidth && 'the document',
+  ...[...document.querySelectorAll('body *')].filter(e => e.getBoundingClientRect().right > innerWidth + 1)
+    .map(e => e.outerHTML.slice(0, 100))].filter(Boolean).slice(0, 5)"""
+
+browser = None
+
+
+def setUpModule():
+    global browser
+    browser = Browser()
+    unittest.addModuleCleanup(browser.close)
+
+
+class PageTest(ClusterTest):
+    def open(self, url):
+        tab = Tab(browser, url)
+        self.addCleanup(tab.close)
+        return tab
+
+    def page(self, proxy):
+        tab = self.open(f"http://{proxy.admin}/")
+        tab.wait_for("#backends-view")
+        return tab
+
+    def token(self, proxy):
+        with open(self.path(f"quorate/admin-{proxy.admin.rsplit(':', 1)[1]}.token")) as file:
+            return file.read().strip()
+
+    def check_sound(self, tab):
+        """Checks the layout at both widths, and that the page has run no markup and had no error."""
+        for width in (360, 1600):
+            tab.resize(width)
+            self.assertEqual(tab.run(TOO_WIDE), [], width)
+        self.assertEqual(tab.run("document.querySelectorAll('img, #planted').length"), 0)
+        self.assertNotRegex(tab.text("body"), r"\b(undefined|NaN|null|Infinity)\b|\[object")
+        self.assertEqual(tab.errors(), [])
+
+    def wait_for_updates(self, tab):
+        """Waits until the page has fetched and drawn the status at least once more."""
+        tab.run("performance.clearResourceTimings()")
+        fetched = "performance.getEntriesByType('resource').filter(e => e.name.endsWith('/status')).length"
+        wait_until(lambda: tab.run(f"new Promise(done => setTimeout(() => done({fetched}), 100))") >= 2,
+                   "two updates", 40)
+
+    def test_the_sentence_follows_the_servers_and_the_members(self):
+        servers = [self.redis() for _ in range(3)]
+        members = self.found("abc", {"consistency": "quorum", "replicas": 3, "backends": [
+            {"address": server.address, "zone": f"zone-{i}"} for i, server in enumerate(servers)]})
+        tab = self.page(members[0])
+        tab.wait_for("#sentence", "All is well")
+        tab.wait_for("#cluster-view", "leads", "leader", "voter")
+        tab.wait_for("#backends-view", "zone-0", "zone-2", "in use")
+        client = Resp(members[0].proxy.address())
+        wait_until(lambda: client.ask_all([["GET", "k"]] * 100) and tab.texts("#pools .highest"), "a curve")
+        wait_until(lambda: tab.texts("#cluster td:last-child") == [str(members[0].standing()["epoch"])] * 3,
+                   "all members at one epoch")
+        self.check_sound(tab)
+
+        servers[0].kill()
+        servers[1].kill()
+        tab.wait_for("#sentence", "p refuses", "2 of 3")
+        wait_until(lambda: tab.text("#sentence").strip() == members[0].proxy.status()["account"]["headline"],
+                   "the sentence of the status")
+        self.assertIn("p refuses", tab.run("document.title"))
+        tab.wait_for("#incidents .command", "quorate ")
+        tab.wait_for(".backend.down", servers[0].address, servers[1].address, "since")
+        tab.wait_for("#timeline", servers[0].address)
+        members[2].kill()
+        tab.wait_for("#cluster .state.down", "down")
+        self.check_sound(tab)
+
+    def test_the_page_says_that_it_is_old_and_recovers(self):
+        proxy, servers = self.redis_pool(1)
+        tab = self.page(proxy)
+        proxy.end()
+        tab.wait_for("#sentence", "The proxy does not answer")
+        tab.wait_for("#old", "Old data")
+        self.assertIn(servers[0].address, tab.text("#backends-view"))
+        again = self.quorate_with(proxy.config)
+        tab.wait_for("#sentence", "All is well")
+        self.assertTrue(tab.run("document.getElementById('old').hidden"))
+        again.freeze()
+        tab.wait_for("#account", "The proxy does not answer", "no answer within")
+
+    def test_the_keyboard_finds_a_key_and_updates_take_nothing_away(self):
+        proxy, servers = self.redis_pool(3, on_eject="rehash", hash_tag="{}")
+        tab = self.page(proxy)
+        for key in ["user:1", "a b+c&d=#%", "cart:{7}:é", MARKUP]:
+            tab.type("#key", key)
+            tab.wait_for("#where", key)
+            done = run(QUORATE, "ring", "where", key, "--admin", proxy.admin, "-o", "json")
+            address = json.loads(done.stdout)[0]["address"]
+            self.assertEqual(tab.texts("#where .holder"), [address])
+        heir = re.search(r"The key goes to ([\d.:]+),", tab.text("#where")).group(1)
+
+        tab.resize(360, 400)
+        tab.run("""getSelection().selectAllChildren(document.querySelector('#backends-view code'));
+                   document.getElementById('ring').scrollIntoView()""")
+        top = "Math.round(document.getElementById('ring').getBoundingClientRect().top)"
+        before = tab.run(top)
+        next(server for server in servers if server.address == address).kill()
+        tab.wait_for("#where .holder", heir)
+        tab.wait_for("#incidents", address)
+        self.assertEqual(tab.run("[getSelection().toString(), document.activeElement.id]"),
+                         [servers[0].address, "key"])
+        self.assertAlmostEqual(tab.run(top), before, delta=2)
+        self.check_sound(tab)
+
+    def test_of_1000_backends_the_sick_come_first_and_the_page_stays_small(self):
+        server = self.redis()
+        backends = [{"address": server.address, "name": f"server-{i}", "zone": f"zone-{i % 3}"}
+                    for i in range(1000)]
+        for sick in (500, 998):
+            backends[sick]["address"] = f"{HOST}:{free_port()}"
+        proxy = self.quorate({"p": {"backends": backends, "probe_interval": "20s", "probe_timeout": "20s"}},
+                             workers=1)
+        tab = self.page(proxy)
+        tab.wait_for("#backends-count", "1,000 backends, 2 need attention")
+        self.assertEqual(tab.texts(".backend code")[:2], [backends[500]["address"], backends[998]["address"]])
+        tab.wait_for("#ring-view", "1,000")
+        self.assertLess(tab.run("document.querySelectorAll('*').length"), 2000)
+        self.check_sound(tab)
+
+        shown = len(tab.texts(".backend"))
+        tab.tab_to("#backends .more")
+        tab.press("Enter")
+        wait_until(lambda: len(tab.texts(".backend")) > shown, "more backends")
+        self.wait_for_updates(tab)
+        self.assertTrue(tab.run("document.activeElement.matches('#backends .more')"))
+        tab.type("#filter", "SERVER-777")
+        tab.wait_for("#backends-count", "1 found")
+        self.assertIn("server-777", tab.text(".backend"))
+
+    def test_a_drill_is_shown_and_stopped_and_no_name_becomes_markup(self):
+        servers = [self.redis() for _ in range(2)]
+        proxy = self.quorate({"p": {"backends": [
+            {"address": server.address, "name": f"{i}{MARKUP}", "zone": MARKUP} for i, server in enumerate(servers)]}})
+        tab = self.page(proxy)
+        with Drill(proxy, title=f"title {MARKUP}", by=f"by {MARKUP}") as drill:
+            drill.fault("dead", 600, backends=[servers[0].address])
+            tab.wait_for("#running", f"Drill {drill.number} is running", f"title {MARKUP}", f"by {MARKUP}",
+                         servers[0].address, "quorate drill stop")
+            tab.wait_for("#incidents", f"caused by drill {drill.number}")
+            tab.wait_for("#backends-view", f"0{MARKUP}")
+            self.assertEqual(tab.texts(".stop"), [])
+            self.check_sound(tab)
+
+            tab.tab_to("#running button")
+            tab.press("Enter")
+            tab.type("#token", "wrong")
+            tab.press("Enter")
+            tab.wait_for("#token-problem", "refuses this token")
+            tab.type("#token", self.token(proxy))
+            tab.press("Enter")
+            tab.wait_for(".stop", "Stop the drill")
+            self.assertEqual(tab.run("[localStorage.length, document.cookie]"), [0, ""])
+            self.assertEqual(self.page(proxy).text("#lock-state"), "Read-only")
+            tab.tab_to(".stop")
+            tab.press("Enter")
+            wait_until(lambda: running(proxy) is None, "the drill to stop")
+        tab.wait_for("#sentence", "All is well")
+
+        client = Resp(proxy.address())
+
+        def key_is_shown():
+            client.ask_all([["SET", MARKUP, "x" * 100_000], *[["STRLEN", MARKUP]] * 300])
+            return tab.text("#keys-view").count("onerror=alert(1)") >= 2
+        wait_until(key_is_shown, "a hot and large key", 60)
+        self.assertEqual([error for error in tab.errors() if "401" not in error], [])
+
+    def test_no_text_of_any_answer_becomes_markup_or_breaks_the_layout(self):
+        servers = [self.redis() for _ in range(4)]
+        (member,) = self.found("a", {"consistency": "quorum", "replicas": 3, "backends": [
+            {"address": server.address, "zone": "z"} for server in servers]})
+        tab = self.open("about:blank")
+        tab.call("Page.addScriptToEvaluateOnNewDocument", source=SPOIL_ANSWERS)
+        tab.go(f"http://{member.admin}/")
+        with Drill(member):
+            servers[0].kill()
+            tab.type("#key", "k")
+            for part in ("identity", "incidents", "running", "pools-view", "backends-view", "where", "ring-view",
+                         "cluster-view", "timeline-view", "drills-view"):
+                tab.wait_for(f"#{part}", MARKUP)
+            self.check_sound(tab)
+
+    def test_the_report_of_a_drill_is_one_file_with_plots(self):
+        proxy, servers = self.redis_pool(2)
+        scenario = self.write("drill.toml", f"""
+            title = {json.dumps(MARKUP)}
+            [[step]]
+            backend = "{servers[0].address}"
+            dead = true
+            for = "1s"
+            """)
+        client = Resp(proxy.address())
+        client.ask("CLIENT", "SETNAME", MARKUP)
+        command = self.spawn([QUORATE, "drill", "run", scenario, "--yes", "--warm-up", "1s", "--max-lost", "0",
+                              "--out", self.folder, "--admin", proxy.admin], self.path("drill.log"), env=self.env)
+        wait_until(lambda: client.ask_all([["GET", f"k{i}"] for i in range(20)]) and not command.runs(),
+                   "the drill to end", 90)
+        self.assertTrue(os.path.exists(self.path("drill-1.json")), command.log())
+        with open(self.path("drill-1.json")) as file:
+            report = json.load(file)
+
+        tab = self.open("file://" + self.path("drill-1.html"))
+        text = tab.text("main").replace("\xa0", " ")
+        (pool,) = report["pools"]
+        for sentence in [report["title"], report["verdict"].upper(), *report["reasons"],
+                         *(one["text"] for one in report["lines"] + pool["lines"] + report["events"]),
+                         *(one["found"] for one in pool["expectations"])]:
+            self.assertIn(" ".join(sentence.split()), text)
+        self.assertIn(MARKUP, tab.text("h1"))
+        self.assertEqual(tab.texts(".plots h3"), ["Real clients", "Canaries"])
+        self.assertEqual(tab.run("[...document.querySelectorAll('.fault')].filter(e => e.getBBox().width > 0).length"), 6)
+        self.assertEqual(tab.run("performance.getEntriesByType('resource').length"), 0)
+        self.check_sound(tab)
+        colours = []
+        for scheme, media in [("light", ""), ("dark", ""), ("dark", "print")]:
+            tab.prefer(scheme, media)
+            colours.append(tab.run("getComputedStyle(document.body).color"))
+        self.assertEqual((colours[0] == colours[1], colours[0] == colours[2]), (False, True))
+
+        # The page links to the same report.
+        tab = self.page(proxy)
+        tab.wait_for("#drills-view a", MARKUP)
+        tab.go(tab.run("document.querySelector('#drills-view a').href"))
+        self.assertEqual(tab.text("main").replace("\xa0", " "), text)
+        self.check_sound(tab)
+
+    def test_the_port_serves_several_tabs_and_guards_the_page(self):
+        proxy, _ = self.redis_pool(1)
+        tabs = [self.page(proxy) for _ in range(3)]
+        for tab in tabs:
+            tab.wait_for("#sentence", "All is well")
+            self.assertEqual(tab.errors(), [])
+        # One connection serves all requests.
+        connection = http.client.HTTPConnection(proxy.admin)
+        self.addCleanup(connection.close)
+        connection.connect()
+        first = connection.sock
+        for path, status in [("/", 200), ("/favicon.ico", 200), ("/page/main.js", 200), ("/page/", 404),
+                             ("/page/../../etc/passwd", 404), ("/drills/1.html", 404), ("/drills/.html", 404)]:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            response.read()
+            self.assertEqual((response.status, response.getheader("X-Content-Type-Options")), (status, "nosniff"))
+            self.assertRegex(response.getheader("Content-Security-Policy"), "default-src 'none'.*frame-ancestors 'none'")
+        self.assertIs(connection.sock, first)
+        self.assertEqual(tabs[0].run("try { document.body.innerHTML = 'x' } catch (error) { error.name }"), "TypeError")
+
+
+if __name__ == "__main__":
+    harness.main()
