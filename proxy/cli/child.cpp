@@ -12,6 +12,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstring>
+#include <filesystem>
 #include <thread>
 #include <utility>
 
@@ -64,6 +65,10 @@ bool Child::runs() {
   return pid_ != 0;
 }
 
+void Child::signal(int number) {
+  if (runs()) ::kill(pid_, number);
+}
+
 void Child::end(int patience_ms) {
   if (!runs()) return;
   ::kill(pid_, SIGTERM);
@@ -77,6 +82,11 @@ void Child::end(int patience_ms) {
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }
+}
+
+std::string own_program() {
+  std::error_code ignored;
+  return std::filesystem::read_symlink("/proc/self/exe", ignored);
 }
 
 uint16_t free_port(uint16_t wanted) {

@@ -25,6 +25,7 @@ class Child {
   pid_t pid() const { return pid_; }
   /// Returns true until the child has exited.
   bool runs();
+  void signal(int number);
   /// Sends SIGTERM, then SIGKILL if the child still runs after `patience_ms`.
   void end(int patience_ms);
 
@@ -33,6 +34,9 @@ class Child {
 
   pid_t pid_;  // 0 once the child is reaped
 };
+
+/// Returns the path of this program.
+std::string own_program();
 
 /// Returns the first free loopback port from `wanted` on, or 0.
 uint16_t free_port(uint16_t wanted);

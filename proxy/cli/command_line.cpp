@@ -16,7 +16,7 @@
 #include "proxy/cli/drill_options.h"
 #include "proxy/cli/import_command.h"
 #include "proxy/cli/output_form.h"
-#include "proxy/cli/playground_command.h"
+#include "proxy/cli/playground/playground_command.h"
 #include "proxy/cli/recover_command.h"
 #include "proxy/cli/reload_command.h"
 #include "proxy/cli/ring_command.h"
@@ -349,11 +349,22 @@ void add_voter_key_command(CLI::App& member, std::string& file, int& result) {
 }
 
 void add_playground_command(CLI::App& app, PlaygroundOptions& options, int& result) {
-  auto* playground =
-      app.add_subcommand("playground", "try quorate: start local servers with a proxy in front");
+  auto* playground = app.add_subcommand(
+      "playground", "try quorate: kill local servers and proxies under a checked load");
+  playground
+      ->add_option_function<std::string>(
+          "--for",
+          [&options](const std::string& text) {
+            const auto length = config::parse_duration(text);
+            if (!length.ok()) throw CLI::ValidationError("--for", length.error());
+            options.length = length.value();
+          },
+          "end after this time, such as 30s")
+      ->type_name("TIME");
+  playground->add_flag("--tour", options.tour, "press each key in turn, and then end");
   playground->add_option("--ready-file", options.ready_file,
                          "write the pids and addresses here as JSON once everything is ready");
-  playground->add_flag("--json", options.json, "print the addresses as JSON");
+  playground->add_flag("--json", options.json, "print only the addresses, as JSON");
   playground->callback([&] { result = run_playground(options, std::cout, std::cerr); });
 }
 

@@ -1,15 +1,23 @@
-"""`quorate playground` shows a command going through each kind of pool. Every suggested command
-works as printed, and the playground leaves nothing behind.
+"""`quorate playground` loses no write, whichever key is pressed. Every suggested command works as
+printed, and the playground leaves nothing behind: no process, and no change of the terminal.
 """
 
+import fcntl
 import json
 import os
+import pty
 import re
+import select
 import shlex
 import signal
+import subprocess
+import termios
 
 import harness
 from harness import QUORATE, run, wait_until
+
+SCORE = r"writes acknowledged ([\d,]+)   lost (\d+)   longest pause [\d,]+ ms"
+FOUND = "Every acknowledged write was looked for, and found.\n"
 
 
 def lives(pid):
@@ -17,8 +25,13 @@ def lives(pid):
     try:
         with open(f"/proc/{pid}/stat") as file:
             return file.read().rsplit(") ", 1)[1][0] not in "ZX"
-    except FileNotFoundError:
+    except (FileNotFoundError, ProcessLookupError):
         return False
+
+
+def pids(facts):
+    kinds = ("proxies", "sessions_servers", "redis_servers", "memcached_servers")
+    return [one["pid"] for kind in kinds for one in facts[kind]]
 
 
 class Playground(harness.Test):
@@ -26,44 +39,88 @@ class Playground(harness.Test):
         ready = self.path("ready.json")
         child = self.spawn([QUORATE, "playground", "--ready-file", ready, *options],
                            self.path("playground.log"), env=self.env)
-        wait_until(lambda: os.path.exists(ready) or not child.runs(), "the playground", 60)
-        self.assertTrue(child.runs(), child.log())
-        with open(f"/proc/{child.pid}/task/{child.pid}/children") as file:
-            processes = [int(pid) for pid in file.read().split()]
-        self.assertEqual(len(processes), 7)  # three servers of each kind, and the proxy
-        return child, processes
+        wait_until(lambda: os.path.exists(ready) or not child.runs(), "the playground", 120)
+        self.assertTrue(os.path.exists(ready), child.log())
+        with open(ready) as file:
+            return child, json.load(file)
 
-    def test_it_shows_a_command_through_each_and_what_it_says_to_type_next_works(self):
-        child, _ = self.playground()
-        shown = child.log()
-        self.assertIn("  > SET greeting hello\n    +OK\n  > GET greeting\n    $5\n    hello\n", shown)
-        self.assertIn("    STORED\n  > get greeting\n    VALUE greeting 0 5\n    hello\n    END\n", shown)
-        lines = re.findall(r"^  (\S.*)$", shown.split("Try next:\n")[1], re.MULTILINE)
-        said = {}
+    def test_what_it_says_to_type_next_works_and_control_c_ends_all_of_it(self):
+        child, facts = self.playground()
+        lines = child.log().split("Try next:\n")[1].split("\n\n")[0].splitlines()
+        said = []
         for line in lines:
             words = shlex.split(line, comments=True)
-            done = run(*words)
-            self.assertEqual(done.returncode, 0, f"{line}\n{done.stderr}")
-            said[words[0] + " " + words[3 if words[0] == "redis-cli" else 1]] = done.stdout
-        self.assertEqual(said["redis-cli MSET"], "OK\n")
-        self.assertEqual(said["redis-cli MGET"], "1\n2\n3\n")
-        self.assertIn("hello", said[next(name for name in said if name.startswith("memccat"))])
-        self.assertIn("greeting", said[QUORATE + " ring"])
-        self.assertEqual({pool["name"] for pool in json.loads(said["curl -s"])["pools"]},
-                         {"cache", "pages"})
-
-    def test_control_c_ends_all_of_it(self):
-        child, processes = self.playground()
+            done = run(*words, *(["--dry-run"] if "drill" in words else []), env=self.env)
+            self.assertEqual(done.returncode, 0, f"{line}\n{done.stdout}{done.stderr}")
+            said.append(done.stdout)
+        self.assertEqual(said[:2], ["1\n", "OK\n"])
+        self.assertIn("curr_items", said[2])
+        self.assertIn("sessions", said[3])
+        self.assertIn("2 of 3 copies", said[4])
         child.signal(signal.SIGINT)
         self.assertEqual(child.process.wait(60 * harness.PATIENCE), 0)
-        self.assertEqual([pid for pid in processes if lives(pid)], [])
+        self.assertEqual([pid for pid in pids(facts) if lives(pid)], [])
+        self.assertFalse(os.path.exists(facts["config"]))
+
+    def test_the_tour_kills_and_cuts_and_loses_nothing(self):
+        child, _ = self.playground("--tour")
+        self.assertEqual(child.process.wait(600 * harness.PATIENCE), 0, child.log())
+        shown = child.log()
+        for told in (r"server \d is out", r"server \d is in use again", r"k: ", r"p: ", r"z: ", r"n: "):
+            self.assertRegex(shown, told)
+        acknowledged, lost = re.findall(SCORE, shown)[-1]
+        self.assertGreater(int(acknowledged.replace(",", "")), 0)
+        self.assertEqual(lost, "0")
+        self.assertTrue(shown.endswith(FOUND), shown)
+
+    def test_it_ends_by_itself(self):
+        child, facts = self.playground("--for", "1s")
+        self.assertEqual(child.process.wait(60 * harness.PATIENCE), 0, child.log())
+        self.assertNotIn("\x1b", child.log())
+        self.assertEqual([pid for pid in pids(facts) if lives(pid)], [])
 
     def test_killed_it_leaves_no_orphan(self):
-        child, processes = self.playground("--json")
-        facts = json.loads(child.log())
-        self.assertEqual(len(facts["redis_servers"] + facts["memcached_servers"]), 6)
+        child, facts = self.playground("--json")
+        self.assertEqual(json.loads(child.log()), facts)
+        self.assertEqual(len(pids(facts)), 12)
         child.kill()
-        wait_until(lambda: not any(lives(pid) for pid in processes), "its children to end")
+        wait_until(lambda: not any(lives(pid) for pid in pids(facts)), "its children to end")
+
+    def test_a_terminal_gets_a_screen_with_keys_and_is_restored(self):
+        ours, its = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, its)
+        before = termios.tcgetattr(its)
+
+        def take_terminal():
+            harness.die_with_parent()
+            fcntl.ioctl(0, termios.TIOCSCTTY, 0)
+
+        process = subprocess.Popen([QUORATE, "playground"], stdin=its, stdout=its, stderr=its,
+                                   start_new_session=True, preexec_fn=take_terminal,
+                                   env={**self.env, "TERM": "xterm"})
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        shown = bytearray()
+
+        def shows(pattern):
+            while select.select([ours], [], [], 0)[0]:
+                shown.extend(os.read(ours, 65536))
+            return re.search(pattern, shown.decode(errors="replace"))
+
+        def press_until(key, pattern):
+            """On a slow machine a server may be out for a moment, and then a key is refused."""
+            if not shows(pattern):
+                os.write(ours, key)
+            return shows(pattern)
+
+        wait_until(lambda: shows(SCORE) and shows("k kill a server"), "the screen", 120)
+        wait_until(lambda: press_until(b"k", r"\d dead"), "a dead server", 60)
+        wait_until(lambda: press_until(b"k", "a majority must stay"), "a refused key", 60)
+        os.write(ours, b"q")
+        wait_until(lambda: shows(r"(?s)\x1b\[\?1049l.*" + SCORE), "the result", 60)
+        self.assertEqual(process.wait(60 * harness.PATIENCE), 0, shown)
+        self.assertEqual(termios.tcgetattr(its), before)
 
 
 if __name__ == "__main__":

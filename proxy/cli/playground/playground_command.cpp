@@ -1,0 +1,185 @@
+#include "proxy/cli/playground/playground_command.h"
+
+#include <chrono>
+#include <csignal>
+#include <cstdlib>
+#include <deque>
+#include <ostream>
+#include <sstream>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/playground/addresses.h"
+#include "proxy/cli/playground/game.h"
+#include "proxy/cli/playground/terminal.h"
+#include "proxy/cli/playground/tour.h"
+#include "proxy/exit_code.h"
+#include "proxy/io/clock.h"
+#include "proxy/process/ready_file.h"
+
+namespace quorate::cli {
+
+namespace playground {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr base::Duration kStartPatience = 120s;
+constexpr base::Duration kLookInterval = 200ms;
+constexpr base::Duration kScoreInterval = 2s;  ///< where there is no terminal
+constexpr size_t kStoryLines = 200;
+
+volatile std::sig_atomic_t asked_to_stop = 0;
+
+/// Returns an error message, or "". Also returns "" after a signal.
+std::string wait_until_ready(Fleet& fleet, Lookout& lookout) {
+  const base::Instant until = io::monotonic_now() + kStartPatience;
+  while (asked_to_stop == 0 && !(lookout.are_all_ready() && lookout.look({}).is_whole)) {
+    for (size_t index = 0; index < fleet.processes().size(); ++index) {
+      if (!fleet.runs(index)) return "a process has ended; its log:\n" + fleet.log_of(index);
+    }
+    if (io::monotonic_now() > until) {
+      return "the proxies did not become ready; the log of a:\n" + fleet.log_of(Fleet::kServers);
+    }
+    std::this_thread::sleep_for(50ms);
+  }
+  return {};
+}
+
+/// The page and the commands use proxy a. So a should not lead, or the key p kills it first.
+void spare_first_proxy(Lookout& lookout) {
+  if (!lookout.look({}).actors[Fleet::kServers].leads) return;
+  std::ostringstream ignored;
+  admin_post(lookout.admin(), "/api/v1/change", R"({"do":"member transfer-leader","name":"b"})",
+             ignored);
+}
+
+CanaryOptions load_for(const Fleet& fleet) {
+  CanaryOptions load{.pool = "sessions", .key_prefix = "load:", .checks_linearizability = true};
+  for (const Fleet::Proxy& proxy : fleet.proxies()) {
+    load.listeners.push_back(loopback(proxy.sessions));
+  }
+  return load;
+}
+
+/// Shows the game on a terminal's screen, or as plain lines.
+class Display {
+ public:
+  Display(const PlaygroundOptions& options, const Fleet& fleet, Terminal& terminal,
+          std::ostream& lines)
+      : options_(options), fleet_(fleet), terminal_(terminal), lines_(lines) {
+    if (terminal_.has_screen() || options_.json) return;
+    lines_ << "quorate playground: 3 proxies, 7 Redis servers, 2 memcached servers\n\n"
+           << "The page: " << page(0) << "\n\nTry next:\n";
+    for (const std::string& line : hint_lines(hints_for(fleet_, 0, options_.program))) {
+      lines_ << "  " << line << "\n";
+    }
+    lines_ << "\nKeys, from standard input (--tour presses them in turn):\n  " << kKeysLine
+           << "\n  " << kOtherKeysLine << "\n"
+           << std::endl;
+  }
+
+  void show(Game& game, size_t source_zone, base::Instant now) {
+    const Scene& scene = game.scene();
+    for (std::string& line : game.take_story()) {
+      if (!terminal_.has_screen()) lines_ << line << std::endl;
+      story_.push_back(std::move(line));
+      if (story_.size() > kStoryLines) story_.pop_front();
+    }
+    if (terminal_.has_screen()) {
+      const size_t zone = scene.actors[Fleet::kServers].runs ? 0 : source_zone;
+      terminal_.draw(
+          render_screen({scene, page(zone), hints_for(fleet_, zone, options_.program), story_},
+                        terminal_.rows(), std::getenv("NO_COLOR") == nullptr));
+    } else if (now >= next_score_) {
+      next_score_ = now + kScoreInterval;
+      lines_ << score_line(scene.load) << "   " << scene.headline << std::endl;
+    }
+  }
+
+ private:
+  std::string page(size_t zone) const {
+    return "http://" + loopback(fleet_.proxies()[zone].admin) + "/";
+  }
+
+  const PlaygroundOptions& options_;
+  const Fleet& fleet_;
+  Terminal& terminal_;
+  std::ostream& lines_;
+  std::deque<std::string> story_;
+  base::Instant next_score_{};
+};
+
+/// Returns an error message, or "" when the user or the time has ended the game.
+std::string play(const PlaygroundOptions& options, const Fleet& fleet, const Lookout& lookout,
+                 Game& game, std::ostream& lines) {
+  Terminal terminal(lines, !options.json);
+  Display display(options, fleet, terminal, lines);
+  if (!options.ready_file.empty()) {
+    const std::string why = process::write_ready_file(options.ready_file, addresses_json(fleet));
+    if (!why.empty()) return "cannot write the ready file " + options.ready_file + ": " + why;
+  }
+  base::Instant now = io::monotonic_now();
+  const base::Instant end = options.length ? now + *options.length : base::kNever;
+  Tour tour(now);
+  for (; asked_to_stop == 0 && now < end; now = io::monotonic_now()) {
+    display.show(game, lookout.source(), now);
+    std::optional<char> key = terminal.wait_for_key(kLookInterval);
+    if (!key && options.tour) key = tour.next_key(game.scene(), now);
+    if (key == 'q') break;
+    if (key) game.press(*key);
+    game.look();
+  }
+  display.show(game, lookout.source(), {});
+  return {};
+}
+
+/// Returns the exit code.
+int print_result(const drill::Findings& load, std::ostream& lines) {
+  lines << score_line(load) << "\n";
+  for (const drill::LostWrite& write : load.lost_writes) lines << "lost: " << write.command << "\n";
+  if (load.unchecked > 0) {
+    lines << load.unchecked << " of these writes could not be checked: their keys did not answer\n";
+  } else if (load.lost == 0) {
+    lines << "Every acknowledged write was looked for, and found.\n";
+  }
+  if (load.linearizable == false) lines << "not linearizable: " << load.violation << "\n";
+  return load.lost == 0 && load.linearizable != false ? kExitOk : kExitDeviated;
+}
+
+}  // namespace
+
+}  // namespace playground
+
+int run_playground(const PlaygroundOptions& options, std::ostream& out, std::ostream& err) {
+  using namespace playground;
+  for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE}) {
+    std::signal(number, [](int) { asked_to_stop = 1; });
+  }
+  const auto fail = [&err](const std::string& why) {
+    err << "quorate playground: " << why << "\n";
+    return kExitFailed;
+  };
+  Fleet fleet;
+  Lookout lookout(fleet);
+  std::string why = fleet.start();
+  if (why.empty()) why = wait_until_ready(fleet, lookout);
+  if (!why.empty()) return fail(why);
+  if (asked_to_stop != 0) return kExitOk;
+  spare_first_proxy(lookout);
+  auto load = Canaries::start(load_for(fleet));
+  if (!load.ok()) return fail(load.error());
+
+  if (options.json) out << addresses_json(fleet) << std::flush;
+  std::ostream nowhere(nullptr);
+  std::ostream& lines = options.json ? nowhere : out;
+  Game game(fleet, lookout, *load.value());
+  why = play(options, fleet, lookout, game, lines);
+  if (!why.empty()) return fail(why);
+  return print_result(load.value()->finish(5s), lines);
+}
+
+}  // namespace quorate::cli
