@@ -15,7 +15,7 @@ option(QUORATE_TESTS "build the tests" ON)
 option(QUORATE_FUZZ "build the libFuzzer targets (clang only)" OFF)
 option(QUORATE_BY_FOLDER "compile each folder as one unit, for a faster full build" OFF)
 option(QUORATE_LARGE_UNITS "with QUORATE_BY_FOLDER: also merge related folders" OFF)
-option(QUORATE_PCH "with QUORATE_BY_FOLDER: precompile the standard headers; no ccache" OFF)
+option(QUORATE_PCH "with QUORATE_BY_FOLDER: precompile proxy/precompiled.h; no ccache" OFF)
 set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 
 find_program(CCACHE ccache)
@@ -65,10 +65,8 @@ pkg_check_modules(LIBMEMCACHED REQUIRED IMPORTED_TARGET libmemcached)
 
 if(QUORATE_PCH)
   file(CONFIGURE OUTPUT empty.cpp CONTENT "")
-  add_library(standard_headers OBJECT ${CMAKE_BINARY_DIR}/empty.cpp)
-  target_precompile_headers(standard_headers PRIVATE <algorithm> <charconv> <chrono> <deque>
-    <functional> <map> <memory> <mutex> <optional> <ranges> <set> <span> <sstream>
-    <string> <unordered_map> <unordered_set> <variant> <vector>)
+  add_library(precompiled_headers OBJECT ${CMAKE_BINARY_DIR}/empty.cpp)
+  target_precompile_headers(precompiled_headers PRIVATE proxy/precompiled.h)
 endif()
 
 # Headers and templates take most of the compile time, so the sources of a folder are compiled as one
@@ -82,11 +80,12 @@ function(quorate_by_folder target)
     cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE folder)
     cmake_path(GET folder PARENT_PATH folder)
     cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${CMAKE_SOURCE_DIR})
-    string(REGEX REPLACE "^proxy/redis/.*" proxy/redis folder ${folder})
-    string(REGEX REPLACE "^proxy/process/.*" proxy/process folder ${folder})
+    string(REGEX REPLACE "^(proxy/(admin|cli|control|drill|member|process|redis))/.*" "\\1" folder
+           ${folder})
+    string(REGEX REPLACE "^(tests/unit/proxy/[a-z]+)/.*" "\\1" folder ${folder})
     if(QUORATE_LARGE_UNITS)
       string(REGEX REPLACE "^(backends/io|proxy/(admin|io|member|process))$" server folder ${folder})
-      string(REGEX REPLACE "^proxy/(session|relay|redis|memcached)$" data_path folder ${folder})
+      string(REGEX REPLACE "^proxy/(session|relay|redis|memcached.*)$" data_path folder ${folder})
       string(REGEX REPLACE "^proxy/(cli|config)$" command_line folder ${folder})
       string(REGEX REPLACE "^(consensus|backends)/.*" "\\1" folder ${folder})
     endif()
@@ -96,7 +95,7 @@ function(quorate_by_folder target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP
     UNITY_BUILD_CODE_BEFORE_INCLUDE "// NOLINTNEXTLINE(bugprone-suspicious-include)")
   if(QUORATE_PCH)
-    target_precompile_headers(${target} REUSE_FROM standard_headers)
+    target_precompile_headers(${target} REUSE_FROM precompiled_headers)
   endif()
 endfunction()
 

@@ -1,0 +1,40 @@
+// The headers that the unoptimized build compiles once for all units. No source includes this file.
+#pragma once
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <deque>
+#include <filesystem>
+#include <fstream>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <ranges>
+#include <set>
+#include <span>
+#include <sstream>
+#include <string>
+#include <thread>
+#include <unordered_map>
+#include <unordered_set>
+#include <variant>
+#include <vector>
+
+/// Never called. It makes the compiler instantiate the slowest templates here, not in each unit.
+template <typename Json>
+std::string instantiate_json(const std::string& text) {
+  Json json = Json::parse(text, nullptr, false);
+  json[text] = {{"a", text}, {"b", int64_t{}}, {"c", uint64_t{}}, {"d", 0.0}, {"e", true}};
+  json.push_back(json.at("a").value("b", text));
+  for (const auto& item : json.items()) json[item.key()] = item.value().template get<int64_t>();
+  return fmt::format("{} {} {}", json.dump(), 0, 0.0);
+}
+inline auto instantiated_json() {
+  return std::pair(&instantiate_json<nlohmann::json>, &instantiate_json<nlohmann::ordered_json>);
+}
