@@ -18,7 +18,7 @@ bool is_address(const std::string& text) {
   return !text.empty() && text.size() <= raft::kMaxAddressBytes;
 }
 
-std::string quoted(const std::string& text) { return "\"" + text + "\""; }
+std::string in_quotes(const std::string& text) { return "\"" + text + "\""; }
 
 Verdict too_many(const char* what, size_t most) {
   return refuse(RefusalKind::kLimit,
@@ -116,7 +116,7 @@ Verdict check(const ClusterMap& map, const AddMember& change) {
     return refuse(RefusalKind::kInvalid, "the address is empty or too long");
   }
   if (const Member* member = map.find_member(change.name)) {
-    return refuse(RefusalKind::kConflict, "a member is already named " + quoted(change.name));
+    return refuse(RefusalKind::kConflict, "a member is already named " + in_quotes(change.name));
   }
   if (map.members.size() >= kMaxMembersInMap) return too_many("members", kMaxMembersInMap);
   return std::nullopt;
@@ -136,7 +136,7 @@ Verdict check(const ClusterMap& map, const DescribeMember& change) {
   }
   const Member* named = map.find_member(change.name);
   if (named != nullptr && named->id != change.member) {
-    return refuse(RefusalKind::kConflict, "a member is already named " + quoted(change.name));
+    return refuse(RefusalKind::kConflict, "a member is already named " + in_quotes(change.name));
   }
   return std::nullopt;
 }
@@ -191,7 +191,7 @@ Verdict check(const ClusterMap& map, const OpenSession& change) {
   if (map.find_session(change.nonce) != nullptr) return std::nullopt;
   const Member* named = change.name.empty() ? nullptr : map.find_member(change.name);
   if (change.member == MemberId{} && named != nullptr && named->role != MemberRole::kObserver) {
-    return refuse(RefusalKind::kConflict, "a member is already named " + quoted(change.name));
+    return refuse(RefusalKind::kConflict, "a member is already named " + in_quotes(change.name));
   }
   if (map.sessions.size() >= kMaxSessions) return too_many("sessions", kMaxSessions);
   if (map.next_session == UINT32_MAX) {

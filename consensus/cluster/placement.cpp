@@ -88,14 +88,14 @@ uint32_t count_members(std::span<const RingPoint> points) {
   return static_cast<uint32_t>(members.size());
 }
 
-std::string quoted(std::string_view name) { return '"' + std::string(name) + '"'; }
+std::string quoted_name(std::string_view name) { return '"' + std::string(name) + '"'; }
 
 std::optional<std::string> problem_with(const PlacementRules& rules,
                                         const PlacementMember& member) {
   if (member.name.empty()) return "a member has no name";
   const uint32_t limit = max_weight(rules.distribution);
   if (member.weight < 1 || member.weight > limit) {
-    return "the weight of " + quoted(member.name) + " is not in 1.." + std::to_string(limit);
+    return "the weight of " + quoted_name(member.name) + " is not in 1.." + std::to_string(limit);
   }
   return std::nullopt;
 }
@@ -125,7 +125,8 @@ std::optional<std::string> problem_with(const PlacementRules& rules, MemberSpan 
   uint64_t total_weight = 0;
   for (const PlacementMember& member : members) {
     if (auto problem = problem_with(rules, member)) return problem;
-    if (!names.insert(member.name).second) return "two members are named " + quoted(member.name);
+    if (!names.insert(member.name).second)
+      return "two members are named " + quoted_name(member.name);
     total_weight += member.weight;
   }
   if (ring && total_weight * rules.points > Ring::kMaxPoints) {
