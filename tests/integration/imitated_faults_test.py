@@ -1,10 +1,14 @@
 """What clients and servers see while a proxy without a cluster imitates a fault."""
 
+import itertools
 import select
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import harness
 from discovery_test import RedisNodes
+from drills import faults
 from harness import HOST, free_port, wait_until
 from imitating import Imitating
 from memcached_shards_test import Cache
@@ -113,6 +117,10 @@ class Backends(Alone):
         self.assertTrue(20 < len(stored) < 80)
         self.assertEqual(list(cache.get([b"k%d" % n for n in range(100)])),
                          [b"k%d" % n for n in stored])
+        with drill.fault("flaky", server, failing=0.5):
+            cache.socket.sendall(b"".join(b"set q%d 0 0 1 noreply\r\nv\r\n" % n for n in range(100)))
+            cache.ask(b"get q0")
+        self.assertTrue(20 < len(cache.get([b"q%d" % n for n in range(100)])) < 80)
         with drill.fault("frozen", server, clients=0.999):
             lister = Cache(self, proxy.address())
             lister.socket.sendall(b"lru_crawler metadump all\r\n")
@@ -192,6 +200,56 @@ class Proxy(Alone):
         self.drill.begin("frozen", proxies=["-"])
         client.send("PING")
         self.assertEqual(self.proxy.end(), 0)
+
+
+class ManyFaults(Alone):
+    def push(self, name, is_over):
+        """Returns {number: reply} for pipelined pushes, some of them large. None is no reply."""
+        replies, numbers = {}, itertools.count()
+        while not is_over.is_set():
+            try:
+                with Resp(self.proxy.address()) as client:
+                    while not is_over.wait(0.005):
+                        batch = list(itertools.islice(numbers, 20))
+                        replies.update(dict.fromkeys(batch))
+                        for number in batch:
+                            padding = 200_000 if number % 199 == 0 else 0
+                            client.send("RPUSH", name, str(number) + " " * padding)
+                        for number in batch:
+                            replies[number] = client.read()
+            except (OSError, EOFError):
+                is_over.wait(0.02)
+        return replies
+
+    def test_each_reply_is_true_and_the_order_is_kept_while_faults_come_and_go(self):
+        server = self.redis()
+        self.proxy = self.quorate({"p": {"backends": [server.address], "eject_after": 0}})
+        drill, is_over = Imitating(self, self.proxy).drill, threading.Event()
+        here = {"backends": [server.address]}
+        kinds = [("frozen", here), ("slow", {**here, "delay_ms": 30}), ("frozen", {"proxies": ["-"]}),
+                 ("flaky", {**here, "failing": 0.3}), ("dead", here), ("dead", {"proxies": ["-"]})]
+        with ThreadPoolExecutor(3) as threads:
+            pushers = {name: threads.submit(self.push, name, is_over) for name in "xyz"}
+            try:
+                for clients, (kind, target) in itertools.product((1, 0.5, 1), kinds):
+                    drill.fault(kind, 0.15, clients=clients, **target)
+                    wait_until(lambda: not faults(self.proxy), "the fault's end")
+                    pushed = ask(server, "LLEN", "x")
+                    wait_until(lambda: ask(server, "LLEN", "x") > pushed, "a push")
+            finally:
+                is_over.set()
+        for name, pusher in pushers.items():
+            stored = [int(one) for one in ask(server, "LRANGE", name, 0, -1)]
+            places = {number: place for place, number in enumerate(stored, 1)}
+            self.assertEqual(len(places), len(stored))
+            replies = pusher.result()
+            acknowledged = {number: one for number, one in replies.items() if isinstance(one, int)}
+            self.assertEqual(acknowledged, {number: places.get(number) for number in acknowledged})
+            self.assertEqual(list(acknowledged.values()), sorted(acknowledged.values()))
+            refused = {number for number, one in replies.items()
+                       if isinstance(one, Error) and not one.startswith(b"INDETERMINATE")}
+            self.assertTrue(acknowledged and refused)
+            self.assertEqual(refused & set(places), set())
 
 
 class Discovery(RedisNodes):
