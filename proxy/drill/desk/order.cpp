@@ -134,13 +134,14 @@ std::optional<std::string> objection_to(const Fault& fault, const Targets& targe
   if (!is_total && !(fault.proxies.empty() && fault.side_a.empty())) {
     return "only backends can be slow or flaky; a proxy is dead, frozen or cut off";
   }
-  const auto replica = std::ranges::find_if(targets.replicas, [&](const Targets::Replica& one) {
-    return hits_backend(fault, one.address, one.zone);
-  });
-  std::string why = replica == targets.replicas.end()
-                        ? objection_to_share(fault, {}, cluster::Consistency::kNone)
-                        : objection_to_share(fault, replica->pool, cluster::Consistency::kQuorum);
-  if (!why.empty()) return why;
+  if (!fault.side_a.empty() && fault.clients < 1) {
+    return "--clients has no meaning for a cut: the proxies fail only for each other";
+  }
+  for (const Targets::Replica& replica : targets.replicas) {
+    if (!hits_backend(fault, replica.address, replica.zone)) continue;
+    std::string why = objection_to_share(fault, replica.pool, cluster::Consistency::kQuorum);
+    if (!why.empty()) return why;
+  }
   if (fault.kind == FaultKind::kSlow && fault.delay == base::Duration{}) {
     return "a slow fault needs a delay of at least 1 ms";
   }

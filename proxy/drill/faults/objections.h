@@ -12,7 +12,5 @@ namespace quorate::drill {
 /// pool that has one of the fault's backends.
 std::string objection_to_share(const Fault& fault, const std::string& pool,
                                cluster::Consistency consistency);
-/// Returns the first objection of any pool in the map, or an empty string.
-std::string objection_to_share(const Fault& fault, const cluster::ClusterMap& map);
 
 }  // namespace quorate::drill

@@ -9,7 +9,6 @@
 #include <nlohmann/json.hpp>
 
 #include "consensus/group/observer_rights.h"
-#include "proxy/drill/faults/objections.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 #include "proxy/member/random.h"
@@ -96,10 +95,8 @@ std::optional<DrillDesk::Reply> DrillDesk::refusal_of(const drill::Order& order)
   }
   if (order.kind != OrderKind::kFault) return std::nullopt;
   const auto objection = drill::objection_to(order.fault, targets());
-  if (objection) return Reply{409, desk_refusal(*objection)};
-  const std::string why = drill::objection_to_share(order.fault, map);
-  if (why.empty()) return std::nullopt;
-  return Reply{409, desk_refusal(why)};
+  if (!objection) return std::nullopt;
+  return Reply{409, desk_refusal(*objection)};
 }
 
 /// Returns nullopt if the order has to wait. Gives a stop the number of the drill that it has
