@@ -1,7 +1,9 @@
 """Drills in a cluster: one drill at a time, a drill always ends, and the proxies imitate faults
 between themselves. The orders go to POST /api/v1/drill."""
 
+import itertools
 import json
+import select
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -110,17 +112,21 @@ class AProxyThatIsAlone(Test):
 
 
 class Drilled(ClusterTest):
-    """Has three members, each in a zone with one server of the replicated pool "p"."""
+    """Has three members, each in a zone with one server of the pool "p"."""
+
+    zones = "abc"  # of the servers
+    settings = {"busy_timeout": "10m"}
+    probe_failures = 0  # no server is ejected, so none has to wait for its return
 
     def setUp(self):
         super().setUp()
-        self.servers = [self.redis() for _ in range(3)]
-        self.pool = {"consistency": "quorum",
-                     "backends": [{"address": server.address, "zone": f"zone-{name}"}
-                                  for name, server in zip("abc", self.servers)]}
+        self.servers = [self.redis() for _ in self.zones]
+        self.pool = {"backends": [{"address": server.address, "zone": f"zone-{name}"}
+                                  for name, server in zip(self.zones, self.servers)], **self.settings}
         peers = {name: f"{HOST}:{free_port()}" for name in "abc"}
         self.members = [self.member(name, self.pool, listen=peer, zone=f"zone-{name}",
                                     observer_secret="the secret of observers",
+                                    probe_failures=self.probe_failures,
                                     bootstrap=[f"{one}={at}" for one, at in peers.items()]).start()
                         for name, peer in peers.items()]
         for member in self.members:
@@ -239,6 +245,9 @@ class OldRules(ClusterTest):
 
 
 class FaultsBetweenProxies(Drilled):
+    settings = {"consistency": "quorum"}  # the proxies forward commands to each other
+    probe_failures = None
+
     def test_a_leader_that_drills_itself_answers_and_is_replaced(self):
         for kind in ("dead", "frozen"):
             leader = self.leader(self.members)
@@ -285,6 +294,70 @@ class FaultsBetweenProxies(Drilled):
         self.wait_until_whole(inside, outside)
         self.assertEqual(running(inside)["number"], drill.number)
 
+
+class ADrillAlwaysEnds(Drilled):
+    zones = "abcd"
+
+    def serves(self, member, key, seconds):
+        try:
+            with Resp(member.proxy.address()) as client:
+                client.send("GET", key)
+                return bool(select.select([client.socket], [], [], seconds)[0]) and client.read() is None
+        except (OSError, EOFError):
+            return False
+
+    def test_each_kind_of_fault_ends_in_time_although_the_leader_is_killed(self):
+        watcher = self.observer("watcher")
+        watcher.proxy.wait_until_ready()
+        drill = self.drill(watcher)
+        keys = [one for one, in self.keys_by_owner(watcher.proxy, self.servers, 1)]
+        seconds = 3 * PATIENCE
+
+        def backends(leader, left):
+            kinds = [("dead", {}), ("frozen", {}), ("slow", {"delay_ms": 1000 * LONG}),
+                     ("flaky", {"failing": 1})]
+            return ([(kind, {"backends": [server.address], **more})
+                     for (kind, more), server in zip(kinds, self.servers)],
+                    list(zip(itertools.cycle(left + [watcher]), keys)))
+
+        # No quorum is left during the other faults, so no new leader can end them.
+        def cut(leader, left):
+            return [("dead", {"side_a": [left[0].name], "side_b": [left[1].name]})], []
+
+        def proxies(leader, left):
+            return [("dead", {"proxies": [leader.name, left[0].name]})], [(left[0], keys[3])]
+
+        def zone(leader, left):
+            return ([("frozen", {"zone": f"zone-{left[0].name}"})],
+                    [(left[0], keys[3]), (left[1], keys[self.members.index(left[0])])])
+
+        for scene in (backends, cut, proxies, zone):
+            with self.subTest(scene.__name__):
+                leader = self.leader(self.members)
+                orders, victims = scene(leader, self.others(leader))
+                left = self.others(leader) + [watcher]
+                ends = [drill.fault(kind, seconds, **target)["ends_ms"] for kind, target in orders]
+
+                def times(proxy, what):
+                    found = [one["time_ms"] for one in timeline(proxy) if one["kind"] == what
+                             and one["time_ms"] > ends[0] - seconds * 1000 - 100]
+                    return sorted(found) if len(found) == len(ends) else None
+                wait_until(lambda: all(times(one, "fault_began") for one in left), "the faults")
+                leader.kill()
+                for one, key in victims:
+                    one.proxy.metrics()  # each worker answers this after it has heard of the faults
+                    self.assertFalse(self.serves(one, key, 0.1) and len(faults(one)) == len(ends))
+                for one in left:
+                    ended = wait_until(lambda: times(one, "fault_ended"), "the end of the faults")
+                    for at, due in zip(ended, ends):
+                        self.assertTrue(-500 < at - due < 1000 * PATIENCE, (one.name, at - due))
+                for one, key in victims:
+                    wait_until(lambda: self.serves(one, key, PATIENCE), "the service after the fault")
+                self.leader(self.members)
+                leader.start()
+                wait_until(lambda: running(leader), "the restarted member to know the drill")
+        self.wait_until_whole(watcher)
+
     def test_an_observer_stops_a_drill_that_has_taken_the_quorum_away(self):
         one, two = self.observer("one"), self.observer("two")
         everyone = self.members + [one, two]
@@ -310,40 +383,22 @@ class FaultsBetweenProxies(Drilled):
         self.assertEqual(self.drill(a).number, drill.number + 1)
         self.wait_until_whole()
 
-
-class ADrillAlwaysEnds(Drilled):
-    def test_each_kind_of_fault_ends_in_time_although_the_leader_is_killed(self):
-        watcher = self.observer("watcher")
-        drill = self.drill(watcher)
-        backends = [self.servers[0].address]
-        seconds = 2 * PATIENCE
-        kinds = [("dead", {"backends": backends}), ("frozen", {"backends": backends}),
-                 ("slow", {"backends": backends, "delay_ms": 50}),
-                 ("flaky", {"backends": backends, "failing": 0.5}),
-                 ("dead", {"side_a": ["a"], "side_b": ["b"]}), ("dead", {"proxies": ["b"]}),
-                 ("frozen", {"zone": "zone-c"}), ("frozen", "leader")]
-        for kind, target in kinds:
-            with self.subTest(kind=kind, target=target):
-                leader = self.leader(self.members)
-                left = self.others(leader) + [watcher]
-                if target == "leader":
-                    target = {"proxies": [leader.name]}
-                ends_ms = drill.fault(kind, seconds, **target)["ends_ms"]
-                began_ms = ends_ms - seconds * 1000
-
-                def times(proxy, what):
-                    return [one["time_ms"] for one in timeline(proxy)
-                            if one["kind"] == what and one["time_ms"] >= began_ms - 100]
-                wait_until(lambda: all(times(one, "fault_began") for one in left), "the fault")
-                leader.kill()
-                self.wait_for_faults(left, 0)
-                for one in left:
-                    ended = wait_until(lambda: [at for at in times(one, "fault_ended")
-                                                if at > ends_ms - 500], "the fault's whole length")
-                    self.assertLess(ended[0], ends_ms + 1000 * PATIENCE)
-                leader.start()
-                wait_until(lambda: running(leader), "the restarted member to know the drill")
-        self.wait_until_whole(watcher)
+    def test_a_fault_stays_over_although_no_disk_has_its_end(self):
+        a, b, c = self.members
+        drill = self.drill(a)
+        drill.fault("dead", LONG, backends=[self.servers[0].address])
+        self.wait_for_faults(self.members, 1)
+        b.kill()
+        c.kill()
+        drill.abandon()
+        self.wait_until_out_of_touch(a)
+        drills.stop(a)
+        a.kill()
+        for member in (a, b):
+            member.start()
+        wait_until(lambda: running(a) and running(b), "the drill from the disks")
+        self.wait_until_whole()
+        self.assertEqual(a.proxy.events("drill fault began") + b.proxy.events("drill fault began"), [])
 
     def test_a_restart_neither_escapes_a_fault_nor_brings_a_fault_back(self):
         a, _, c = self.members
@@ -356,6 +411,7 @@ class ADrillAlwaysEnds(Drilled):
             one.start()
             self.wait_for_faults([one], 1)
             self.wait_until_out_of_touch(one)
+            wait_until(lambda: not self.serves(one, "k", PATIENCE), "the fault for clients")
             one.kill()
         wait_until(lambda: drill.end()[1].get("agreed"), "the agreement on the end")
         for one in (c, watcher):

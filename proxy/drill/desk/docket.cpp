@@ -17,6 +17,7 @@ auto position_of(const Bulletin& bulletin) {
 }  // namespace
 
 void Docket::on_map(const cluster::ClusterMap& map, base::Instant now) {
+  if (map.drill() == nullptr) awaits_sign_of_life_ = false;
   if (map.last_drill == 0) {
     if (map.generation > known_.generation) end("lost in the recovery of the cluster");
     return;
@@ -72,6 +73,11 @@ void Docket::on_time(base::Instant now) {
   if (now >= ends_) end(cluster::kDrillExpired);
 }
 
+void Docket::on_alive() {
+  silence_ = {};
+  awaits_sign_of_life_ = false;
+}
+
 void Docket::lift() {
   if (running_) lift_up_to(known_.leases.rbegin()->first);
 }
@@ -96,6 +102,7 @@ void Docket::end(const std::string& ending) {
 
 Leases Docket::faults() const {
   Leases faults;
+  if (awaits_sign_of_life_) return faults;
   for (const auto& [id, lease] : known_.leases) {
     if (lease.kind == cluster::LeaseKind::kFault && id > lapsed_) faults.emplace(id, lease);
   }

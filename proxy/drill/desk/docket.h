@@ -6,6 +6,9 @@
 //
 // Without a sign of life for kLongestSilence, the faults end at this proxy only. The silence may be
 // this proxy's own trouble, so only the caller decides whether it ends the drill for all.
+//
+// An end needs no agreement, so no disk may have it. A proxy that starts during a drill therefore
+// takes the faults only after a sign of life.
 #pragma once
 
 #include <chrono>
@@ -35,7 +38,7 @@ class Docket {
   void on_bulletin(const Bulletin& heard, base::Instant now);
   /// Must be called several times a second. A longer gap is a pause of this process.
   void on_time(base::Instant now);
-  void on_alive() { silence_ = {}; }
+  void on_alive();
   /// Ends the known faults, for all proxies.
   void lift();
   /// Ends the running drill, for all proxies. REQUIRES: `ending` is not empty.
@@ -50,6 +53,8 @@ class Docket {
   const std::optional<RunningDrill>& running() const { return running_; }
   /// Returns the faults that have neither been lifted nor ended by silence. Their time may be over.
   Leases faults() const;
+  /// Returns true while faults() is empty because this proxy has started during the drill.
+  bool awaits_sign_of_life() const { return awaits_sign_of_life_; }
   bool is_silent() const { return running_ && silence_ >= kLongestSilence; }
 
  private:
@@ -63,6 +68,7 @@ class Docket {
   base::Instant ends_{};
   base::Instant counted_{};  ///< `silence_` is counted up to this time
   base::Duration silence_{};
+  bool awaits_sign_of_life_ = true;
   bool has_news_ = false;
   std::vector<Event> events_;
 };

@@ -161,7 +161,7 @@ void DrillWatch::clear_map(bool leads) {
     if (!leads && ended_here_ != known.number) return;
     return propose(agreed->id, cluster::EndDrill{known.number, known.ending});
   }
-  if (!leads) return;
+  if (!leads || docket_.awaits_sign_of_life()) return;
   const auto active = faults_.active().all();
   for (const auto& [id, lease] : topology_.map().leases) {
     if (lease.drill == 0 || lease.kind != cluster::LeaseKind::kFault) continue;

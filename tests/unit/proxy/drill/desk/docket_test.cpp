@@ -27,6 +27,7 @@ struct DrilledCluster {
   Docket docket() const {
     Docket one;
     one.on_map(map, now);
+    one.on_alive();
     return one;
   }
   void pass(Docket& one, base::Duration time) {
@@ -54,6 +55,7 @@ TEST_CASE_FIXTURE(DrilledCluster, "maps and bulletins lead to the same faults in
       if (step == 2) one.on_bulletin(lifter.bulletin(), now);
       if (step == 3) one.on_bulletin(second, now);
     }
+    one.on_alive();
     REQUIRE(one.faults().size() == 1);
     CHECK(one.faults().begin()->second == map.leases.rbegin()->second);
     CHECK(one.take_events().size() == 1);
@@ -100,6 +102,24 @@ TEST_CASE_FIXTURE(DrilledCluster, "a drill that was over before the start is no 
   Docket one = docket();
   one.on_map(replayed, now);
   CHECK(one.take_events().empty());
+}
+
+TEST_CASE_FIXTURE(DrilledCluster, "only a proxy that has started late awaits a sign of life") {
+  Docket early;
+  early.on_map({}, now);
+  add_fault();
+  early.on_map(map, now);
+  CHECK(early.faults().size() == 1);
+
+  Docket late;
+  late.on_map(map, now);
+  Bulletin heard = early.bulletin();
+  late.on_bulletin(heard, now);
+  CHECK(late.running());
+  CHECK(late.faults().empty());
+  heard.is_alive = true;
+  late.on_bulletin(heard, now);
+  CHECK(late.faults().size() == 1);
 }
 
 TEST_CASE_FIXTURE(DrilledCluster, "silence ends the faults here for good, and tells nobody") {
