@@ -2,9 +2,9 @@
 // stream's user sees what the real fault would show.
 //
 //   dead     the user gets UV_ECONNRESET, and the other end gets a reset
-//   frozen   nothing is read. Written bytes are taken, as a kernel takes them, and leave at the
-//   thaw slow     bytes that were read are delivered later, in their order flaky    a share of the
-//   writes is lost, and the connection is reset
+//   frozen   nothing is read. Written bytes are taken, as by a kernel, and leave at the thaw
+//   slow     bytes that were read are delivered later, in their order
+//   flaky    a share of the writes is lost, and the connection is reset
 //
 // A stopped server would also execute the bytes of a connection that was closed before the thaw.
 // Here these bytes are dropped. Their outcome is "unknown" in both cases, and the proxies do not

@@ -1,6 +1,7 @@
 """What clients and servers see while a proxy without a cluster imitates a fault."""
 
 import itertools
+import pathlib
 import select
 import threading
 import time
@@ -62,12 +63,16 @@ class Backends(Alone):
     def test_a_frozen_server_executes_the_waiting_commands_at_the_thaw(self):
         client = self.start(busy_timeout="60s")
         self.assertEqual(client.ask("SET", self.key, 0), b"OK")
+        subscriber = self.client()
+        subscriber.ask("SUBSCRIBE", self.key)
         with self.drill.fault("frozen", self.hit):
             for _ in range(100):
                 client.send("INCR", self.key)
+            self.assertEqual(ask(self.hit, "PUBLISH", self.key, "late"), 1)
             self.assertEqual(self.client().ask("SET", self.other_key, 1), b"OK")
-            self.assertTrue(is_silent(client))
+            self.assertTrue(is_silent(client) and is_silent(subscriber, 0))
             self.assertEqual(ask(self.hit, "GET", self.key), b"0")
+        self.assertEqual(subscriber.read()[2], b"late")
         self.assertEqual([client.read() for _ in range(100)], list(range(1, 101)))
 
     def test_a_write_to_a_frozen_server_times_out_with_an_unknown_outcome(self):
@@ -106,6 +111,21 @@ class Backends(Alone):
                     self.assertEqual(result, [count - 1, count])
             self.assertEqual(ask(self.hit, "GET", self.key), b"%d" % count)
             self.assertTrue(len(applied) < count < len(applied) + 200)
+
+    def test_a_server_that_a_reload_adds_to_a_zone_gets_the_fault_of_that_zone(self):
+        self.hit = self.redis()
+        self.proxy = self.quorate({"p": {"backends": [{"address": self.hit.address, "zone": "east"}],
+                                         "eject_after": 0}})
+        config = pathlib.Path(self.proxy.config)
+        drill, client = Imitating(self, self.proxy), self.client()
+        for kind, more in (("dead", {}), ("flaky", {"failing": 1})):
+            former, self.hit = self.hit, self.redis()
+            with drill.fault(kind, zone="east", **more):
+                config.write_text(config.read_text().replace(former.address, self.hit.address))
+                self.assertEqual(self.proxy.reload().returncode, 0)
+                self.proxy.metrics()  # each worker answers this after it has the new plan
+                self.assert_unavailable(client.ask("GET", "k"))
+            wait_until(lambda: client.ask("GET", "k") is None, "the new server's keys")
 
     def test_a_memcached_shows_the_faults_too(self):
         server = self.memcached(address="unix:" + self.path("memcached"))
