@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "consensus/base/text.h"
+#include "proxy/admin/key_names.h"
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/query.h"
 #include "proxy/io/log.h"
@@ -29,6 +30,18 @@ struct Call {
   Commands& commands;
   const HttpRequest& request;
   Respond respond;
+
+  /// REQUIRES: the route takes a token, so a wrong token was refused.
+  bool has_token() const { return request.headers.contains("authorization"); }
+
+  /// Returns a callback that sends JSON, in which only the token's owner sees the names of keys.
+  Respond guard_key_names() const {
+    if (has_token()) return respond;
+    return [send = respond](HttpResponse response) {
+      response.body = without_key_names(std::move(response.body));
+      send(std::move(response));
+    };
+  }
 
   /// Returns a callback that sends its argument as a page of this content type.
   std::function<void(std::string)> send_as(std::string_view type) const {
@@ -69,13 +82,10 @@ void timeline(const Call& call) {
   const auto since_ms =
       base::parse_integer<uint64_t>(query_value(call.request.query, "since_ms").value_or("0"));
   if (!since_ms) return call.respond(text(400, "since_ms must be a number\n"));
-  call.respond(json(200, call.pages.timeline(*since_ms)));
+  call.guard_key_names()(json(200, call.pages.timeline(*since_ms)));
 }
 
-/// REQUIRES: a token, if the request has one, was checked.
-void top(const Call& call) {
-  call.respond(json(200, call.pages.top(call.request.headers.contains("authorization"))));
-}
+void top(const Call& call) { call.respond(json(200, call.pages.top(call.has_token()))); }
 
 void change(const Call& call) {
   call.commands.change(call.request.body, [send = call.respond](int status, std::string body) {
@@ -114,7 +124,17 @@ void unpause(const Call& call) {
 }
 
 void testimony(const Call& call) {
-  send_testimony(call.commands.drills(), call.request, call.respond);
+  send_testimony(call.commands.drills(), call.request, call.guard_key_names());
+}
+
+void report_as_json(const Call& call) {
+  call.guard_key_names()(kept_drill(call.commands.drills(), call.request));
+}
+
+void report_as_page(const Call& call) {
+  const std::string* report = report_named(call.commands.drills(), call.request.path, ".html");
+  if (report == nullptr) return call.respond(text(404, "there is no report of that drill\n"));
+  call.respond(report_file(call.has_token() ? *report : without_key_names(*report)));
 }
 
 template <auto page>
@@ -136,16 +156,17 @@ constexpr Route kRoutes[] = {
     {"GET", "/metrics", [](const Call& call) { call.pages.metrics(call.send_as(kPrometheus)); }},
     {"GET", "/api/v1/status", [](const Call& call) { call.pages.status(call.send_as(kJson)); }},
     {"GET", "/api/v1/members", [](const Call& call) { call.pages.members(call.send_as(kJson)); }},
-    {"GET", "/api/v1/timeline", timeline},
+    {.method = "GET", .path = "/api/v1/timeline", .handle = timeline, .takes_token = true},
     {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
     {"GET", "/api/v1/where", where},
     {"GET", "/api/v1/shares", shares},
     {"GET", "/api/v1/history",
      [](const Call& call) { call.respond(json(200, call.pages.history())); }},
     {.method = "GET", .path = "/api/v1/top", .handle = top, .takes_token = true},
-    {"GET", "/api/v1/drill/testimony", testimony},
+    {.method = "GET", .path = "/api/v1/drill/testimony", .handle = testimony, .takes_token = true},
     {"GET", "/api/v1/drills", about_drills<kept_drills>},
-    {"GET", "/api/v1/drills/*", about_drills<kept_drill>},
+    {.method = "GET", .path = "/api/v1/drills/*", .handle = report_as_json, .takes_token = true},
+    {.method = "GET", .path = "/drills/*", .handle = report_as_page, .takes_token = true},
     {"POST", "/api/v1/drills", about_drills<keep_drill>, true},
     {"POST", "/api/v1/change", change},
     {"POST", "/api/v1/drill", drill_order, true},

@@ -1,6 +1,8 @@
-// The routes of the admin port. Every POST needs the token (token.h).
+// The routes of the admin port. Every POST needs the token (token.h). A GET shows the names of keys
+// only with the token (key_names.h).
 //
 //   GET  /                 the page, whose other files are below /page/ (page/files.h)
+//   GET  /drills/N.html    the report of a drill, as a page
 //   GET  /livez            200 while the process runs
 //   GET  /readyz           200 if the proxy is ready, else 503; ?verbose adds the reasons
 //   GET  /metrics          Prometheus text

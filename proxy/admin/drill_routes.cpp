@@ -35,10 +35,15 @@ HttpResponse kept_drills(const Drills& drills, const HttpRequest&) {
   return drill_json(200, drills.list());
 }
 
+const std::string* report_named(const Drills& drills, std::string_view path,
+                                std::string_view ending) {
+  if (!path.ends_with(ending)) return nullptr;
+  path.remove_suffix(ending.size());
+  return drills.find(base::parse_integer<uint64_t>(path.substr(path.rfind('/') + 1)).value_or(0));
+}
+
 HttpResponse kept_drill(const Drills& drills, const HttpRequest& request) {
-  const auto number =
-      base::parse_integer<uint64_t>(request.path.substr(request.path.rfind('/') + 1));
-  const std::string* report = drills.find(number.value_or(0));
+  const std::string* report = report_named(drills, request.path, "");
   if (report == nullptr) return drill_json(404, refusal_json("there is no report of that drill"));
   return drill_json(200, *report);
 }

@@ -32,6 +32,10 @@ class Drills {
 /// Returns {"ok":false,"text":…}.
 std::string refusal_json(std::string_view text);
 
+/// Returns the report for a path that ends in "/", the drill's number and `ending`, or nullptr.
+const std::string* report_named(const Drills& drills, std::string_view path,
+                                std::string_view ending);
+
 void send_testimony(Drills& drills, const HttpRequest& request, const Respond& respond);
 HttpResponse kept_drills(const Drills& drills, const HttpRequest&);
 /// The last part of the request's path is the drill's number.

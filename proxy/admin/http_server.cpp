@@ -3,12 +3,17 @@
 #include <http_parser.h>
 
 #include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
 
 #include "consensus/base/limits.h"
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
 #include "proxy/drill/report/report.h"
+#include "proxy/io/clock.h"
 #include "proxy/io/refusals.h"
+#include "proxy/io/thread_time.h"
 
 namespace quorate::admin {
 
@@ -123,6 +128,8 @@ HttpServer::HttpServer(uv_loop_t* loop, io::ReadBuffer& buffer, Handler handler)
 HttpServer::~HttpServer() { ASSERT(connections_.empty() && listener_ == nullptr); }
 
 int HttpServer::listen(int descriptor) {
+  uv_timer_init(loop_, &timer_);
+  timer_.data = this;
   listener_ = new uv_tcp_t;
   uv_tcp_init(loop_, listener_);
   listener_->data = this;
@@ -136,6 +143,7 @@ int HttpServer::listen(int descriptor) {
 
 void HttpServer::close() {
   if (listener_ != nullptr) {
+    uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
     uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(listener_, nullptr)),
              [](uv_handle_t* handle) { delete reinterpret_cast<uv_tcp_t*>(handle); });
   }
@@ -178,7 +186,22 @@ void HttpServer::drop_other_long_request(const Connection& connection) {
   if (other != connections_.end()) drop(*other->second);
 }
 
+/// Clients that do not read must not hold a large page for each of their connections. The newest
+/// connections keep their responses.
+void HttpServer::drop_unread_responses() {
+  constexpr size_t kMostUnreadBytes = size_t{32} << 20;
+  std::vector<Connection*> beyond;
+  size_t bytes = 0;
+  for (auto entry = connections_.rbegin(); entry != connections_.rend(); ++entry) {
+    Connection& connection = *entry->second;
+    if (bytes > kMostUnreadBytes && !connection.output.empty()) beyond.push_back(&connection);
+    bytes += connection.output.size();
+  }
+  for (Connection* connection : beyond) drop(*connection);
+}
+
 void HttpServer::drop(Connection& connection) {
+  turns_.remove(connection.id);
   connection.stream->close();
   connections_.erase(connection.id);
 }
@@ -195,7 +218,7 @@ void HttpServer::on_end(io::Stream& stream, int) { drop(*static_cast<Connection*
 
 void HttpServer::on_written(io::Stream& stream, size_t) {
   auto& connection = *static_cast<Connection*>(stream.owner);
-  connection.output.clear();
+  base::release(connection.output);
   if (!connection.keep_alive) return drop(connection);
   dispatch(connection);
 }
@@ -222,11 +245,39 @@ void HttpServer::dispatch(Connection& connection) {
   const size_t question = connection.url.find('?');
   request.path = connection.url.substr(0, question);
   if (question != std::string::npos) request.query = connection.url.substr(question + 1);
+  if ((request.method == "GET" || request.method == "HEAD") && request.path != "/livez") {
+    turns_.add(connection.id, request.path);
+    return give_turn();
+  }
   handler_(request,
            [this, id = connection.id](const HttpResponse& response) { respond(id, response); });
 }
 
+void HttpServer::give_turn() {
+  if (const std::optional<uint64_t> turn = turns_.begin(io::monotonic_now())) {
+    handler_(connections_.at(*turn)->request,
+             [this, id = *turn, began = io::thread_time()](const HttpResponse& response) {
+               respond(id, response);
+               turns_.end(id, io::thread_time() - began, io::monotonic_now());
+               set_timer();
+             });
+  }
+  set_timer();
+}
+
+void HttpServer::set_timer() {
+  const base::Instant deadline = turns_.next_deadline();
+  if (deadline == base::kNever) return;
+  const auto wait = std::chrono::ceil<std::chrono::milliseconds>(deadline - io::monotonic_now());
+  // With 0 ms, libuv may run the timer again before it reads any socket.
+  uv_update_time(loop_);
+  uv_timer_start(
+      &timer_, [](uv_timer_t* timer) { static_cast<HttpServer*>(timer->data)->give_turn(); },
+      static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)), 0);
+}
+
 void HttpServer::respond(uint64_t connection_id, const HttpResponse& response) {
+  drop_unread_responses();
   const auto found = connections_.find(connection_id);
   if (found == connections_.end()) return;
   Connection& connection = *found->second;

@@ -1,6 +1,7 @@
 // HttpServer: the admin port. Serves HTTP/1.1 on the control loop, using http-parser. The handler
 // gets a whole request and responds now or later. The server is small on purpose: responses are
-// sent in order and never chunked, and all input has a size limit.
+// sent in order and never chunked, and all input has a size limit. GET requests wait for their
+// turn (turns.h).
 #pragma once
 
 #include <uv.h>
@@ -12,6 +13,7 @@
 #include <string_view>
 
 #include "backends/io/stream.h"
+#include "proxy/admin/turns.h"
 #include "proxy/io/listening_socket.h"
 
 namespace quorate::admin {
@@ -58,14 +60,19 @@ class HttpServer : public io::Stream::Listener {
   void accept();
   void make_room();
   void drop_other_long_request(const Connection& connection);
+  void drop_unread_responses();
   void drop(Connection& connection);
   void dispatch(Connection& connection);
+  void give_turn();
+  void set_timer();
   void respond(uint64_t connection_id, const HttpResponse& response);
 
   uv_loop_t* loop_;
   io::ReadBuffer& buffer_;
   Handler handler_;
   uv_tcp_t* listener_ = nullptr;
+  uv_timer_t timer_{};  ///< open while the listener is open
+  Turns turns_;
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;
 };

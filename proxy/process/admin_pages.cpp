@@ -209,7 +209,8 @@ const relay::PoolPlan* AdminPages::served_pool(std::string_view name) const {
 std::optional<std::string> AdminPages::where(std::string_view pool, std::string_view key) {
   const relay::PoolPlan* found = served_pool(pool);
   if (found == nullptr) return std::nullopt;
-  return control::where_json(from_.topology.plan(), from_.topology.map(), *found, key);
+  return control::where_json(from_.topology.plan(), from_.topology.map(),
+                             from_.accountant.backends().failing(), *found, key);
 }
 
 std::optional<std::string> AdminPages::shares(std::string_view pool) {

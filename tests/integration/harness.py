@@ -263,10 +263,16 @@ class Quorate(Child):
     def admin(self):
         return f"{HOST}:{self.facts['admin']}"
 
-    def get(self, path):
+    def token(self):
+        with open(os.path.join(self.env["XDG_RUNTIME_DIR"], "quorate", f"admin-{self.facts['admin']}.token")) as file:
+            return file.read().strip()
+
+    def get(self, path, token=None):
         """Returns (status, body) for a GET request to the admin port."""
+        request = urllib.request.Request(f"http://{self.admin}{path}",
+                                         headers={"Authorization": f"Bearer {token}"} if token else {})
         try:
-            with urllib.request.urlopen(f"http://{self.admin}{path}", timeout=30 * PATIENCE) as page:
+            with urllib.request.urlopen(request, timeout=30 * PATIENCE) as page:
                 return page.status, page.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()

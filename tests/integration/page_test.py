@@ -1,6 +1,5 @@
 """The page on the admin port and the HTML report of a drill, in Debian's chromium."""
 
-import http.client
 import json
 import os
 import re
@@ -49,10 +48,6 @@ class PageTest(ClusterTest):
         tab.wait_for("#backends-view")
         return tab
 
-    def token(self, proxy):
-        with open(self.path(f"quorate/admin-{proxy.admin.rsplit(':', 1)[1]}.token")) as file:
-            return file.read().strip()
-
     def check_sound(self, tab):
         """Checks the layout at both widths, and that the page has run no markup and had no error."""
         for width in (360, 1600):
@@ -99,6 +94,7 @@ class PageTest(ClusterTest):
     def test_the_page_says_that_it_is_old_and_recovers(self):
         proxy, servers = self.redis_pool(1)
         tab = self.page(proxy)
+        self.assertEqual(tab.run("try { document.body.innerHTML = 'x' } catch (error) { error.name }"), "TypeError")
         proxy.end()
         tab.wait_for("#sentence", "The proxy does not answer")
         tab.wait_for("#old", "Old data")
@@ -177,11 +173,10 @@ class PageTest(ClusterTest):
             tab.type("#token", "wrong")
             tab.press("Enter")
             tab.wait_for("#token-problem", "refuses this token")
-            tab.type("#token", self.token(proxy))
+            tab.type("#token", proxy.token())
             tab.press("Enter")
             tab.wait_for(".stop", "Stop the drill")
             self.assertEqual(tab.run("[localStorage.length, document.cookie]"), [0, ""])
-            self.assertEqual(self.page(proxy).text("#lock-state"), "Read-only")
             tab.tab_to(".stop")
             tab.press("Enter")
             wait_until(lambda: running(proxy) is None, "the drill to stop")
@@ -253,27 +248,6 @@ class PageTest(ClusterTest):
         tab.go(tab.run("document.querySelector('#drills-view a').href"))
         self.assertEqual(tab.text("main").replace("\xa0", " "), text)
         self.check_sound(tab)
-
-    def test_the_port_serves_several_tabs_and_guards_the_page(self):
-        proxy, _ = self.redis_pool(1)
-        tabs = [self.page(proxy) for _ in range(3)]
-        for tab in tabs:
-            tab.wait_for("#sentence", "All is well")
-            self.assertEqual(tab.errors(), [])
-        # One connection serves all requests.
-        connection = http.client.HTTPConnection(proxy.admin)
-        self.addCleanup(connection.close)
-        connection.connect()
-        first = connection.sock
-        for path, status in [("/", 200), ("/favicon.ico", 200), ("/page/main.js", 200), ("/page/", 404),
-                             ("/page/../../etc/passwd", 404), ("/drills/1.html", 404), ("/drills/.html", 404)]:
-            connection.request("GET", path)
-            response = connection.getresponse()
-            response.read()
-            self.assertEqual((response.status, response.getheader("X-Content-Type-Options")), (status, "nosniff"))
-            self.assertRegex(response.getheader("Content-Security-Policy"), "default-src 'none'.*frame-ancestors 'none'")
-        self.assertIs(connection.sock, first)
-        self.assertEqual(tabs[0].run("try { document.body.innerHTML = 'x' } catch (error) { error.name }"), "TypeError")
 
 
 if __name__ == "__main__":

@@ -131,8 +131,9 @@ class ReadBack(LossesTest):
         loss = self.lose_and_replay("redis-server")
         for member in self.members:
             self.failover(member, "counted")
-            event = [one for one in json.loads(member.get("/api/v1/timeline")[1])["events"]
+            event = [one for one in json.loads(member.proxy.get("/api/v1/timeline", member.proxy.token())[1])["events"]
                      if one["kind"] == "writes_lost"][-1]
+            self.assertNotIn('"added"', member.get("/api/v1/timeline")[1])
             self.assertEqual((event["count"], event["exact"], event["file"]), (203, True, loss["file"]))
             if member.name == loss["member"]:
                 self.assertIn("added", event["keys"])

@@ -111,6 +111,16 @@ class WhereTest(ShardsTest):
         servers[addresses(where(member, "k"))[0]].kill()
         wait_until(lambda: outcomes() == ["served", "fails", "fails"], "no majority to spare")
 
+    def test_a_dead_server_is_no_copy_although_no_leader_can_eject_it(self):
+        servers = {server.address: server for server in (self.redis() for _ in range(3))}
+        member, other = self.found("ab", {"consistency": "quorum", "replicas": 3, "backends": list(servers)})
+        wait_until(lambda: [one["if_dead"]["outcome"] for one in where(member, "k")["holders"]] == ["served"] * 3,
+                   "three copies")
+        other.kill()
+        servers[addresses(where(member, "k"))[0]].kill()
+        wait_until(lambda: [(one["state"], one["if_dead"]["outcome"]) for one in where(member, "k")["holders"]] ==
+                   [("failing", "served"), ("up", "fails"), ("up", "fails")], "no majority to spare")
+
     def test_a_key_of_a_redis_cluster_has_the_slot_that_the_server_names(self):
         node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
                           "--cluster-announce-ip", HOST)

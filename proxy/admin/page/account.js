@@ -19,13 +19,14 @@ function incident(one, isFirst, nowMs) {
     isFirst ? h('p.soft.detail', `For ${lasts}.`)
       : h('p', mark(one.severity), h('b', one.subject), ` ${one.what}: ${one.why} `,
         h('span.soft', `since ${time(one.since_ms)}, for ${lasts}`)),
-    h('ul.detail', one.details.map(line => h('li', line))),
+    h('ul.detail', one.details.map(line => h('li', line.replaceAll(/ {2,}/g, ' · ')))),
     advice(one));
 }
 
 function showSentence(level, sentence) {
   byId('account').className = `card ${level}`;
-  show(byId('sentence'), mark(level), h('span', sentence));
+  const [, what, why] = sentence.match(/^(.*?)(: .*)?$/s);
+  show(byId('sentence'), mark(level), h('span', what, h('span.why', why)));
   const title = `${sentence} · quorate`;
   if (document.title !== title) document.title = title;
   const icon = `page/${level}.svg`;

@@ -5,7 +5,8 @@ import {h} from './dom.js';
 export const mark = level => h('i.mark', {class: level});
 export const state = (level, word) => h('span.state', {class: level}, mark(level), word);
 export const note = (...text) => h('p.soft', {key: 'note'}, text);
-export const command = text => h('code.command', text);
+/** A line breaks between the words of a command, and not at the hyphens of an option. */
+export const command = text => h('code.command', text.split(' ').map((word, i) => [i > 0 && ' ', h('span', word)]));
 
 export function bar(share) {
   const width = `${(100 * Math.min(1, Math.max(0, share))).toFixed(1)}%`;

@@ -3,13 +3,11 @@ import {byId, h, show} from './dom.js';
 import {Limit, note, state} from './pieces.js';
 import {count, counted, latency} from './words.js';
 
-const SPAN_MS = 600_000;
 const limit = new Limit(12);
 
-/** Draws the newest value at the right edge. A null is a gap. */
-function sparkline(values, stepMs) {
+/** Draws the newest value at the right edge. A null is a gap. `width` is that of a value, in %. */
+function sparkline(values, width) {
   const top = Math.max(...values) || 1;
-  const width = 100 * stepMs / SPAN_MS;
   let line = '';
   let area = '';
   let run = [];
@@ -30,13 +28,13 @@ function sparkline(values, stepMs) {
     h('path.area', {d: area}), h('path.line', {d: line}));
 }
 
-function figure(label, now, format, values = [], stepMs) {
+function figure(label, now, format, values = [], width) {
   const highest = Math.max(0, ...values);
   const tone = label === 'errors/s' ? (highest > 0 ? 'bad' : 'quiet') : null;
   return h('div.figure', {class: tone},
     h('p', h('b', format(now)), h('span.soft.small', label),
       highest > 0 && h('span.soft.small.highest', `max ${format(highest)}`)),
-    sparkline(values, stepMs));
+    sparkline(values, width));
 }
 
 function conditionOf(pool, incidents) {
@@ -53,7 +51,16 @@ function kindOf({rules, shards}) {
     (shards ? counted(shards.length, 'shard') : `${rules.replicas} copies`);
 }
 
+/** Returns the minutes that the curves span: fewer than ten while the proxy is young. */
+function minutesOf(history) {
+  const steps = Math.max(0, ...Object.values(history.pools).map(pool => pool.requests.length));
+  return [1, 2, 5].find(minutes => steps * history.step_ms <= minutes * 60_000) ?? 10;
+}
+
 export function showPools(status, history) {
+  const minutes = history ? minutesOf(history) : 1;
+  const width = 100 * history?.step_ms / (minutes * 60_000);
+  show(byId('pools-span'), `the last ${minutes === 1 ? 'minute' : `${minutes} minutes`}, at this proxy`);
   let pools = status.pools.map(pool => [pool, conditionOf(pool, status.account.incidents)]);
   if (pools.length > limit.first) {
     pools = pools.sort(([, [a]], [, [b]]) => (a === 'well') - (b === 'well'));
@@ -66,9 +73,9 @@ export function showPools(status, history) {
         h('div.name', h('h3', pool.name), state(...condition)),
         h('p.soft.small', `${pool.protocol} · ${kindOf(pool)} · ${counted(pool.clients, 'client')}`),
         h('p.soft.small', (pool.listen ?? []).join(' '))),
-      figure('requests/s', rate, count, past.requests, history?.step_ms),
-      figure('errors/s', errors, count, past.errors, history?.step_ms),
-      figure('p99', p99, latency, past.p99_us, history?.step_ms));
+      figure('requests/s', rate, count, past.requests, width),
+      figure('errors/s', errors, count, past.errors, width),
+      figure('p99', p99, latency, past.p99_us, width));
   });
   show(byId('pools-view'), rows.length > 0 ? h('ul', rows) : note('This proxy has no pool.'),
     limit.button(pools.length - limit.most));

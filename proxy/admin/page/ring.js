@@ -6,6 +6,7 @@ import {count, percent} from './words.js';
 
 const MOST_LABELS = 16;
 const OUTCOMES = {served: 'well', moves: 'degraded', fails: 'down', unknown: 'idle'};
+const GONE = new Set(['failing', 'ejected']);
 const limit = new Limit(8);
 let asked = '';  // identifies the question and the state of the pools at the last refresh
 
@@ -32,7 +33,7 @@ function picture(places, total) {
   for (const place of places.filter(one => one.share > 0)) {
     const size = place.share / total;
     const gap = places.length > 100 ? 0 : Math.min(0.003, size / 4);
-    const look = place.holds ? 'holder' : place.isSick ? 'sick' : 'plain';
+    const look = place.isSick ? 'sick' : place.holds ? 'holder' : 'plain';
     const drawn = look === 'plain' ? size : Math.max(size, 0.005);
     const arc = to => `A72 72 0 0 1 ${point(to, 72)}`;
     paths[look] += `M${point(turn + gap, 72)}${arc(turn + drawn / 2)}${arc(turn + drawn - gap)}`;
@@ -64,7 +65,7 @@ function shares({ring, where}, backends) {
     key: place.name,
     cells: [
       h('span.soft', place.number),
-      [h('code', place.name), ' ',
+      [h('code.member', place.name), ' ',
         place.name !== place.address && h('span.soft.small', `on ${place.address} `),
         place.isSick && state('down', known.get(place.address).word), ' ',
         place.holds && h('b.holds.small', 'has the key')],
@@ -87,8 +88,8 @@ function whereabouts(where) {
     h('ul', where.holders.map(one => h('li', {key: one.name},
       h('p', h('code.holder', one.address), ' ',
         h('span.soft.small', [one.role, one.zone].filter(Boolean).join(', ')), ' ',
-        one.state !== 'up' && state('degraded', one.state)),
-      h('p', mark(OUTCOMES[one.if_dead.outcome]), h('span.soft', 'If it dies: '),
+        one.state !== 'up' && state(GONE.has(one.state) ? 'down' : 'degraded', one.state)),
+      h('p', mark(OUTCOMES[one.if_dead.outcome]), h('span.soft', GONE.has(one.state) ? 'Without it: ' : 'If it dies: '),
         one.if_dead.text)))));
 }
 

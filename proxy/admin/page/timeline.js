@@ -8,7 +8,7 @@ const MOST_EVENTS = 1000;
 const OVERLAP_MS = 30_000;  // the proxy may add an event with a time in the recent past
 const LEVELS = {error: 'down', warn: 'degraded', info: 'idle'};
 const GOOD_NEWS = new Set(['in_use', 'member_up', 'incident_ended']);
-const limit = new Limit(14);
+const limit = new Limit(10);
 
 /** Returns the timeline after `last`, for which only the newest events are fetched. */
 export async function askTimeline(last) {

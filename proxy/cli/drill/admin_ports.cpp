@@ -61,6 +61,14 @@ DrillResult<AdminPorts::Json> AdminPorts::get(const std::string& path, base::Dur
   });
 }
 
+DrillResult<AdminPorts::Json> AdminPorts::get_with_key_names(const std::string& path) {
+  return ask([&](const std::string& admin, std::ostream& err) {
+    std::ostringstream unsaid;
+    AdminAnswer answer = admin_get_with_token(admin, path, unsaid);
+    return answer.status == 200 ? answer : admin_get(admin, path, err, kLongPatience);
+  });
+}
+
 DrillResult<AdminPorts::Json> AdminPorts::post(const std::string& path, const std::string& body,
                                                base::Duration patience) {
   return ask([&](const std::string& admin, std::ostream& err) {

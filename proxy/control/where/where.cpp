@@ -17,7 +17,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 /// A larger ring is not built for a question, because the control loop would stand still.
-constexpr uint64_t kMostPointsToBuild = 1'000'000;
+constexpr uint64_t kMostPointsToBuild = 250'000;
 
 /// `outcome`: "served", "moves", "fails", or "unknown" if the servers decide.
 Json fate(const char* outcome, std::string text, const std::string& to = {}) {
@@ -29,9 +29,9 @@ Json fate(const char* outcome, std::string text, const std::string& to = {}) {
 /// Describes one key in the pool that has the key.
 class KeyPlace {
  public:
-  KeyPlace(const relay::ServingPlan& plan, const cluster::ClusterMap& map,
+  KeyPlace(const relay::ServingPlan& plan, const cluster::ClusterMap& map, const Failing& failing,
            const relay::PoolPlan& pool, std::string_view key)
-      : plan_(plan), map_(map), pool_(pool), key_(key) {}
+      : plan_(plan), map_(map), failing_(failing), pool_(pool), key_(key) {}
 
   void describe(Json& json) const {
     const cluster::Explanation how = pool_.placement.explain(key_);
@@ -60,12 +60,17 @@ class KeyPlace {
     return map_.backends.at(backend(id).serial);
   }
 
-  static Json holder(const cluster::Backend& server, const std::string& place, const char* role,
-                     Json if_dead) {
+  bool is_gone(const cluster::Backend& server) const {
+    return server.state == cluster::BackendState::kEjected || failing_.contains(server.serial);
+  }
+
+  Json holder(const cluster::Backend& server, const std::string& place, const char* role,
+              Json if_dead) const {
+    const bool fails = server.state == cluster::BackendState::kUp && is_gone(server);
     return {{"address", server.rules.address},
             {"name", server.rules.name},
             {"zone", server.rules.zone},
-            {"state", to_string(server.state)},
+            {"state", fails ? "failing" : to_string(server.state)},
             {"place", place},
             {"role", role},
             {"if_dead", std::move(if_dead)}};
@@ -89,12 +94,11 @@ class KeyPlace {
     json["holders"].push_back(holder(primary, shard.name, "primary", without(shard, primary)));
     for (const cluster::Follower& follower : shard.followers) {
       const bool counts = follower.stage == cluster::FollowerStage::kCounts;
-      const bool has_primary = primary.state != cluster::BackendState::kEjected;
       json["holders"].push_back(holder(map_.backends.at(follower.server.backend), shard.name,
                                        counts ? "follower" : "joining follower",
-                                       has_primary
+                                       !is_gone(primary)
                                            ? fate("served", "The key stays on the primary.")
-                                           : fate("unknown", "The primary is ejected, too.")));
+                                           : fate("unknown", "The primary is gone, too.")));
     }
   }
 
@@ -103,8 +107,7 @@ class KeyPlace {
     std::vector<std::string> heirs;
     for (const cluster::Follower& follower : shard.followers) {
       const cluster::Backend& server = map_.backends.at(follower.server.backend);
-      if (follower.stage == cluster::FollowerStage::kCounts &&
-          server.state != cluster::BackendState::kEjected) {
+      if (follower.stage == cluster::FollowerStage::kCounts && !is_gone(server)) {
         heirs.push_back(server.rules.address);
       }
     }
@@ -164,6 +167,7 @@ class KeyPlace {
     const relay::BackendPlan& primary = backend(pool_.members[member]);
     const auto add = [&](const relay::BackendPlan& server, const char* role, Json if_dead) {
       cluster::Backend found;
+      found.serial = server.serial;
       found.rules.name = found.rules.address = server.label;
       json["holders"].push_back(holder(found, primary.name, role, std::move(if_dead)));
     };
@@ -203,7 +207,7 @@ class KeyPlace {
       return static_cast<uint32_t>(std::ranges::count_if(members.all(), [&](const auto& place) {
         if (place.backend == cluster::kNobody || place.backend == dead) return false;
         const cluster::ReplicaBackend& server = pool_.replica_table->backends()[place.backend];
-        return server.admitted() && server.state != cluster::BackendState::kEjected;
+        return server.admitted() && !is_gone(map_.backends.at(server.serial));
       }));
     };
     const uint32_t left = left_of(slot.members);
@@ -222,6 +226,7 @@ class KeyPlace {
 
   const relay::ServingPlan& plan_;
   const cluster::ClusterMap& map_;
+  const Failing& failing_;
   const relay::PoolPlan& pool_;
   std::string_view key_;
 };
@@ -236,7 +241,7 @@ const relay::PoolPlan* pool_named(const relay::ServingPlan& plan, std::string_vi
 }
 
 std::string where_json(const relay::ServingPlan& plan, const cluster::ClusterMap& map,
-                       const relay::PoolPlan& asked, std::string_view key) {
+                       const Failing& failing, const relay::PoolPlan& asked, std::string_view key) {
   const relay::PrefixPlan* rule = cluster::rule_for(asked.prefixes, key);
   const bool is_sent_on = rule != nullptr && !rule->pool.empty();
   Json json = {{"pool", is_sent_on ? rule->pool : asked.name}, {"key", key}};
@@ -248,7 +253,7 @@ std::string where_json(const relay::ServingPlan& plan, const cluster::ClusterMap
   } else {
     const relay::PoolPlan& pool = is_sent_on ? *plan.pools[rule->holder] : asked;
     json["consistency"] = to_string(pool.consistency);
-    KeyPlace(plan, map, pool, key).describe(json);
+    KeyPlace(plan, map, failing, pool, key).describe(json);
   }
   return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "consensus/cluster/cluster_map.h"
+#include "proxy/control/shard_report.h"
 #include "proxy/relay/serving_plan.h"
 
 namespace quorate::control {
@@ -15,9 +16,10 @@ namespace quorate::control {
 /// Returns nullptr if the plan has no such pool.
 const relay::PoolPlan* pool_named(const relay::ServingPlan& plan, std::string_view name);
 
-/// Returns the JSON of /api/v1/where for a key that a client of `asked` names.
+/// Returns the JSON of /api/v1/where for a key that a client of `asked` names. A server in
+/// `failing` counts as gone, also if no leader has ejected it.
 /// REQUIRES: `plan` was built from `map`, and `asked` belongs to `plan`.
 std::string where_json(const relay::ServingPlan& plan, const cluster::ClusterMap& map,
-                       const relay::PoolPlan& asked, std::string_view key);
+                       const Failing& failing, const relay::PoolPlan& asked, std::string_view key);
 
 }  // namespace quorate::control

@@ -280,6 +280,7 @@ class Page {
       std::string keys;
       for (const Json& key : list(loss, "keys"))
         keys += (keys.empty() ? "" : ", ") + code(text(key));
+      if (field(loss, "keys_hidden") == true) keys = "shown only with the token";
       const std::string file = text(loss, "file");
       failovers.add({keys.empty() ? "not known" : keys,
                      file.empty() ? "no file" : code(file) + " at " + text(loss, "proxy"),
