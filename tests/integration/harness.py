@@ -106,7 +106,8 @@ def toml(value):
     if isinstance(value, dict):
         return "{ " + ", ".join(f"{key} = {toml(one)}" for key, one in value.items()) + " }"
     if isinstance(value, (list, tuple)):
-        return "[" + ", ".join(toml(one) for one in value) + "]"
+        # Each warning about a line costs time in proportion to the line's length.
+        return "[" + (", " if len(value) < 100 else ",\n").join(toml(one) for one in value) + "]"
     return json.dumps(str(value))
 
 

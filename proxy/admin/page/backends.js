@@ -25,7 +25,7 @@ function conditionOf(backend, slowness, incident) {
   if (backend.state === 'ejected' || backend.state === 'failing') return ['down', backend.state];
   if (slowness) return ['degraded', 'slow'];
   if (incident) return [incident.severity, backend.in_use ? 'in use' : 'not in use'];
-  if (backend.state !== 'up') return ['degraded', backend.state];
+  if (backend.state !== 'up') return [backend.state === 'joining' ? 'idle' : 'degraded', backend.state];
   if (backend.in_use) return ['well', 'in use'];
   return backend.spare ? ['idle', 'spare'] : ['degraded', 'connected'];
 }
@@ -47,7 +47,7 @@ export function describeBackends(pool, incidents) {
 
 function roleOf({name, address, shard, role, stands_in_for: place}) {
   const words = [name !== address && name, place && `stands in for ${place}`];
-  if (shard) words.push(`${role === 'counts' ? 'follower' : role} of ${shard}`);
+  if (shard) words.push(role === 'counts' ? 'follower' : role, shard !== name && `shard ${shard}`);
   return words.filter(Boolean).join(' · ');
 }
 
@@ -61,7 +61,7 @@ function tile({backend, level, word, why}, nowMs) {
     h('p.name.small',
       h('span', `${count(rate)}/s · `, h(word === 'slow' ? 'b' : 'span', `p99 ${latency(p99)}`),
         errors > 0 && h('b.state.down', ` · ${count(errors)} errors/s`)),
-      since && h('span.soft', {title: `since ${time(since)}`}, length(nowMs - since))),
+      since && h('span.soft', {title: `since ${time(since)}`}, `for ${length(nowMs - since)}`)),
     (why || isSick) && h('p.small', why, isSick && since && h('span.soft', ` since ${time(since)}`)));
 }
 

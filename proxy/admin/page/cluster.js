@@ -40,7 +40,7 @@ export function showCluster({cluster}, members) {
   const rowOf = row => ({
     key: `${row.id} ${row.name}`,
     cells: [
-      [h('b', row.name), row.address && h('p.soft.small', row.address)],
+      [h('b', row.name), ' ', row.address && h('span.address.soft.small', row.address)],
       row.zone || '–',
       isFromLeader ? conditionOf(row) : state('idle', row.role),
       count(row.behind),

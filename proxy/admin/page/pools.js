@@ -41,7 +41,7 @@ function conditionOf(pool, incidents) {
   const own = incidents.filter(one => one.pool === pool.name);
   if (own.some(one => one.severity === 'down')) return ['down', 'down'];
   if (own.length > 0) return ['degraded', 'degraded'];
-  return pool.whole ? ['well', 'well'] : ['idle', 'not whole'];
+  return pool.whole ? ['well', 'well'] : ['idle', 'not whole yet'];
 }
 
 function kindOf({rules, shards}) {

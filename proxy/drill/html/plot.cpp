@@ -137,7 +137,10 @@ std::string plot(const TimeAxis& axis, const std::string& title, Scale scale,
   drawing += fmt::format(R"(<path class="moment" d="{}"/>)", lines);
   std::string legend;
   for (const Curve& curve : curves) {
-    drawing += path_of(axis, values, curve);
+    // A red line along zero would look like a failure.
+    const bool is_flat =
+        std::ranges::all_of(curve.steps, [](const Step& step) { return step.value == 0; });
+    if (!is_flat) drawing += path_of(axis, values, curve);
     if (curves.size() > 1) {
       legend += fmt::format(R"(<span class="key {}">{}</span>)", curve.style, curve.label);
     }

@@ -98,11 +98,15 @@ class Table {
   std::string body_;
 };
 
+/// A label that repeats is written once.
 std::string lines_of(const Json& object) {
   std::string out;
+  std::string last_label;
   for (const Json& line : list(object, "lines")) {
-    out += fmt::format("<dt>{}</dt><dd>{}</dd>\n", text(line, "label"),
-                       with_units_kept(text(line, "text")));
+    const std::string label = text(line, "label");
+    if (out.empty() || label != last_label) out += "<dt>" + label + "</dt>";
+    out += "<dd>" + with_units_kept(text(line, "text")) + "</dd>\n";
+    last_label = label;
   }
   return out.empty() ? out : "<dl>" + out + "</dl>";
 }
@@ -163,10 +167,10 @@ class Page {
     for (const Json& window : list(report_, "windows")) {
       faults.add({text(window, "what"), moment(window, "began_ms"), moment(window, "ended_ms")});
     }
-    const std::string body = lines_of(report_) + faults.markup("");
+    const std::string body =
+        lines_of(report_) + (list(report_, "windows").size() > 1 ? faults.markup("") : "");
     if (body.empty()) return {};
-    return R"(<section class="card"><h2>What happened</h2><div class="pair">)" + body +
-           "</div></section>\n";
+    return R"(<section class="card"><h2>What happened</h2>)" + body + "</section>\n";
   }
 
   std::string pool(const Json& one) const {
@@ -189,7 +193,7 @@ class Page {
               "above a plot are those of the events below.</p>";
     }
     return fmt::format(R"(<section class="card"><div><h2>{} {}</h2><p class="soft">{}</p></div>)"
-                       R"(<div class="pair">{}{}</div>{}<div class="pair">{}</div>{}</section>)"
+                       R"({}{}{}<div class="pair">{}</div>{}</section>)"
                        "\n",
                        text(one, "name"), badge(text(one, "verdict")), about,
                        expectations.markup(""), lines_of(one), drawn,
@@ -222,6 +226,11 @@ class Page {
         const double seconds = std::max(number(point, "length_ms"), 1.0) / 1000;
         const double value = number(point, name);
         if (scale == Scale::kLatency && value == 0) continue;  // no command was measured
+        // A series leaves out the intervals without a command.
+        if (scale == Scale::kRate && !result.steps.empty() &&
+            from - result.steps.back().span.to > 0.01) {
+          result.steps.push_back({{result.steps.back().span.to, from}, 0});
+        }
         result.steps.push_back(
             {{from, from + seconds}, scale == Scale::kRate ? value / seconds : value});
       }
@@ -254,7 +263,7 @@ class Page {
       add("p50", "p50_us", latency_text);
       add("p99", "p99_us", latency_text);
     }
-    Table worst({"Client", "Waited", "Errors", "Unknown", "Longest"}, 4);
+    Table worst({"Client", "Over 50&nbsp;ms", "Errors", "Unknown", "Longest"}, 4);
     for (const Json& client : list(seen, "worst")) {
       worst.add({fmt::format(R"({} <span class="soft">{} at {}</span>)", text(client, "name"),
                              text(client, "address"), text(client, "proxy")),
