@@ -21,8 +21,8 @@ std::optional<uint64_t> Turns::begin(base::Instant now) {
   if (first == waiting_.end()) return std::nullopt;
   const Waiting chosen = std::move(*first);
   waiting_.erase(first);
-  std::ranges::stable_partition(waiting_,
-                                [&](const Waiting& one) { return one.path != chosen.path; });
+  std::stable_partition(waiting_.begin(), waiting_.end(),
+                        [&](const Waiting& one) { return one.path != chosen.path; });
   holds_[chosen.path] = {chosen.connection, now + kLongestHold};
   return chosen.connection;
 }
