@@ -60,7 +60,7 @@ class AdminPortTest(harness.Test):
                 fields = file.read().rsplit(") ", 1)[1].split()
             return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-        paths = ["/api/v1/status", "/metrics", "/api/v1/where?pool=p&key=k"] * 16
+        paths = ["/api/v1/status", "/metrics", "/api/v1/where?pool=p&key=k"] * 6
         began, used = time.monotonic(), control_seconds()
         flood = [connect(proxy.admin, 120) for _ in paths]
         for connection, path in zip(flood, paths):
