@@ -14,6 +14,7 @@ inline constexpr std::string_view kOnlyKeysOfDrill =
     "CLIENT_ERROR a drill's connection may only use the keys of the drill";
 
 /// Returns false if `line`, with its line end, is not the drill's login. Otherwise answers it.
+/// A wrong secret closes the connection.
 bool log_in_to_drill(relay::Core& relay, TextReplies& replies, Session& session,
                      std::string_view line);
 

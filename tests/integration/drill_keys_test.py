@@ -3,7 +3,7 @@
 import harness
 from drills import Drill
 from harness import connect, wait_until
-from resp import Error, Resp
+from resp import Error, Resp, encode
 from shards import ShardsTest
 
 OWN = [b"own:%d" % i for i in range(3)]
@@ -26,10 +26,11 @@ def write(client, *words):
 
 class RedisKeys(ShardsTest):
     def client(self, proxy, *greeting):
-        client = Resp(proxy.address())
-        self.addCleanup(client.close)
-        write(client, *greeting)
-        return client
+        def attempt():
+            client = Resp(proxy.address())
+            self.addCleanup(client.close)
+            return client.ask(*greeting) == b"OK" and client
+        return wait_until(attempt, "a login")
 
     def assert_hidden(self, client):
         def ask(*words):
@@ -52,10 +53,10 @@ class RedisKeys(ShardsTest):
         with Drill(proxy) as drill:
             # The same worker serves all connections, so it knows of the drill from here on.
             canary = self.client(proxy, "QUORATE", "DRILL", drill.secret)
-            with Resp(proxy.address()) as stranger:
-                for wrong in ("", "0" * 32, drill.secret[:-1], drill.secret + "0"):
-                    self.assertIn(b"no drill with this secret", stranger.ask("QUORATE", "DRILL", wrong))
-                self.assertIn(b"NOAUTH", stranger.ask("GET", CANARIES[0]))
+            for wrong in ("", "0" * 32, drill.secret[:-1], drill.secret + "0"):
+                with connect(proxy.address()) as stranger, stranger.makefile("rb") as replies:
+                    stranger.sendall(encode("QUORATE", "DRILL", wrong) + encode("GET", CANARIES[0]))
+                    self.assertEqual(replies.read(), b"-ERR no drill with this secret is running\r\n")
             for key in CANARIES:
                 write(canary, "SET", key, "v", "EX", "600")
             for words in (["GET", OWN[0]], ["DEL", CANARIES[0], OWN[0]], ["FLUSHALL"], ["KEYS", "*"],
@@ -65,8 +66,12 @@ class RedisKeys(ShardsTest):
             many = [word for i in range(20_000) for word in (f"k{i}", "v")]
             for words in (["GET", CANARIES[0]], ["MGET", OWN[0], CANARIES[0]], ["DEL", CANARIES[0]],
                           ["SET", CANARIES[0], "x" * 200_000], ["EVAL", "return 1", "1", CANARIES[0]],
-                          ["MSET", *many, CANARIES[0], "x"]):
+                          ["MSET", *many, CANARIES[0], "x"], ["RENAME", OWN[0], CANARIES[0]],
+                          ["COPY", OWN[0], CANARIES[0], "REPLACE"], ["BLPOP", CANARIES[0], "1"],
+                          ["SORT", "none", "STORE", CANARIES[0]], ["OBJECT", "ENCODING", CANARIES[0]],
+                          ["BITOP", "NOT", CANARIES[0], OWN[0]], ["WATCH", CANARIES[0]]):
                 self.assertIsInstance(client.ask(*words), Error, words[0])
+            self.assertIsInstance(client.ask_all([("MULTI",), ("DEL", CANARIES[0]), ("EXEC",)])[2], Error)
             wait_until(lambda: canary.ask("GET", CANARIES[0]) == b"v", "the unchanged value")
             self.assert_hidden(client)
         # The drill has ended without deleting its keys, as if it was killed.
@@ -157,13 +162,18 @@ class MemcachedKeys(harness.Test):
 
     def test_only_the_drill_uses_its_keys_and_no_list_has_them(self):
         proxy, _ = self.memcached_pool(2, workers=1, users="user app on >word")
-        client, canary = self.talker(proxy), self.talker(proxy)
+        client = self.talker(proxy)
         self.assertEqual(client(b"set login 0 0 8\r\napp word\r\n"), b"STORED\r\n")
         self.assertEqual(client(b"set own 0 0 1\r\nv\r\n"), b"STORED\r\n")
         with Drill(proxy) as drill:
             login = b"quorate drill %s\r\n" % drill.secret.encode()
-            self.assertIn(b"no drill with this secret", canary(b"quorate drill guess\r\n"))
-            wait_until(lambda: canary(login) == b"OK\r\n", "the proxy to accept the secret")
+
+            def logged_in():
+                ask = self.talker(proxy)
+                return ask(login) == b"OK\r\n" and ask
+            canary, stranger = wait_until(logged_in, "the proxy to accept the secret"), self.talker(proxy)
+            self.assertIn(b"no drill with this secret", stranger(b"quorate drill guess\r\nget ~q:d:1:0\r\n"))
+            self.assertEqual(stranger(), b"")
             for key in CANARIES:
                 self.assertEqual(canary(b"set %s 0 600 1\r\nv\r\n" % key), b"STORED\r\n")
             for request in (b"get own", b"get ~q:d:1:0 own", b"mg own v", b"flush_all",

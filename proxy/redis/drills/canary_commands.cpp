@@ -16,11 +16,13 @@ Stop log_in_to_drill(Core& relay, OwnReplies& replies, Session& session, Argumen
   if (session.transaction != nullptr || session.listens() || session.database != 0) {
     return replies.refuse_and_abort(session, "ERR QUORATE DRILL needs a new connection");
   }
+  // A canary may come before the proxy has heard of its drill. That is no real client's error.
+  session.is_canary = true;
   // The secret has 128 random bits, so guesses need no delay.
   if (!relay.pools.plan().drill.accepts(arguments[2])) {
+    session.closing = true;
     return replies.refuse(session, "ERR " + std::string(relay::kWrongDrillSecret));
   }
-  session.is_canary = true;
   session.authenticated = true;
   session.restrict_commands();
   return replies.send(session, kOkReply);

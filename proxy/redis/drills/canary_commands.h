@@ -15,7 +15,8 @@ inline constexpr std::string_view kKeyOfDrill =
 inline constexpr std::string_view kOnlyCanaryCommands =
     "NOPERM a drill's connection may only write, read and delete one key of the drill";
 
-/// Returns nothing unless the command is QUORATE DRILL with one argument.
+/// Returns nothing unless the command is QUORATE DRILL with one argument. A wrong secret closes the
+/// connection.
 Stop log_in_to_drill(Core& relay, OwnReplies& replies, Session& session, Arguments arguments);
 
 /// Returns true if a connection of the drill may send the command.
