@@ -9,6 +9,7 @@ from drill_commands import LENIENT, QUICK, DrillCommandTest, Running, admins
 from harness import HOST, PATIENCE, free_port, wait_until
 from planted import DROP, STALE, TWICE, PlantedMemcached, PlantedRedis
 from resp import Resp
+from shard_losses_test import LossesTest
 from shards import ShardsTest
 
 
@@ -29,12 +30,13 @@ class CanaryTest(DrillCommandTest):
         return drill
 
     def close_drill(self, drill, code):
-        """Returns what the canaries have found."""
+        """Returns what the canaries of the first pool have found. Sets `last_report`."""
         self.write("done", "")
         exit_code, report = drill.result()
         self.assertEqual(exit_code, code, (drill.child.log(), report and report["reasons"]))
         for name in ("began", "done"):
             os.remove(self.path(name))
+        self.last_report = report
         return report["pools"][0]["canaries"]
 
     def wait_for_traffic(self, *servers, command=b"sadd"):
@@ -50,51 +52,61 @@ class CanaryTest(DrillCommandTest):
 
 
 class PlantedFaults(CanaryTest):
-    def with_fault(self, protocol, plant):
-        """Returns the command that was hit, and the drill."""
-        hop = (PlantedRedis(self.redis(), plant) if protocol == "redis" else
-               PlantedMemcached(self.memcached(), plant))
-        self.addCleanup(hop.close)
-        proxy = self.quorate({"p": {"protocol": protocol, "backends": [hop.address]}})
-        drill = self.open_drill("--max-lost", "0", *admins(proxy))
-        wait_until(lambda: hop.hit, "the planted fault", 60)
-        return hop.hit, drill
+    def drill_with(self, plants, code):
+        """Drills one pool for each plant. A plant's name is the pool's, and begins with the protocol.
+        Returns for each name the command that was hit, and the pool's part of the report."""
+        redis, memcached = self.redis(), self.memcached()
+        hops = {name: PlantedRedis(redis, plant) if name.startswith("redis") else
+                PlantedMemcached(memcached, plant) for name, plant in plants.items()}
+        for hop in hops.values():
+            self.addCleanup(hop.close)
+        proxy = self.quorate({name: {"protocol": name.split("-")[0], "backends": [hop.address]}
+                              for name, hop in hops.items()}, workers=1)
+        drill = self.open_drill("--max-lost", "0", "--rate", "100", *admins(proxy))
+        wait_until(lambda: all(hop.hit for hop in hops.values()), "the planted faults", 60)
+        self.close_drill(drill, code)
+        return {pool["name"]: (hops[pool["name"]].hit, pool) for pool in self.last_report["pools"]}
+
+    @staticmethod
+    def drop(verb, write):
+        return lambda words: DROP if words[0] == verb and any(
+            word.rstrip().endswith(b"w%d" % write) for word in words[2:]) else None
 
     def test_a_dropped_write_fails_the_drill_and_is_named(self):
-        for protocol, verb in (("redis", b"SET"), ("redis", b"SADD"), ("memcached", b"set"),
-                               ("memcached", b"append")):
-            def plant(words):
-                return DROP if words[0] == verb and any(
-                    word.rstrip().endswith(b"w3") for word in words[2:]) else None
-            with self.subTest(verb=verb):
-                hit, drill = self.with_fault(protocol, plant)
-                found = self.close_drill(drill, code=6)
-                value = hit[2] if protocol == "redis" else hit[-1].rstrip()
-                self.assertEqual(found["lost"], 1)
-                self.assertEqual(found["lost_writes"][0]["command"].encode(),
-                                 b" ".join([verb, hit[1], value]))
+        verbs = {"redis-register": b"SET", "redis-set": b"SADD", "memcached-register": b"set",
+                 "memcached-set": b"append"}
+        pools = self.drill_with({name: self.drop(verb, 3) for name, verb in verbs.items()}, code=6)
+        for name in verbs:
+            hit, pool = pools[name]
+            value = hit[2] if name.startswith("redis") else hit[-1].rstrip()
+            self.assertEqual((pool["verdict"], pool["lost_writes"]), ("failed", 1), name)
+            self.assertEqual(pool["canaries"]["lost_writes"][0]["command"].encode(),
+                             b" ".join([hit[0], hit[1], value]))
 
-    def test_a_stale_read_is_counted_and_is_no_loss(self):
-        for protocol, verb in (("redis", b"GET"), ("memcached", b"get")):
-            with self.subTest(protocol=protocol):
-                _, drill = self.with_fault(protocol, lambda words: STALE if words[0] == verb
-                                           and b":register:" in words[1] else None)
-                found = self.close_drill(drill, code=0)
-                self.assertEqual((found["stale_reads"], found["lost"]), (1, 0))
+    def test_a_stale_read_a_write_applied_twice_and_a_forgotten_key_are_told_apart(self):
+        def stale(words):
+            return STALE if words[0].lower() == b"get" and b":register:" in words[1] else None
 
-    def test_a_write_that_is_applied_twice_is_found(self):
-        for protocol, verb in (("redis", b"INCRBY"), ("memcached", b"append")):
-            with self.subTest(protocol=protocol):
-                _, drill = self.with_fault(protocol, lambda words: TWICE if words[0] == verb else None)
-                found = self.close_drill(drill, code=6)
-                self.assertEqual((found["unexpected"], found["lost"]), (1, 0))
+        def twice(words):
+            return TWICE if words[0] in (b"INCRBY", b"append") else None
+        cases = {"redis-stale": (stale, "stale_reads", "passed"),
+                 "memcached-stale": (stale, "stale_reads", "passed"),
+                 "redis-twice": (twice, "unexpected", "failed"),
+                 "memcached-twice": (twice, "unexpected", "failed"),
+                 "memcached-first": (self.drop(b"set", 0), "missed", "inconclusive")}
+        pools = self.drill_with({name: case[0] for name, case in cases.items()}, code=6)
+        for name, (_, figure, verdict) in cases.items():
+            _, pool = pools[name]
+            self.assertEqual((pool["canaries"][figure], pool["canaries"]["lost"], pool["verdict"]),
+                             (1, 0, verdict), name)
+        self.assertIn("redis-stale: 1 stale read", str(self.last_report["lines"]))
 
 
 class Stopped(CanaryTest):
     def test_a_drill_that_is_stopped_still_checks_and_deletes_its_keys(self):
         proxy, servers = self.redis_pool(2)
         drill = self.begin("backend", servers[0].address, "--for", "5m", *LENIENT, *admins(proxy))
-        self.wait_for_traffic(servers[1])
+        self.wait_for_traffic(servers[1], command=b"expire")
         self.drill("stop", *admins(proxy))
         found = drill.result()[1]["pools"][0]["canaries"]
         self.assertLess(found["unchecked"], found["acknowledged"])
@@ -131,6 +143,26 @@ class RealKills(CanaryTest, ShardsTest):
         found = self.close_drill(drill, code=0)
         self.assert_no_alarm(found)
         self.assertIs(found["linearizable"], True)
+
+
+class AsyncLosses(CanaryTest, LossesTest):
+    def test_the_writes_that_an_async_failover_loses_are_counted_and_named(self):
+        self.found_pair()
+        self.wait_for_copies(self.members[0], [[self.primary, self.follower]])
+        drill = self.open_drill("--rate", "50", *admins(*self.members))
+        self.add(self.stop_shipping(), range(20))
+        self.wait_for_traffic(self.primary)
+        self.fail_over(self.primary.freeze)
+        self.primary.thaw()
+        loss = self.failover(self.members[0], "counted")
+        found = self.close_drill(drill, code=0)
+        pool, = self.last_report["pools"]
+        self.assertGreater(found["lost"], 0)
+        self.assertGreaterEqual(loss["writes"], found["lost"] + 20)
+        self.assertEqual(pool["lost_writes"], loss["writes"])
+        self.assertEqual([(one["keys"], one["file"]) for one in pool["writes_lost"]],
+                         [(["added"], loss["file"])])
+        self.assertIn(f"{loss['writes']:,} writes lost", self.last_report["lines"][0]["text"])
 
 
 class OtherEndpoints(CanaryTest, RedisNodes):
@@ -176,7 +208,7 @@ class OtherEndpoints(CanaryTest, RedisNodes):
         self.assertIn("password", wrong.stderr)
         self.assertNotIn("guess", wrong.stdout + wrong.stderr)
 
-    def test_a_memcached_that_restarts_has_misses_and_no_loss(self):
+    def test_a_memcached_that_restarts_proves_no_loss_but_does_not_pass(self):
         server = self.memcached()
         drill = self.open_drill("--endpoint", f"memcached://{server.address}")
 
@@ -188,7 +220,8 @@ class OtherEndpoints(CanaryTest, RedisNodes):
         server.kill()
         server.start()
         wait_until(has_items, "the canaries to write again")
-        found = self.close_drill(drill, code=0)
+        found = self.close_drill(drill, code=1)
+        self.assertEqual(self.last_report["verdict"], "inconclusive")
         self.assertGreater(found["missed"], 0)
         self.assertEqual((found["lost"], found["stale_reads"], found["unchecked"]), (0, 0, 0))
 

@@ -42,7 +42,7 @@ class Reporting:
         except (OSError, http.client.HTTPException):
             return 0
 
-    def testimony(self, proxy, number, witnesses, brief=False):
+    def hear(self, proxy, number, witnesses, brief=False):
         """Returns the testimony once exactly these proxies have testified."""
         def attempt():
             found = get(proxy, f"/api/v1/drill/testimony?number={number}&brief={int(brief)}")
@@ -50,8 +50,8 @@ class Reporting:
         return wait_until(attempt, f"{witnesses} to testify")
 
     def start_drill(self, proxy, *words):
-        return self.spawn([QUORATE, "drill", *words, "--yes", "--admin", proxy.admin], "drill.log",
-                          env=self.env, cwd=self.folder)
+        return self.spawn([QUORATE, "drill", *words, "--yes", "--admin", proxy.admin],
+                          self.path("drill.log"), env=self.env, cwd=self.folder)
 
 
 class OneProxy(Reporting, Test):
@@ -62,17 +62,19 @@ class OneProxy(Reporting, Test):
             victim.ask("CLIENT", "SETNAME", "app-7")
             other.ask("SET", alive, "before the drill")
             with Drill(proxy) as drill:
-                self.testimony(proxy, drill.number, ["-"])
+                self.hear(proxy, drill.number, ["-"])
+                with Resp(proxy.address()) as early_canary:
+                    self.assertIsInstance(early_canary.ask("QUORATE", "DRILL", "unknown"), Error)
                 other.ask_all([("GET", alive)] * 100 + [("LPOP", alive)] * 3)
                 drill.fault("dead", 600, backends=[servers[0].address])
                 wait_until(lambda: proxy.backend_state(servers[0].address) != "up", "the ejection")
                 for _ in range(20):
                     self.assertIsInstance(victim.ask("GET", dead), Error)
-                brief = self.testimony(proxy, drill.number, ["-"], brief=True)
+                brief = self.hear(proxy, drill.number, ["-"], brief=True)
             wait_until(lambda: not running(proxy), "the drill to end")
-            self.testimony(proxy, drill.number, ["-"])
+            self.hear(proxy, drill.number, ["-"])
             other.ask("GET", "after the drill")
-        whole = self.testimony(proxy, drill.number, ["-"])
+        whole = self.hear(proxy, drill.number, ["-"])
         for found in (brief, whole):
             self.assertEqual([found["total"][name] for name in ("commands", "errors", "unknown")],
                              [123, 20, 0])
@@ -86,11 +88,11 @@ class OneProxy(Reporting, Test):
     def test_a_slow_backend_shows_as_a_pause(self):
         proxy, (server,) = self.redis_pool(1)
         with Drill(proxy) as drill, Resp(proxy.address()) as client:
-            self.testimony(proxy, drill.number, ["-"])
+            self.hear(proxy, drill.number, ["-"])
             drill.fault("slow", 600, backends=[server.address], delay_ms=200)
             def pause():
                 client.ask("GET", "k")
-                return self.testimony(proxy, drill.number, ["-"], True)["total"]["longest_pause_us"]
+                return self.hear(proxy, drill.number, ["-"], True)["total"]["longest_pause_us"]
             wait_until(lambda: pause() >= 100_000, "a pause in the testimony")
 
     def test_only_reports_are_kept_and_only_with_the_token(self):
@@ -146,18 +148,18 @@ class Cluster(Reporting, ClusterTest):
         proxies = self.fleet()
         observer = proxies[3]
         with Drill(observer) as drill:
-            self.testimony(observer, drill.number, list("abco"))
+            self.hear(observer, drill.number, list("abco"))
             drill.fault("dead", 600, side_a=["a", "b", "o"], side_b=["c"])
             wait_until(lambda: faults(proxies[2]), "the cut")
             self.send_pings(proxies)
             for one in proxies:
                 for brief in (True, False):
-                    found = self.testimony(one, drill.number, list("abco"), brief)
+                    found = self.hear(one, drill.number, list("abco"), brief)
                     self.assertEqual((found["total"]["commands"], found["silent"]), (11110, []))
             drill.lift()
             leader = self.leader(proxies[:3])
             leader.kill()
-            found = self.testimony(observer, drill.number,
+            found = self.hear(observer, drill.number,
                                    [one.name for one in proxies if one is not leader])
             self.assertEqual(found["silent"], [leader.name])
             self.assertEqual(found["total"]["commands"], 11110 - 10 ** (proxies.index(leader) + 1))
@@ -165,12 +167,12 @@ class Cluster(Reporting, ClusterTest):
     def test_the_report_has_the_traffic_of_all_proxies_and_every_proxy_keeps_it(self):
         proxies = self.fleet()
         with Drill(proxies[0]) as first:  # waits for the cluster's rules, and sends no report
-            wait_until(lambda: all(running(one) for one in proxies), "the first drill")
+            self.hear(proxies[0], first.number, list("abco"))
         wait_until(lambda: not any(running(one) for one in proxies), "the first drill to end")
         command = self.start_drill(proxies[3], "backend", self.servers[0].address, "--dead", "--for",
-                                   "10m", "--junit", "drill.xml")
+                                   "10m", "--warm-up", "300ms", "--junit", "drill.xml")
         number = wait_until(lambda: faults(proxies[3]) and running(proxies[3]), "the fault")["number"]
-        self.testimony(proxies[3], number, list("abco"))
+        self.hear(proxies[3], number, list("abco"))
         self.send_pings(proxies)
         wait_until(lambda: all(one.state(self.servers[0].address) == "ejected" for one in proxies),
                    "the ejection")

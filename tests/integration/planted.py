@@ -12,13 +12,13 @@ from resp import Resp
 
 DROP = "drop"    # acknowledge a write, and do not pass it on
 TWICE = "twice"  # pass a write on twice
-STALE = "stale"  # answer a read as the last read of its key was answered
+STALE = "stale"  # answer a read with an older value of its key
 
 
 class Planted:
     def __init__(self, server, plant):
         self.server, self.plant, self.hit = server, plant, None
-        self.last_replies = {}
+        self.replies = {}
         self.local = threading.local()
         super().__init__()
 
@@ -35,12 +35,14 @@ class Planted:
             self.hit = words
             self.pass_on(words)
         reply = self.pass_on(words)
-        earlier = self.last_replies.get(tuple(words), reply)
-        self.last_replies[tuple(words)] = reply
-        # An empty key would look like a cache's miss.
-        if fault == STALE and earlier != reply and earlier not in (b"END\r\n", b"$-1\r\n"):
+        replies = self.replies.setdefault(tuple(words), [])
+        if reply not in replies:
+            replies.append(reply)
+        # The first reply may be an empty key, which looks like a cache's miss. The last but one is
+        # not stale while the last write is still on its way.
+        if fault == STALE and len(replies) >= 4:
             self.hit = words
-            return earlier
+            return replies[-3]
         return reply
 
 

@@ -61,7 +61,7 @@ CanaryOptions canary_options(CanaryOptions options, const std::string& pool, con
   options.protocol = known->memcached ? cluster::Protocol::kMemcached : cluster::Protocol::kRedis;
   options.listeners = survey.listeners.at(pool);
   options.checks_linearizability = known->linearizable;
-  options.is_cache = known->on_eject != "keep";
+  options.is_cache = known->consistency == "none" && known->on_eject != "keep";
   const auto ring = std::ranges::find(survey.rings, pool, &PoolRing::name);
   if (!known->discovery.empty() || ring == survey.rings.end() || ring->holders("key").empty()) {
     return options;

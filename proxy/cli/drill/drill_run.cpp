@@ -213,6 +213,7 @@ void DrillRun::note_recovery() {
 
 DrillOutcome DrillRun::finish() {
   note_recovery();
+  record_.watched_until_ms = site_ms(io::monotonic_now());
   if (!record_.whole_ms && !record_.windows.empty()) {
     screen_.event("not seen to be whole again: " + site_.sighting(false, flock_).missing);
   }

@@ -81,12 +81,11 @@ void Lookout::read_clients() {
 
 void Lookout::look_at_fleet() {
   if (!watches_fleet_) return;
-  const base::Instant began = io::monotonic_now();
   const auto fleet = glance_at_fleet(ports_);
   std::string missing =
       fleet.ok() ? drill::still_missing(before_, fleet.value()) : fleet.error().text;
   const std::scoped_lock lock(mutex_);
-  sighting_.looked = began;
+  sighting_.looked = io::monotonic_now();
   sighting_.missing = std::move(missing);
 }
 

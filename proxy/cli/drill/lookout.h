@@ -22,7 +22,7 @@ struct Sighting {
   std::string stopped;       ///< why the drill does not run any more; or empty
   std::string out_of_reach;  ///< why no desk has answered for so long that it ends the drill
   std::map<std::string, drill::TrafficReading> clients;  ///< by pool
-  std::optional<base::Instant> looked;                   ///< when the last look at the fleet began
+  std::optional<base::Instant> looked;                   ///< when the last look at the fleet ended
   std::string missing;                                   ///< what was not whole at that look
 };
 

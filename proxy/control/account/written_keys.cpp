@@ -6,6 +6,7 @@
 
 #include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/canary_keys.h"
 #include "proxy/replicate/copy_problems.h"
 
 namespace quorate::control {
@@ -43,6 +44,7 @@ std::vector<std::string> written_keys(std::string_view commands) {
     const wire::CommandLookup command = wire::look_up_command(words);
     if (command.error != wire::CommandError::kNone) continue;
     for (const wire::KeyPosition key : wire::KeyWalk(*command.spec, words)) {
+      if (cluster::is_canary_key(words[key.index])) continue;
       std::string name = replicate::printable(words[key.index], kWrittenKeyBytes);
       if (std::ranges::find(keys, name) == keys.end()) keys.push_back(std::move(name));
       if (keys.size() == kMostWrittenKeys) return keys;

@@ -128,7 +128,9 @@ Reply read_error(const Order& order, std::string_view error, bool is_quorate) {
   const bool is_refusal = is_quorate ? error.find("the reply") == std::string_view::npos
                                      : std::ranges::count(kRefusals, code) != 0;
   if (!is_refusal) return no_reply(order, std::move(code));
-  return {Known::kFailed, {}, error.ends_with(" unavailable") ? "unavailable" : std::move(code)};
+  if (error.ends_with(" unavailable")) code = "unavailable";
+  if (error.ends_with(" timed out")) code = "timeout";
+  return {Known::kFailed, {}, std::move(code)};
 }
 
 Reply read_redis_value(const Order& order, const RespTree& reply) {

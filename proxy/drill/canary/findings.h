@@ -45,6 +45,7 @@ struct Findings {
   uint64_t stale_reads = 0;
   /// Writes that took effect although they had failed, or took effect twice.
   uint64_t unexpected = 0;
+  bool checks_linearizability = false;
   /// Nullopt if the history was not checked, or the search gave up.
   std::optional<bool> linearizable;
   std::string violation;  ///< describes the first history that is not linearizable

@@ -156,6 +156,7 @@ drill::Findings Workload::findings(bool is_final, base::Instant now) const {
     if (const auto& key = lane.key()) verdicts.add(*key, !is_final, rules_, tally_);
   }
   drill::Findings findings = verdicts.findings();
+  findings.checks_linearizability = rules_.checks_linearizability;
   tally_.add_to(findings);
   for (const Lane& lane : lanes_) {
     const std::optional<base::Instant> since = lane.waiting_since();

@@ -46,7 +46,7 @@ class Conductor {
   /// The step's time counts from `now`. With `touched` false, the step has certainly done nothing.
   void began(base::Instant now, bool touched = true);
   void ended(base::Instant now);
-  /// Tells whether the fleet was whole at a look that began at `time`.
+  /// Tells whether the fleet was whole at a look that ended at `time`.
   void looked(bool whole, base::Instant time);
   /// Ends the step that runs, and leaves out the others. The first reason is kept.
   void stop(Stop kind, std::string reason, base::Instant now);

@@ -113,12 +113,15 @@ void add_impact(std::vector<PoolRecord>& records, const PoolImpact& impact, cons
     return;
   }
   const FleetPool& pool = *std::ranges::find(fleet.pools, impact.pool, &FleetPool::name);
-  records.push_back({.name = pool.name,
-                     .consistency = pool.consistency,
-                     .on_eject = pool.on_eject,
-                     .keys_hit = impact.keys_hit,
-                     .expected = impact.expected,
-                     .hypothesis = impact.hypothesis});
+  records.push_back(
+      {.name = pool.name,
+       .consistency = pool.consistency,
+       .on_eject = pool.on_eject,
+       .is_discovered = !pool.discovery.empty(),
+       .has_async_keys = std::ranges::count(pool.prefixes, "async", &FleetPrefix::consistency) != 0,
+       .keys_hit = impact.keys_hit,
+       .expected = impact.expected,
+       .hypothesis = impact.hypothesis});
 }
 
 void apply_wishes(DrillPlan& plan, const Scenario& scenario) {

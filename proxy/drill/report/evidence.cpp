@@ -31,12 +31,14 @@ uint64_t PoolEvidence::lost_writes() const {
 }
 
 bool PoolEvidence::has_uncounted_loss() const {
-  return pool.consistency == "async" &&
-         std::ranges::any_of(losses, [](const SeenEvent* loss) { return !loss->is_exact; });
+  // Outside an async pool, a count also has writes that were never acknowledged.
+  return std::ranges::any_of(losses, [this](const SeenEvent* loss) {
+    return !loss->is_exact || lacks_events || (pool.consistency != "async" && loss->count > 0);
+  });
 }
 
 PoolEvidence evidence_of(const Record& record, const PoolRecord& pool, const Testimony& testimony) {
-  PoolEvidence evidence{.pool = pool};
+  PoolEvidence evidence{.pool = pool, .lacks_events = testimony.lacks_events};
   for (const SeenEvent& event : testimony.events) {
     if (event.kind == "writes_lost" && event.pool == pool.name) evidence.losses.push_back(&event);
   }
@@ -44,8 +46,7 @@ PoolEvidence evidence_of(const Record& record, const PoolRecord& pool, const Tes
   if (found == testimony.pools.end()) return evidence;
   evidence.traffic = &found->second;
   evidence.clients = found->second.total();
-  int64_t began_ms = INT64_MAX;
-  for (const Window& window : record.windows) began_ms = std::min(began_ms, window.began_ms);
+  const int64_t began_ms = faults_began_ms(record);
   const int64_t ended_ms = faults_ended_ms(record);
   for (const TrafficSample& sample : found->second.samples) {
     Tally& phase = sample.end_ms + kSampleErrorMs <= began_ms     ? evidence.before
@@ -54,6 +55,11 @@ PoolEvidence evidence_of(const Record& record, const PoolRecord& pool, const Tes
     phase.add(sample.tally);
   }
   return evidence;
+}
+
+int64_t faults_began_ms(const Record& record) {
+  if (record.windows.empty()) return INT64_MAX;
+  return std::ranges::min_element(record.windows, {}, &Window::began_ms)->began_ms;
 }
 
 int64_t faults_ended_ms(const Record& record) {

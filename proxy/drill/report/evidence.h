@@ -26,19 +26,22 @@ struct PoolEvidence {
   Tally during{};
   Tally after{};
   std::vector<const SeenEvent*> losses{};  ///< the pool's "writes_lost" events
+  bool lacks_events = false;               ///< `losses` may be incomplete
 
   /// Returns the longest pause of real clients and canaries, or nullopt if neither sent a command.
   std::optional<uint64_t> longest_pause_us() const;
   /// Returns the acknowledged writes that are known to be lost. The proxies count those of an async
   /// pool, the canaries' writes included.
   uint64_t lost_writes() const;
-  /// Returns true if an async pool's failover has lost an unknown number of writes.
+  /// Returns true if a failover may have lost acknowledged writes that lost_writes() lacks.
   bool has_uncounted_loss() const;
 };
 
-/// Both arguments must outlive the result.
+/// The arguments must outlive the result.
 PoolEvidence evidence_of(const Record& record, const PoolRecord& pool, const Testimony& testimony);
 
+/// Returns the begin of the first fault, or INT64_MAX if there was no fault.
+int64_t faults_began_ms(const Record& record);
 /// Returns the end of the last fault, or of the drill if there was no fault.
 int64_t faults_ended_ms(const Record& record);
 /// Returns the time from faults_ended_ms() until all was whole, or nullopt if that was not seen.

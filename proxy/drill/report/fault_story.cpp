@@ -53,8 +53,9 @@ class FaultStory {
 
   /// Returns true if the fault may have caused the event. An operator's command names no targets.
   bool concerns(const SeenEvent& event) const {
+    if (window_.backends.empty() && window_.proxies.empty()) return true;
     const auto is_among = [](const std::string& name, const Rows& targets) {
-      return name.empty() || targets.empty() || std::ranges::find(targets, name) != targets.end();
+      return name.empty() || std::ranges::find(targets, name) != targets.end();
     };
     return is_among(event.backend, window_.backends) && is_among(event.member, window_.proxies);
   }
@@ -118,7 +119,9 @@ class FaultStory {
     for (const SeenEvent* event : firsts("member_down", window_.began_ms)) {
       rows.push_back("proxy " + event->member + ": " + sightings(*event));
     }
-    if (rows.empty() && !testimony_.lacks_events) rows.emplace_back("no proxy reported a failure");
+    if (rows.empty() && !testimony_.lacks_events && leaders().empty() && ejected().empty()) {
+      rows.emplace_back("no proxy reported a failure");
+    }
     return rows;
   }
 
@@ -167,6 +170,21 @@ class FaultStory {
     return rows;
   }
 
+  /// Returns when the fault last took away the backend of `event`, or else the fault's end. A
+  /// backend may be back before that end: `undo` still runs, or the command has not yet heard of a
+  /// stop.
+  int64_t gone_ms(const SeenEvent& event) const {
+    int64_t time_ms = window_.ended_ms - kClockErrorMs;
+    for (const SeenEvent& other : testimony_.events) {
+      if (other.first_ms() > window_.ended_ms) break;
+      if ((other.kind == "noticed" || other.kind == "ejected") && other.pool == event.pool &&
+          other.backend == event.backend && other.first_ms() >= window_.began_ms - kClockErrorMs) {
+        time_ms = other.first_ms();
+      }
+    }
+    return time_ms;
+  }
+
   Rows returns() const {
     struct Return {
       const SeenEvent* connected = nullptr;
@@ -175,8 +193,10 @@ class FaultStory {
     };
     std::map<std::pair<std::string, std::string>, Return> backends;
     const auto collect = [&](std::string_view kind, const SeenEvent* Return::*field) {
-      for (const SeenEvent* event : firsts(kind, window_.ended_ms)) {
-        backends[{event->pool, event->backend}].*field = event;
+      for (const SeenEvent* event : find(kind, window_.began_ms)) {
+        if (!concerns(*event) || event->first_ms() < gone_ms(*event)) continue;
+        const SeenEvent*& first = backends[{event->pool, event->backend}].*field;
+        if (first == nullptr) first = event;
       }
     };
     collect("connected", &Return::connected);

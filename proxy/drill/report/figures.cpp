@@ -133,6 +133,7 @@ loose::Json losses_json(const PoolEvidence& evidence, const Detail& detail) {
   loose::Json json = loose::Json::array();
   for (const SeenEvent* loss : evidence.losses) {
     if (json.size() == detail.items) break;
+    if (loss->is_exact && loss->count == 0) continue;
     json.push_back({{"time_ms", loss->first_ms()},
                     {"count", loss->count},
                     {"is_exact", loss->is_exact},

@@ -48,11 +48,13 @@ std::string client_text(const HitClient& client) {
   std::string text =
       client.name.empty() ? client.address : fmt::format("{} ({})", client.name, client.address);
   if (client.proxy != "-") text += " at proxy " + client.proxy;
-  text +=
-      fmt::format(": {}, {} unknown, longest pause {}", wording::counted(client.errors, "error"),
-                  wording::number(client.unknown), wording::time_us(client.longest_us));
-  if (client.waited > 0)
-    text += "; " + wording::counted(client.waited, "command") + " took over 50 ms";
+  text += fmt::format(": {}, {} unknown", wording::counted(client.errors, "error"),
+                      wording::number(client.unknown));
+  if (client.waited > 0) {
+    text +=
+        fmt::format(", longest pause {}; {} took over 50 ms", wording::time_us(client.longest_us),
+                    wording::counted(client.waited, "command"));
+  }
   return text;
 }
 
@@ -80,9 +82,9 @@ void tell_clients(const PoolEvidence& evidence, std::vector<ReportLine>& lines) 
     lines.push_back({"clients", "not counted, because the commands themselves were wrong: " +
                                     errors_text(own_errors, of_clients)});
   }
-  if (evidence.before.errors > 0) {
-    lines.push_back({"clients", wording::counted(evidence.before.errors, "error") +
-                                    " came before the first fault"});
+  if (const uint64_t early = evidence.before.errors + evidence.before.unknown; early > 0) {
+    lines.push_back(
+        {"clients", wording::counted(early, "command") + " had failed before the first fault"});
   }
   if (std::string text = latency_text(evidence); !text.empty()) {
     lines.push_back({"latency", std::move(text)});
@@ -119,51 +121,94 @@ void tell_canaries(const Record& record, const Findings& found, std::vector<Repo
   }
 }
 
-std::string loss_text(const SeenEvent& loss) {
-  std::string text = loss.text;
-  if (!loss.keys.empty()) text += "; keys: " + wording::listed(loss.keys, 10);
-  if (!loss.file.empty() && text.find(loss.file) == std::string::npos) {
-    text += fmt::format("; the writes are in {} at proxy {}", loss.file, loss.member);
+void tell_losses(const PoolEvidence& evidence, std::vector<ReportLine>& lines) {
+  size_t losses = 0;
+  for (const SeenEvent* loss : evidence.losses) {
+    if ((loss->is_exact && loss->count == 0) || ++losses > kMostLossesTold) continue;
+    std::string text = loss->text;
+    if (!loss->keys.empty()) text += "; keys: " + wording::listed(loss->keys, 10);
+    if (!loss->file.empty() && text.find(loss->file) == std::string::npos) {
+      text += fmt::format("; the writes are in {} at proxy {}", loss->file, loss->member);
+    }
+    lines.push_back({"lost", std::move(text)});
   }
-  return text;
+  if (losses > kMostLossesTold) {
+    lines.push_back(
+        {"lost", "and in " + wording::counted(losses - kMostLossesTold, "more failover")});
+  } else if (losses == 0 && !evidence.losses.empty() && !evidence.lacks_events) {
+    lines.push_back({"failover", "the new primary had every write of the old one"});
+  }
+}
+
+void tell_missing_limits(const Hypothesis& limits, std::vector<ReportLine>& lines) {
+  std::vector<std::string> names;
+  if (!limits.lost_writes) names.emplace_back("lost writes");
+  if (!limits.longest_pause) names.emplace_back("pauses");
+  if (!limits.errors) names.emplace_back("errors");
+  if (!names.empty()) lines.push_back({"no limit", wording::listed(names) + " are not judged"});
 }
 
 /// Returns what the outage cost a pool without replicas, and what other settings would have done.
 std::string cost_text(const PoolEvidence& evidence) {
   const PoolRecord& pool = evidence.pool;
-  if (pool.consistency != "none" || pool.keys_hit <= 0) return "";
+  const auto pause_us = evidence.longest_pause_us();
+  if (pool.consistency != "none" || pool.keys_hit <= 0 || !pause_us) return "";
   uint64_t failed = evidence.during.errors + evidence.during.unknown + evidence.after.errors +
                     evidence.after.unknown;
   const char* whose = "real clients";
-  if (evidence.traffic == nullptr && pool.canaries) {
+  if (failed == 0 && pool.canaries) {
     failed = pool.canaries->errors + pool.canaries->unknown;
     whose = "the canaries";
   }
-  if (failed == 0) return "";
-  const std::string cost =
-      fmt::format("{} of the keys were hit, and {} of {} failed. ", wording::percent(pool.keys_hit),
-                  wording::counted(failed, "command"), whose);
-  const char* const replicas =
-      "With replicas (consistency = \"async\", \"all\" or \"quorum\"), another copy would have "
-      "served "
-      "these keys once the backend was ejected.";
-  if (pool.on_eject != "keep") return cost + replicas;
-  return cost +
-         "With on_eject = \"rehash\", the errors after an ejection would have been misses on other "
-         "backends. " +
-         replicas;
+  std::string text = wording::percent(pool.keys_hit) + " of the keys were hit";
+  if (failed == 0) {
+    return text + ". No command failed, and the longest pause was " + wording::time_us(*pause_us) +
+           ".";
+  }
+  text += fmt::format(", and {} of {} failed.", wording::counted(failed, "command"), whose);
+  // Neither setting exists for the servers of Sentinel or of a Redis Cluster.
+  if (pool.is_discovered) return text;
+  if (pool.on_eject != "keep") {
+    text += " After an ejection, these keys are misses on other backends.";
+  } else if (pool.keys_hit < 1) {
+    text +=
+        " With on_eject = \"rehash\", the errors after an ejection would have been misses on other "
+        "backends.";
+  }
+  return text +
+         " With replicas (consistency = \"async\", \"all\" or \"quorum\"), another copy would have "
+         "served these keys after an ejection.";
 }
 
 }  // namespace
 
+std::vector<ReportLine> tell_other_pools(const Record& record, const Testimony& testimony) {
+  constexpr uint64_t kNotablePauseUs = 500'000;
+  constexpr size_t kMostPoolsTold = 10;
+  std::vector<ReportLine> lines;
+  for (const auto& [name, traffic] : testimony.pools) {
+    if (std::ranges::count(record.pools, name, &PoolRecord::name) != 0) continue;
+    const Tally all = traffic.total();
+    if (all.errors + all.unknown == 0 && all.longest_us < kNotablePauseUs) continue;
+    if (lines.size() == kMostPoolsTold) {
+      lines.push_back({"elsewhere", "and more pools"});
+      break;
+    }
+    lines.push_back(
+        {"elsewhere", fmt::format("the real clients of {} are not judged: {}", name,
+                                  traffic_text(all.commands, wording::counted(all.errors, "error"),
+                                               all.unknown, all.longest_us))});
+  }
+  return lines;
+}
+
 std::vector<ReportLine> tell_pool(const Record& record, const PoolEvidence& evidence,
                                   bool has_testimony) {
   std::vector<ReportLine> lines;
+  tell_missing_limits(evidence.pool.hypothesis, lines);
   if (has_testimony) tell_clients(evidence, lines);
   if (evidence.pool.canaries) tell_canaries(record, *evidence.pool.canaries, lines);
-  for (size_t i = 0; i < evidence.losses.size() && i < kMostLossesTold; ++i) {
-    lines.push_back({"lost", loss_text(*evidence.losses[i])});
-  }
+  tell_losses(evidence, lines);
   if (std::string text = cost_text(evidence); !text.empty()) {
     lines.push_back({"cost", std::move(text)});
   }

@@ -32,8 +32,10 @@ struct PoolRecord {
   std::string name;
   std::string consistency;  ///< as in quorate.toml; empty for an endpoint that is not quorate
   std::string on_eject;
-  double keys_hit = 0;   ///< the share of the keys with a copy on a failed backend; 0 to 1
-  std::string expected;  ///< the plan's sentence, such as "every key keeps 2 of 3 copies"
+  bool is_discovered = false;   ///< Sentinel or Redis Cluster manages the pool's servers
+  bool has_async_keys = false;  ///< a rule by prefix makes some keys async
+  double keys_hit = 0;          ///< the share of the keys with a copy on a failed backend; 0 to 1
+  std::string expected;         ///< the plan's sentence, such as "every key keeps 2 of 3 copies"
   Hypothesis hypothesis;
   std::optional<Findings> canaries;  ///< nullopt if none ran
   std::string without_canaries;      ///< why none ran
@@ -49,6 +51,7 @@ struct Record {
   int64_t ended_ms = 0;
   std::vector<Window> windows;
   std::optional<int64_t> whole_ms;  ///< when all was as before; nullopt if that was not seen
+  int64_t watched_until_ms = 0;     ///< nobody has looked at the fleet after this time
   std::string aborted;              ///< why the drill ended early, or empty
   std::vector<PoolRecord> pools;
   std::string testimony;  ///< the JSON of /api/v1/drill/testimony; empty for another endpoint

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -65,6 +66,9 @@ class ReportMaker {
     for (const PoolRecord& pool : record_.pools) pools.push_back(pool_json(pool, detail));
     if (record_.windows.empty()) object(Judgement::kUnproven, "no fault began");
     if (record_.pools.empty()) object(Judgement::kUnproven, "no pool was checked");
+    if (is_quorate() && testimony_.witnesses.empty()) {
+      object(Judgement::kUnproven, "no proxy testified");
+    }
     const char* verdict = kVerdicts[static_cast<size_t>(worst_)];
     if (!record_.aborted.empty()) {
       if (worst_ != Judgement::kFailed) verdict = "aborted";
@@ -104,6 +108,11 @@ class ReportMaker {
  private:
   bool has_earlier() const { return loose::field(earlier_, "verdict").is_string(); }
 
+  bool is_quorate() const {
+    return std::ranges::any_of(record_.pools,
+                               [](const PoolRecord& pool) { return !pool.consistency.empty(); });
+  }
+
   /// Failures come first among the reasons.
   void object(Judgement judgement, const std::string& reason) {
     if (judgement == Judgement::kHeld) return;
@@ -127,6 +136,14 @@ class ReportMaker {
                               {"found", one.found},
                               {"outcome", kOutcomes[static_cast<size_t>(one.judgement)]}});
     }
+    if (const std::string harm = harm_to_writes(evidence);
+        worst == Judgement::kHeld && !harm.empty() && allowed_harm_.size() < kMostReasons) {
+      allowed_harm_.push_back(
+          {"but", fmt::format("{}: {}. The hypothesis does not forbid that", pool.name, harm)});
+    }
+    const bool knows_losses = pool.canaries && pool.canaries->acknowledged > 0 &&
+                              pool.canaries->unchecked == 0 && !evidence.has_uncounted_loss();
+    const uint64_t lost = evidence.lost_writes();
     const auto pause_us = evidence.longest_pause_us();
     loose::Json json = {
         {"name", pool.name},
@@ -137,7 +154,7 @@ class ReportMaker {
         {"verdict", kVerdicts[static_cast<size_t>(worst)]},
         {"expectations", std::move(expectations)},
         {"longest_pause_us", pause_us ? loose::Json(*pause_us) : loose::Json()},
-        {"lost_writes", pool.canaries ? loose::Json(evidence.lost_writes()) : loose::Json()}};
+        {"lost_writes", lost > 0 || knows_losses ? loose::Json(lost) : loose::Json()}};
     if (detail.items == 0) return json;
     json["clients"] = clients_json(evidence, detail);
     json["canaries"] = canaries_json(pool, detail);
@@ -157,10 +174,10 @@ class ReportMaker {
   }
 
   std::vector<ReportLine> lines() const {
-    std::vector<ReportLine> told = tell_faults(record_, testimony_);
-    const bool is_quorate = std::ranges::any_of(
-        record_.pools, [](const PoolRecord& pool) { return !pool.consistency.empty(); });
-    if (is_quorate) told.push_back(tell_witnesses(record_, testimony_));
+    std::vector<ReportLine> told = allowed_harm_;
+    std::ranges::move(tell_faults(record_, testimony_), std::back_inserter(told));
+    std::ranges::move(tell_other_pools(record_, testimony_), std::back_inserter(told));
+    if (is_quorate()) told.push_back(tell_witnesses(record_, testimony_));
     if (!has_earlier()) return told;
     std::string text =
         fmt::format("drill {} of {} ({}): {}", loose::count(earlier_, "number"),
@@ -185,6 +202,7 @@ class ReportMaker {
   const loose::Json& earlier_;
   Judgement worst_ = Judgement::kHeld;
   std::vector<std::string> reasons_;
+  std::vector<ReportLine> allowed_harm_;
   std::ptrdiff_t failures_ = 0;
 };
 

@@ -12,6 +12,8 @@ namespace quorate::drill {
 std::vector<ReportLine> tell_faults(const Record& record, const Testimony& testimony);
 /// Returns who has testified and who has not.
 ReportLine tell_witnesses(const Record& record, const Testimony& testimony);
+/// Returns the pools outside the plan whose real clients have suffered, as by a rule by prefix.
+std::vector<ReportLine> tell_other_pools(const Record& record, const Testimony& testimony);
 /// `has_testimony` is false if no proxy has said anything about real clients.
 std::vector<ReportLine> tell_pool(const Record& record, const PoolEvidence& evidence,
                                   bool has_testimony);

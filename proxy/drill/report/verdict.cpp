@@ -35,32 +35,53 @@ Found judge_losses(const PoolEvidence& evidence, uint64_t limit) {
     text = wording::counted(lost, "write") + " lost, as the proxies have counted";
   }
   if (lost > limit) return {Judgement::kFailed, text};
-  if (canaries.acknowledged == 0)
+  if (canaries.acknowledged == 0) {
     return {Judgement::kUnproven, "no checked write was acknowledged"};
+  }
   if (canaries.missed > 0) {
     text += fmt::format(", and the cache forgot the keys of {}", wording::number(canaries.missed));
   }
   if (canaries.unchecked > 0) {
     text += fmt::format(", and {} could not be checked", wording::number(canaries.unchecked));
   }
-  if (evidence.has_uncounted_loss()) {
+  // The async keys of an `all` pool may lose writes. The canaries' keys are not among them.
+  const bool is_allowed = evidence.pool.consistency == "all" && evidence.pool.has_async_keys;
+  if (evidence.has_uncounted_loss() && !is_allowed) {
     return {Judgement::kUnproven, text + ", but the writes that a failover lost were not counted"};
   }
-  const bool is_proven = canaries.unchecked <= limit - lost && canaries.there() > 0;
+  // Nobody can tell whether a cache has evicted a key, or the fault has lost it.
+  const bool is_proven =
+      canaries.unchecked + canaries.missed <= limit - lost && canaries.there() > 0;
   return {is_proven ? Judgement::kHeld : Judgement::kUnproven, text};
 }
 
-Found judge_pause(const PoolEvidence& evidence, base::Duration limit) {
+Found judge_pause(const Record& record, const PoolEvidence& evidence, base::Duration limit) {
   const auto longest_us = evidence.longest_pause_us();
   if (!longest_us) return {Judgement::kUnproven, "no command was sent"};
-  const bool of_clients = evidence.traffic != nullptr && *longest_us == evidence.clients.longest_us;
-  return within_limit(*longest_us <= in_us(limit),
-                      fmt::format("{} waited {}", of_clients ? "a real client" : "the canaries",
-                                  wording::time_us(*longest_us)));
+  const auto waited = [](bool of_clients, uint64_t us) {
+    return fmt::format("{} waited {}", of_clients ? "a real client" : "the canaries",
+                       wording::time_us(us));
+  };
+  const std::string longest = waited(
+      evidence.traffic != nullptr && *longest_us == evidence.clients.longest_us, *longest_us);
+  if (*longest_us <= in_us(limit)) return {Judgement::kHeld, longest};
+
+  // A pause that was over before the first fault says nothing about the fault.
+  const uint64_t clients_us = std::max(evidence.during.longest_us, evidence.after.longest_us);
+  uint64_t canaries_us = 0;
+  if (const auto& canaries = evidence.pool.canaries) {
+    const int64_t ended_ms =
+        canaries->longest_pause_began_ms + canaries->longest_pause / std::chrono::milliseconds(1);
+    if (ended_ms >= faults_began_ms(record)) canaries_us = in_us(canaries->longest_pause);
+  }
+  const uint64_t later_us = std::max(clients_us, canaries_us);
+  if (later_us > in_us(limit))
+    return {Judgement::kFailed, waited(later_us == clients_us, later_us)};
+  return {Judgement::kUnproven, longest + " already before the first fault"};
 }
 
 /// The real clients and the canaries are judged apart, so that neither dilutes the other's errors.
-Found judge_errors(const PoolEvidence& evidence, double limit) {
+Found judge_errors(const Record& record, const PoolEvidence& evidence, double limit) {
   std::vector<std::string> parts;
   double worst = 0;
   const auto add = [&](const char* whose, uint64_t failed, uint64_t commands) {
@@ -77,7 +98,12 @@ Found judge_errors(const PoolEvidence& evidence, double limit) {
     add("canaries", canaries->errors + canaries->unknown, canaries->commands);
   }
   if (parts.empty()) return {Judgement::kUnproven, "no command was sent"};
-  return within_limit(worst <= limit, fmt::format("{}", fmt::join(parts, ", ")));
+  std::string text = fmt::format("{}", fmt::join(parts, ", "));
+  // The errors come at the begin of a fault, and the limit is a share of the whole drill.
+  if (worst > limit && limit > 0 && !record.aborted.empty()) {
+    return {Judgement::kUnproven, text + ", but the drill ended early, which raises the share"};
+  }
+  return within_limit(worst <= limit, std::move(text));
 }
 
 Found judge_recovery(const Record& record, base::Duration limit) {
@@ -85,9 +111,9 @@ Found judge_recovery(const Record& record, base::Duration limit) {
   if (const auto after_ms = whole_after_ms(record)) {
     return within_limit(*after_ms <= limit_ms, "whole after " + wording::time_ms(*after_ms));
   }
-  const int64_t waited_ms = record.ended_ms - faults_ended_ms(record);
+  const int64_t waited_ms = record.watched_until_ms - faults_ended_ms(record);
   return {waited_ms >= limit_ms ? Judgement::kFailed : Judgement::kUnproven,
-          "not whole when the drill ended, " + wording::time_ms(waited_ms) + " after the fault"};
+          "not yet whole " + wording::time_ms(waited_ms) + " after the fault"};
 }
 
 Found judge_history(const Findings& canaries) {
@@ -121,10 +147,11 @@ std::vector<Expectation> judge(const Record& record, const PoolEvidence& evidenc
   }
   if (const auto& most = limits.longest_pause) {
     add("longest_pause", "no pause over " + wording::time_us(in_us(*most)),
-        judge_pause(evidence, *most));
+        judge_pause(record, evidence, *most));
   }
   if (const auto& most = limits.errors) {
-    add("errors", "at most " + wording::percent(*most) + " errors", judge_errors(evidence, *most));
+    add("errors", "at most " + wording::percent(*most) + " errors",
+        judge_errors(record, evidence, *most));
   }
   if (const auto& most = limits.whole_within) {
     add("whole_within", "whole again within " + wording::time_us(in_us(*most)),
@@ -133,7 +160,9 @@ std::vector<Expectation> judge(const Record& record, const PoolEvidence& evidenc
   if (!pool.canaries) return all;
   const Findings& canaries = *pool.canaries;
   const bool keeps_all = limits.lost_writes == uint64_t{0};
-  if (canaries.linearizable || (keeps_all && pool.consistency == "quorum")) {
+  // No order explains a lost write, so a hypothesis that allows the loss also allows that.
+  if (canaries.checks_linearizability &&
+      (keeps_all || (canaries.linearizable.has_value() && canaries.lost == 0))) {
     add("linearizable", "a linearizable history", judge_history(canaries));
   }
   if (keeps_all && canaries.unexpected > 0) {
@@ -142,6 +171,22 @@ std::vector<Expectation> judge(const Record& record, const PoolEvidence& evidenc
                                  " took effect twice, or in spite of an error"});
   }
   return all;
+}
+
+std::string harm_to_writes(const PoolEvidence& evidence) {
+  std::vector<std::string> parts;
+  const auto add = [&](uint64_t count, const char* noun, const char* fate) {
+    if (count > 0) parts.push_back(wording::counted(count, noun) + fate);
+  };
+  add(evidence.lost_writes(), "write", " lost");
+  if (evidence.has_uncounted_loss()) parts.emplace_back("a failover may have lost writes");
+  if (const auto& canaries = evidence.pool.canaries) {
+    add(canaries->missed, "write", " forgotten by the cache");
+    add(canaries->unchecked, "write", " not checked");
+    add(canaries->stale_reads, "stale read", "");
+    add(canaries->unexpected, "unexpected write", "");
+  }
+  return fmt::format("{}", fmt::join(parts, "; "));
 }
 
 }  // namespace quorate::drill

@@ -23,4 +23,7 @@ struct Expectation {
 
 std::vector<Expectation> judge(const Record& record, const PoolEvidence& evidence);
 
+/// Returns what a pass must not hide, such as "12 writes lost; 1 stale read", or an empty string.
+std::string harm_to_writes(const PoolEvidence& evidence);
+
 }  // namespace quorate::drill

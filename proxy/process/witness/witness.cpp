@@ -31,6 +31,18 @@ drill::Tally tally_between(const relay::Witnessed& before, const relay::Witnesse
   return tally;
 }
 
+std::map<std::string, uint64_t> failovers_before(const cluster::ClusterMap& map, int64_t time_ms) {
+  const auto second = static_cast<uint64_t>(std::max<int64_t>(time_ms, 0) / 1000);
+  std::map<std::string, uint64_t> last;
+  for (const auto& [serial, pool] : map.pools) {
+    for (const cluster::Loss& loss : pool.losses.records) {
+      const uint64_t noted = loss.findings.unix_seconds;
+      if (noted != 0 && noted < second) last[pool.rules.name] = loss.number;
+    }
+  }
+  return last;
+}
+
 }  // namespace
 
 Witness::Witness(uv_loop_t* loop, const Topology& topology, const control::Timeline& timeline,
@@ -53,6 +65,7 @@ void Witness::update(const std::optional<drill::RunningDrill>& running) {
     events_from_ms_ = running->began_ms;
     testimony_ = {.drill = running->number, .witnesses = {{faults_.self().name, sampled_ms_}}};
     counted_.clear();
+    earlier_failovers_ = failovers_before(topology_.map(), running->began_ms);
   }
   sample([] {});
   set_timer();
@@ -123,6 +136,11 @@ void Witness::add_events(drill::Testimony& testimony, int64_t until_ms) const {
   for (control::TimelineEvent& event : timeline_.since(from_ms)) {
     const auto time_ms = static_cast<int64_t>(event.time_ms);
     if (time_ms >= until_ms) break;
+    const auto earlier = earlier_failovers_.find(event.pool);
+    if (event.kind == control::EventKind::kWritesLost && earlier != earlier_failovers_.end() &&
+        event.number <= earlier->second) {
+      continue;
+    }
     drill::SeenEvent seen{.kind = control::to_string(event.kind),
                           .pool = std::move(event.pool),
                           .backend = std::move(event.backend),

@@ -9,7 +9,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
+#include <string>
 
 #include "proxy/control/account/timeline.h"
 #include "proxy/drill/running_drill.h"
@@ -52,6 +54,8 @@ class Witness {
   uv_timer_t timer_{};
   drill::Testimony testimony_;
   relay::WitnessedPools counted_;  ///< the workers' sums at the last sample
+  /// Each pool's last failover before the drill. Its loss may be counted during the drill.
+  std::map<std::string, uint64_t> earlier_failovers_;
   int64_t sampled_ms_ = 0;
   int64_t events_from_ms_ = 0;  ///< earlier events are in `testimony_`
   bool is_running_ = false;

@@ -290,6 +290,7 @@ TEST_CASE("the keys of lost writes are found, wherever the commands are cut off"
   CHECK(names == "a \\x0a c ");
   for (size_t cut = 0; cut < commands.size(); ++cut)
     CHECK(written_keys(commands.substr(0, cut)).size() < 3);
+  CHECK(written_keys("*2\r\n$3\r\nDEL\r\n$6\r\n~q:d:1\r\n").empty());
   CHECK(written_keys("*1\r\n$18446744073709551615\r\nx\r\n").empty());
 }
 

@@ -57,8 +57,10 @@ inline Record record() {
   Findings canaries;
   canaries.commands = 16'000;
   canaries.acknowledged = 12'212;
+  canaries.checks_linearizability = true;
   canaries.linearizable = true;
   canaries.longest_pause = 71ms;
+  canaries.longest_pause_began_ms = kFaultBegan;
   canaries.samples = {{kBegan, 100, 0, 0, 300, 900}, {kBegan + 500, 100, 0, 0, 300, 900}};
   return {.number = 14,
           .title = "backend 10.0.1.1:6379 dead for 60s",
@@ -69,6 +71,7 @@ inline Record record() {
           .ended_ms = kFaultEnded + 5000,
           .windows = {{"backend 10.0.1.1:6379 dead", kFaultBegan, kFaultEnded, {kBackend}, {}}},
           .whole_ms = kFaultEnded + 2700,
+          .watched_until_ms = kFaultEnded + 3700,
           .pools = {{.name = "sessions",
                      .consistency = "quorum",
                      .on_eject = "keep",

@@ -105,7 +105,7 @@ TEST_CASE("a failed expectation is named with its figures") {
       verdict_after([](Record& record) { canaries(record).unexpected = 1; }).starts_with("failed"));
   CHECK(verdict_after([](Record& record) {
           record.whole_ms.reset();
-          record.ended_ms = records::kFaultEnded + 60'000;
+          record.watched_until_ms = records::kFaultEnded + 60'000;
         }).starts_with("failed"));
 }
 
@@ -123,14 +123,26 @@ TEST_CASE("a drill never passes without evidence") {
   const std::function<void(Record&)> gaps[] = {
       [](Record& record) { canaries(record).unchecked = 1; },
       [](Record& record) { canaries(record).acknowledged = 0; },
-      [](Record& record) { canaries(record).missed = canaries(record).acknowledged; },
+      [](Record& record) { canaries(record).missed = 1; },
+      [](Record& record) { record.testimony = ""; },
       [](Record& record) { canaries(record).linearizable.reset(); },
       [](Record& record) { record.pools[0].canaries.reset(); },
       [](Record& record) { record.pools = {{.name = "p", .consistency = "none"}}; },
       [](Record& record) { record.pools = {{.name = "p", .canaries = Findings{}}}; },
       [](Record& record) { record.pools.clear(); },
       [](Record& record) { record.windows.clear(); },
-      [](Record& record) { record.whole_ms.reset(); },
+      [](Record& record) {
+        record.whole_ms.reset();
+        record.ended_ms += 600'000;  // slow last checks, during which nobody looks at the fleet
+      },
+      [](Record& record) {
+        canaries(record).linearizable.reset();
+        record.pools[0].consistency = "all";
+      },
+      [](Record& record) {
+        add_loss(record, 100, false);
+        record.pools[0].consistency = "all";
+      },
       [](Record& record) { add_loss(record, 0, false); }};
   for (const auto& gap : gaps) CHECK(verdict_after(gap).starts_with("inconclusive | "));
 }
@@ -142,6 +154,87 @@ TEST_CASE("a drill that ended early is aborted, or failed if an expectation had 
           record.aborted = "errors > 1%";
           canaries(record).lost = 1;
         }).starts_with("failed"));
+}
+
+TEST_CASE("a drill that ended early is not blamed for a share of errors, unless none may fail") {
+  const auto stopped_with = [](double limit) {
+    return verdict_after([limit](Record& record) {
+      record.aborted = "Ctrl-C";
+      record.pools[0].hypothesis.errors = limit;
+      canaries(record).errors = 4000;
+    });
+  };
+  CHECK(stopped_with(0.05).starts_with("aborted"));
+  CHECK(stopped_with(0).starts_with("failed"));
+}
+
+TEST_CASE("a pause before the first fault is not blamed on the fault, and hides no later pause") {
+  const auto early_pause_with = [](base::Duration limit) {
+    return verdict_after([limit](Record& record) {
+      record.pools[0].hypothesis.longest_pause = limit;
+      canaries(record).longest_pause = 4s;
+      canaries(record).longest_pause_began_ms = records::kBegan;
+    });
+  };
+  CHECK(early_pause_with(500ms) ==
+        "inconclusive | sessions: expected no pause over 500 ms; no proof: the canaries waited 4 s "
+        "already before the first fault");
+  CHECK(early_pause_with(70ms) ==
+        "failed | sessions: expected no pause over 70 ms; found: a real client waited 75 ms");
+}
+
+TEST_CASE("a backend's return is told even if it came before the command saw the fault's end") {
+  Record record = records::record();
+  record.windows[0].ended_ms += 500;
+  CHECK(has(flat_text(record),
+            "answered after 0 ms, was filled in 2.6 s and was in use after 2.2 s"));
+}
+
+TEST_CASE("a pass says first what was lost or not checked, and what it does not judge") {
+  Record record = records::record();
+  record.pools[0].hypothesis = {.whole_within = 60s};
+  canaries(record).lost = 2;
+  canaries(record).linearizable = false;
+  canaries(record).unchecked = 3;
+  const std::string text = flat_text(record);
+  CHECK(has(text,
+            "PASSED by ops@host, 24 Dec 2026 14:00:03 UTC but sessions: 2 writes lost; 3 writes "
+            "not checked. The hypothesis does not forbid that"));
+  CHECK(has(text, "no limit lost writes, pauses and errors are not judged"));
+}
+
+TEST_CASE("the async keys of an all pool may lose writes, and a pass says so") {
+  Record record = records::record();
+  add_loss(record, 2, true);
+  record.pools[0].consistency = "all";
+  CHECK(has(flat_text(record), "60s INCONCLUSIVE"));
+  record.pools[0].has_async_keys = true;
+  CHECK(has(flat_text(record), "60s PASSED"));
+  CHECK(has(flat_text(record), "but sessions: a failover may have lost writes"));
+}
+
+TEST_CASE("a loss that nobody has counted is not compared as 0") {
+  Record record = records::record();
+  add_loss(record, 0, false);
+  CHECK_FALSE(has(flat_text(record, make_report(records::record())), "lost writes 0"));
+  add_loss(record, 0, true);
+  const std::string text = flat_text(record, make_report(records::record()));
+  CHECK(has(text, "the new primary had every write of the old one"));
+  CHECK(has(text, "lost writes 0 → 0"));
+}
+
+TEST_CASE("the errors of a pool outside the plan are told, but not a failure of another target") {
+  Record record = records::record();
+  Testimony testimony = records::testimony();
+  testimony.pools["front"].add_sample({0, kSampleMs, {100, 7, 0, 1000, {}}});
+  testimony.pools["quiet"].add_sample({0, kSampleMs, {100, 0, 0, 1000, {}}});
+  testimony.add_event(
+      {.kind = "member_down", .member = "c", .seen = {{"a", records::kFaultBegan + 9}}});
+  record.testimony = encode(testimony);
+  const std::string text = flat_text(record);
+  CHECK(has(text, "the real clients of front are not judged: 100 commands; 7 errors"));
+  CHECK_FALSE(has(text, "quiet"));
+  CHECK_FALSE(has(text, "proxy c"));
 }
 
 TEST_CASE("an async pool's lost writes are named, and count although no canary was lost") {
@@ -175,6 +268,12 @@ TEST_CASE("a pool without replicas is told what the outage cost, and what would 
   record.pools[0].on_eject = "rehash";
   CHECK_FALSE(has(flat_text(record), "on_eject"));
   CHECK(has(flat_text(record), "With replicas"));
+  record.pools[0].is_discovered = true;
+  CHECK_FALSE(has(flat_text(record), "With "));
+  record.testimony = encode(Testimony{.drill = 14, .witnesses = {{"a", records::kBegan}}});
+  CHECK(has(flat_text(record), "No command failed, and the longest pause was 71 ms."));
+  canaries(record).errors = 5;
+  CHECK(has(flat_text(record), "and 5 commands of the canaries failed."));
 }
 
 TEST_CASE("the report names the proxies that were silent or late") {
