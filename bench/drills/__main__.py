@@ -5,9 +5,9 @@ Redis Cluster and quorate.
     drills --build build --mode quick    only the kills, into BUILD/bench-results
     drills --build build sentinel all    repeats these parts and keeps the other results
 
-The parts are sentinel, cluster, async, all and quorum. Everything runs on loopback of this machine,
-with the harness of the integration tests, and ends with this program. The results and the drills'
-own reports are saved in BUILD/bench-drills.
+The parts are sentinel, guarded, cluster, async, all and quorum. Everything runs on loopback of this
+machine, with the harness of the integration tests, and ends with this program. The results and the
+drills' own reports are saved in BUILD/bench-drills.
 """
 import functools
 import os

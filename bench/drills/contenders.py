@@ -18,12 +18,13 @@ from with_sentinel import OTHERS, Group
 
 class WithSentinel(Stage):
     title = "Redis Sentinel"
+    replicas = 1
     drill = None  # the process of the drill that runs
 
     def begin(self):
         self.links = Links()
         self.addCleanup(self.links.close)
-        self.group = Group(self, 1000, 2000, replicas=1, dialers=self.name_of_dialer)
+        self.group = Group(self, 1000, 2000, replicas=self.replicas, dialers=self.name_of_dialer)
 
     def name_of_dialer(self, accepted):
         is_client = self.drill is not None and has_socket(self.drill.pid, inode_of_dialer(accepted))
@@ -42,6 +43,16 @@ class WithSentinel(Stage):
     def wait_until_healed(self):
         wait_until(lambda: self.group.is_whole() and self.group.is_complete(),
                    "the primary to have its replica", 60)
+
+
+class GuardedSentinel(WithSentinel):
+    """Sentinel's own remedy against lost writes. It needs a second replica, because the new primary
+    takes no write without one."""
+    title = "Redis Sentinel, `min-replicas-to-write`"
+    replicas = 2
+
+    def redis(self, *options, **how):
+        return super().redis("--min-replicas-to-write", "1", "--min-replicas-max-lag", "1", *options, **how)
 
 
 class Cluster(RedisCluster):
@@ -114,4 +125,5 @@ class Quorum(Proxies):
         return self.servers[0]
 
 
-ALL = {"sentinel": WithSentinel, "cluster": Cluster, "async": Async, "all": All, "quorum": Quorum}
+ALL = {"sentinel": WithSentinel, "guarded": GuardedSentinel, "cluster": Cluster,
+       "async": Async, "all": All, "quorum": Quorum}

@@ -46,7 +46,7 @@ class Group(Sentinel):
         for server in self.servers:
             with Resp(server.direct) as client:
                 roles.append(client.ask("INFO", "replication"))
-        return sum(b"master_link_status:up" in one for one in roles) == 1 and \
+        return sum(b"master_link_status:up" in one for one in roles) == len(roles) - 1 and \
             b"role:master" in roles[self.servers.index(self.primary())]
 
 

@@ -17,14 +17,19 @@ constexpr const char* kDrillFooter =
 using SharedDrillOptions = std::shared_ptr<DrillOptions>;
 using DrillCommand = int (*)(const DrillOptions&, std::ostream& out, std::ostream& err);
 
+/// `shape` stands for the value in the help, as TIME does in "--for TIME".
+template <typename Value>
+CLI::Option* add_drill_value(CLI::App& command, const char* name, const char* shape, Value& value,
+                             const char* what) {
+  return command.add_option(name, value, what)->option_text(shape)->allow_extra_args(false);
+}
+
 CLI::App* add_drill_verb(CLI::App& drill, const char* verb, const char* what, DrillCommand run,
                          const SharedDrillOptions& options, int& result) {
   auto* command = drill.add_subcommand(verb, what);
-  command
-      ->add_option("--admin", options->admins,
-                   "admin address of a proxy on this host (default: 127.0.0.1:9180);\n"
-                   "repeat it to name other proxies, which are used if that one fails")
-      ->allow_extra_args(false);
+  add_drill_value(*command, "--admin", "ADDRESS", options->admins,
+                  "admin address of a proxy on this host (default: 127.0.0.1:9180);\n"
+                  "repeat it to name other proxies, so that the canaries use them too");
   command->callback([options, verb, run, &result] {
     options->verb = verb;
     if (options->admins.empty()) options->admins = {"127.0.0.1:9180"};
@@ -34,7 +39,8 @@ CLI::App* add_drill_verb(CLI::App& drill, const char* verb, const char* what, Dr
 }
 
 void add_drill_json(CLI::App& command, DrillOptions& options) {
-  command.add_option("-o,--output", options.output, "print JSON")->check(CLI::IsMember({"json"}));
+  add_drill_value(command, "-o,--output", "json", options.output, "print JSON")
+      ->check(CLI::IsMember({"json"}));
 }
 
 /// Adds the options of every command that runs a drill.
@@ -43,45 +49,46 @@ void add_drill_conduct(CLI::App& command, DrillOptions& options) {
   command.add_flag("-y,--yes", options.yes, "do not ask for confirmation");
   command.add_flag("--beyond-quorum", options.beyond_quorum,
                    "proceed even if a pool or the cluster does not survive");
-  command
-      .add_option("--abort-if", options.abort_if,
-                  "end the fault at once, such as \"errors > 1%\"; also unknown,\n"
-                  "lost, pause and p99; may be repeated")
-      ->allow_extra_args(false);
-  command.add_option("--warm-up", options.warm_up, "time before the first fault (default: 3s)");
-  command.add_option("--recovery", options.recovery,
-                     "longest wait until all is whole again (default: --whole-within)");
-  command.add_option("--rate", options.rate, "canary commands per second and pool (default: 200)");
-  const char* hypothesis = "Hypothesis (default: what each pool promises)";
-  command.add_option("--max-lost", options.max_lost, "acknowledged writes that may be lost")
-      ->group(hypothesis);
-  command.add_option("--max-pause", options.max_pause, "the longest pause, such as 500ms")
-      ->group(hypothesis);
-  command.add_option("--max-errors", options.max_errors, "failed commands, such as 0.1%")
-      ->group(hypothesis);
-  command.add_option("--whole-within", options.whole_within, "time to recover, such as 60s")
-      ->group(hypothesis);
-  const char* report = "Report";
-  command.add_option("--out", options.folder, "folder for drill-N.json and drill-N.html")
-      ->capture_default_str()
-      ->group(report);
-  command.add_option("--junit", options.junit_file, "also write JUnit XML to this file")
-      ->group(report);
-  command.add_option("--markdown", options.markdown_file, "also write Markdown to this file")
-      ->group(report);
+  const char* group = "Options";
+  const auto add = [&](const char* name, const char* shape, auto& value, const char* what) {
+    add_drill_value(command, name, shape, value, what)->group(group);
+  };
+  add("--abort-if", "CONDITION", options.abort_if,
+      "end the fault at once, such as \"errors > 1%\"; also unknown,\n"
+      "lost, pause and p99; may be repeated");
+  add("--warm-up", "TIME", options.warm_up, "time before the first fault (default: 3s)");
+  add("--recovery", "TIME", options.recovery,
+      "longest wait until all is whole again (default: --whole-within)");
+  add("--rate", "N", options.rate, "canary commands per second and pool (default: 200)");
   add_drill_json(command, options);
+  group = "Hypothesis (default: what each pool promises)";
+  add("--max-lost", "N", options.max_lost, "acknowledged writes that may be lost");
+  add("--max-pause", "TIME", options.max_pause, "the longest pause, such as 500ms");
+  add("--max-errors", "SHARE", options.max_errors, "failed commands, such as 0.1%");
+  add("--whole-within", "TIME", options.whole_within, "time to recover, such as 60s");
+  group = "Report";
+  add("--out", "FOLDER", options.folder, "folder for drill-N.json and drill-N.html (default: .)");
+  add("--junit", "FILE", options.junit_file, "also write JUnit XML to this file");
+  add("--markdown", "FILE", options.markdown_file, "also write Markdown to this file");
 }
 
 void add_drill_fault(CLI::App& command, bool of_backends, DrillOptions& options) {
-  auto* dead = command.add_flag("--dead", "reset and refuse connections (the default)");
+  // An option's own text keeps the list of what it excludes out of the help.
+  auto* dead =
+      command.add_flag("--dead", "reset and refuse connections (the default)")->option_text(" ");
   auto* frozen = command.add_flag("--frozen", options.frozen, "accept connections, answer nothing")
+                     ->option_text(" ")
                      ->excludes(dead);
-  if (!of_backends) return;
-  auto* slow = command.add_option("--slow", options.slow, "delay replies, such as 200ms")
-                   ->excludes(dead, frozen);
-  command.add_option("--flaky", options.flaky, "fail a share of the requests, such as 10%")
-      ->excludes(dead, frozen, slow);
-  command.add_option("--clients", options.clients, "hit only a share of the clients, such as 5%");
+  if (of_backends) {
+    auto* slow = add_drill_value(command, "--slow", "TIME", options.slow,
+                                 "delay the servers' replies, such as 200ms")
+                     ->excludes(dead, frozen);
+    add_drill_value(command, "--flaky", "SHARE", options.flaky,
+                    "fail a share of the requests to the servers, such as 10%")
+        ->excludes(dead, frozen, slow);
+  }
+  add_drill_value(command, "--clients", "SHARE", options.clients,
+                  "hit only a share of the client connections, such as 5%");
 }
 
 }  // namespace
@@ -107,13 +114,14 @@ void add_drill_commands(CLI::App& app, int& result) {
       ->required()
       ->expected(2);
   for (CLI::App* command : {backend, zone, proxy, leader, cut}) {
-    if (command != cut) add_drill_fault(*command, command == backend, *options);
-    command->add_option("--for", options->length, "how long the fault lasts (default: 30s)");
+    if (command != cut) add_drill_fault(*command, command == backend || command == zone, *options);
+    add_drill_value(*command, "--for", "TIME", options->length,
+                    "how long the fault lasts (default: 30s)");
   }
 
   auto* run = add("run", "run the steps of a drill file");
   run->add_option("file", options->file, "the drill file (TOML)")->required();
-  run->add_option("--endpoint", options->endpoint,
+  add_drill_value(*run, "--endpoint", "URL", options->endpoint,
                   "check a service that is not quorate, such as redis://host:6379")
       ->excludes("--admin");
   auto* repeat = add("repeat", "run an earlier drill again");
@@ -125,7 +133,8 @@ void add_drill_commands(CLI::App& app, int& result) {
   add_drill_json(*add("list", "list the drills whose reports are kept", run_drill_list), *options);
   auto* show = add("show", "print the report of a drill", run_drill_show);
   show->add_option("number", options->number, "the drill's number")->required();
-  show->add_option("-o,--output", options->output, "another form; toml is the drill as a file")
+  add_drill_value(*show, "-o,--output", "FORM", options->output,
+                  "json, html, markdown or junit; toml is the drill as a file")
       ->check(CLI::IsMember({"json", "html", "markdown", "junit", "toml"}));
   add_drill_json(*add("stop", "end the drill that runs, from any proxy", run_drill_stop), *options);
 }

@@ -215,7 +215,8 @@ DrillOutcome DrillRun::finish() {
   note_recovery();
   record_.watched_until_ms = site_ms(io::monotonic_now());
   if (!record_.whole_ms && !record_.windows.empty()) {
-    screen_.event("not seen to be whole again: " + site_.sighting(false, flock_).missing);
+    const std::string missing = site_.sighting(false, flock_).missing;
+    screen_.event("not seen to be whole again" + (missing.empty() ? "" : ": " + missing));
   }
   // The drill may have been stopped while `undo` failed.
   record_.aborted.insert(0, conductor_.reason());

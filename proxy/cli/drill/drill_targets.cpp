@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "proxy/config/nearest.h"
+#include "proxy/drill/faults/active_faults.h"
 #include "proxy/drill/faults/objections.h"
 
 namespace quorate::cli {
@@ -24,7 +25,7 @@ std::string unknown_name(std::string_view what, const std::string& name, KnownNa
   if (known.contains(name)) return {};
   std::vector<std::string_view> names(known.begin(), known.end());
   const std::string text = fmt::format(R"(there is no {} "{}")", what, name);
-  if (names.empty()) return fmt::format("{}, and no other {} either", text, what);
+  if (names.empty()) return fmt::format("{}; the configuration names no {}", text, what);
   const std::string_view near = config::nearest(name, names);
   if (!near.empty()) return fmt::format(R"({}; did you mean "{}"?)", text, near);
   const bool has_more = names.size() > kMostListed;
@@ -40,12 +41,11 @@ std::string resolve_backends(std::vector<std::string>& names, const drill::Fleet
     for (const drill::FleetPool& pool : fleet.pools) {
       for (const drill::FleetBackend& backend : pool.backends) {
         known.insert({backend.address, backend.name});
-        if (backend.name == name) meant.insert(backend.address);
-        // A server that has replaced another one may keep the old address as its name.
-        if (backend.address == name) meant.insert(backend.address);
+        if (backend.name == name || backend.address == name) meant.insert(backend.address);
       }
     }
-    if (meant.empty()) return unknown_name("backend", name, std::move(known));
+    if (meant.empty() || name.empty()) return unknown_name("backend", name, std::move(known));
+    // An address wins: a server that has replaced another one may keep that one's as its name.
     if (meant.size() > 1 && !meant.contains(name)) {
       return fmt::format(R"("{}" is the name of {}; use an address)", name,
                          fmt::join(meant, " and "));
@@ -57,15 +57,23 @@ std::string resolve_backends(std::vector<std::string>& names, const drill::Fleet
   return {};
 }
 
-std::string objection_to_clients(const drill::Fault& fault, const drill::Fleet& fleet) {
+/// Returns why the backends of the fault cannot have it, or an empty string.
+std::string objection_of_backends(const drill::Fault& fault, const drill::Fleet& fleet) {
+  bool hits_any = false;
   for (const drill::FleetPool& pool : fleet.pools) {
-    const auto hit = std::ranges::find_first_of(pool.backends, fault.backends, {},
-                                                &drill::FleetBackend::address);
-    if (pool.consistency == "quorum" && hit != pool.backends.end()) {
+    const bool is_hit = std::ranges::any_of(pool.backends, [&](const drill::FleetBackend& one) {
+      return drill::hits_backend(fault, one.address, one.zone);
+    });
+    if (is_hit && pool.consistency == "quorum") {
       return drill::objection_to_share(fault, pool.name, cluster::Consistency::kQuorum);
     }
+    hits_any = hits_any || is_hit;
   }
-  return {};
+  if (hits_any || fault.kind == drill::FaultKind::kDead ||
+      fault.kind == drill::FaultKind::kFrozen) {
+    return {};
+  }
+  return fmt::format("zone {} has no backend, and only backends can be slow or flaky", fault.zone);
 }
 
 }  // namespace
@@ -90,14 +98,13 @@ std::string resolve_targets(drill::Step& step, const drill::Fleet& fleet) {
       if (!proxies.contains(name)) return unknown_name("proxy", name, proxies);
     }
   }
-  if (fault.zone.empty()) {
-    const std::string unknown = resolve_backends(fault.backends, fleet);
-    return unknown.empty() ? objection_to_clients(fault, fleet) : unknown;
-  }
   for (const drill::FleetPool& pool : fleet.pools) {
     for (const drill::FleetBackend& backend : pool.backends) zones.insert(backend.zone);
   }
-  return unknown_name("zone", fault.zone, std::move(zones));
+  const std::string unknown = fault.zone.empty()
+                                  ? resolve_backends(fault.backends, fleet)
+                                  : unknown_name("zone", fault.zone, std::move(zones));
+  return unknown.empty() ? objection_of_backends(fault, fleet) : unknown;
 }
 
 std::string resolve_targets(drill::Scenario& scenario, const drill::Fleet& fleet) {

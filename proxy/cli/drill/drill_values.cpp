@@ -113,9 +113,14 @@ Parsed<drill::AbortCondition> parse_abort_condition(std::string_view text) {
 
 std::string step_problem(const drill::Step& step) {
   const drill::Fault& fault = step.fault;
-  const bool is_partial = fault.kind == drill::FaultKind::kSlow ||
-                          fault.kind == drill::FaultKind::kFlaky || fault.clients < 1;
-  if (is_partial && fault.backends.empty()) return "slow, flaky and clients need a backend";
+  const bool is_partial =
+      fault.kind == drill::FaultKind::kSlow || fault.kind == drill::FaultKind::kFlaky;
+  if (is_partial && fault.backends.empty() && fault.zone.empty()) {
+    return "slow and flaky need a backend or a zone";
+  }
+  if (fault.clients < 1 && (step.kind != drill::Step::Kind::kFault || !fault.side_a.empty())) {
+    return "a cut or a command cannot hit only some clients";
+  }
   if (fault.side_a.empty() != fault.side_b.empty()) return "each side of a cut needs a proxy";
   for (const std::string& name : fault.side_a) {
     if (std::ranges::find(fault.side_b, name) != fault.side_b.end()) {

@@ -11,7 +11,9 @@ std::atomic<int> last_interruption = 0;
 
 void count_interruption(int number) {
   last_interruption = number;
-  ++interruption_count;
+  if (++interruption_count < 3 || number != SIGINT) return;
+  static_cast<void>(std::signal(number, SIG_DFL));
+  static_cast<void>(std::raise(number));
 }
 
 }  // namespace
@@ -24,9 +26,9 @@ Interruptions::Interruptions() {
     if (number == SIGHUP && earlier_[index].sa_handler == SIG_IGN) continue;  // under nohup
     struct sigaction action {};
     // If the parent has left SIGCHLD ignored, no exit code of a command could be read.
-    action.sa_handler = number == SIGPIPE   ? SIG_IGN
-                        : number == SIGCHLD ? SIG_DFL
-                                            : count_interruption;
+    action.sa_handler = number == SIGPIPE || number == SIGTSTP ? SIG_IGN
+                        : number == SIGCHLD                    ? SIG_DFL
+                                                               : count_interruption;
     action.sa_flags = SA_RESTART;
     ::sigaction(number, &action, nullptr);
   }

@@ -1,6 +1,7 @@
 // Interruptions: counts SIGINT, SIGTERM and SIGHUP while it lives, so that a drill can end its
-// fault and report. It also ignores SIGPIPE: a reader that has gone must not end the drill. There
-// is at most one at a time.
+// fault and report. The third Ctrl-C ends the process, as if it were killed. SIGPIPE and Ctrl-Z are
+// ignored, because a process that is gone or stopped cannot end a fault in time. There is at most
+// one at a time.
 #pragma once
 
 #include <array>
@@ -21,7 +22,7 @@ class Interruptions {
   std::string last() const;
 
  private:
-  static constexpr std::array kSignals = {SIGINT, SIGTERM, SIGHUP, SIGPIPE, SIGCHLD};
+  static constexpr std::array kSignals = {SIGINT, SIGTERM, SIGHUP, SIGPIPE, SIGTSTP, SIGCHLD};
 
   std::array<struct sigaction, kSignals.size()> earlier_{};
 };

@@ -20,9 +20,17 @@ namespace quorate::cli {
 
 namespace {
 
-std::string report_path(const std::string& folder, uint64_t number, const char* extension) {
-  return (std::filesystem::path(folder) / fmt::format("drill-{}.{}", number, extension))
-      .lexically_normal();
+std::string report_stem(const std::string& folder, uint64_t number) {
+  return (std::filesystem::path(folder) / fmt::format("drill-{}", number)).lexically_normal();
+}
+
+/// The folder may have a report with this number from another fleet, or from an endpoint.
+std::string unused_stem(const std::string& wanted) {
+  std::string stem = wanted;
+  for (int copy = 2; ::access((stem + ".json").c_str(), F_OK) == 0; ++copy) {
+    stem = fmt::format("{}-{}", wanted, copy);
+  }
+  return stem;
 }
 
 /// Returns the numbers of the reports in `folder`, highest first.
@@ -73,8 +81,9 @@ bool write_report_files(const DrillOptions& options, uint64_t number, const std:
     err << "quorate: " << write_problem(path) << "\n";
     succeeded = false;
   };
-  write(report_path(options.folder, number, "html"), drill::report_page(report));
-  write(report_path(options.folder, number, "json"), report);
+  const std::string stem = unused_stem(report_stem(options.folder, number));
+  write(stem + ".html", drill::report_page(report));
+  write(stem + ".json", report);
   if (!options.junit_file.empty()) write(options.junit_file, drill::render_junit(report));
   if (!options.markdown_file.empty()) write(options.markdown_file, drill::render_markdown(report));
   return succeeded;
@@ -88,7 +97,7 @@ uint64_t highest_report_in(const std::string& folder) {
 std::string last_report_in(const std::string& folder, const std::string& kind) {
   for (const uint32_t number : report_numbers(folder)) {
     const auto text =
-        config::read_file(report_path(folder, number, "json"), drill::kMaxReportBytes);
+        config::read_file(report_stem(folder, number) + ".json", drill::kMaxReportBytes);
     const auto heading = text.ok() ? drill::read_heading(text.value()) : std::nullopt;
     if (heading && heading->kind == kind && (heading->passed() || heading->verdict == "failed")) {
       return text.value();

@@ -1,4 +1,5 @@
 // The files that a drill leaves: drill-N.json and drill-N.html, and JUnit and Markdown on request.
+// An earlier drill-N.json is never replaced: the new files are then drill-N-2.json and so on.
 #pragma once
 
 #include <cstdint>

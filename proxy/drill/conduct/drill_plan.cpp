@@ -4,6 +4,9 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
+
+#include "proxy/drill/faults/active_faults.h"
 
 namespace quorate::drill {
 
@@ -19,50 +22,67 @@ size_t voters_without(const Fleet& fleet, const std::vector<std::string>& names)
   }));
 }
 
+bool has_leader(const Fleet& fleet, const std::vector<std::string>& names) {
+  return std::ranges::any_of(fleet.proxies, [&](const FleetProxy& proxy) {
+    return proxy.leads && lists(names, proxy.name);
+  });
+}
+
+/// Returns the side that hears fewer voters, or else the side without the leader.
+const std::vector<std::string>& weaker_side(const Fault& cut, const Fleet& fleet) {
+  const auto strength = [&](const auto& own, const auto& other) {
+    return std::pair(voters_without(fleet, other), has_leader(fleet, own));
+  };
+  return strength(cut.side_a, cut.side_b) >= strength(cut.side_b, cut.side_a) ? cut.side_b
+                                                                              : cut.side_a;
+}
+
 void find_targets(StepPlan& plan, const Fleet& fleet) {
   Fault& fault = plan.step.fault;
-  std::set<std::string> addresses(fault.backends.begin(), fault.backends.end());
   for (const FleetProxy& proxy : fleet.proxies) {
     if (plan.step.hits_leader && proxy.leads) fault.proxies = {proxy.name};
-    if (!fault.zone.empty() && proxy.zone == fault.zone) plan.proxies.push_back(proxy.name);
+    if (hits_proxy(fault, {proxy.name, proxy.zone})) plan.proxies.push_back(proxy.name);
   }
-  if (fault.zone.empty()) plan.proxies = fault.proxies;
-  if (!fault.side_a.empty()) {
-    // The smaller side of a cut is the one that suffers.
-    const bool a_is_larger =
-        voters_without(fleet, fault.side_b) >= voters_without(fleet, fault.side_a);
-    plan.proxies = a_is_larger ? fault.side_b : fault.side_a;
-  }
+  if (!fault.side_a.empty()) plan.proxies = weaker_side(fault, fleet);
+  std::set<std::string> addresses;
   for (const FleetPool& pool : fleet.pools) {
     for (const FleetBackend& backend : pool.backends) {
-      if (!fault.zone.empty() && backend.zone == fault.zone) addresses.insert(backend.address);
+      if (hits_backend(fault, backend.address, backend.zone)) addresses.insert(backend.address);
     }
   }
   plan.backends.assign(addresses.begin(), addresses.end());
 }
 
+/// Returns words such as " (out of touch already: b)", or an empty string.
+std::string silent_voters(const Fleet& fleet) {
+  std::vector<std::string> names;
+  for (const FleetProxy& proxy : fleet.proxies) {
+    if (proxy.votes && !proxy.in_touch) names.push_back(proxy.name);
+  }
+  return names.empty() ? "" : fmt::format(" (out of touch already: {})", fmt::join(names, ", "));
+}
+
 void plan_cluster(StepPlan& plan, const Fleet& fleet) {
+  const Fault& fault = plan.step.fault;
+  if (fault.side_a.empty()) {
+    plan.notes.push_back(fmt::format(
+        "proxy {}: {}its clients really lose their service", fmt::join(plan.proxies, ", "),
+        fault.clients < 1 ? written_share(fault.clients) + " of " : ""));
+  }
+  if (fault.clients < 1) return;  // the proxies still hear each other
   const auto voters =
       static_cast<size_t>(std::ranges::count(fleet.proxies, true, &FleetProxy::votes));
   const size_t left = voters_without(fleet, plan.proxies);
-  const bool is_cut = !plan.step.fault.side_a.empty();
-  if (!is_cut) {
-    plan.notes.push_back(fmt::format("proxy {}: its clients really lose their service",
-                                     fmt::join(plan.proxies, ", ")));
-  }
   if (left <= voters / 2) {
-    const std::string text =
-        fmt::format("only {} of {} voters would hear each other, and a majority is {}", left,
-                    voters, voters / 2 + 1);
-    plan.refusals.push_back("cluster: " + text);
-    plan.notes.push_back("cluster: no leader, no ejection and no failover: " + text);
+    plan.refusals.push_back(
+        fmt::format("cluster: only {} of {} voters would hear each other, and a majority is {}{}",
+                    left, voters, voters / 2 + 1, silent_voters(fleet)));
+    plan.notes.emplace_back("cluster: no majority, and so no leader, no ejection and no failover");
     return;
   }
-  const bool elects = std::ranges::any_of(fleet.proxies, [&](const FleetProxy& proxy) {
-    return proxy.leads && lists(plan.proxies, proxy.name);
-  });
-  plan.notes.push_back(fmt::format("cluster: {} of {} voters keep the majority{}", left, voters,
-                                   elects ? ", and elect a new leader" : ""));
+  plan.notes.push_back(fmt::format(
+      "cluster: {} of {} voters keep the majority{}{}", left, voters,
+      has_leader(fleet, plan.proxies) ? ", and elect a new leader" : "", silent_voters(fleet)));
 }
 
 void note_routed_keys(PoolImpact& impact, const Fleet& fleet) {
@@ -81,10 +101,14 @@ void plan_pools(StepPlan& plan, const Fleet& fleet) {
       fleet.reached, [&](const std::string& name) { return !lists(plan.proxies, name); });
   const bool hits_proxies = !plan.proxies.empty();
   const bool loses_quorum = !plan.refusals.empty();
-  if (hits_proxies && !canaries_move && plan.step.fault.side_a.empty()) {
+  if (hits_proxies && !canaries_move) {
     plan.notes.emplace_back(
-        "canaries: they reach no other proxy, and so fail until the fault ends; name another proxy "
-        "with a second --admin");
+        "canaries: they reach only the proxies that are hit; name another with a second --admin");
+  } else if (hits_proxies &&
+             std::ranges::find_first_of(plan.proxies, fleet.reached) == plan.proxies.end()) {
+    plan.notes.push_back(fmt::format(
+        "canaries: they are no clients of {}; name its admin port with a second --admin",
+        plan.proxies.front()));
   }
   const std::set<std::string> addresses(plan.backends.begin(), plan.backends.end());
   for (const FleetPool& pool : fleet.pools) {
@@ -224,8 +248,8 @@ std::vector<std::string> plan_lines(const Scenario& scenario, const DrillPlan& p
   lines.emplace_back("hypothesis:");
   for (const PoolRecord& pool : plan.pools) {
     lines.push_back(fmt::format("  - {}: {}", pool.name, hypothesis_line(pool.hypothesis)));
-    if (!pool.without_canaries.empty())
-      lines.push_back("      no canaries: " + pool.without_canaries);
+    if (pool.without_canaries.empty()) continue;
+    lines.push_back("      no canaries: " + pool.without_canaries);
   }
   for (const AbortCondition& condition : scenario.abort_if) {
     lines.push_back("ends at once if " + written(condition));

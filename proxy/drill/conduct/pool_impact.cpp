@@ -21,7 +21,44 @@ std::string share_of_keys(double share) {
 }
 
 std::string rough_time(base::Duration time) {
-  return fmt::format("{:.2g} s", std::min(std::chrono::duration<double>(time).count(), 99.0));
+  const double seconds = std::chrono::duration<double>(time).count();
+  return seconds < 10 ? fmt::format("{:.2g} s", seconds) : fmt::format("{:.0f} s", seconds);
+}
+
+/// Returns " of 5% of the clients", or an empty string for a fault that hits all clients.
+std::string of_some_clients(const Fault& fault) {
+  return fault.clients < 1 ? " of " + written_share(fault.clients) + " of the clients" : "";
+}
+
+void expect_outage_in(PoolImpact& impact) {
+  impact.hypothesis.longest_pause.reset();
+  impact.hypothesis.errors.reset();
+}
+
+/// Returns true if some keys of the pool fail without any drill.
+bool fails_already(const FleetPool& pool, const std::set<std::string_view>& down) {
+  if (pool.consistency == "none") return true;
+  return std::ranges::any_of(pool.groups, [&](const KeyGroup& group) {
+    if (pool.consistency != "quorum") return down.contains(group.holders.front());
+    const auto copies =
+        std::ranges::count_if(group.holders, [&](const auto& one) { return !down.contains(one); });
+    return static_cast<size_t>(copies) <= pool.replicas / 2;
+  });
+}
+
+void note_what_is_down(PoolImpact& impact, const FleetPool& pool) {
+  std::set<std::string_view> down;
+  for (const FleetBackend& backend : pool.backends) {
+    if (!backend.in_use) down.insert(backend.address);
+  }
+  if (down.empty()) return;
+  std::vector<std::string_view> named(down.begin(), down.end());
+  named.resize(std::min<size_t>(named.size(), 3));
+  std::string note = fmt::format("not in use already: {}", fmt::join(named, ", "));
+  if (down.size() > named.size()) note += fmt::format(" and {} more", down.size() - named.size());
+  impact.notes.push_back(note);
+  if (!impact.refusal.empty()) impact.refusal += " (" + note + ")";
+  if (fails_already(pool, down)) expect_outage_in(impact);
 }
 
 /// One step against the servers of one pool.
@@ -43,6 +80,8 @@ class ServerHit {
   PoolImpact impact() && {
     if (fault_.kind == FaultKind::kSlow && !is_silent()) {
       delay_replies();
+    } else if (fault_.clients < 1) {
+      fail_some_clients();
     } else {
       if (pool_.consistency == "quorum") {
         lose_replicas();
@@ -51,9 +90,9 @@ class ServerHit {
       } else {
         lose_owners();
       }
-      if (is_partial()) fail_in_part();
+      if (fault_.kind == FaultKind::kFlaky) fail_by_chance();
     }
-    note_what_is_down();
+    note_what_is_down(impact_, pool_);
     return std::move(impact_);
   }
 
@@ -71,7 +110,6 @@ class ServerHit {
         std::ranges::count_if(group.holders, [&](const auto& one) { return is_left(one); }));
   }
   bool is_real() const { return step_.kind == Step::Kind::kCommand; }
-  bool is_partial() const { return fault_.kind == FaultKind::kFlaky || fault_.clients < 1; }
   /// With its jitter, a long delay looks like a frozen server.
   bool is_silent() const {
     return fault_.kind == FaultKind::kFrozen ||
@@ -81,48 +119,56 @@ class ServerHit {
     return pool_.detection + (is_silent() ? pool_.busy_timeout : base::Duration{});
   }
 
-  void expect_outage() {
-    impact_.hypothesis.longest_pause.reset();
-    impact_.hypothesis.errors.reset();
-  }
+  void expect_outage() { expect_outage_in(impact_); }
 
   /// The commands on `share` of the keys wait for the ejection. With `fail`, they get errors.
   void expect_gap(double share, bool fail) {
     const base::Duration gap = time_to_eject() + kPauseMargin;
     impact_.hypothesis.longest_pause = gap;
     if (!fail && pool_.command_timeout > gap) return;
+    // The canaries ask every server alike, whatever its weight.
+    const auto hit =
+        std::ranges::count_if(pool_.groups, [&](auto& group) { return is_hit(group); });
+    if (share > 0) {
+      share = std::max(share, static_cast<double>(hit) / static_cast<double>(pool_.groups.size()));
+    }
     const double part = std::min(1.0, std::chrono::duration<double>(gap) / fault_.length);
     impact_.hypothesis.errors = std::min(1.0, kErrorMargin + std::ceil(share * part * 100) / 100);
   }
 
   void delay_replies() {
-    impact_.expected = fmt::format("commands on {} may take {} longer; none fails",
-                                   share_of_keys(impact_.keys_hit), written_time(fault_.delay));
-    impact_.hypothesis.longest_pause = kDelaysInAPause * fault_.delay + kPauseMargin;
     // Commands queue up behind late replies, and may time out there.
-    if (kDelaysInAPause * fault_.delay >= pool_.command_timeout) {
-      impact_.expected = fmt::format("commands on {} may take {} longer, and may time out",
-                                     share_of_keys(impact_.keys_hit), written_time(fault_.delay));
-      impact_.hypothesis.errors.reset();
-    }
+    const bool may_time_out = kDelaysInAPause * fault_.delay >= pool_.command_timeout;
+    impact_.expected = fmt::format("commands{} on {} may take {} longer{}", of_some_clients(fault_),
+                                   share_of_keys(impact_.keys_hit), written_time(fault_.delay),
+                                   may_time_out ? ", and may time out" : "; none fails");
+    impact_.hypothesis.longest_pause = kDelaysInAPause * fault_.delay + kPauseMargin;
+    if (may_time_out) impact_.hypothesis.errors.reset();
   }
 
-  /// The health checks pass, or fail by chance, so nothing is certain but what is never lost.
-  void fail_in_part() {
-    const std::string commands = fault_.kind == FaultKind::kFlaky
-                                     ? "about " + written_share(fault_.failing) + " of the requests"
-                                     : "the requests";
-    const std::string clients =
-        fault_.clients < 1 ? " of " + written_share(fault_.clients) + " of the clients" : "";
+  std::string failing_requests() const {
+    return fault_.kind == FaultKind::kFlaky
+               ? "about " + written_share(fault_.failing) + " of the requests"
+               : "the requests";
+  }
+
+  /// The pool always survives this, because its servers stay in use.
+  void fail_some_clients() {
+    impact_.expected = fmt::format("{}{} to a server with {} {}", failing_requests(),
+                                   of_some_clients(fault_), share_of_keys(impact_.keys_hit),
+                                   is_silent() ? "wait, and may time out" : "fail");
+    impact_.notes = {"the health checks do not see this fault, so no backend is ejected"};
+    expect_outage();
+  }
+
+  /// The health checks fail only by chance, so what a dead server causes is the worst case.
+  void fail_by_chance() {
+    const std::string condition = "if health checks fail too: ";
     const bool is_outvoted = pool_.consistency == "quorum" && impact_.refusal.empty();
-    if (fault_.clients < 1) {
-      impact_.notes = {"the health checks do not see this fault, so no backend is ejected"};
-      if (!is_real()) impact_.hypothesis.lost_writes = 0;
-    } else {
-      impact_.notes.insert(impact_.notes.begin(), "if health checks fail too: " + impact_.expected);
-    }
+    if (!impact_.refusal.empty()) impact_.refusal.insert(0, condition);
+    impact_.notes.insert(impact_.notes.begin(), condition + impact_.expected);
     impact_.expected =
-        fmt::format("{}{} to a server with {} fail{}", commands, clients,
+        fmt::format("{} to a server with {} fail{}", failing_requests(),
                     share_of_keys(impact_.keys_hit), is_outvoted ? "; other copies answer" : "");
     if (!is_outvoted) expect_outage();
   }
@@ -146,7 +192,7 @@ class ServerHit {
     }
     impact_.expected = fmt::format("every key keeps {} of {} copies; {} lose one or more", fewest,
                                    pool_.replicas, share_of_keys(impact_.keys_hit));
-    impact_.notes.emplace_back("a real resync follows, which loads the other servers");
+    impact_.notes.emplace_back("afterwards the server really gets the writes that it has missed");
     expect_gap(is_silent() ? 0 : impact_.keys_hit, false);
   }
 
@@ -292,23 +338,6 @@ class ServerHit {
     if (left == 0) impact_.refusal = "no primary would be left";
   }
 
-  void note_what_is_down() {
-    std::vector<std::string_view> down;
-    for (const FleetBackend& backend : pool_.backends) {
-      if (!backend.in_use) down.push_back(backend.address);
-    }
-    if (down.empty()) return;
-    constexpr size_t kNamed = 3;
-    const std::string more =
-        down.size() > kNamed ? fmt::format(" and {} more", down.size() - kNamed) : "";
-    down.resize(std::min(down.size(), kNamed));
-    const std::string note = fmt::format("not in use already: {}{}", fmt::join(down, ", "), more);
-    impact_.notes.push_back(note);
-    if (!impact_.refusal.empty()) impact_.refusal += " (" + note + ")";
-    // Without replicas, the keys of such a server may fail throughout.
-    if (pool_.consistency == "none") expect_outage();
-  }
-
   const FleetPool& pool_;
   const Step& step_;
   const Fault& fault_;
@@ -341,6 +370,7 @@ PoolImpact impact_of_proxies(const FleetPool& pool, const Step& step, bool canar
     impact.hypothesis.longest_pause = kPauseMargin;
     impact.hypothesis.errors = kErrorMargin;
   }
+  note_what_is_down(impact, pool);
   return impact;
 }
 

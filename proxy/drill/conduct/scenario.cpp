@@ -94,7 +94,9 @@ std::string describe(const Step& step) {
   }
   if (!step.hits_leader) return shortened(describe(step.fault));
   if (!step.fault.proxies.empty()) return "leading " + describe(step.fault);
-  return fmt::format("leader {}", to_string(step.fault.kind));
+  Fault nameless = step.fault;
+  nameless.proxies = {"leader"};
+  return describe(nameless).substr(std::string_view("proxy ").size());
 }
 
 std::string title_of(const Scenario& scenario) {

@@ -77,6 +77,7 @@ TEST_CASE("a step whose keys do not fit together is an error") {
       {"zone = 'x'\nleader = true", "only one of backend"},
       {"zone = 'x'\ndead = true\nfrozen = true", "only one of dead"},
       {"proxy = 'a'\nslow = '1s'", "need a backend"},
+      {"cut = ['a', 'b']\nclients = '5%'", "only some clients"},
       {"zone = 'x'\nundo = 'y'", "need run"},
       {"pause = '1s'\nzone = 'x'", "a step of its own"},
       {"pause = '1s'", "no [[step]] with a fault"},

@@ -85,6 +85,14 @@ TEST_CASE("with rehash the plan admits lost writes, and knows when no backend is
   CHECK_FALSE(impact_on(pool, against({"1"})).hypothesis.longest_pause);
 }
 
+TEST_CASE("the hypothesis allows the errors of the canaries, which ignore a backend's weight") {
+  FleetPool pool = pool_with("none", {"1", "2"});
+  pool.on_eject = "rehash";
+  const auto even = impact_on(pool, against({"1"})).hypothesis.errors;
+  pool.groups[0].share = 0.01;
+  CHECK(impact_on(pool, against({"1"})).hypothesis.errors == even);
+}
+
 TEST_CASE("a spare keeps a pool of one backend alive") {
   FleetPool pool = pool_with("none", {"1"});
   pool.on_eject = "spare";
@@ -157,6 +165,36 @@ TEST_CASE("a fault for some clients ejects nothing, so a follower does not help 
   CHECK(impact.expected == "the requests of 5% of the clients to a server with all keys fail");
   CHECK(impact.hypothesis.lost_writes == 0);
   CHECK_FALSE(impact.hypothesis.errors);
+  CHECK(impact_on(pool_with("none", {"1"}), step).refusal.empty());
+  step.fault.kind = FaultKind::kFrozen;
+  CHECK(impact_on(pool_with("none", {"1"}), step).expected.ends_with("wait, and may time out"));
+  step.fault.kind = FaultKind::kSlow;
+  step.fault.delay = 20ms;
+  CHECK(impact_on(pool_with("none", {"1"}), step).expected ==
+        "commands of 5% of the clients on all keys may take 20ms longer; none fails");
+}
+
+TEST_CASE("a slow zone and a fault for some clients leave the cluster alone") {
+  const Fleet fleet = three_proxies();
+  CHECK(plan_step({.fault = {.kind = FaultKind::kSlow, .zone = "y"}}, fleet).proxies.empty());
+  const Step step{.fault = {.clients = 0.05}, .hits_leader = true};
+  CHECK(describe(step) == "leader dead for 5% of the clients");
+  CHECK_FALSE(mentions(plan_step(step, fleet).notes, "cluster"));
+}
+
+TEST_CASE("keys that fail before the drill do not make its hypothesis fail") {
+  Fleet fleet = three_proxies();
+  fleet.pools = {pool_with("none", {"1", "2"})};
+  fleet.pools[0].backends[0].in_use = false;
+  const PoolImpact cut =
+      plan_step({.fault = {.side_a = {"a", "b"}, .side_b = {"c"}}}, fleet).pools.at(0);
+  CHECK(cut.notes == Texts{"not in use already: 1"});
+  CHECK_FALSE(cut.hypothesis.errors);
+  FleetPool pool = pool_with("quorum", {"123", "456"});
+  pool.backends[0].in_use = false;
+  CHECK(impact_on(pool, against({"4"})).hypothesis.errors);
+  pool.backends[1].in_use = false;
+  CHECK_FALSE(impact_on(pool, against({"4"})).hypothesis.errors);
 }
 
 TEST_CASE("Sentinel does not see an imitated fault, but sees a real one") {
@@ -185,7 +223,9 @@ TEST_CASE("the cluster must keep a majority of voters that hear each other") {
   CHECK(survives({.zone = "x"}));
   CHECK_FALSE(survives({.zone = "y"}));
   CHECK(survives({.side_a = {"a"}, .side_b = {"b", "c"}}));
+  CHECK(plan_step({.fault = {.side_a = {"b"}, .side_b = {"a"}}}, fleet).proxies == Texts{"b"});
   fleet.proxies[2].in_touch = false;
+  CHECK(mentions(plan_step({.hits_leader = true}, fleet).refusals, "out of touch already: c"));
   CHECK_FALSE(survives({.proxies = {"b"}}));
   CHECK(survives({.proxies = {"c"}}));
   CHECK_FALSE(survives({.side_a = {"a"}, .side_b = {"b", "c"}}));
@@ -199,6 +239,7 @@ TEST_CASE("the leader is found by name, and the plan says if the canaries have n
   CHECK(mentions(plan.notes, "a second --admin"));
   fleet.reached.emplace_back("b");
   CHECK_FALSE(mentions(plan_step({.hits_leader = true}, fleet).notes, "a second --admin"));
+  CHECK(mentions(plan_step({.fault = {.proxies = {"c"}}}, fleet).notes, "no clients of c"));
 }
 
 TEST_CASE("a drill's hypothesis allows what any step allows, and the operator's limits win") {
