@@ -70,7 +70,7 @@ class Alone(DrillCommandTest):
                                         "--out", "reports", "--junit", "junit.xml", "--markdown", "drill.md",
                                         *self.admin)
         self.assertEqual(code, 0, screen)
-        self.assertRegex(screen, r"\r\x1b\[K +[\d.]+ s  fault, \d s left \| canaries: 0 lost")
+        self.assertRegex(screen, r"\x1b\[2A\x1b\[J +[\d.]+ s  fault, \d s left\r\n +canaries: \d+ sent")
         self.assertIn("PASSED", screen)
         self.assertIn("quorate drill repeat 1", screen)
         report = json.loads(self.text_of("reports/drill-1.json"))
@@ -100,11 +100,14 @@ class Alone(DrillCommandTest):
         self.assertEqual({pool["name"]: pool["canaries"]["acknowledged"] > 0 for pool in report["pools"]},
                          {"r": True, "m": True})
 
-    def test_abort_if_ends_the_fault_at_once(self):
+    def test_abort_if_ends_the_fault_at_once_and_no_earlier_report_is_replaced(self):
         self.cache()
+        self.write("drill-1.json", "of another fleet")
         report = self.report("backend", self.first, "--for", "1h", "--abort-if", "lost > 0",
                              "--abort-if", "errors > 1%", *self.admin, code=6)
         self.assertIn("errors > 1%", report["aborted"])
+        self.assertEqual(self.text_of("drill-1.json"), "of another fleet")
+        self.assertEqual(json.loads(self.text_of("drill-1-2.json")), report)
         wait_until(self.serves_first, "the fault to be over")
 
     def test_signals_and_drill_stop_end_the_fault_and_the_drill_still_reports(self):
@@ -197,6 +200,19 @@ class Endpoints(DrillCommandTest):
             except OSError:
                 return True
         wait_until(has_ended, "run to end")
+
+    def test_ctrl_z_stops_nothing_and_the_third_ctrl_c_leaves_undo_to_finish_alone(self):
+        self.server = self.redis("--requirepass", "secret")
+        undo = "echo undoing >> log; until test -e go; do sleep 0.05; done; echo undone >> log"
+        drill = self.begin(*self.with_commands("true", undo, 'for = "1h"\ntimeout = "5m"'))
+        self.addCleanup(self.write, "go", "")
+        drill.child.signal(signal.SIGTSTP)
+        drill.child.signal(signal.SIGINT)
+        wait_until(lambda: self.text_of("log"), "undo to begin")
+        wait_until(lambda: drill.child.signal(signal.SIGINT) or not drill.child.runs(), "the command to end")
+        self.assertEqual(drill.result(), (-signal.SIGINT, None))
+        self.write("go", "")
+        wait_until(lambda: self.text_of("log") == "undoing\nundone\n", "undo to end")
 
     def test_the_writes_that_a_sentinel_failover_loses_are_found(self):
         primary = self.redis("--repl-diskless-sync-delay", "0")

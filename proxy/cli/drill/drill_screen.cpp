@@ -6,6 +6,8 @@
 
 #include <chrono>
 #include <ostream>
+#include <utility>
+#include <vector>
 
 #include "proxy/config/utf8.h"
 #include "proxy/io/clock.h"
@@ -15,7 +17,6 @@ namespace quorate::cli {
 namespace {
 
 constexpr base::Duration kPlainLineInterval = std::chrono::seconds(5);
-constexpr const char* kEraseLine = "\r\x1b[K";
 
 size_t terminal_columns() {
   winsize size{};
@@ -41,22 +42,33 @@ std::string DrillScreen::stamp() const {
                      std::chrono::duration<double>(io::monotonic_now() - began_).count());
 }
 
+std::string DrillScreen::take_eraser() {
+  const size_t lines = std::exchange(drawn_lines_, 0);
+  return lines == 0 ? "" : fmt::format("\r\x1b[{}A\x1b[J", lines);
+}
+
 void DrillScreen::event(const std::string& text) {
-  err_ << (is_terminal_ ? kEraseLine : "") + stamp() + config::printable(text) + "\n" << std::flush;
+  err_ << take_eraser() + stamp() + config::printable(text) + "\n" << std::flush;
 }
 
 void DrillScreen::progress(const std::string& phase, const drill::TrafficReading& canaries,
                            const drill::TrafficReading* clients) {
-  std::string line =
-      fmt::format("{} | canaries: {} lost, {}", phase, canaries.lost, traffic_text(canaries));
-  if (clients != nullptr) line += " | clients: " + traffic_text(*clients);
+  std::vector<std::string> parts = {
+      phase, fmt::format("canaries: {}, {} lost", traffic_text(canaries), canaries.lost)};
+  if (clients != nullptr) parts.push_back("clients: " + traffic_text(*clients));
   if (is_terminal_) {
-    // A line that wraps could not be erased.
-    line = (stamp() + line).substr(0, terminal_columns() - 1);
-    err_ << kEraseLine + config::printable(line) << std::flush;
+    std::string text = take_eraser();
+    std::string margin = stamp();
+    for (const std::string& part : parts) {
+      // A line that wraps could not be erased.
+      text += (margin + config::printable(part)).substr(0, terminal_columns() - 1) + "\n";
+      margin.assign(margin.size(), ' ');
+    }
+    drawn_lines_ = parts.size();
+    err_ << text << std::flush;
   } else if (io::monotonic_now() >= next_line_) {
     next_line_ = io::monotonic_now() + kPlainLineInterval;
-    event(line);
+    event(fmt::format("{}", fmt::join(parts, " | ")));
   }
 }
 

@@ -1,7 +1,8 @@
-// DrillScreen: tells a person how a drill goes. A terminal gets one line that is redrawn; anything
-// else gets a plain line every few seconds. Events are lines of their own in both cases.
+// DrillScreen: tells a person how a drill goes. A terminal gets a few lines that are redrawn;
+// anything else gets a plain line every few seconds. Events are lines of their own.
 #pragma once
 
+#include <cstddef>
 #include <iosfwd>
 #include <string>
 
@@ -22,11 +23,14 @@ class DrillScreen {
 
  private:
   std::string stamp() const;
+  /// Returns the characters that erase the redrawn lines, which count as erased from now on.
+  std::string take_eraser();
 
   std::ostream& err_;
   bool is_terminal_;
   base::Instant began_;
   base::Instant next_line_;
+  size_t drawn_lines_ = 0;
 };
 
 }  // namespace quorate::cli

@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <utility>
 
 #include "proxy/drill/faults/active_faults.h"
+#include "proxy/drill/report/wording.h"
 
 namespace quorate::drill {
 
@@ -99,6 +101,8 @@ void note_routed_keys(PoolImpact& impact, const Fleet& fleet) {
 void plan_pools(StepPlan& plan, const Fleet& fleet) {
   const bool canaries_move = std::ranges::any_of(
       fleet.reached, [&](const std::string& name) { return !lists(plan.proxies, name); });
+  // Any proxy may lead when the step begins.
+  const bool surely_move = canaries_move && (!plan.step.hits_leader || fleet.reached.size() > 1);
   const bool hits_proxies = !plan.proxies.empty();
   const bool loses_quorum = !plan.refusals.empty();
   if (hits_proxies && !canaries_move) {
@@ -115,7 +119,7 @@ void plan_pools(StepPlan& plan, const Fleet& fleet) {
     const bool hits_servers = std::ranges::any_of(
         pool.backends, [&](const FleetBackend& one) { return addresses.contains(one.address); });
     if (!hits_servers && !hits_proxies) continue;
-    PoolImpact impact = impact_of_proxies(pool, plan.step, canaries_move && !loses_quorum);
+    PoolImpact impact = impact_of_proxies(pool, plan.step, surely_move && !loses_quorum);
     if (hits_servers) {
       const Hypothesis of_proxies = impact.hypothesis;
       impact = impact_of_servers(pool, plan.step, addresses);
@@ -161,20 +165,54 @@ void apply_wishes(DrillPlan& plan, const Scenario& scenario) {
   plan.recovery = scenario.recovery.value_or(plan.recovery);
 }
 
+/// The figures are written as in the report.
 std::string hypothesis_line(const Hypothesis& limits) {
+  const auto time = [](base::Duration limit) {
+    return wording::time_us(static_cast<uint64_t>(limit / std::chrono::microseconds(1)));
+  };
   std::vector<std::string> parts;
   if (limits.lost_writes) {
     parts.push_back(*limits.lost_writes == 0
                         ? "no write lost"
-                        : fmt::format("at most {} writes lost", *limits.lost_writes));
+                        : "at most " + wording::counted(*limits.lost_writes, "write") + " lost");
   }
-  if (limits.longest_pause) parts.push_back("no pause over " + written_time(*limits.longest_pause));
-  if (limits.errors) parts.push_back("at most " + written_share(*limits.errors) + " errors");
-  if (limits.whole_within) {
-    parts.push_back("whole again within " + written_time(*limits.whole_within));
-  }
+  if (limits.longest_pause) parts.push_back("no pause over " + time(*limits.longest_pause));
+  if (limits.errors) parts.push_back("at most " + wording::percent(*limits.errors) + " errors");
+  if (limits.whole_within) parts.push_back("whole again within " + time(*limits.whole_within));
   return fmt::format("{}", fmt::join(parts, ", "));
 }
+
+/// Paragraphs about pools. The pools with the same words share one.
+class PoolParagraphs {
+ public:
+  void add(const std::string& pool, const std::string& sentence,
+           const std::vector<std::string>& notes) {
+    const auto same = std::ranges::find_if(paragraphs_, [&](const Paragraph& one) {
+      return one.sentence == sentence && one.notes == notes;
+    });
+    if (same == paragraphs_.end()) {
+      paragraphs_.push_back({pool, sentence, notes});
+    } else {
+      same->pools += ", " + pool;
+    }
+  }
+
+  void append_to(std::vector<std::string>& lines) const {
+    for (const Paragraph& one : paragraphs_) {
+      lines.push_back(fmt::format("  - {}: {}", one.pools, one.sentence));
+      for (const std::string& note : one.notes) lines.push_back("      " + note);
+    }
+  }
+
+ private:
+  struct Paragraph {
+    std::string pools;
+    std::string sentence;
+    std::vector<std::string> notes;
+  };
+
+  std::vector<Paragraph> paragraphs_;
+};
 
 void add_step_lines(std::vector<std::string>& lines, const StepPlan& plan) {
   const Step& step = plan.step;
@@ -184,10 +222,9 @@ void add_step_lines(std::vector<std::string>& lines, const StepPlan& plan) {
                                       : "  - and to undo it: " + written_text(step.undo));
   }
   for (const std::string& note : plan.notes) lines.push_back("  - " + note);
-  for (const PoolImpact& impact : plan.pools) {
-    lines.push_back(fmt::format("  - {}: {}", impact.pool, impact.expected));
-    for (const std::string& note : impact.notes) lines.push_back("      " + note);
-  }
+  PoolParagraphs pools;
+  for (const PoolImpact& impact : plan.pools) pools.add(impact.pool, impact.expected, impact.notes);
+  pools.append_to(lines);
 }
 
 }  // namespace
@@ -246,11 +283,13 @@ std::vector<std::string> plan_lines(const Scenario& scenario, const DrillPlan& p
     add_step_lines(lines, plan.steps[index]);
   }
   lines.emplace_back("hypothesis:");
+  PoolParagraphs pools;
   for (const PoolRecord& pool : plan.pools) {
-    lines.push_back(fmt::format("  - {}: {}", pool.name, hypothesis_line(pool.hypothesis)));
-    if (pool.without_canaries.empty()) continue;
-    lines.push_back("      no canaries: " + pool.without_canaries);
+    std::vector<std::string> notes;
+    if (!pool.without_canaries.empty()) notes.push_back("no canaries: " + pool.without_canaries);
+    pools.add(pool.name, hypothesis_line(pool.hypothesis), notes);
   }
+  pools.append_to(lines);
   for (const AbortCondition& condition : scenario.abort_if) {
     lines.push_back("ends at once if " + written(condition));
   }

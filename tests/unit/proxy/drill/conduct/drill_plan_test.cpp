@@ -242,6 +242,24 @@ TEST_CASE("the leader is found by name, and the plan says if the canaries have n
   CHECK(mentions(plan_step({.fault = {.proxies = {"c"}}}, fleet).notes, "no clients of c"));
 }
 
+TEST_CASE("a drill of the leader limits the pause only if the canaries can leave any proxy") {
+  Fleet fleet = three_proxies();
+  fleet.reached = {"b"};
+  CHECK_FALSE(plan_step({.hits_leader = true}, fleet).pools.at(0).hypothesis.longest_pause);
+  fleet.reached = {"b", "c"};
+  CHECK(plan_step({.hits_leader = true}, fleet).pools.at(0).hypothesis.longest_pause);
+}
+
+TEST_CASE("pools with the same fate share their lines of the plan") {
+  Fleet fleet{.pools = {pool_with("none", {"1", "2"}), pool_with("none", {"1", "3"})}};
+  fleet.pools[1].name = "q";
+  const Scenario scenario{.steps = {against({"1"})}};
+  CHECK(plan_lines(scenario, plan_drill(scenario, fleet)) ==
+        Texts{"plan: backend 1 dead for 60s",
+              "  - p, q: 50 % of the keys get errors until the fault ends: they have no other copy",
+              "hypothesis:", "  - p, q: no write lost, whole again within 120 s"});
+}
+
 TEST_CASE("a drill's hypothesis allows what any step allows, and the operator's limits win") {
   Scenario scenario{.hypothesis = {.errors = 0.2, .whole_within = 5min},
                     .pool_hypotheses = {{"p", {.errors = 0.3}}},
