@@ -62,11 +62,13 @@ def drill(service, fault, folder):
                 # A write is lost only when the old primary has become a replica.
                 service.wait_until_healed()
             answered.write(b"\n")
-        if service.drill.returncode not in (0, 6):
-            raise AssertionError(f"the drill has ended with {service.drill.returncode}")
-        service.drill = None
+        code, service.drill = service.drill.returncode, None
         report.seek(0)
-        return json.load(report)
+        found = json.loads(report.read() or "{}")
+    # The verdict does not matter, because the page shows the figures.
+    if not found or found.get("aborted"):
+        raise AssertionError(f"the drill has ended early, with exit code {code}")
+    return found
 
 
 def row_of(title, fault, report):

@@ -14,13 +14,25 @@ write when the service has healed. A pause is the longest time in which a key ha
 | service | servers | the fault hits |
 |---|---|---|
 | Redis Sentinel | a primary, a replica and three sentinels | the primary |
+| Redis Sentinel, `min-replicas-to-write` | a primary, two replicas and three sentinels; a primary takes writes only while a replica lags at most 1 s | the primary |
 | Redis Cluster | three primaries with one replica each | one primary, and so a third of the keys |
 | quorate, `async` and `all` | a primary and a follower behind three proxies | the primary |
 | quorate, `quorum` | three servers behind three proxies | one server, which has a copy of every key |
 
 Each service gives up a silent server after 1 s (`down-after-milliseconds`, `cluster-node-timeout`, `busy_timeout`). The
-servers of Sentinel and Redis Cluster have `appendonly yes`; none has `min-replicas-to-write`, and no pool has `bounded_loss`.
-A server that is cut off is still reached by clients. With quorate, one of the proxies is on that server's side of the cut.
+servers of Sentinel and Redis Cluster have `appendonly yes`, and those of quorate restart without it. No pool has `bounded_loss`.
+All traffic to the servers passes the same relay, which makes the cuts.
+
+These differences remain:
+
+- quorate gives up a server that refuses connections sooner than a silent one. Sentinel and Redis Cluster wait 1 s for both.
+- A canary waits 2 s for a reply, and only then looks for another server. So with Sentinel and Redis Cluster, a pause for a
+  stopped server is rounded up to a multiple of 2 s. A client with a shorter timeout would wait less.
+- A server that is cut off is still reached by clients. With Sentinel and Redis Cluster, all canaries reach it. With quorate, one
+  proxy is on the server's side of the cut, and so are the canaries that use this proxy.
+- The canaries ask a Sentinel for the primary again only after a failure. A client that subscribes to `+switch-master` would
+  leave the old primary at the failover, and lose only the writes until then.
+- A drill lasts until its service has healed, so the numbers of acknowledged writes differ.
 """
 
 

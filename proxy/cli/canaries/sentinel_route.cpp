@@ -117,11 +117,12 @@ Answer SentinelRoute::ask(const std::string& /*key*/, const std::vector<std::str
   const auto address = primary();
   if (!address) return base::Failure{address.error()};
   Answer answer = servers_.ask(address.value(), commands);
-  const auto is_of_replica = [](const std::string& reply) {
-    return reply.starts_with("-READONLY") || reply.starts_with("-MASTERDOWN");
+  const auto may_be_deposed = [](const std::string& reply) {
+    return reply.starts_with("-READONLY") || reply.starts_with("-MASTERDOWN") ||
+           reply.starts_with("-NOREPLICAS");
   };
   if (!answer || !answer.value().problem.empty() ||
-      std::ranges::any_of(answer.value().all, is_of_replica)) {
+      std::ranges::any_of(answer.value().all, may_be_deposed)) {
     look_again();
   }
   return answer;

@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include "consensus/cluster/cluster_change.h"
 #include "proxy/config/address.h"
 #include "proxy/io/blocking_socket.h"
 #include "proxy/io/clock.h"
@@ -172,6 +173,16 @@ void add_listeners(Survey& survey, const std::string& admin, const Reply& status
   }
 }
 
+/// Returns why the cluster's rules are too old for drills, or an empty string.
+std::string lack_of_rules(const Reply& status) {
+  const uint64_t needed = cluster::rules_of_change(cluster::BeginDrill{});
+  const auto used = field<uint64_t>(part(status, "cluster"), "rules", needed);
+  if (used >= needed) return {};
+  return fmt::format(
+      "drills need rules {}, and the cluster uses rules {}; `quorate member list` shows why",
+      needed, used);
+}
+
 bool is_same_cluster(const Reply& one, const Reply& other) {
   const auto name = field<std::string>(part(one, "cluster"), "name");
   return !name.empty() && name == field<std::string>(part(other, "cluster"), "name");
@@ -184,12 +195,16 @@ DrillResult<Survey> survey_fleet(const AdminPorts& ports) {
   Reply status;
   auto fleet = first_fleet(ports, kLongPatience, source, status);
   const base::Instant deadline = io::monotonic_now() + kElectionPatience;
-  while (!fleet.ok() && fleet.error().exit_code == kExitNoQuorum &&
+  // A new cluster raises its rules a moment after its first election.
+  while ((fleet.ok() ? !lack_of_rules(status).empty() : fleet.error().exit_code == kExitNoQuorum) &&
          io::monotonic_now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
     fleet = first_fleet(ports, kLongPatience, source, status);
   }
   if (!fleet.ok()) return base::Failure{fleet.error()};
+  if (std::string lack = lack_of_rules(status); !lack.empty()) {
+    return base::Failure{DrillProblem{.text = std::move(lack)}};
+  }
   Survey survey{.fleet = std::move(fleet).value()};
   if (const Reply& running = part(status, "drill"); running.is_object()) {
     survey.running = fmt::format("drill {} ({}, by {})", at(running, "number"),

@@ -21,7 +21,7 @@ struct Survey {
 };
 
 /// Returns the fleet as the first proxy sees it that hears the cluster's leader. Waits a few
-/// seconds for an election.
+/// seconds for an election, and for rules that allow drills.
 DrillResult<Survey> survey_fleet(const AdminPorts& ports);
 /// Returns only the states of proxies and backends, without the keys. That is much cheaper.
 DrillResult<drill::Fleet> glance_at_fleet(const AdminPorts& ports);
