@@ -85,8 +85,9 @@ class Proxies(NetworkTest):
 
     def is_whole(self):
         self.readmit(self.members[0], self.servers)
-        return all(one.standing()["in_touch"] and one.proxy.status()["pools"][0]["whole"]
-                   for one in self.members)
+        pages = [one.proxy.status() for one in self.members]
+        return all(page["cluster"]["in_touch"] and page["cluster"]["rules"] == page["cluster"]["known_rules"]
+                   and page["pools"][0]["whole"] for page in pages)
 
     def wait_until_healed(self):
         wait_until(self.is_whole, "the pool to be whole", 90)

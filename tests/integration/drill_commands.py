@@ -74,6 +74,9 @@ class DrillCommandTest(ClusterTest):
         with open(self.path(name)) as file:
             return file.read()
 
-    def wait_until_whole(self, *proxies):
-        wait_until(lambda: all(pool["whole"] for one in proxies for pool in one.status()["pools"]),
-                   "every pool to be whole", 60)
+    def wait_until_ready_for_drills(self, members):
+        def is_ready(page):
+            return (page["cluster"]["rules"] == page["cluster"]["known_rules"]
+                    and all(pool["whole"] for pool in page["pools"]))
+        wait_until(lambda: all(is_ready(one.proxy.status()) for one in members),
+                   "the newest rules, and every pool to be whole", 60)

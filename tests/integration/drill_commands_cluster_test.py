@@ -19,11 +19,16 @@ class InACluster(DrillCommandTest, ShardsTest):
                                     zone=f"zone-{name}").start() for name in "abc"]
         for member in self.members:
             member.proxy.wait_until_ready()
-        self.wait_until_whole(*(one.proxy for one in self.members))
+        self.wait_until_ready_for_drills(self.members)
         self.admin = admins(*self.members)
 
-    def test_what_the_pool_or_the_cluster_would_not_survive_is_refused(self):
+    def test_three_zones_lose_no_write_in_a_game_day_and_what_they_would_not_survive_is_refused(self):
         self.three_zones()
+        self.drill_a_zone_the_leader_and_a_cut()
+        self.wait_until_ready_for_drills(self.members)
+        self.try_to_go_too_far()
+
+    def try_to_go_too_far(self):
         first, second, _ = (one.address for one in self.servers)
         self.assertIn("every key keeps 2 of 3 copies",
                       self.drill("backend", first, "--dry-run", *self.admin).stdout)
@@ -33,6 +38,7 @@ class InACluster(DrillCommandTest, ShardsTest):
                               (["zone", "zone-aa"], 'did you mean "zone-a"'),
                               (["cut", "a,b", "d"], 'there is no proxy "d"')):
             self.assertIn(reason, self.drill(*words, "--yes", *self.admin, code=1).stderr)
+        self.assertNotIn("proxy a", self.drill("zone", "zone-a", "--slow", "9ms", "--dry-run", *self.admin).stdout)
         self.assertIn("a second --admin", self.drill("proxy", "a", "--dry-run", *self.admin[:2]).stdout)
 
         self.servers[1].kill()
@@ -44,8 +50,7 @@ class InACluster(DrillCommandTest, ShardsTest):
         wait_until(lambda: not self.members[0].standing()["in_touch"], "the quorum to be lost")
         self.drill("backend", second, "--yes", *self.admin, code=5)
 
-    def test_a_file_drills_a_zone_the_leader_and_a_cut_and_no_write_is_lost(self):
-        self.three_zones()
+    def drill_a_zone_the_leader_and_a_cut(self):
         self.write("day.toml", """
 [[step]]
 zone = "zone-a"
@@ -60,7 +65,7 @@ pause = "100ms"
 cut = [["a"], ["b", "c"]]
 for = "1500ms"
 """)
-        report = self.report("run", "day.toml", *LENIENT, *self.admin)
+        report = self.report("run", "day.toml", "--rate", "50", *LENIENT, *self.admin)
         zone, leader, cut = report["windows"]
         self.assertEqual((zone["backends"], zone["proxies"]), ([self.servers[0].address], ["a"]))
         self.assertRegex(leader["what"], "leading proxy [abc] frozen")
@@ -72,6 +77,7 @@ for = "1500ms"
     def test_a_drill_goes_on_at_another_proxy_when_its_own_dies(self):
         shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc")
+        self.wait_until_ready_for_drills(members)
         primary = self.primary_of(members[0], shards[0])
         drill = self.begin("backend", primary.address, "--for", "1h", *LENIENT, *admins(*members))
         members[0].kill()

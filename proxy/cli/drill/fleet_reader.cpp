@@ -179,7 +179,8 @@ std::string lack_of_rules(const Reply& status) {
   const auto used = field<uint64_t>(part(status, "cluster"), "rules", needed);
   if (used >= needed) return {};
   return fmt::format(
-      "drills need rules {}, and the cluster uses rules {}; `quorate member list` shows why",
+      "drills need rules {}, and the cluster uses rules {}; they rise 10 s after every proxy "
+      "knows them, and `quorate member list` shows the releases",
       needed, used);
 }
 

@@ -133,7 +133,8 @@ class ServerHit {
       share = std::max(share, static_cast<double>(hit) / static_cast<double>(pool_.groups.size()));
     }
     const double part = std::min(1.0, std::chrono::duration<double>(gap) / fault_.length);
-    impact_.hypothesis.errors = std::min(1.0, kErrorMargin + std::ceil(share * part * 100) / 100);
+    const double errors = kErrorMargin + std::ceil(share * part * 100) / 100;
+    impact_.hypothesis.errors = errors < 1 ? std::optional(errors) : std::nullopt;
   }
 
   void delay_replies() {
@@ -314,7 +315,7 @@ class ServerHit {
       impact_.expected = fmt::format("up to {} get errors until the fault ends: {}", keys, why);
       return expect_outage();
     }
-    impact_.expected = fmt::format("{} get errors for about {}, and are then misses at {}", keys,
+    impact_.expected = fmt::format("{} get errors for up to {}, and are then misses at {}", keys,
                                    rough_time(time_to_eject()),
                                    pool_.on_eject == "spare" ? "a spare" : "other backends");
     expect_gap(impact_.keys_hit, true);

@@ -71,7 +71,7 @@ TEST_CASE("with rehash the plan admits lost writes, and knows when no backend is
   pool.on_eject = "rehash";
   const PoolImpact impact = impact_on(pool, against({"1"}));
   CHECK(impact.expected ==
-        "50 % of the keys get errors for about 1 s, and are then misses at other backends");
+        "50 % of the keys get errors for up to 1 s, and are then misses at other backends");
   CHECK(mentions(impact.notes, "really lost"));
   CHECK_FALSE(impact.hypothesis.lost_writes);
   CHECK(impact.hypothesis.longest_pause == 3s);
