@@ -119,7 +119,7 @@ class RealKills(CanaryTest, ShardsTest):
         servers = [self.redis() for _ in range(3)]
         members = self.found("abc", {"consistency": "quorum", "password": "of clients",
                                      "backends": [one.address for one in servers]})
-        self.wait_until_whole(*(one.proxy for one in members))
+        self.wait_until_ready_for_drills(members)
         drill = self.open_drill(*admins(*members))
         self.wait_for_traffic(*servers, command=b"evalsha")
         for victim in (servers[0], members[2]):
