@@ -151,8 +151,9 @@ class Alone(AccountTest):
 
     def test_a_server_that_is_full_or_a_replica_refuses_writes_although_it_answers(self):
         full, replica = self.redis("--maxmemory", "1"), self.redis("--replicaof", HOST, str(free_port()))
+        lonely = self.redis("--min-replicas-to-write", "1")
         proxy = self.quorate({"p": {"backends": [full.address, self.redis().address]},
-                              "r": {"backends": [replica.address]}})
+                              "r": {"backends": [replica.address]}, "n": {"backends": [lonely.address]}})
 
         def is_told(pool):
             with Resp(proxy.address(pool)) as client:
@@ -164,6 +165,22 @@ class Alone(AccountTest):
         self.assertIn("answers writes with OOM", self.ok(self.cli(proxy, "backend", "list")))
         wait_until(lambda: is_told("r"), "the refusals to be told")
         self.incident(proxy, "writes_refused:r", "refuses writes of all keys", "READONLY")
+        wait_until(lambda: is_told("n"), "the refusals to be told")
+        self.incident(proxy, "writes_refused:n", "NOREPLICAS", "followers")
+
+    def test_commands_that_fail_while_the_health_checks_pass(self):
+        proxy, (server,) = self.redis_pool(1)
+
+        def is_down():
+            with Resp(proxy.address()) as client:
+                client.ask("EVAL", "return redis.error_reply('CLUSTERDOWN Hash slot not served')", 1, "k")
+            status = self.cli(proxy, "status")
+            return status.returncode == 1 and proxy.events("commands fail") and status.stdout
+        status = wait_until(is_down, "the failures to be told")
+        self.assertRegex(status, rf"\Ap +DOWN +fails about .*{server.address}: answers with CLUSTERDOWN\n")
+        self.assertRegex(status, rf"(?m)^p +{server.address} +up .* answers with CLUSTERDOWN$")
+        self.assertIn("ERRORS/S", self.ok(self.follow({"command": re.search("quorate top .*", status)[0]})))
+        wait_until(lambda: proxy.events("commands succeed again"), "the end in the log")
 
     def test_a_drill_is_named_as_the_cause(self):
         proxy, servers = self.redis_pool(2, **QUICK)
@@ -235,12 +252,15 @@ class Replicated(AccountTest):
         wait_until(lambda: all(member.state(one.address) == "ejected" for one in servers[:2]), "both to go")
         self.assertIn("recover 4096 slots", self.ok(self.follow(incident)))
 
-        in_use = proxy.events("backend in use")
+        def restarted_in_use():
+            return [line for line in proxy.events("backend in use") if servers[2].address not in line]
+        in_use = restarted_in_use()
         servers[0].start()
         servers[1].start()
         incident = self.incident(proxy, "unavailable:p", "4096 of 4096 slots lost a majority")
         wait_until(lambda: "--without" not in self.incident(proxy, "unavailable:p")["command"], "both")
-        self.assertEqual(proxy.events("backend in use"), in_use)
+        self.assertEqual(restarted_in_use(), in_use)
+        self.incident(proxy, "unavailable:p", "cannot be filled")
         wait_until(lambda: member.cli("pool", "recover", "--yes").returncode == 0, "the recovery")
         self.wait_until_well(proxy)
         wait_until(lambda: len(self.lines_of(proxy, "fewer_copies:p")) == 2, "the end in the log")
@@ -267,9 +287,10 @@ class Replicated(AccountTest):
             self.assertEqual((kinds.count("in_use"), "connected" in kinds), (1, True), kinds)
             seen_by = next(one["seen_by"] for one in events() if one["kind"] == "ejected")
             self.assertTrue(len(seen_by) >= 2 and set(seen_by) <= set("abc"), seen_by)
-            story = [line for line in member.proxy.log().splitlines() if servers[0].address in line]
-            self.assertLessEqual(len(story), 12, "\n".join(story))
-            self.assertRegex("\n".join(story), '(?s)"backend has restarted".*"backend in use"')
+            story = re.findall(rf'event="backend ([^"]*)".*{servers[0].address}', member.proxy.log())
+            # A busy machine may lose the server more than once, but no step has two lines.
+            self.assertFalse(any(one == other for one, other in zip(story, story[1:])), story)
+            self.assertRegex(", ".join(story), "down, .*has restarted, .*in use")
             self.assertNotRegex(member.proxy.log(), r'readmitted|"backend up"|member[ =]\d+\b')
 
     def test_full_replicas_first_miss_writes_and_then_refuse_them(self):

@@ -92,7 +92,7 @@ class Commands(ClusterTest):
             self.assertTrue(all(row["behind"] < 5 for row in rows.values()))
             self.assertTrue(all(row["last_contact"] < 30 for row in rows.values()))
         table = lambda: self.ok(self.observer.cli("member", "list")).splitlines()
-        wait_until(lambda: "-" not in table()[-1].split("\t")[5:], "the leader to know the observer's release")
+        wait_until(lambda: "-" not in table()[-1].split("\t")[5:-1], "the leader to know the observer's release")
         self.assertEqual(len(table()), 4)
 
     def test_an_observers_status_names_the_leader_as_a_voters_does(self):

@@ -127,7 +127,7 @@ class Rules(QuorumTest):
         wait_until(lambda: {name: (row["release"], row["known_rules"])
                             for name, row in b.members().items()} ==
                    {**dict.fromkeys("abc", (release, newest)), "o": (release, 1)}, "the releases")
-        self.assertRegex(self.ok(a.cli("member", "list")), rf"(?m)^o\s.*\s{release}\s+1$")
+        self.assertRegex(self.ok(a.cli("member", "list")), rf"(?m)^o\s.*\s{release}\s+1\s+-$")
         self.assertRegex(a.cli("status").stdout, rf"\nquorate +a .* {release} +1\n")
         wait_until(lambda: self.serves(observer), "the old observer to serve", 30)
 

@@ -65,16 +65,12 @@ const nlohmann::ordered_json* figure_of(const BackendRow& row, const char* key) 
 
 std::string rate_cell(const BackendRow& row, const char* key) {
   const auto* figure = figure_of(row, key);
-  if (figure == nullptr) return "-";
-  const auto rate = figure->get<double>();
-  return rate > 0 && rate < 10 ? fmt::format("{:.1f}", rate) : fmt::format("{:.0f}", rate);
+  return figure != nullptr ? control::rate_text(figure->get<double>()) : "-";
 }
 
 std::string latency_cell(const BackendRow& row, const char* key) {
   const auto* figure = figure_of(row, key);
-  const double ms = figure != nullptr ? figure->get<double>() / 1000 : 0;
-  if (ms == 0) return "-";
-  return fmt::format("{:.{}f}ms", ms, ms < 1 ? 2 : ms < 10 ? 1 : 0);
+  return figure != nullptr ? control::latency_text(figure->get<double>()) : "-";
 }
 
 struct Column {

@@ -73,7 +73,7 @@ int write_top(const TopOptions& options, size_t rows, bool& may_have_token, std:
       return kExitFailed;
     }
     if (options.form != OutputForm::kJson) {
-      out << top_picture(answer.body, options.form, rows);
+      out << top_picture(answer.body, rows);
     } else {
       out << answer.body.dump(options.count.value_or(1) == 1 ? 2 : -1) << "\n";
     }

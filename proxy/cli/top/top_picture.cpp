@@ -13,6 +13,7 @@
 
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
+#include "proxy/control/account/wording.h"
 
 namespace quorate::cli {
 
@@ -40,16 +41,6 @@ double number_in(const TopJson& object, const char* key) {
   return object.at(key).is_null() ? 0 : object.at(key).get<double>();
 }
 
-std::string per_second_text(double rate) {
-  return fmt::format("{:.{}f}", rate, rate == 0 || rate >= 10 ? 0 : rate < 0.1 ? 2 : 1);
-}
-
-std::string milliseconds_text(const TopJson& us) {
-  if (us.is_null()) return "-";
-  const double ms = us.get<double>() / 1000;
-  return fmt::format("{:.{}f}ms", ms, ms < 1 ? 2 : ms < 10 ? 1 : 0);
-}
-
 std::vector<std::string> with_figure_headings(std::vector<std::string> heading) {
   heading.insert(heading.end(), {"RATE", "ERRORS/S", "CLIENT-ERRORS/S", "P50", "P99"});
   return heading;
@@ -57,10 +48,12 @@ std::vector<std::string> with_figure_headings(std::vector<std::string> heading) 
 
 std::vector<std::string> with_figures(std::vector<std::string> cells, const TopJson& figures) {
   for (const char* rate : {"rate", "error_rate", "client_error_rate"}) {
-    cells.push_back(per_second_text(number_in(figures, rate)));
+    cells.push_back(control::rate_text(number_in(figures, rate)));
   }
-  for (const char* time : {"p50_us", "p99_us"})
-    cells.push_back(milliseconds_text(figures.at(time)));
+  for (const char* time : {"p50_us", "p99_us"}) {
+    cells.push_back(figures.at(time).is_null() ? "-"
+                                               : control::latency_text(number_in(figures, time)));
+  }
   return cells;
 }
 
@@ -86,7 +79,7 @@ std::vector<TopSection> sections_of(const TopJson& top) {
     for (const TopJson& key : pool.value("hot_keys", TopJson::array())) {
       const double rate = number_in(key, "rate");
       const std::string share = fmt::format("{:.1f}%", 100 * number_in(key, "share"));
-      hot.rows.push_back({{rate, 0}, {name, per_second_text(rate), share, name_in(key, "key")}});
+      hot.rows.push_back({{rate, 0}, {name, control::rate_text(rate), share, name_in(key, "key")}});
     }
     for (const TopJson& key : pool.value("large_keys", TopJson::array())) {
       const double bytes = number_in(key, "bytes");
@@ -117,7 +110,7 @@ void share_rows(std::vector<TopSection>& sections, size_t rows) {
 
 }  // namespace
 
-std::string top_picture(const TopJson& top, OutputForm form, size_t rows) {
+std::string top_picture(const TopJson& top, size_t rows) {
   const bool lacks_keys = !top.at("keys_shown").get<bool>();
   std::vector<TopSection> sections = sections_of(top);
   share_rows(sections, lacks_keys && rows > 1 ? rows - 1 : rows);
@@ -126,7 +119,7 @@ std::string top_picture(const TopJson& top, OutputForm form, size_t rows) {
     std::ranges::stable_sort(section.rows, std::greater(), &TopSection::Row::rank);
     Table table(section.heading);
     for (size_t i = 0; i < section.shown; ++i) table.add(std::move(section.rows[i].cells));
-    table.write(form, out);
+    table.write(OutputForm::kTable, out);  // also in a pipe: five tables need their headings
     const size_t left_out = section.rows.size() - section.shown;
     if (left_out != 0) out << "(" << left_out << " more)";
     if (left_out != 0 || lacks_keys || &section != &sections.back()) out << "\n";

@@ -6,12 +6,10 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "proxy/cli/output_form.h"
-
 namespace quorate::cli {
 
 /// `top` is the answer of /api/v1/top; another shape throws nlohmann's exception. The tables are
-/// cut to fit into `rows` lines, unless `rows` is 0. REQUIRES: `form` is not kJson.
-std::string top_picture(const nlohmann::ordered_json& top, OutputForm form, size_t rows);
+/// cut to fit into `rows` lines, unless `rows` is 0.
+std::string top_picture(const nlohmann::ordered_json& top, size_t rows);
 
 }  // namespace quorate::cli

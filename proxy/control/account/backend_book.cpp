@@ -71,6 +71,10 @@ Duty duty_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   return pool.rules.versioned() && !is_admitted ? Duty::kWaits : Duty::kServes;
 }
 
+bool has_frozen_slots(const cluster::Pool& pool) {
+  return std::ranges::any_of(pool.slots, [&pool](const auto& run) { return is_frozen(pool, run); });
+}
+
 std::string drill_field(const BackendSight& sight) {
   return sight.drill != 0 ? std::to_string(sight.drill) : std::string();
 }
@@ -86,14 +90,14 @@ void add_event(News& news, const BackendSight& sight, EventKind kind, uint64_t t
        .text = fmt::format("{} of {} {}", sight.address, sight.pool, words)});
 }
 
-void add_line(News& news, const BackendSight& sight, std::string_view event, uint64_t now_ms) {
-  news.lines.push_back(
-      {EventLevel::kInfo,
-       event,
-       {{"pool", sight.pool},
-        {"backend", sight.address},
-        {"after", sight.is_away ? length_word(elapsed_ms(sight.since_ms, now_ms)) : ""},
-        {"drill", drill_field(sight)}}});
+void add_line(News& news, const BackendSight& sight, std::string_view event, uint64_t since_ms,
+              uint64_t now_ms) {
+  news.lines.push_back({EventLevel::kInfo,
+                        event,
+                        {{"pool", sight.pool},
+                         {"backend", sight.address},
+                         {"after", sight.is_away ? length_word(elapsed_ms(since_ms, now_ms)) : ""},
+                         {"drill", drill_field(sight)}}});
 }
 
 }  // namespace
@@ -115,7 +119,9 @@ std::string BackendSight::reason() const {
              : reach == Reach::kAnswers ? "answers this proxy, but is still ejected"
                                         : "ejected after health checks";
     case Duty::kWaits: return "waits to be admitted";
-    case Duty::kFills: return "is being filled (resync)";
+    case Duty::kFills:
+      return lacks_source ? "cannot be filled, because slots have lost their majority"
+                          : "is being filled (resync)";
     case Duty::kSpare: return "stands by";
     case Duty::kRests: return "has no keys to serve";
     case Duty::kServes: break;
@@ -146,6 +152,8 @@ void BackendBook::on_plan(const cluster::ClusterMap& map, const relay::ServingPl
     }
     sight.serial = backend->serial;
     sight.by_operator = is_agreed && agreed->second.by_operator;
+    sight.lacks_source =
+        duty == Duty::kFills && has_frozen_slots(map.pools.at(agreed->second.pool));
     entry.agreed_run_id = backend->run_id;
     entry.needs_same_process =
         pool.protocol == cluster::Protocol::kRedis && (pool.versioned() || pool.has_followers());
@@ -168,7 +176,7 @@ void BackendBook::set_duty(Entry& entry, Duty duty, bool is_news, uint64_t now_m
   if (!sight.is_away) sight.since_ms = now_ms;
   if (duty != Duty::kFills || !is_news) return;
   add_event(news, sight, EventKind::kFilling, now_ms, "is being filled");
-  if (sight.is_away) add_line(news, sight, "backend resyncing", now_ms);
+  if (sight.is_away) add_line(news, sight, "backend resyncing", sight.since_ms, now_ms);
 }
 
 void BackendBook::begin_outage(Entry& entry, uint64_t began_ms) {
@@ -241,7 +249,7 @@ void BackendBook::regain(Entry& entry, uint64_t now_ms, News& news) {
   const Reach before = std::exchange(sight.reach, Reach::kAnswers);
   if (before != Reach::kFails && before != Reach::kSilent) return;
   add_event(news, sight, EventKind::kConnected, now_ms, "is connected again");
-  add_line(news, sight, "backend connected", now_ms);
+  add_line(news, sight, "backend connected", sight.missing_since_ms, now_ms);
 }
 
 /// Derives `is_stranger` and `in_use`, and ends the outage.
@@ -257,13 +265,13 @@ void BackendBook::settle(Entry& entry, uint64_t now_ms, News& news) {
   const bool is_back = is_fit && (sight.duty == Duty::kSpare || sight.duty == Duty::kRests);
   if (sight.in_use && std::exchange(entry.is_arriving, false) && !sight.is_away) {
     add_event(news, sight, EventKind::kInUse, now_ms, "is in use");
-    add_line(news, sight, "backend in use", now_ms);
+    add_line(news, sight, "backend in use", sight.since_ms, now_ms);
   }
   if (!sight.is_away || !(sight.in_use || is_back)) return;
   if (sight.in_use) {
     add_event(news, sight, EventKind::kInUse, now_ms,
               "is in use again, after " + length_text(elapsed_ms(sight.since_ms, now_ms)));
-    add_line(news, sight, "backend in use", now_ms);
+    add_line(news, sight, "backend in use", sight.since_ms, now_ms);
   }
   sight.is_away = false;
   sight.since_ms = now_ms;

@@ -46,6 +46,7 @@ struct BackendSight {
   std::string objection;  ///< why the server is not admitted, or is not filled
   /// True if the server has restarted, and the map still names its former process.
   bool is_stranger = false;
+  bool lacks_source = false;  ///< true if its pool has slots that no majority can fill
   bool in_use = false;
   bool is_away = false;           ///< true from the beginning of an outage until it is in use again
   uint64_t since_ms = 0;          ///< the beginning of the outage, or of the present duty

@@ -21,10 +21,13 @@ constexpr uint64_t kEjectionMs = 3000;
 
 bool is_gone(const Cause& cause) { return cause.backend->reach == Reach::kFails; }
 
-const char* state_word(const BackendSight& backend) {
-  if (backend.reach == Reach::kFails) return "down";
-  if (backend.reach == Reach::kSilent) return "silent";
-  return backend.in_use ? "in use" : "not in use";
+/// Returns "down 14 s". The book does not know since when a server that is in use has a trouble.
+std::string state_text(const BackendSight& backend, uint64_t now_ms) {
+  if (backend.in_use) return "in use";
+  const char* word = backend.reach == Reach::kFails    ? "down"
+                     : backend.reach == Reach::kSilent ? "silent"
+                                                       : "not in use";
+  return fmt::format("{} {}", word, length_text(elapsed_ms(backend.trouble_since_ms(), now_ms)));
 }
 
 std::string drill_note(const BackendSight& backend) {
@@ -35,8 +38,7 @@ std::vector<std::string> single_details(const Causes& causes, uint64_t now_ms) {
   std::vector<std::string> lines;
   for (const Cause& cause : causes) {
     const BackendSight& backend = *cause.backend;
-    lines.push_back(fmt::format("{}  {} {}  {}{}", backend.address, state_word(backend),
-                                length_text(elapsed_ms(backend.trouble_since_ms(), now_ms)),
+    lines.push_back(fmt::format("{}  {}  {}{}", backend.address, state_text(backend, now_ms),
                                 cause.reason, drill_note(backend)));
   }
   return lines;
@@ -165,6 +167,10 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.advice = "put the server back into service";
     incident.command = fmt::format("quorate backend ready {} -p {}{}", out->address, pool.name,
                                    situation.admin_option);
+    return;
+  }
+  if (first([](const Cause& one) { return one.backend->reach == Reach::kSilent; }) != nullptr) {
+    incident.advice = "look for a long command at the server; after busy_timeout it counts as dead";
     return;
   }
   const bool needs_help = first([](const Cause& one) {

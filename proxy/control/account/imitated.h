@@ -10,6 +10,7 @@ namespace quorate::control {
 struct Imitated {
   uint64_t drill = 0;
   std::set<std::string> backends{};  ///< addresses
+  std::set<std::string> partly{};    ///< addresses that fail only for some clients
   std::set<std::string> proxies{};   ///< names of the proxies that fail, or are cut from others
 };
 

@@ -23,6 +23,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"damage", "backend has damaged data", "damage is mended"},
     {"silent", "pool waits for a backend", "pool waits no longer"},
     {"backends_out", "pool lacks backends", "pool lacks no more backends"},
+    {"commands_fail", "commands fail", "commands succeed again"},
     {"no_quorum", "quorum lost", "quorum regained"},
     {"outdated", "proxy is outdated", "proxy is no longer outdated"},
     {"stopped", "member stopped", "member runs again"},

@@ -20,7 +20,7 @@ enum class IncidentKind : uint8_t {
   // Of a pool.
   kUnavailable,    ///< some or all keys have no server, or no majority of their servers
   kNotServed,      ///< this proxy does not know the pool's servers
-  kWritesRefused,  ///< servers answer writes with OOM, READONLY or MISCONF
+  kWritesRefused,  ///< servers answer writes with OOM, READONLY and the like
   kPrefixRefused,  ///< a rule by prefix leads to a pool that refuses commands
   kDiscovery,      ///< the seeds do not tell where the servers are
   kOneCopy,        ///< shards would not survive the loss of a server
@@ -28,6 +28,7 @@ enum class IncidentKind : uint8_t {
   kDamage,         ///< servers have damaged data
   kSilent,         ///< servers do not answer, but may only be busy
   kBackendsOut,    ///< backends are not in use, and no key depends on them
+  kCommandsFail,   ///< commands keep failing, and no other incident says so
   // Of the cluster.
   kNoQuorum,
   kOutdated,
@@ -46,7 +47,7 @@ const KindWords& words_of(IncidentKind kind);
 constexpr bool is_of_pool(IncidentKind kind) { return kind < IncidentKind::kNoQuorum; }
 
 enum class Severity : uint8_t {
-  kDegraded,  ///< every command is served, but with less safety
+  kDegraded,  ///< the pool serves every key, but less safely or less well
   kDown,      ///< a pool refuses commands, or the cluster cannot decide
 };
 const char* to_string(Severity severity);

@@ -24,11 +24,10 @@ TimelineEvent event_about(const Incident& incident, EventKind kind, uint64_t tim
           .member = incident.member};
 }
 
-void tell_beginning(const Incident& incident, News& news) {
+void tell_beginning(const Incident& incident, uint64_t time_ms, News& news) {
   const bool is_of_member = incident.kind == IncidentKind::kMemberDown;
-  TimelineEvent event =
-      event_about(incident, is_of_member ? EventKind::kMemberDown : EventKind::kIncidentBegan,
-                  incident.since_ms);
+  TimelineEvent event = event_about(
+      incident, is_of_member ? EventKind::kMemberDown : EventKind::kIncidentBegan, time_ms);
   event.level = incident.severity == Severity::kDown ? EventLevel::kError : EventLevel::kWarn;
   event.text = incident.sentence();
   news.lines.push_back({event.level,
@@ -103,9 +102,13 @@ void Ledger::note(Finding finding, bool is_history, uint64_t now_ms, News& news)
   incident.since_ms = entry.incident.since_ms;
   entry.incident = incident;
   account_.incidents.push_back(std::move(incident));
-  if (entry.is_told || !is_due(entry, finding.certainty, is_history, now_ms)) return;
-  entry.is_told = true;
-  tell_beginning(entry.incident, news);
+  if (entry.is_told ? entry.incident.severity <= entry.told
+                    : !is_due(entry, finding.certainty, is_history, now_ms)) {
+    return;
+  }
+  entry.told = entry.incident.severity;
+  const bool has_worsened = std::exchange(entry.is_told, true);
+  tell_beginning(entry.incident, has_worsened ? now_ms : entry.incident.since_ms, news);
 }
 
 bool Ledger::is_due(const Entry& entry, Certainty certainty, bool is_history,

@@ -3,7 +3,8 @@
 //
 // The account shows a finding at once. The log waits a moment for one that may pass, and longer
 // while a proxy or a pool starts. An end is logged when the finding has stayed away for a moment.
-// Invariant: an incident has either no line, or one at its beginning and one at its end.
+// Invariant: an incident has either no line, or one at its beginning and one at its end. One that
+// begins as degraded has one more line when it first is down.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +37,7 @@ class Ledger {
     uint64_t seen_ms = 0;   ///< when the first finding came
     uint64_t ended_ms = 0;  ///< 0 while the findings go on
     bool is_told = false;
+    Severity told = Severity::kDegraded;  ///< the worst that a line has said
   };
 
   void note(Finding finding, bool is_history, uint64_t now_ms, News& news);

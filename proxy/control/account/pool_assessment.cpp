@@ -14,6 +14,18 @@ namespace {
 /// Commands wait while a shard fails over, or drops a follower. A longer wait is an outage.
 constexpr uint64_t kFailoverMs = 5000;
 
+const char* advice_on_write_error(std::string_view code, cluster::Protocol protocol) {
+  if (code == "OOM") {
+    return protocol == cluster::Protocol::kRedis
+               ? "raise the server's maxmemory, or delete keys"
+               : "give the server more memory (-m), or let it evict (no -M)";
+  }
+  if (code == "READONLY") return "make the server a primary, or use its primary's address";
+  if (code == "MISCONF") return "mend the server's disk, so that it can save again";
+  if (code == "NOREPLICAS") return "bring the server's followers back, which it needs for writes";
+  return "wait until the server has loaded its data";
+}
+
 }  // namespace
 
 PoolAssessment::PoolAssessment(const Situation& situation, const relay::PoolPlan& pool,
@@ -38,6 +50,7 @@ void PoolAssessment::run() {
   }
   assess_write_errors();
   assess_other_backends();
+  assess_failed_commands();
 }
 
 /// Returns false if this proxy knows no server of the pool.
@@ -234,11 +247,8 @@ void PoolAssessment::assess_write_errors() {
       add(IncidentKind::kWritesRefused, keys.empty() ? Severity::kDegraded : Severity::kDown,
           keys.empty() ? "has copies that miss writes" : "refuses writes of " + keys, causes)
           .incident;
-  const std::string_view code = situation_.workers.write_error(*refusers.begin());
-  incident.advice = code == "OOM"        ? "raise the server's maxmemory, or delete keys"
-                    : code == "READONLY" ? "make the server a primary, or use its primary's address"
-                    : code == "MISCONF"  ? "mend the server's disk, so that it can save again"
-                                         : "wait until the server has loaded its data";
+  incident.advice =
+      advice_on_write_error(situation_.workers.write_error(*refusers.begin()), pool_.protocol);
   incident.command.clear();
 }
 
@@ -254,11 +264,8 @@ void PoolAssessment::assess_other_backends() {
     (backend->reach == Reach::kSilent && backend->duty == Duty::kServes ? silent : out).insert(id);
   }
   if (!silent.empty()) {
-    Incident& incident = add(IncidentKind::kSilent, Severity::kDegraded,
-                             "waits for " + counted(silent.size(), "silent server"), silent)
-                             .incident;
-    incident.advice = "look for a long command at the server; after busy_timeout it counts as dead";
-    incident.command.clear();
+    add(IncidentKind::kSilent, Severity::kDegraded,
+        "waits for " + counted(silent.size(), "silent server"), silent);
   }
   if (!has_any) return;
   const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
@@ -274,6 +281,39 @@ void PoolAssessment::assess_other_backends() {
   }
   add(IncidentKind::kBackendsOut, Severity::kDegraded, std::move(what), out).is_covered =
       out.empty();
+}
+
+void PoolAssessment::assess_failed_commands() {
+  const FailureWatch::Streak* streak = situation_.failures.streak_of(pool_.id);
+  const auto is_refusal = [this](const Finding& one) {
+    return one.incident.pool == pool_.name && one.incident.severity == Severity::kDown;
+  };
+  if (std::ranges::any_of(findings_, is_refusal)) {
+    add(IncidentKind::kCommandsFail, Severity::kDegraded, {}, Ids()).is_covered = true;
+    return;
+  }
+  if (streak == nullptr) return;
+  Causes causes;
+  for (const auto& [id, deed] : streak->backends) {
+    if (backends_.contains(id)) causes.push_back({backends_.at(id), deed});
+  }
+  const double share = streak->failures / streak->commands;
+  Finding& finding =
+      add(IncidentKind::kCommandsFail, share >= 0.5 ? Severity::kDown : Severity::kDegraded,
+          fmt::format("fails about {:.0f} % of its commands", share * 100), causes);
+  finding.certainty = Certainty::kSeen;
+  Incident& incident = finding.incident;
+  const std::string kind = fmt::format("most failures are of the kind `{}`",
+                                       link::kFailureNames[static_cast<size_t>(streak->commonest)]);
+  if (causes.empty()) {
+    incident.why = kind;
+  } else {
+    incident.details.push_back(kind);
+  }
+  incident.since_ms = streak->since_ms;
+  incident.drill = streak->drill;
+  incident.advice = "look for a slow or failing backend, and for slow commands";
+  incident.command = fmt::format("quorate top -p {}{}", pool_.name, situation_.admin_option);
 }
 
 Causes PoolAssessment::causes_of(const Ids& ids) const {

@@ -32,8 +32,10 @@ class PoolAssessment {
   void assess_write_errors();
   void assess_damage();
   void assess_other_backends();
+  void assess_failed_commands();
 
   bool is_unable(cluster::BackendId id) const;
+  bool is_copy(cluster::BackendSerial serial) const;
   bool is_overdue(cluster::BackendId id) const;
   Ids blockers_of(size_t member) const;
   std::string keys_text(const std::set<size_t>& members);

@@ -8,6 +8,7 @@
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/control/account/backend_book.h"
+#include "proxy/control/account/failure_watch.h"
 #include "proxy/control/account/imitated.h"
 #include "proxy/control/account/incident.h"
 #include "proxy/control/account/key_shares.h"
@@ -35,6 +36,7 @@ struct Situation {
   const relay::ServingPlan& plan;
   const BackendBook& backends;
   const WorkerSigns& workers;
+  const FailureWatch& failures;
   ClusterSight cluster{};
   /// By pool: why the map does not have the pool, or why its discovery fails.
   std::map<std::string, std::string> pool_problems{};

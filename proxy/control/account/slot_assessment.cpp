@@ -20,6 +20,16 @@ void for_each_set(const cluster::Pool& pool, const cluster::SlotRun& run, Visit 
 
 }  // namespace
 
+/// Returns false also for a server that should serve and is not in use, such as a silent one. A
+/// server that is being filled is a copy of the slots that it has got.
+bool PoolAssessment::is_copy(cluster::BackendSerial serial) const {
+  const auto id = ids_.find(serial);
+  if (id == ids_.end() || is_unable(id->second)) return false;
+  const BackendSight& backend = *backends_.at(id->second);
+  return (backend.in_use || backend.duty != Duty::kServes) &&
+         situation_.map.backends.at(serial).incarnation;
+}
+
 void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
   const auto able_in = [this](const cluster::SlotMembers& members) {
     return std::ranges::count_if(members.all(), [this](const auto& place) {
@@ -40,7 +50,8 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
       frozen += run.count;
     } else if (!has_majority) {
       lacking += run.count;
-    } else if (able_in(agreed.member_sets[run.members]) < agreed.member_sets[run.members].count) {
+    } else if (!std::ranges::all_of(agreed.member_sets[run.members].all(),
+                                    [this](const auto& place) { return is_copy(place.backend); })) {
       thin += run.count;
     }
   }

@@ -26,6 +26,16 @@ std::string length_word(uint64_t length_ms) {
   return text;
 }
 
+std::string rate_text(double per_second) {
+  const int decimals = per_second == 0 || per_second >= 10 ? 0 : per_second < 0.1 ? 2 : 1;
+  return fmt::format("{:.{}f}", per_second, decimals);
+}
+
+std::string latency_text(double microseconds) {
+  const double ms = microseconds / 1000;
+  return fmt::format("{:.{}f}ms", ms, ms < 1 ? 2 : ms < 10 ? 1 : 0);
+}
+
 std::string counted(size_t count, std::string_view thing) {
   return fmt::format("{} {}{}", count, thing, count == 1 ? "" : "s");
 }

@@ -18,9 +18,10 @@ struct WriteError {
 constexpr WriteError kWriteErrorCodes[] = {{link::ErrorCode::kOom, "OOM"},
                                            {link::ErrorCode::kReadonly, "READONLY"},
                                            {link::ErrorCode::kMisconf, "MISCONF"},
+                                           {link::ErrorCode::kNoreplicas, "NOREPLICAS"},
                                            {link::ErrorCode::kLoading, "LOADING"}};
 
-/// READONLY and LOADING are part of a failover, and the proxy retries them for a while.
+/// READONLY, NOREPLICAS and LOADING are part of a failover, and the proxy retries them for a while.
 constexpr uint64_t kRetriedMs = 2000;
 /// Every takeover leaves slots without an owner for a moment.
 constexpr uint32_t kReportsWithoutOwner = 3;
@@ -84,8 +85,9 @@ void WorkerSigns::compare(Backend& backend, Counts counts, bool is_in_use, bool 
   for (size_t i = 0; i < kWriteErrors; ++i) {
     if (now.write_errors[i] <= before.write_errors[i]) continue;
     const link::ErrorCode code = kWriteErrorCodes[i].code;
-    const bool may_pass =
-        code == link::ErrorCode::kLoading || (code == link::ErrorCode::kReadonly && may_fail_over);
+    const bool may_pass = code == link::ErrorCode::kLoading ||
+                          (may_fail_over && (code == link::ErrorCode::kReadonly ||
+                                             code == link::ErrorCode::kNoreplicas));
     backend.write_error_ms = now_ms;
     if (backend.first_write_error_ms == 0) backend.first_write_error_ms = now_ms;
     if (may_pass && elapsed_ms(backend.first_write_error_ms, now_ms) < kRetriedMs) continue;

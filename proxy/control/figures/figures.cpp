@@ -6,6 +6,18 @@
 
 namespace quorate::control {
 
+bool is_clients_fault(link::ErrorCode code) {
+  using Code = link::ErrorCode;
+  return code == Code::kWrongtype || code == Code::kNoscript || code == Code::kExecabort ||
+         code == Code::kErr || code == Code::kClientError || code == Code::kTooLarge ||
+         code == Code::kOther;
+}
+
+bool is_servers_fault(link::ErrorCode code) {
+  return !is_clients_fault(code) && code != link::ErrorCode::kMoved &&
+         code != link::ErrorCode::kAsk;
+}
+
 double rounded_rate(double rate) { return std::round(rate * 100) / 100; }
 
 nlohmann::ordered_json json_of(const Figures& figures) {

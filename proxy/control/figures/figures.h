@@ -6,6 +6,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "backends/link/counters.h"
+
 namespace quorate::control {
 
 struct Figures {
@@ -23,6 +25,11 @@ struct Figures {
     p99_us = histogram.quantile_us(0.99);
   }
 };
+
+/// Returns true for an error that is about the request, such as WRONGTYPE.
+bool is_clients_fault(link::ErrorCode code);
+/// Returns false for these errors, and for redirections.
+bool is_servers_fault(link::ErrorCode code);
 
 /// Returns `rate` with at most two decimals.
 double rounded_rate(double rate);

@@ -9,14 +9,6 @@ namespace quorate::control {
 
 namespace {
 
-/// Returns true for an error that says nothing about the server's health.
-bool is_about_request(link::ErrorCode code) {
-  using Code = link::ErrorCode;
-  return code == Code::kWrongtype || code == Code::kNoscript || code == Code::kExecabort ||
-         code == Code::kErr || code == Code::kClientError || code == Code::kTooLarge ||
-         code == Code::kOther;
-}
-
 template <class Reading>
 auto latency_between(const Reading& first, const Reading& last) {
   auto latency = last.latency;
@@ -101,8 +93,8 @@ void Recent::read_backends(const relay::ServingPlan& plan, const std::vector<Wor
       sum.errors += counters.unavailable + counters.timed_out + counters.unknown;
       for (size_t i = 0; i < counters.error_replies.size(); ++i) {
         const auto code = static_cast<link::ErrorCode>(i);
-        if (code == link::ErrorCode::kMoved || code == link::ErrorCode::kAsk) continue;
-        (is_about_request(code) ? sum.client_errors : sum.errors) += counters.error_replies[i];
+        if (is_clients_fault(code)) sum.client_errors += counters.error_replies[i];
+        if (is_servers_fault(code)) sum.errors += counters.error_replies[i];
       }
       sum.latency += counters.latency;
     }

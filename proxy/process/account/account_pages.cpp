@@ -60,25 +60,34 @@ nlohmann::ordered_json AccountPages::json() const {
 }
 
 bool AccountPages::is_whole(const relay::PoolPlan& pool) const {
-  // A shard that has only one server is whole with it.
-  const control::Incident* worst = account.worst_of(pool.name);
+  // A shard that has only one server is whole with it. Failed commands say nothing about copies.
   return backends.is_whole(pool.id) &&
-         (worst == nullptr || worst->kind == control::IncidentKind::kOneCopy);
+         std::ranges::all_of(account.incidents, [&pool](const control::Incident& one) {
+           return one.pool != pool.name || one.kind == control::IncidentKind::kOneCopy ||
+                  one.kind == control::IncidentKind::kCommandsFail;
+         });
 }
 
 void AccountPages::describe(cluster::BackendId backend, nlohmann::ordered_json& json) const {
   const control::BackendSight* sight = backends.find(backend);
   if (sight == nullptr) return;
   std::string reason = sight->reason();
+  uint64_t since_ms = sight->trouble_since_ms();
   if (reason.empty()) reason = workers.connection_problem(backend);
   if (reason.empty()) reason = workers.damage_at(sight->serial);
   if (const std::string_view code = workers.write_error(backend); reason.empty() && !code.empty()) {
     reason = "answers writes with " + std::string(code);
+    since_ms = workers.write_error_since_ms(backend);
+  }
+  const auto* streak = failures.streak_of(sight->pool_id);
+  if (reason.empty() && streak != nullptr && streak->backends.contains(backend)) {
+    reason = streak->backends.at(backend);
+    since_ms = streak->since_ms;
   }
   json["in_use"] = sight->in_use;
   json["connected"] = sight->reach == control::Reach::kAnswers;
   json["reason"] = std::move(reason);
-  json["since_ms"] = sight->trouble_since_ms();
+  json["since_ms"] = since_ms;
 }
 
 void mark_members_down(const control::Account& account, uint64_t now_ms,

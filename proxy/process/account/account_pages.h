@@ -7,6 +7,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "proxy/control/account/backend_book.h"
+#include "proxy/control/account/failure_watch.h"
 #include "proxy/control/account/incident.h"
 #include "proxy/control/account/timeline.h"
 #include "proxy/control/account/worker_signs.h"
@@ -19,6 +20,7 @@ struct AccountPages {
   const control::Account& account;
   const control::BackendBook& backends;
   const control::WorkerSigns& workers;
+  const control::FailureWatch& failures;
   uint64_t now_ms;
 
   nlohmann::ordered_json json() const;

@@ -122,21 +122,25 @@ void Accountant::note_drill() {
   if (leases == fault_leases_) return;
   fault_leases_ = std::move(leases);
   imitated_.backends.clear();
+  imitated_.partly.clear();
   if (!fault_leases_.empty()) imitated_.proxies.clear();
   for (const drill::ActiveFault& active : from_.faults.all()) {
     const drill::Fault& fault = active.fault;
-    if (fault.clients < 1) continue;  // health checks and members do not notice such a fault
     imitated_.drill = fault.drill;
-    imitated_.backends.insert(fault.backends.begin(), fault.backends.end());
+    // Health checks and members do not notice a fault for some clients.
+    auto& addresses = fault.clients < 1 ? imitated_.partly : imitated_.backends;
+    addresses.insert(fault.backends.begin(), fault.backends.end());
+    for (const auto& [serial, backend] : map.backends) {
+      if (!fault.zone.empty() && backend.rules.zone == fault.zone) {
+        addresses.insert(backend.rules.address);
+      }
+    }
+    if (fault.clients < 1) continue;
     for (const auto* names : {&fault.proxies, &fault.side_a, &fault.side_b}) {
       imitated_.proxies.insert(names->begin(), names->end());
     }
-    if (fault.zone.empty()) continue;
     for (const auto& [id, member] : map.members) {
-      if (member.zone == fault.zone) imitated_.proxies.insert(member.name);
-    }
-    for (const auto& [serial, backend] : map.backends) {
-      if (backend.rules.zone == fault.zone) imitated_.backends.insert(backend.rules.address);
+      if (!fault.zone.empty() && member.zone == fault.zone) imitated_.proxies.insert(member.name);
     }
   }
   backends_.set_imitated(imitated_);
@@ -160,6 +164,7 @@ void Accountant::on_no_connection(cluster::BackendId backend, std::string_view r
 
 void Accountant::on_reports(const std::vector<control::WorkerReport>& reports) {
   workers_.on_reports(reports, from_.topology.plan(), backends_, now_ms());
+  failures_.on_reports(reports, from_.topology.plan(), account(), imitated_, now_ms());
 }
 
 void Accountant::on_tick() {
@@ -229,6 +234,7 @@ const control::Account& Accountant::fresh_account() {
                                .plan = from_.topology.plan(),
                                .backends = backends_,
                                .workers = workers_,
+                               .failures = failures_,
                                .cluster = cluster_sight(standing),
                                .imitated = imitated_,
                                .config_file = config_file_,

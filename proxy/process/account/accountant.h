@@ -62,6 +62,7 @@ class Accountant {
   const control::Account& account() const { return ledger_.account(); }
   const control::BackendBook& backends() const { return backends_; }
   const control::WorkerSigns& workers() const { return workers_; }
+  const control::FailureWatch& failures() const { return failures_; }
   const control::Timeline& timeline() const { return from_.timeline; }
   /// Returns why this proxy does not know the pool's servers, or may have old ones; or "".
   std::string problem_of(const relay::PoolPlan& pool, const member::Standing& standing) const;
@@ -84,6 +85,7 @@ class Accountant {
   control::BackendBook backends_;
   control::MapStory story_;
   control::WorkerSigns workers_;
+  control::FailureWatch failures_;
   control::KeyShares shares_;
   control::Ledger ledger_;
   control::News news_;

@@ -250,6 +250,71 @@ TEST_CASE("a server that passes its checks is unavailable while it refuses the w
   CHECK(scene.account().incidents.empty());
 }
 
+/// Reports a second in which the first backend has let `failures` of 1,000 commands time out.
+void report_timeouts(AccountScene& scene, WorkerReport& report, uint64_t failures,
+                     const Imitated& imitated = {}) {
+  report.pools.resize(1);
+  report.backends.resize(1);
+  report.pools[0].counters.commands += 1000;
+  report.pools[0].counters.failures[static_cast<size_t>(link::Failure::kTimeout)] += failures;
+  report.pools[0].counters.failures[static_cast<size_t>(link::Failure::kClientError)] += 100;
+  report.backends[0].counters.timed_out += failures;
+  const Account& account = scene.account(1000);
+  scene.failures.on_reports({report}, *scene.plan, account, imitated, scene.now_ms);
+}
+
+TEST_CASE("the account tells of commands that keep failing while all health checks pass") {
+  AccountScene scene(2);
+  WorkerReport report;
+  for (const uint64_t failures : {900, 900, 9, 9, 9, 0, 100, 100}) {
+    report_timeouts(scene, report, failures);
+    CHECK(scene.account().incidents.empty());
+  }
+  report_timeouts(scene, report, 100);
+  CHECK(
+      scene.incident().sentence() ==
+      "p fails about 10 % of its commands: 127.0.0.1:1: answers commands too late, or not at all");
+  CHECK(scene.incident(1000).severity == Severity::kDegraded);
+  CHECK(scene.log() == "commands fail");
+  for (int second = 0; second < 3; ++second) {
+    report_timeouts(scene, report, 900, {.drill = 3, .partly = {AccountScene::address(1)}});
+  }
+  CHECK(scene.incident().severity == Severity::kDown);
+  CHECK(scene.incident().drill == 3);
+  CHECK(scene.log() == "commands fail");
+  scene.fail(2);
+  for (int second = 0; second < 6; ++second) report_timeouts(scene, report, 500);
+  CHECK(scene.log() == "backend down, pool refuses writes");
+  scene.check(2, Check::End::kAnswered);
+  CHECK(scene.log() == "backend connected, backend in use");
+  for (int second = 0; second < 2; ++second) report_timeouts(scene, report, 0);
+  CHECK(scene.log() == "commands succeed again, pool accepts writes again");
+}
+
+TEST_CASE("the commands that fail in an outage are no second incident of the account") {
+  AccountScene scene(2);
+  WorkerReport report;
+  scene.fail(1);
+  for (int second = 0; second < 5; ++second) report_timeouts(scene, report, 500);
+  CHECK(scene.incident().kind == IncidentKind::kUnavailable);
+  scene.check(1, Check::End::kAnswered);
+  report_timeouts(scene, report, 500);
+  CHECK(scene.account().incidents.empty());
+}
+
+TEST_CASE("the account does not count a silent replica as a copy") {
+  AccountScene scene(3);
+  replicate_pool(scene, 3);
+  scene.check(1, Check::End::kUndecided, "no answer in time");
+  scene.now_ms += 1000;
+  scene.check(1, Check::End::kUndecided, "no answer in time");
+  CHECK(scene.incident().kind == IncidentKind::kFewerCopies);
+  scene.check(1, Check::End::kAnswered);
+  CHECK(scene.incident().kind == IncidentKind::kFewerCopies);  // it may be another process
+  scene.check(1, Check::End::kAnswered, "", "first");
+  CHECK(scene.account().incidents.empty());
+}
+
 TEST_CASE("the log has no line for a cluster that is only starting, or electing") {
   AccountScene scene(1);
   scene.sight = {.is_alone = false, .in_touch = false};

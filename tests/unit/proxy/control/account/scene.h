@@ -71,6 +71,7 @@ class AccountScene {
                               .plan = *plan,
                               .backends = book,
                               .workers = workers,
+                              .failures = failures,
                               .cluster = sight,
                               .config_file = "q.toml",
                               .now_ms = now_ms};
@@ -96,6 +97,7 @@ class AccountScene {
   std::shared_ptr<const relay::ServingPlan> plan;
   BackendBook book;
   WorkerSigns workers;
+  FailureWatch failures;
   MapStory story{[](cluster::PoolSerial, uint64_t) { return std::vector<std::string>(); }};
   ClusterSight sight;
   News news;
