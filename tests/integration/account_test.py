@@ -8,15 +8,21 @@ import re
 import shlex
 import shutil
 import subprocess
+import time
 
 import harness
 from drills import Drill
-from harness import HOST, QUORATE, free_port, run, wait_until
+from harness import HOST, QUORATE, free_port, run
 from resp import Error, Resp
 from shard_faults import ask
 from shards import ShardsTest
 
 QUICK = {"probe_interval": "200ms"}
+
+
+def wait_until(condition, what, seconds=20):
+    """Asks less often than the harness does, because each question is work for the proxy."""
+    return harness.wait_until(lambda: condition() or time.sleep(0.1), what, seconds)
 
 
 class AccountTest(ShardsTest):
@@ -263,8 +269,12 @@ class Replicated(AccountTest):
         self.incident(proxy, "unavailable:p", "cannot be filled")
         wait_until(lambda: member.cli("pool", "recover", "--yes").returncode == 0, "the recovery")
         self.wait_until_well(proxy)
-        wait_until(lambda: len(self.lines_of(proxy, "fewer_copies:p")) == 2, "the end in the log")
-        self.assertEqual(len(self.lines_of(proxy, "unavailable:p")) % 2, 0)
+        for name in ("fewer_copies:p", "unavailable:p"):
+            wait_until(lambda one=name: "after=" in self.lines_of(proxy, one)[-1], "the end in the log")
+            ends = ["after=" in line for line in self.lines_of(proxy, name)]
+            self.assertEqual(ends, [False, True] * (len(ends) // 2))
+        # A recovery leaves one copy. The pool has all copies only when the servers are filled.
+        self.assertNotRegex(proxy.log(), '(?s)"pool has all copies again".*"slots move".* waiting=[1-9]')
 
     def test_a_server_that_returns_empty_is_connected_then_filled_then_in_use(self):
         servers = [self.redis() for _ in range(3)]

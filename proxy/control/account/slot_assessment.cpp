@@ -38,6 +38,11 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
              situation_.map.backends.at(place.backend).incarnation;
     });
   };
+  // After a recovery, a slot has fewer members than `replicas`.
+  const auto copies_in = [this](const cluster::SlotMembers& members) {
+    return std::ranges::count_if(members.all(),
+                                 [this](const auto& one) { return is_copy(one.backend); });
+  };
   uint32_t frozen = 0;
   uint32_t lacking = 0;
   uint32_t thin = 0;
@@ -50,8 +55,7 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
       frozen += run.count;
     } else if (!has_majority) {
       lacking += run.count;
-    } else if (!std::ranges::all_of(agreed.member_sets[run.members].all(),
-                                    [this](const auto& place) { return is_copy(place.backend); })) {
+    } else if (std::cmp_less(copies_in(agreed.member_sets[run.members]), agreed.rules.replicas)) {
       thin += run.count;
     }
   }
