@@ -21,6 +21,7 @@ def main():
     run = Run("drills", __doc__, uses=("shards", "quorum", "cluster"))
     from cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
+    sys.setswitchinterval(0.0002)  # a busy thread of this program must not delay the relay
     import contenders
     import drilling
     import page

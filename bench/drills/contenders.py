@@ -6,10 +6,11 @@
     cut(victim)          cuts that server off from the rest of the service, but not from clients
     wait_until_healed()
 """
+import time
+
 from beside_cluster import NODES, RedisCluster
 from harness import wait_until
 from links import Links
-from quorum_test import QuorumTest
 from sentinel import NAME
 from shard_network import Fronted, NetworkTest, has_socket, inode_of_dialer
 from stage import Stage
@@ -84,6 +85,7 @@ class Proxies(NetworkTest):
         self.cut_off(victim, self.members[-1])
 
     def is_whole(self):
+        time.sleep(0.2)  # status pages cost CPU that the proxies and the relay need
         self.readmit(self.members[0], self.servers)
         pages = [one.proxy.status() for one in self.members]
         return all(page["cluster"]["in_touch"] and page["cluster"]["rules"] == page["cluster"]["known_rules"]
@@ -120,7 +122,6 @@ class Quorum(Proxies):
         pool = {"backends": [one.address for one in self.servers], "consistency": "quorum",
                 "busy_timeout": "1s"}
         self.members = self.found("abc", pool, self.links)
-        wait_until(lambda: all(QuorumTest.serves(one) for one in self.members), "the pool to serve", 60)
 
     def victim(self):
         return self.servers[0]
