@@ -123,7 +123,7 @@ class Rules(QuorumTest):
         self.restart(c, None)
         wait_until(lambda: self.leader(members).standing().get("rules_wait_for") ==
                    [f"observer o (release {release} with rules 1)"], "only the observer to be old")
-        self.assertEqual(self.leader(members).proxy.metric("quorate_group_rules_held"), 1)
+        wait_until(lambda: self.leader(members).proxy.metric("quorate_group_rules_held") == 1, "the metric")
         wait_until(lambda: {name: (row["release"], row["known_rules"])
                             for name, row in b.members().items()} ==
                    {**dict.fromkeys("abc", (release, newest)), "o": (release, 1)}, "the releases")
