@@ -273,6 +273,9 @@ ReportLine tell_witnesses(const Record& record, const Testimony& testimony) {
     text += fmt::format("; {} did not testify, and the clients there are not counted",
                         wording::listed({testimony.silent.begin(), testimony.silent.end()}, 8));
   }
+  if (!std::ranges::all_of(record.windows, [](const Window& one) { return one.proxies.empty(); })) {
+    text += "; real clients are not counted while they cannot reach a proxy";
+  }
   if (testimony.lacks_events) text += "; there were too many events, and some are left out";
   return {"witnesses", text};
 }

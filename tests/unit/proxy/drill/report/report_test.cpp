@@ -283,6 +283,8 @@ TEST_CASE("the report names the proxies that were silent or late") {
   testimony.witnesses["c"] = records::kBegan + 30'000;
   record.testimony = encode(testimony);
   CHECK(has(flat_text(record), "a, b and c; c missed the first 30 s; app-9 did not testify"));
+  record.windows[0].proxies = {"a"};
+  CHECK(has(flat_text(record), "not counted while they cannot reach a proxy"));
   record.testimony = "";
   CHECK(has(flat_text(record), "no proxy testified"));
   CHECK_FALSE(has(flat_text(record), "no real client sent"));
