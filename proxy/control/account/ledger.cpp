@@ -76,7 +76,10 @@ void Ledger::on_findings(std::vector<Finding> findings, bool is_history, uint64_
     if (!is_found && entry.ended_ms == 0) entry.ended_ms = now_ms;
     const bool is_over =
         !is_found && (!entry.is_told || elapsed_ms(entry.ended_ms, now_ms) >= kEndWaitMs);
-    if (is_over && entry.is_told) tell_end(entry.incident, entry.ended_ms, news);
+    if (is_over && entry.is_told) {
+      const uint64_t end_ms = entry.last_sign_ms != 0 ? entry.last_sign_ms : entry.ended_ms;
+      tell_end(entry.incident, std::max(end_ms, entry.incident.since_ms), news);
+    }
     place = is_over ? entries_.erase(place) : std::next(place);
   }
   account_.incidents.clear();
@@ -95,6 +98,7 @@ void Ledger::note(Finding finding, bool is_history, uint64_t now_ms, News& news)
     entry.incident.since_ms = is_recent ? incident.since_ms : now_ms;
   }
   entry.ended_ms = 0;
+  entry.last_sign_ms = finding.last_sign_ms;
   // A proxy that starts adopts the cluster's time, which may be earlier than its own.
   entry.incident.since_ms = std::min(entry.incident.since_ms, now_ms);
   if (is_new || finding.is_covered || now_ms < entry.seen_ms) entry.seen_ms = now_ms;

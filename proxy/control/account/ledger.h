@@ -34,8 +34,9 @@ class Ledger {
  private:
   struct Entry {
     Incident incident;
-    uint64_t seen_ms = 0;   ///< when the first finding came
-    uint64_t ended_ms = 0;  ///< 0 while the findings go on
+    uint64_t seen_ms = 0;       ///< when the first finding came
+    uint64_t ended_ms = 0;      ///< 0 while the findings go on
+    uint64_t last_sign_ms = 0;  ///< of the last finding
     bool is_told = false;
     Severity told = Severity::kDegraded;  ///< the worst that a line has said
   };

@@ -216,11 +216,15 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
 void PoolAssessment::assess_write_errors() {
   Causes causes;
   Ids refusers;
+  uint64_t first_ms = situation_.now_ms;
+  uint64_t last_ms = 0;
   for (const auto& [id, backend] : backends_) {
     const std::string_view code = situation_.workers.write_error(id);
     if (code.empty() || !backend->in_use) continue;
     causes.push_back({backend, fmt::format("answers writes with {}", code)});
     refusers.insert(id);
+    first_ms = std::min(first_ms, situation_.workers.write_error_since_ms(id));
+    last_ms = std::max(last_ms, situation_.workers.last_write_error_ms(id));
   }
   if (causes.empty()) return;
   std::string keys;
@@ -243,10 +247,12 @@ void PoolAssessment::assess_write_errors() {
     }
     if (!members.empty()) keys = keys_text(members);
   }
-  Incident& incident =
+  Finding& finding =
       add(IncidentKind::kWritesRefused, keys.empty() ? Severity::kDegraded : Severity::kDown,
-          keys.empty() ? "has copies that miss writes" : "refuses writes of " + keys, causes)
-          .incident;
+          keys.empty() ? "has copies that miss writes" : "refuses writes of " + keys, causes);
+  finding.last_sign_ms = last_ms;
+  Incident& incident = finding.incident;
+  incident.since_ms = first_ms;
   incident.advice =
       advice_on_write_error(situation_.workers.write_error(*refusers.begin()), pool_.protocol);
   incident.command.clear();
@@ -302,6 +308,7 @@ void PoolAssessment::assess_failed_commands() {
       add(IncidentKind::kCommandsFail, share >= 0.5 ? Severity::kDown : Severity::kDegraded,
           fmt::format("fails about {:.0f} % of its commands", share * 100), causes);
   finding.certainty = Certainty::kSeen;
+  finding.last_sign_ms = streak->last_ms;
   Incident& incident = finding.incident;
   const std::string kind = fmt::format("most failures are of the kind `{}`",
                                        link::kFailureNames[static_cast<size_t>(streak->commonest)]);

@@ -58,6 +58,8 @@ struct Finding {
   Certainty certainty = Certainty::kSeen;
   /// True if a worse incident says all about it. It then keeps an incident open, but begins none.
   bool is_covered = false;
+  /// The last failed command, if the finding is kept for a while after it; otherwise 0.
+  uint64_t last_sign_ms = 0;
 };
 
 /// Returns everything that is wrong now.

@@ -30,9 +30,12 @@ class WorkerSigns {
 
   /// Returns the code with which the server has lately refused writes, such as "OOM", or "".
   std::string_view write_error(cluster::BackendId id) const;
-  /// Returns the time of the first of these refusals. REQUIRES: write_error() is not empty.
+  /// Return the times of the first and last refusal. REQUIRES: write_error() is not empty.
   uint64_t write_error_since_ms(cluster::BackendId id) const {
     return backends_.at(id).first_write_error_ms;
+  }
+  uint64_t last_write_error_ms(cluster::BackendId id) const {
+    return backends_.at(id).write_error_ms;
   }
   /// Returns why commands fail for lack of a connection, although the health checks pass, or "".
   std::string connection_problem(cluster::BackendId id) const;

@@ -228,10 +228,13 @@ TEST_CASE("refused writes are an incident until ten seconds after the last one")
   report_after(1000, 12);
   CHECK(scene.incident().sentence() ==
         "p refuses writes of all keys: 127.0.0.1:1: answers writes with OOM");
+  report_after(2000, 12);
   report_after(WorkerSigns::kKeptMs, 0);
   CHECK(scene.incident().severity == Severity::kDown);
   report_after(1000, 0);
   CHECK(scene.account().incidents.empty());
+  scene.account(Ledger::kEndWaitMs);
+  CHECK(scene.news.events.back().text == "p: servers refuse no more writes, after 2.0 s");
 }
 
 TEST_CASE("a server that passes its checks is unavailable while it refuses the workers") {
