@@ -15,6 +15,7 @@ function slownessIn(pool) {
     return {name, factor, floor, usual: all[Math.floor((all.length - 1) / 2)]};
   });
   return ({figures}) => {
+    if (!(figures?.rate >= 1)) return 0;  // a few requests prove nothing
     const found = measures.find(
       ({name, factor, floor, usual}) => figures?.[name] >= Math.max(factor * usual, floor));
     return found ? figures[found.name] / found.usual : 0;

@@ -22,7 +22,7 @@ function draw() {
   const now = status.value;
   if (!now) return;
   const {name, member} = now.cluster;
-  show(byId('identity'), `${now.version} · `, member ? `proxy ${member} of ${name}` : location.host);
+  show(byId('identity'), `${now.version} · `, member ? `proxy ${member} in cluster ${name}` : location.host);
   const backends = now.pools.flatMap(pool => describeBackends(pool, now.account.incidents));
   showPools(now, history.value);
   showBackends(backends, now.account.now_ms);
