@@ -66,6 +66,12 @@ std::string badge(const std::string& outcome) {
 
 std::string code(const std::string& markup) { return "<code>" + markup + "</code>"; }
 
+/// Returns " at NAME". A proxy without a cluster has the name "-", which is left out.
+std::string at_proxy(const Json& object) {
+  const std::string name = text(object, "proxy");
+  return name == "-" ? "" : " at " + name;
+}
+
 /// A table whose last `numbers` columns are aligned to the right.
 class Table {
  public:
@@ -265,8 +271,8 @@ class Page {
     }
     Table worst({"Client", "Over 50&nbsp;ms", "Errors", "Unknown", "Longest"}, 4);
     for (const Json& client : list(seen, "worst")) {
-      worst.add({fmt::format(R"({} <span class="soft">{} at {}</span>)", text(client, "name"),
-                             text(client, "address"), text(client, "proxy")),
+      worst.add({fmt::format(R"({} <span class="soft">{}{}</span>)", text(client, "name"),
+                             text(client, "address"), at_proxy(client)),
                  count(client, "waited"), count(client, "errors"), count(client, "unknown"),
                  latency_text(number(client, "longest_us"))});
     }
@@ -289,10 +295,10 @@ class Page {
       std::string keys;
       for (const Json& key : list(loss, "keys"))
         keys += (keys.empty() ? "" : ", ") + code(text(key));
-      if (field(loss, "keys_hidden") == true) keys = "shown only with the token";
+      if (field(loss, "keys_hidden") == true) keys = code("quorate drill show") + " names them";
       const std::string file = text(loss, "file");
       failovers.add({keys.empty() ? "not known" : keys,
-                     file.empty() ? "no file" : code(file) + " at " + text(loss, "proxy"),
+                     file.empty() ? "no file" : code(file) + at_proxy(loss),
                      number(loss, "count") > 0 ? count(loss, "count") : "not known"});
     }
     std::string out = lost.markup(title) + failovers.markup("Writes that a failover has lost");
@@ -310,7 +316,7 @@ class Page {
         seen = fmt::format("at {} proxies within {:.0f}&nbsp;ms", count(event, "proxies"),
                            std::max(number(event, "last_ms") - number(event, "time_ms"), 1.0));
       } else if (const Json::array_t& by = list(event, "seen"); !by.empty()) {
-        seen = "at " + text(by.front(), "proxy");
+        seen = at_proxy(by.front());
       }
       items += fmt::format(R"(<li><span class="number">{}</span><span>{} )"
                            R"(<span class="soft small">{}</span></span></li>)"
