@@ -4,7 +4,7 @@
   deps deps-test clean
 
 define HELP
-make run            build quickly (unoptimized), start real servers behind a proxy, show it working
+make run            build without optimization, and start the playground: three proxies, servers, a checked load
 make build          build the optimized program, build/quorate
 make test           run every kind of test once (ONLY=relay: one part; ONLY=list lists the parts)
 make check          format, lint, sanitizers, fuzzers, gcc against clang (takes ONLY, too)

@@ -6,9 +6,9 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
+#include <deque>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 #include <thread>
 #include <utility>
 
@@ -17,6 +17,8 @@
 namespace quorate::cli::playground {
 
 namespace {
+
+constexpr size_t kShownLogLines = 15;
 
 bool begins_to_listen(uint16_t port) {
   using namespace std::chrono_literals;
@@ -61,9 +63,9 @@ std::string Fleet::start() {
     if (std::string why = start_process(index); !why.empty()) return why;
   }
   for (size_t index = 0; index < processes_.size(); ++index) {
-    if (processes_[index].role == Role::kProxy || begins_to_listen(processes_[index].port))
-      continue;
-    return "a server does not answer; its log:\n" + log_of(index);
+    if (processes_[index].role != Role::kProxy && !begins_to_listen(processes_[index].port)) {
+      return "a server does not answer; its log ends with:\n" + log_of(index);
+    }
   }
   for (size_t index = kServers; index < kActors; ++index) {
     if (std::string why = start_process(index); !why.empty()) return why;
@@ -89,8 +91,9 @@ void Fleet::choose_ports() {
     const std::string name(1, static_cast<char>('a' + zone));
     processes_.push_back({Role::kProxy, name, zone, proxies_[zone].admin});
   }
-  for (const char* name : {"6", "7"})
+  for (const char* name : {"6", "7"}) {
     processes_.push_back({Role::kCache, name, 0, take_port(6371)});
+  }
   for (const char* name : {"8", "9"}) {
     processes_.push_back({Role::kPages, name, 0, take_port(11221)});
   }
@@ -127,6 +130,8 @@ zone = "{zone}"
 listen = "{peer}"
 data_dir = "{folder}/{name}"
 bootstrap = ["a={a}", "b={b}", "c={c}"]
+# Twelve processes share one machine, so a late answer is no sign of a failure.
+election_timeout = "600ms"
 
 [pool.sessions]
 protocol = "redis"
@@ -176,9 +181,13 @@ std::string Fleet::log_file(const Process& process) const {
 }
 
 std::string Fleet::log_of(size_t index) const {
-  std::ostringstream text;
-  text << std::ifstream(log_file(processes_[index])).rdbuf();
-  return text.str();
+  std::deque<std::string> last;
+  std::ifstream file(log_file(processes_[index]));
+  for (std::string line; std::getline(file, line);) {
+    last.push_back(std::move(line));
+    if (last.size() > kShownLogLines) last.pop_front();
+  }
+  return fmt::format("{}", fmt::join(last, "\n"));
 }
 
 bool Fleet::runs(size_t index) {

@@ -56,6 +56,7 @@ class Fleet {
   void kill(size_t index);
   /// Starts a process that has ended. A server is empty then. Returns an error message, or "".
   std::string start_process(size_t index);
+  /// Returns the last lines of the log of a process.
   std::string log_of(size_t index) const;
 
   /// Returns the five servers, the three proxies, and then the servers of the other pools.

@@ -39,10 +39,10 @@ std::string wait_until_ready(Fleet& fleet, Lookout& lookout) {
   const base::Instant until = io::monotonic_now() + kStartPatience;
   while (asked_to_stop == 0 && !(lookout.are_all_ready() && lookout.look({}).is_whole)) {
     for (size_t index = 0; index < fleet.processes().size(); ++index) {
-      if (!fleet.runs(index)) return "a process has ended; its log:\n" + fleet.log_of(index);
+      if (!fleet.runs(index)) return "a process has ended; its log ends with:\n" + fleet.log_of(index);
     }
     if (io::monotonic_now() > until) {
-      return "the proxies did not become ready; the log of a:\n" + fleet.log_of(Fleet::kServers);
+      return "the proxies did not become ready; the log of a ends with:\n" + fleet.log_of(Fleet::kServers);
     }
     std::this_thread::sleep_for(50ms);
   }
