@@ -74,8 +74,9 @@ void add_drill_conduct(CLI::App& command, DrillOptions& options) {
 
 void add_drill_fault(CLI::App& command, bool of_backends, DrillOptions& options) {
   // An option's own text keeps the list of what it excludes out of the help.
-  auto* dead =
-      command.add_flag("--dead", "reset and refuse connections (the default)")->option_text(" ");
+  auto* dead = command.add_flag("--dead")
+                   ->description("reset and refuse connections (the default)")
+                   ->option_text(" ");
   auto* frozen = command.add_flag("--frozen", options.frozen, "accept connections, answer nothing")
                      ->option_text(" ")
                      ->excludes(dead);
