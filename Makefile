@@ -22,7 +22,7 @@ make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
 make bench-quorum   measure a replicated pool: cost, failover times, lost writes (35 min)
 make bench-shards   measure pools with followers: lost writes, cost, failover times (12 min)
-make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (5 min)
+make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef

@@ -1,7 +1,7 @@
 """`make bench-drills`: runs `quorate drill run` with the same real faults against Redis Sentinel,
 Redis Cluster and quorate.
 
-    drills --build build                 everything; writes bench/results/drills.md (5 minutes)
+    drills --build build                 everything; writes bench/results/drills.md (6 minutes)
     drills --build build --mode quick    only the kills, into BUILD/bench-results
     drills --build build sentinel all    repeats these parts and keeps the other results
 
