@@ -127,7 +127,7 @@ class Refusing(FaultsTest):
         member, = self.found_with_shards([[primary, other]], wait=False)
         self.wait_for_objection(member, other, words)
         self.fill(member)
-        self.assertIn(words, member.proxy.log())
+        wait_until(lambda: words in "".join(member.proxy.events("server cannot follow")), "the log line")
         self.assertEqual(info(other)["role"], "master")
         return member
 
