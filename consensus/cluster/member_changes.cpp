@@ -115,7 +115,7 @@ Verdict check(const ClusterMap& map, const AddMember& change) {
   if (!is_address(change.address)) {
     return refuse(RefusalKind::kInvalid, "the address is empty or too long");
   }
-  if (const Member* member = map.find_member(change.name)) {
+  if (map.find_member(change.name) != nullptr) {
     return refuse(RefusalKind::kConflict, "a member is already named " + in_quotes(change.name));
   }
   if (map.members.size() >= kMaxMembersInMap) return too_many("members", kMaxMembersInMap);

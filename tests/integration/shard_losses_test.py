@@ -8,6 +8,7 @@ import json
 import os
 import shutil
 import stat
+import time
 
 import harness
 from harness import wait_until
@@ -217,6 +218,8 @@ class Estimates(LossesTest):
         size = 1000 * len(encode("SADD", "added", 1000))
         self.assertLess(self.wait_for_lag(size)["lag_bytes"], size * 1.1)
         self.assertGreaterEqual(self.members[1].proxy.metric("quorate_follower_lag_bytes"), size)
+        # The estimate assumes that the writes of the last half second went on until the kill.
+        time.sleep(1.5)
         loss = self.fail_over(self.primary.kill)
         self.assertRegex(loss["lost"], r"^about \d+ writes \(\d+ bytes\)")
         self.assertAlmostEqual(loss["writes"], 1000, delta=100)

@@ -29,8 +29,8 @@ std::map<std::string, std::string> server_names(const Fleet& fleet) {
 
 }  // namespace
 
-Game::Game(Fleet& fleet, Lookout& lookout, const Canaries& load)
-    : fleet_(fleet), lookout_(lookout), load_(load), narrator_(server_names(fleet), unix_ms()) {
+Game::Game(Fleet& fleet, Onlooker& onlooker, const Canaries& load)
+    : fleet_(fleet), onlooker_(onlooker), load_(load), narrator_(server_names(fleet), unix_ms()) {
   look();
 }
 
@@ -39,11 +39,11 @@ void Game::look() {
     drill_.reset();
     cut_off_.reset();
   }
-  scene_ = lookout_.look(cut_off_);
+  scene_ = onlooker_.look(cut_off_);
   scene_.has_drill = scene_.has_drill || drill_;
   scene_.headline = narrator_.with_names(scene_.headline);
   scene_.load = load_.progress();
-  for (const Happening& event : lookout_.happenings()) {
+  for (const Happening& event : onlooker_.happenings()) {
     if (const std::string text = narrator_.tell(event); !text.empty()) say("  " + text);
   }
 }
@@ -85,7 +85,7 @@ bool Game::bring_all_back() {
   bool was_away = scene_.has_drill || drill_;
   if (was_away) {
     std::ostringstream ignored;  // the drill ends by itself if no proxy answers
-    admin_post(lookout_.admin(), "/api/v1/drill", R"({"do":"stop","by":"the playground"})",
+    admin_post(onlooker_.admin(), "/api/v1/drill", R"({"do":"stop","by":"the playground"})",
                ignored);
   }
   for (size_t index = 0; index < fleet_.processes().size(); ++index) {

@@ -12,8 +12,8 @@
 #include "proxy/cli/canaries/canaries.h"
 #include "proxy/cli/child.h"
 #include "proxy/cli/playground/fleet.h"
-#include "proxy/cli/playground/lookout.h"
 #include "proxy/cli/playground/narrator.h"
+#include "proxy/cli/playground/onlooker.h"
 #include "proxy/cli/playground/scene.h"
 
 namespace quorate::cli::playground {
@@ -21,7 +21,7 @@ namespace quorate::cli::playground {
 class Game {
  public:
   /// All arguments must outlive the game. REQUIRES: the fleet is ready.
-  Game(Fleet& fleet, Lookout& lookout, const Canaries& load);
+  Game(Fleet& fleet, Onlooker& onlooker, const Canaries& load);
 
   /// Ignores a key that has no meaning.
   void press(char key);
@@ -39,7 +39,7 @@ class Game {
   bool bring_all_back();
 
   Fleet& fleet_;
-  Lookout& lookout_;
+  Onlooker& onlooker_;
   const Canaries& load_;
   Narrator narrator_;
   Scene scene_;

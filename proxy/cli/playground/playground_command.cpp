@@ -35,14 +35,16 @@ constexpr size_t kStoryLines = 200;
 volatile std::sig_atomic_t asked_to_stop = 0;
 
 /// Returns an error message, or "". Also returns "" after a signal.
-std::string wait_until_ready(Fleet& fleet, Lookout& lookout) {
+std::string wait_until_ready(Fleet& fleet, Onlooker& onlooker) {
   const base::Instant until = io::monotonic_now() + kStartPatience;
-  while (asked_to_stop == 0 && !(lookout.are_all_ready() && lookout.look({}).is_whole)) {
+  while (asked_to_stop == 0 && !(onlooker.are_all_ready() && onlooker.look({}).is_whole)) {
     for (size_t index = 0; index < fleet.processes().size(); ++index) {
-      if (!fleet.runs(index)) return "a process has ended; its log ends with:\n" + fleet.log_of(index);
+      if (!fleet.runs(index))
+        return "a process has ended; its log ends with:\n" + fleet.log_of(index);
     }
     if (io::monotonic_now() > until) {
-      return "the proxies did not become ready; the log of a ends with:\n" + fleet.log_of(Fleet::kServers);
+      return "the proxies did not become ready; the log of a ends with:\n" +
+             fleet.log_of(Fleet::kServers);
     }
     std::this_thread::sleep_for(50ms);
   }
@@ -50,10 +52,10 @@ std::string wait_until_ready(Fleet& fleet, Lookout& lookout) {
 }
 
 /// The page and the commands use proxy a. So a should not lead, or the key p kills it first.
-void spare_first_proxy(Lookout& lookout) {
-  if (!lookout.look({}).actors[Fleet::kServers].leads) return;
+void spare_first_proxy(Onlooker& onlooker) {
+  if (!onlooker.look({}).actors[Fleet::kServers].leads) return;
   std::ostringstream ignored;
-  admin_post(lookout.admin(), "/api/v1/change", R"({"do":"member transfer-leader","name":"b"})",
+  admin_post(onlooker.admin(), "/api/v1/change", R"({"do":"member transfer-leader","name":"b"})",
              ignored);
 }
 
@@ -114,7 +116,7 @@ class Display {
 };
 
 /// Returns an error message, or "" when the user or the time has ended the game.
-std::string play(const PlaygroundOptions& options, const Fleet& fleet, const Lookout& lookout,
+std::string play(const PlaygroundOptions& options, const Fleet& fleet, const Onlooker& onlooker,
                  Game& game, std::ostream& lines) {
   Terminal terminal(lines, !options.json);
   Display display(options, fleet, terminal, lines);
@@ -126,14 +128,14 @@ std::string play(const PlaygroundOptions& options, const Fleet& fleet, const Loo
   const base::Instant end = options.length ? now + *options.length : base::kNever;
   Tour tour(now);
   for (; asked_to_stop == 0 && now < end; now = io::monotonic_now()) {
-    display.show(game, lookout.source(), now);
+    display.show(game, onlooker.source(), now);
     std::optional<char> key = terminal.wait_for_key(kLookInterval);
     if (!key && options.tour) key = tour.next_key(game.scene(), now);
     if (key == 'q') break;
     if (key) game.press(*key);
     game.look();
   }
-  display.show(game, lookout.source(), {});
+  display.show(game, onlooker.source(), {});
   return {};
 }
 
@@ -164,20 +166,20 @@ int run_playground(const PlaygroundOptions& options, std::ostream& out, std::ost
     return kExitFailed;
   };
   Fleet fleet;
-  Lookout lookout(fleet);
+  Onlooker onlooker(fleet);
   std::string why = fleet.start();
-  if (why.empty()) why = wait_until_ready(fleet, lookout);
+  if (why.empty()) why = wait_until_ready(fleet, onlooker);
   if (!why.empty()) return fail(why);
   if (asked_to_stop != 0) return kExitOk;
-  spare_first_proxy(lookout);
+  spare_first_proxy(onlooker);
   auto load = Canaries::start(load_for(fleet));
   if (!load.ok()) return fail(load.error());
 
   if (options.json) out << addresses_json(fleet) << std::flush;
   std::ostream nowhere(nullptr);
   std::ostream& lines = options.json ? nowhere : out;
-  Game game(fleet, lookout, *load.value());
-  why = play(options, fleet, lookout, game, lines);
+  Game game(fleet, onlooker, *load.value());
+  why = play(options, fleet, onlooker, game, lines);
   if (!why.empty()) return fail(why);
   return print_result(load.value()->finish(5s), lines);
 }

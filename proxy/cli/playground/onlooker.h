@@ -1,4 +1,4 @@
-// Lookout: asks the playground's proxies for their state and their timeline.
+// Onlooker: asks the playground's proxies for their state and their timeline.
 #pragma once
 
 #include <array>
@@ -16,10 +16,10 @@
 
 namespace quorate::cli::playground {
 
-class Lookout {
+class Onlooker {
  public:
-  /// `fleet` must outlive the lookout.
-  explicit Lookout(Fleet& fleet) : fleet_(fleet) {}
+  /// `fleet` must outlive the onlooker.
+  explicit Onlooker(Fleet& fleet) : fleet_(fleet) {}
 
   /// Returns the scene without its load. `cut_off` is the proxy that the playground's drill hits.
   Scene look(std::optional<size_t> cut_off);

@@ -1,4 +1,4 @@
-#include "proxy/cli/playground/lookout.h"
+#include "proxy/cli/playground/onlooker.h"
 
 #include <algorithm>
 #include <sstream>
@@ -32,7 +32,7 @@ std::string text_at(const Json& json, const char* path) {
 
 }  // namespace
 
-void Lookout::read_sessions(const Json& status, Scene& scene) {
+void Onlooker::read_sessions(const Json& status, Scene& scene) {
   for (const Json& pool : field(status, "/pools")) {
     if (field(pool, "/name") != "sessions") continue;
     scene.is_whole = field(pool, "/whole") == true;
@@ -48,7 +48,7 @@ void Lookout::read_sessions(const Json& status, Scene& scene) {
   }
 }
 
-Scene Lookout::look(std::optional<size_t> cut_off) {
+Scene Onlooker::look(std::optional<size_t> cut_off) {
   Scene scene{.headline = "No proxy answers"};
   Json account;
   size_t source = 0;
@@ -82,7 +82,7 @@ Scene Lookout::look(std::optional<size_t> cut_off) {
   return scene;
 }
 
-std::vector<Happening> Lookout::happenings() {
+std::vector<Happening> Onlooker::happenings() {
   const std::string since = std::to_string(std::max<int64_t>(asked_ms_ - kOverlapMs, 0));
   const Json timeline =
       ask_quietly(fleet_.proxies()[source_].admin, "/api/v1/timeline?since_ms=" + since).body;
@@ -100,7 +100,7 @@ std::vector<Happening> Lookout::happenings() {
   return all;
 }
 
-bool Lookout::are_all_ready() const {
+bool Onlooker::are_all_ready() const {
   return std::ranges::all_of(fleet_.proxies(), [](const Fleet::Proxy& proxy) {
     return ask_quietly(proxy.admin, "/readyz").status == 200;
   });
