@@ -18,10 +18,17 @@ base::WallTime wall_time_of(int64_t ms) {
 
 }  // namespace
 
-bool CanaryPass::update(const std::optional<RunningDrill>& running, base::WallTime now) {
-  if (!running) {
+bool CanaryPass::update(const std::optional<RunningDrill>& running, bool has_finished,
+                        base::WallTime now) {
+  if (running && running->number != number_) {
+    number_ = running->number;
+    expires_ = now + wall_time_of(running->ends_ms) - wall_time_of(running->began_ms);
+    older_keys_until_ = plan_.keys_until;
+  }
+  if (!running || now > expires_) {
     if (!plan_.is_running() || now < last_running_ + kLastChecks) return false;
     plan_.secret.clear();
+    if (has_finished) plan_.keys_until = older_keys_until_;
     return true;
   }
   const base::WallTime ends = wall_time_of(running->ends_ms);

@@ -26,6 +26,9 @@ struct RunningDrill {
   bool operator==(const RunningDrill&) const = default;
 };
 
+/// ClusterMap::drill_ending after the drill's own command has ended it.
+inline constexpr const char* kDrillFinished = "finished";
+
 /// Returns nullopt if no drill runs.
 std::optional<RunningDrill> running_drill(const cluster::ClusterMap& map);
 /// Returns the drill that a lease of kind kDrill stands for. Unreadable parts are left empty.

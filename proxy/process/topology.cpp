@@ -13,7 +13,8 @@ bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
 }
 
 bool Topology::renew_canary_pass(base::WallTime now) {
-  return canary_pass_.update(drill::running_drill(*map_), now);
+  return canary_pass_.update(drill::running_drill(*map_),
+                             map_->drill_ending == drill::kDrillFinished, now);
 }
 
 void Topology::build_plan(const config::Settings& settings,

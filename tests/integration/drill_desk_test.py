@@ -226,6 +226,17 @@ class OneDrillAtATime(Drilled):
                 peer.wait_for_end()
             self.assertEqual(running(a) is None, is_heard)
 
+    def test_no_report_goes_to_a_line_with_the_secret_of_observers(self):
+        a = self.members[0]
+        self.drill(a)
+        wait_until(lambda: running(a), "the drill")
+        to = counted(b"hostile")  # the name of both peers
+        with Peer(a.peer, "the secret of observers", restricted=True, drill_line=True) as guest, \
+                Peer(a.peer, SECRET, drill_line=True) as sender:
+            for topic in (b"report", b"testimony", b"other"):
+                sender.send(DRILL_NOTE, to + b"".join(map(counted, [topic, b"body", b"b"])) + b"\1\1")
+            self.assertTrue(guest.receive(DRILL_NOTE, to).startswith(to + counted(b"other")))
+
 
 class OldRules(ClusterTest):
     def test_a_cluster_with_old_rules_refuses_drills_and_learns_zones_later(self):

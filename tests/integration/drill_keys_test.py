@@ -108,6 +108,14 @@ class RedisKeys(ShardsTest):
             wait_until(lambda: canary.ask("SMEMBERS", CANARIES[0]) == []
                        and b"smembers" in copy.ask("INFO", "commandstats"), "a read from the follower")
 
+    def test_a_plain_info_walks_no_keys(self):
+        server = self.redis()
+        proxy = self.quorate({"p": {"backends": [server.address]}}, workers=1)
+        with Drill(proxy) as drill, Resp(proxy.address()) as client, Resp(server.address) as direct:
+            self.client(proxy, "QUORATE", "DRILL", drill.secret)
+            self.assertIn(b"# Keyspace", client.ask("INFO"))
+            self.assertNotIn(b"cmdstat_keys", direct.ask("INFO", "commandstats"))
+
     def test_a_server_without_scripts_still_answers(self):
         server = self.redis("--rename-command", "EVAL", "")
         proxy = self.quorate({"p": {"backends": [server.address]}}, workers=1)

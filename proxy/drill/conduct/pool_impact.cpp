@@ -365,7 +365,9 @@ PoolImpact impact_of_proxies(const FleetPool& pool, const Step& step, bool canar
       impact.hypothesis.longest_pause = pool.busy_timeout + kPauseMargin;
     }
   } else if (pool.consistency == "quorum") {
-    impact.expected = "a proxy without a majority may refuse commands; the others serve all keys";
+    impact.expected =
+        "a proxy without a majority may refuse commands; its keys wait some seconds at the others, "
+        "too";
   } else {
     impact.expected = "both sides serve on; a side without a majority hears of no failover";
     impact.hypothesis.longest_pause = kPauseMargin;

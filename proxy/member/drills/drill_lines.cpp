@@ -36,6 +36,10 @@ bool has_sound_size(const DrillNote& note) {
 
 /// A line whose queue is full closes. It is dialed again.
 void send_on(PeerLink& line, const SentNote& sent) {
+  // A restricted peer may take any name, so the name of the receiver is no protection.
+  const bool is_confidential =
+      sent.note.topic == kTestimonyTopic || sent.note.topic == kReportTopic;
+  if (is_confidential && line.connection()->peer_is_restricted()) return;
   std::string bytes;
   base::FieldWriter<NoteFormat>{bytes}(sent);
   line.send(peer::FrameKind::kDrillNote, bytes);

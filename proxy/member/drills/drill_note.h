@@ -22,6 +22,10 @@ struct DrillNote {
   bool is_trusted = false;  ///< false if the sender has only observer_secret
 };
 
+/// These notes name clients and keys, so no line to a proxy with only observer_secret carries them.
+inline constexpr const char* kTestimonyTopic = "testimony";
+inline constexpr const char* kReportTopic = "report";
+
 /// What a drill does to the connections with one peer.
 enum class PeerFault : uint8_t {
   kNone,

@@ -123,7 +123,7 @@ std::optional<DrillDesk::Reply> DrillDesk::carry_out(drill::Order& order) {
         return Reply{409, desk_refusal(why_not_running(order.number))};
       }
       if (order.kind == OrderKind::kEnd) {
-        if (is_running(order.number)) watch_.end("finished");
+        if (is_running(order.number)) watch_.end(drill::kDrillFinished);
         return std::nullopt;
       }
       if (is_running(order.number)) watch_.lift();

@@ -15,7 +15,6 @@ namespace {
 
 // The body of a question is JSON. An answer is the question's id, a blank, and the testimony.
 constexpr const char* kTestifyTopic = "testify";
-constexpr const char* kTestimonyTopic = "testimony";
 
 constexpr std::chrono::milliseconds kBriefHearing{600};
 constexpr std::chrono::milliseconds kWholeHearing{4000};
@@ -94,7 +93,7 @@ void Hearings::ask(const std::string& proxy, bool is_brief) {
 void Hearings::on_note(const member::DrillNote& note) {
   if (note.topic == kTestifyTopic) return answer_question(note);
   const size_t blank = note.body.find(' ');
-  if (note.topic != kTestimonyTopic || blank == std::string::npos) return;
+  if (note.topic != member::kTestimonyTopic || blank == std::string::npos) return;
   // A proxy with only observer_secret may take any name.
   if (!note.is_trusted && topology_.map().find_member(note.from) != nullptr) return;
   const std::string_view body = note.body;
@@ -117,7 +116,7 @@ void Hearings::answer_question(const member::DrillNote& note) {
                                                            bytes](drill::Testimony testimony) {
     membership_.send_drill_note(
         {.to = to,
-         .topic = kTestimonyTopic,
+         .topic = member::kTestimonyTopic,
          .body = std::to_string(id) + " " + drill::encode(std::move(testimony), bytes)});
   });
 }

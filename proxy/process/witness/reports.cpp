@@ -13,7 +13,6 @@ namespace {
 
 constexpr const char* kOfferTopic = "reports";
 constexpr const char* kFetchTopic = "fetch";
-constexpr const char* kReportTopic = "report";
 
 /// The report of a drill that has ended gets this long to arrive.
 constexpr std::chrono::seconds kReportPatience{5};
@@ -102,7 +101,7 @@ void Reports::on_note(const member::DrillNote& note, base::Instant now) {
     }
     source_ = note.from;
     fetch_next(now);
-  } else if (note.topic == kReportTopic && note.from == source_) {
+  } else if (note.topic == member::kReportTopic && note.from == source_) {
     const auto heading = drill::read_heading(note.body);
     if (heading && shelf_.lacks(heading->number)) keep(note.body);
     fetch_next(now);
@@ -128,7 +127,7 @@ void Reports::hand_out(const member::DrillNote& note) {
     if (bytes_to_observers_ >= kBytesToObserversPerOffer) return;
     bytes_to_observers_ += report->size();
   }
-  membership_.send_drill_note({.to = note.from, .topic = kReportTopic, .body = *report});
+  membership_.send_drill_note({.to = note.from, .topic = member::kReportTopic, .body = *report});
 }
 
 }  // namespace quorate::process

@@ -71,12 +71,11 @@ void hide_keys(InfoText& info, std::string_view database, uint64_t keys, uint64_
   if (lower_field(*line, "keys=", keys) == 0) info.remove(database);
 }
 
-bool may_show_keyspace(Arguments arguments) {
-  return arguments.size() == 1 || std::ranges::any_of(arguments, [](std::string_view word) {
-           const std::string section = base::lower(word);
-           return section == "keyspace" || section == "default" || section == "all" ||
-                  section == "everything";
-         });
+/// A count of the canaries walks each server's keys. Many clients send a plain INFO when they
+/// connect, so only a client that names the section pays for the count.
+bool names_keyspace(Arguments arguments) {
+  return std::ranges::any_of(arguments,
+                             [](std::string_view word) { return base::lower(word) == "keyspace"; });
 }
 
 }  // namespace
@@ -99,7 +98,7 @@ Progress InfoCommand::send(const Command& command) {
     append_info(session, {}, 0, text_);
     return replies_.send(session, text_);
   }
-  const bool counts_canaries = hides_canaries(relay_) && may_show_keyspace(command.arguments);
+  const bool counts_canaries = hides_canaries(relay_) && names_keyspace(command.arguments);
   const auto fragments = static_cast<uint32_t>(links_.size() * (counts_canaries ? 2 : 1));
   Join& join = relay_.joins.open(session, JoinKind::kInfo, fragments, false);
   uint32_t fragment = 0;
