@@ -235,7 +235,9 @@ class OneDrillAtATime(Drilled):
                 Peer(a.peer, SECRET, drill_line=True) as sender:
             for topic in (b"report", b"testimony", b"other"):
                 sender.send(DRILL_NOTE, to + b"".join(map(counted, [topic, b"body", b"b"])) + b"\1\1")
-            self.assertTrue(guest.receive(DRILL_NOTE, to).startswith(to + counted(b"other")))
+            notes = (guest.receive(DRILL_NOTE, to) for _ in itertools.count())
+            first = next(note for note in notes if counted(b"body") in note)
+            self.assertTrue(first.startswith(to + counted(b"other")), first)
 
 
 class OldRules(ClusterTest):
@@ -296,7 +298,8 @@ class FaultsBetweenProxies(Drilled):
         drill = self.drill(outside)
         drill.fault("dead", LONG, zone="zone-c")
         self.wait_until_out_of_touch(c, inside)
-        wait_until(lambda: a.proxy.metric("quorate_backend_errors_total", backend=self.servers[2].address),
+        wait_until(lambda: [one["address"] for one in a.proxy.status()["pools"][0]["backends"]
+                            if not one["connected"]] == [self.servers[2].address],
                    "the zone's server to fail")
         self.wait_until_it_writes(outside)
         with self.assertRaises((OSError, EOFError)), Resp(inside.proxy.address()) as client:

@@ -75,7 +75,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<Settings>().size() == 3);
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 2);
-  CHECK(keys_of<ClusterSettings>().size() == 20);
+  CHECK(keys_of<ClusterSettings>().size() == 21);
   CHECK(keys_of<PoolSettings>().size() == 49);
   CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 10);
