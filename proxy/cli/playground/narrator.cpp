@@ -35,8 +35,7 @@ std::string Narrator::tell(const Happening& event) {
     if (event.kind == "in_use") {
       return fmt::format("server {} is in use again{}", server->second, after(event.time_ms));
     }
-    const std::string text =
-        fmt::format("server {} is out{}", server->second, after(event.time_ms));
+    std::string text = fmt::format("server {} is out{}", server->second, after(event.time_ms));
     if (event.seen_by.empty()) return text;
     return fmt::format("{}: proxies {} saw it fail", text, fmt::join(event.seen_by, " and "));
   }

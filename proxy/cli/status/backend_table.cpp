@@ -194,6 +194,7 @@ void write_backend_table(const nlohmann::ordered_json& status, std::ostream& out
   const std::vector<BackendRow> rows = backend_rows(status);
   const std::vector<Cells> columns = narrow_columns(rows);
   std::vector<size_t> widths;
+  widths.reserve(columns.size());
   for (const Cells& column : columns) widths.push_back(width_of(column));
   for (size_t number = 0; number <= rows.size(); ++number) {
     std::string line;

@@ -209,7 +209,7 @@ control::ClusterSight Accountant::cluster_sight(const member::Standing& standing
 std::string Accountant::problem_of(const relay::PoolPlan& pool,
                                    const member::Standing& standing) const {
   if (pool.follows_servers) {
-    const std::string problem = from_.discoverer.problem(pool.name);
+    std::string problem = from_.discoverer.problem(pool.name);
     if (from_.discoverer.found(pool.name) != nullptr) return problem;
     return "discovery has not found its servers yet" + (problem.empty() ? "" : ": " + problem);
   }
