@@ -79,6 +79,8 @@ class Counter:
         proxy = start_proxy(peer, self._folder, case.workload.protocol, self.servers(case),
                             self._program, wrapper)
         run_load(case.workload, requests, self._memcached_load, proxy.port)
+        # quorate collects its samples once a second, and a start has many. Both runs must count them.
+        time.sleep(1.5)
         proxy.child.stop()
         with open(out, encoding="ascii", errors="replace") as file:
             total = re.search(r"^totals: (\d+)", file.read(), re.M)
