@@ -13,7 +13,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <ranges>
 #include <set>
@@ -25,6 +24,8 @@
 #include <unordered_set>
 #include <variant>
 #include <vector>
+
+#include <nlohmann/json.hpp>
 
 /// Never called. It makes the compiler instantiate the slowest templates here, not in each unit.
 template <typename Json>
