@@ -142,7 +142,8 @@ quorate_library(quorate_peer proxy/peer)
 target_link_libraries(quorate_peer PUBLIC quorate_consensus OpenSSL::Crypto)
 
 if(QUORATE_SANITIZE)
-  target_compile_options(quorate_consensus PRIVATE -O1)  # the simulations spend their time here
+  # The simulations spend their time here.
+  target_compile_options(quorate_consensus PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
 else()
   # The data path needs the inlining of -O3: a call can cost a tenth of a request.
   foreach(library quorate_consensus quorate_backends quorate_replicate quorate_decides
