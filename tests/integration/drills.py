@@ -8,6 +8,7 @@ A `proxy` is a harness.Quorate or a cluster.Member.
 import http.client
 import json
 import os
+import re
 import threading
 import uuid
 
@@ -42,10 +43,10 @@ def order(proxy, do, **fields):
 
 def done(proxy, do, **fields):
     """Returns the reply to an order that must succeed. Repeats it while there is no leader, or
-    while a new cluster has not raised its rules."""
+    while a new cluster has not raised its rules, or a restarted leader has not replayed that change."""
     def attempt():
         status, reply = order(proxy, do, **fields)
-        if status in (503, 504) or "drills need rules" in reply.get("text", ""):
+        if status in (503, 504) or re.search("needs? rules", reply.get("text", "")):
             return None
         assert status == 200, (status, reply)
         return reply
