@@ -1,4 +1,5 @@
-// Leaves the keys of a drill out of SCAN, KEYS, DBSIZE, RANDOMKEY and INFO, while they may exist.
+// Leaves the keys of a drill out of SCAN, KEYS, DBSIZE, RANDOMKEY and `INFO keyspace`, while they
+// may exist.
 //
 // The proxy filters lists of keys itself. A count or a random key needs the server's help, so a
 // script follows the client's command. The client's command is sent too, because a server may
