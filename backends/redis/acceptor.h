@@ -98,9 +98,10 @@ struct Install {
 /// The encoding of a key's state.
 enum class Form : uint8_t {
   kDeleted,
-  kString,  ///< the value
-  kDump,    ///< the output of DUMP; never compared, because it is not canonical
-  kParts,   ///< too large for DUMP; copied by Part, Stage and Adopt
+  kString,   ///< the value
+  kDump,     ///< the output of DUMP; never compared, because it is not canonical
+  kParts,    ///< too large for DUMP; copied by Part, Stage and Adopt
+  kEffects,  ///< only the change from the base: the arguments of a Body::kEffects
 };
 /// Writes a whole state. Several strings may be batched (Puts).
 struct Full {
@@ -118,6 +119,7 @@ enum class Body : uint8_t {
   kTransaction,  ///< several commands, as in MULTI; the reply is an array of their replies
   kScript,       ///< a client's EVAL
   kReader,       ///< a client's EVAL_RO, which may not write
+  kEffects,      ///< what the runner of one of the others wrote (scripts/effects.lua)
 };
 /// The source of a delta's reply.
 enum class ReplyFrom : uint8_t {
@@ -140,11 +142,15 @@ struct Delta {
   ///                 letter_of(ReplyFrom) and the argument count. K replaces N if the client's
   ///                 reply also names the key. P marks a PUBLISH, which the server does not run.
   ///   kScript       the body, KEYS, then ARGV
+  ///   kEffects      Answer::state of the runner, which may exceed kMaxArguments
   std::string_view arguments;
   uint32_t argument_count = 0;  ///< bulks in `arguments`; at most kMaxArguments
   uint32_t shown_keys = 0;      ///< kScript: how many KEYS there are
-  /// The delta fails with kError if the key takes more memory, in bytes (estimated). 0: no limit.
-  uint64_t largest_base = 0;
+  /// 0: every replica runs the delta, which must then depend on no clock and no chance. Otherwise
+  /// this replica is the runner, and its answer brings the result: the whole state if the key takes
+  /// less than 1/32 of this many bytes, else the effects. If they are longer than the state, or
+  /// cannot tell the change, it brings the state up to this size, and otherwise no result.
+  uint64_t largest_whole = 0;
   /// The cluster's time since the epoch. Transactions and scripts see it instead of the server's.
   int64_t now_us = 0;
 };
@@ -239,10 +245,11 @@ enum class AnswerKind : uint8_t {
   /// has accepted or forgotten.
   kOldSequence,
   /// Delta, DumpAt, Part: the key has `version` instead of the required version. Stage: the number
-  /// of staged elements does not match `offset`.
+  /// of staged elements does not match `offset`. Effects: also if the base has another length.
   kNeedState,
   /// Data and meta disagree, after a partial eviction or a foreign write. Only `version` is valid.
-  /// A Read is also torn by a concurrent write, and an Adopt by missing elements.
+  /// A Read is also torn by a concurrent write, and an Adopt by missing elements. Effects that
+  /// fail halfway or give another length drop the value, and so tear the key.
   kTorn,
   kError,    ///< the command failed, as it would on every replica: `reply`; nothing changed
   kNack,     ///< the server cannot serve the request now: `nack`, `reply`; nothing changed
@@ -269,11 +276,13 @@ struct Answer {
   Nack nack = Nack::kNone;
   /// kOk of Read and DumpAt: the key has no meta, and counts as deleted at `gc_floor`.
   bool blank = false;
-  Form form = Form::kDeleted;  ///< kOk of DumpAt: the encoding of `state`
-  Term floor;                  ///< kStale, kOtherConfiguration; kOk of Read: the installed term
-  Version version;             ///< kOld, kNeedState, kTorn: the key's version; zero if blank
-  uint64_t elements = 0;       ///< DumpAt, kParts: the collection's size. Part: bulks in `reply`
-  uint64_t memory = 0;         ///< DumpAt, kParts: the estimated memory, in bytes
+  bool has_result = false;     ///< kOk of a runner's Delta: `form` and `state` are set
+  Form form = Form::kDeleted;  ///< kOk of DumpAt, or has_result: the encoding of `state`
+  uint32_t unstored = 0;  ///< has_result: the stored meta lacks this many last bytes of meta.reply
+  Term floor;             ///< kStale, kOtherConfiguration; kOk of Read: the installed term
+  Version version;        ///< kOld, kNeedState, kTorn: the key's version; zero if blank
+  uint64_t elements = 0;  ///< DumpAt, kParts: its size. Part, kEffects: the number of bulks
+  uint64_t memory = 0;    ///< DumpAt, kParts: the estimated memory, in bytes
   Meta meta;         ///< kDuplicate; kOk of Delta (the new meta), and of Read, DumpAt unless blank
   Version gc_floor;  ///< kOk, kDuplicate of Install; kOk of Read
   uint64_t high_water = 0;  ///< kOldSequence; kOk, kDuplicate of Install: for the previous term
@@ -284,7 +293,7 @@ struct Answer {
   ///   kOk of Part    bulks: each member or field, followed by its score or value
   ///   kError, kNack, kForeign, kBroken   the error line, if any, without '-' and CR LF
   std::string_view reply;
-  std::string_view state;   ///< kOk of DumpAt: the state, encoded as `form`
+  std::string_view state;   ///< kOk of DumpAt, or has_result: the state, encoded as `form`
   std::string_view cursor;  ///< kOk of Scan and Part; "0" after the last part
 };
 
@@ -407,7 +416,9 @@ enum class Script : uint8_t {
   kPut,
   kFull,
   kDelta,
+  kSingle,
   kRun,
+  kReplay,
   kAdopt,
   kDumpAt,
   kPart,
@@ -417,7 +428,7 @@ enum class Script : uint8_t {
   kPurge,
   kScan,
 };
-inline constexpr size_t kScripts = 14;
+inline constexpr size_t kScripts = 16;
 /// The format version of the scripts, the metas and the fence. A fence of another format is
 /// refused.
 inline constexpr std::string_view kFormat = "2";

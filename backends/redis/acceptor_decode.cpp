@@ -97,6 +97,7 @@ class ScriptReply {
       return answer;
     };
     if (word == "OK") return ok(question, is(AnswerKind::kOk));
+    if (word == "RAN" && question == Question::kDelta) return ran(is(AnswerKind::kOk));
     if (word == "NOFENCE") return is(AnswerKind::kNoFence);
     if (word == "DUP") return duplicate(question, is(AnswerKind::kDuplicate));
     if (word == "STALE") {
@@ -158,6 +159,34 @@ class ScriptReply {
     answer.form = form == "S" ? Form::kString : Form::kDump;
     answer.state = text();
     return answer;
+  }
+  Answer ran(Answer answer) {
+    answer.has_result = true;
+    answer.meta = meta();
+    answer.unstored = must(base::parse_integer<uint32_t>(text()));
+    const std::string_view form = text();
+    if (form == "E") {
+      answer.form = Form::kEffects;
+      read_effects(answer);
+    } else {
+      answer.form = form == "D" ? Form::kDeleted : form == "S" ? Form::kString : Form::kDump;
+      answer.state = text();
+    }
+    broken_ = broken_ || answer.unstored > answer.meta.reply.size() ||
+              answer.meta.present() == (answer.form == Form::kDeleted);
+    if (left_ > 0) answer.reply = whole();
+    return answer;
+  }
+  void read_effects(Answer& answer) {
+    RespElement head;
+    broken_ = broken_ || left_ <= 0 || !cursor_.read(head) || !head.is_array() || head.count < 1;
+    if (broken_) return;
+    const std::string_view from = cursor_.rest();
+    const int64_t after = std::exchange(left_, head.count) - 1;
+    while (left_ > 0 && !broken_) text();
+    left_ = after;
+    answer.elements = static_cast<uint64_t>(head.count);
+    answer.state = from.substr(0, from.size() - cursor_.rest().size());
   }
   Answer told(Answer answer) {
     answer.cursor = text();

@@ -140,13 +140,15 @@ class Encoder {
     end_rest_of_meta(it, expiry);
   }
   void operator()(const Delta& it) {
+    if (it.body == Body::kEffects) {
+      begin_delta(Script::kReplay, it, 0);
+      out_.append(it.arguments);
+      return;
+    }
     ASSERT(it.argument_count <= kMaxArguments);
     const bool runs = it.body != Body::kNothing && it.body != Body::kCommand;
-    about_key(runs ? Script::kRun : Script::kDelta, (runs ? 8 : 6) + it.argument_count);
-    add_version(it.version);
-    add(VersionText(it.base));
-    add(Digits(it.expires_at_ms));
-    add(Digits(it.largest_base));
+    const Script plain = it.largest_whole == 0 ? Script::kDelta : Script::kSingle;
+    begin_delta(runs ? Script::kRun : plain, it, runs ? 3 : 1);
     if (runs) {
       add(Digits(uint64_t{it.shown_keys}));
       add(std::string_view(it.body == Body::kTransaction ? "T"
@@ -257,6 +259,14 @@ class Encoder {
   void add_version(const Version& version) {
     add_term(version.term);
     add(Digits(version.counter));
+  }
+  /// `more`: the number of further arguments, besides Delta::arguments.
+  void begin_delta(Script script, const Delta& it, size_t more) {
+    about_key(script, 5 + more + it.argument_count);
+    add_version(it.version);
+    add(VersionText(it.base));
+    add(Digits(it.expires_at_ms));
+    add(Digits(it.largest_whole));
   }
   void begin_bulk(size_t size) { wire::append_header(out_, '$', static_cast<int64_t>(size)); }
   /// Adds "type|expiry|reply", the part of a meta after the version.

@@ -94,6 +94,30 @@ bool has_changed(const BaseState& base, const Watched& watched) {
   return deleted > watched.version && !base.stayed_absent;
 }
 
+/// Returns true if the command of a transaction writes the same on every replica that has the base,
+/// and neither reads nor sets a time.
+bool is_the_same_everywhere(const ReplicatedCommand::Queued& queued) {
+  using enum RedisCommand;
+  switch (queued.id) {
+    case kSet:
+      return std::none_of(queued.arguments.begin() + 3, queued.arguments.end(),
+                          [](std::string_view word) { return time_option(word).has_value(); });
+    case kUnknown:
+    case kSetex:
+    case kPsetex:
+    case kGetex:
+    case kExpire:
+    case kPexpire:
+    case kExpireat:
+    case kPexpireat:
+    case kTtl:
+    case kPttl:
+    case kExpiretime:
+    case kPexpiretime: return false;
+    default: return wire::rule_of(queued.id).replication != ReplicationClass::kState;
+  }
+}
+
 /// Plans one write on one base state. Each plan_ method fills in the plan.
 class WritePlanner {
  public:
@@ -192,8 +216,10 @@ void WritePlanner::plan_transaction() {
   out_.body = acceptor::Body::kTransaction;
   size_t messages = 0;
   bool has_grown = false;
+  out_.kind = Plan::Kind::kDelta;
   for (size_t at = 0; at < command_.argument_count();) {
     const ReplicatedCommand::Queued queued = command_.next_queued(at);
+    if (!is_the_same_everywhere(queued)) out_.kind = Plan::Kind::kState;
     if (queued.id == RedisCommand::kPublish || queued.id == RedisCommand::kSpublish) {
       ++messages;
       for (const std::string_view word : queued.arguments) wire::append_bulk(out_.messages, word);

@@ -52,14 +52,11 @@ inline constexpr base::Duration kUnreachableDelay = std::chrono::milliseconds(10
 /// no client waits for the proposal and a quorum answers.
 inline constexpr uint32_t kAttemptsBeforeSelfBump = 2;
 
-/// The approximate size limit, in bytes of server memory, of a key whose command runs on one
-/// replica only. DUMP and RESTORE of a larger state would block the servers for too long.
-inline constexpr uint64_t kLargestState = 8u << 20;
-
 /// The approximate size of one part of a large collection, in bytes of server memory. A part blocks
 /// a server for a few milliseconds at most.
 inline constexpr uint64_t kPartSize = 256u << 10;
-/// A state up to the size of this many parts is sent whole.
+/// A state up to the size of this many parts is sent whole. From 1/32 of that size on, a script
+/// travels as its effects (acceptor::Delta::largest_whole).
 inline constexpr uint64_t kPartsAtOnce = 2;
 /// The most elements in a part.
 inline constexpr uint32_t kPartElements = 300;

@@ -19,6 +19,7 @@ enum class Mutation : uint8_t {
   kReplyWithoutConfirmation,
   kErrorFromOne,
   kReplyFromAnyMember,
+  kResultOfLostAnswer,
   // Owners.
   kKeepCache,      // M8
   kFirstTouchAny,  // M11
@@ -60,6 +61,8 @@ enum class Mutation : uint8_t {
   kNoIncarnationCheck,  // M22
   kPartOfAnyVersion,
   kAdoptAnything,
+  kKeepHalfOfEffects,
+  kEffectsOnAnyBase,
   // The servers (in the simulator's world).
   kNoProcessCheck,  // M22: a new connection does not check the server's identity
   kAdmitEvicting,

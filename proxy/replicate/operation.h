@@ -92,6 +92,7 @@ struct Operation {
   redis::ReplicatedCommand command;
   redis::Plan plan;
   StateCopy state;
+  EffectsCopy effects;
   redis::BaseState result;  ///< the meta of the proposed version
   std::string read_reply;
   std::string refusal;  ///< a server's error, without the leading '-'

@@ -114,9 +114,10 @@ void Operations::recycle() {
       operation.command_room = 0;
     }
     operation.spare_bytes = operation.command_room;
-    for (std::string* text : {&operation.state.payload, &operation.read_reply, &operation.reply,
-                              &operation.plan.payload, &operation.plan.arguments,
-                              &operation.plan.reply, &operation.plan.messages}) {
+    for (std::string* text :
+         {&operation.state.payload, &operation.read_reply, &operation.reply,
+          &operation.plan.payload, &operation.plan.arguments, &operation.plan.reply,
+          &operation.plan.messages, &operation.effects.bulks}) {
       if (text->capacity() > most) base::release(*text);
       operation.spare_bytes += text->capacity();
     }

@@ -25,7 +25,10 @@ struct Proposal {
     kState,    ///< a whole state
     kRenewal,  ///< only a new version for the state of `base`
   };
+  /// Plan::kState: the progress of the runner's effects, which are in Operation::effects.
+  enum class Effects : uint8_t { kNone, kKnown, kSent };
   Kind kind = Kind::kCommand;
+  Effects effects = Effects::kNone;
   Purpose purpose = Purpose::kClient;
   bool is_state_known = false;  ///< Operation::state holds the proposed state
   bool has_reply = false;       ///< Operation::reply holds the command's result
@@ -38,6 +41,12 @@ struct Proposal {
   uint64_t copy = 0;            ///< the number of the copy that `staged` refers to
   base::Version version;
   base::Version base;
+};
+
+/// What the runner of a command wrote, on its way to the other replicas.
+struct EffectsCopy {
+  std::string bulks;
+  uint32_t count = 0;
 };
 
 /// The whole state of a key, on its way to replicas.

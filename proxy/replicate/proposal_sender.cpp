@@ -5,6 +5,7 @@
 #include "backends/redis/dump_format.h"
 #include "proxy/replicate/copier.h"
 #include "proxy/replicate/limits.h"
+#include "proxy/replicate/mutation.h"
 #include "proxy/replicate/requests.h"
 #include "proxy/replicate/servers.h"
 
@@ -20,6 +21,10 @@ ProposalSender::ProposalSender(const Context& context, Counters& counters, Reque
 
 void ProposalSender::send(Operation& operation, uint8_t place) {
   const Proposal& proposal = operation.proposal;
+  if (proposal.effects == Proposal::Effects::kSent && (proposal.staged & bit_of(place)) == 0 &&
+      operation.votes[place].kind != Vote::Kind::kLagging) {
+    return send_effects(operation, place);
+  }
   const bool whole =
       proposal.kind == Proposal::Kind::kState ||
       (proposal.is_state_known &&
@@ -47,7 +52,7 @@ void ProposalSender::send(Operation& operation, uint8_t place) {
   delta.argument_count = plan.argument_count;
   delta.shown_keys = plan.shown_keys;
   delta.now_us = context_.wall_us();
-  if (plan.kind == redis::Plan::Kind::kState) delta.largest_base = limits::kLargestState;
+  if (plan.kind == redis::Plan::Kind::kState) delta.largest_whole = largest_whole();
   requests_.ask_vote(operation, place, delta);
 }
 
@@ -59,7 +64,19 @@ void ProposalSender::transfer(Operation& operation, PlaceMask lagging) {
   }
 }
 
+bool ProposalSender::may_run_on_all(const Operation& operation) const {
+  if (operation.plan.kind != redis::Plan::Kind::kDelta) return false;
+  if (operation.plan.body != acceptor::Body::kTransaction) return true;
+  // A transaction goes on after an error, so nobody would notice an error of only one release.
+  const ReplicaSet& set = operation.set;
+  for (uint8_t i = 1; i < set.count; ++i) {
+    if (servers_.release_of(set.places[i]) != servers_.release_of(set.places[0])) return false;
+  }
+  return true;
+}
+
 void ProposalSender::run_on_one(Operation& operation) {
+  operation.plan.kind = redis::Plan::Kind::kState;
   for (uint8_t i = 0; i < operation.set.count; ++i) operation.votes[i].kind = Vote::Kind::kLagging;
   const int runner = runner_of(operation);
   if (runner < 0) return;
@@ -68,11 +85,38 @@ void ProposalSender::run_on_one(Operation& operation) {
   send(operation, static_cast<uint8_t>(runner));
 }
 
+void ProposalSender::store_result(Operation& operation, uint8_t place,
+                                  const acceptor::Answer& answer) {
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    Vote& vote = operation.votes[i];
+    if (vote.kind == Vote::Kind::kErrored) vote.kind = Vote::Kind::kLagging;
+  }
+  const bool is_taken_for_one =
+      answer.kind == acceptor::AnswerKind::kDuplicate && mutated(Mutation::kResultOfLostAnswer);
+  if (!answer.has_result && !is_taken_for_one) return;
+  if (answer.form != acceptor::Form::kEffects) return store_state(operation, place, answer);
+  operation.effects.bulks.assign(answer.state);
+  operation.effects.count = static_cast<uint32_t>(answer.elements);
+  operation.proposal.effects = Proposal::Effects::kKnown;
+}
+
+void ProposalSender::spread_effects(Operation& operation) {
+  operation.proposal.effects = Proposal::Effects::kSent;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if (operation.votes[i].kind != Vote::Kind::kAccepted) send_effects(operation, i);
+  }
+}
+
 bool ProposalSender::run_elsewhere(Operation& operation) {
   Proposal& proposal = operation.proposal;
   if (!is_certainly_unapplied(operation)) return false;
   const auto others = static_cast<PlaceMask>(operation.set.all() & ~proposal.run_on);
   if (others == 0) return false;
+  // A retry must not ask an earlier runner again: two runners would give one version two states.
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    Vote& vote = operation.votes[i];
+    if (vote.kind != Vote::Kind::kErrored) vote.kind = Vote::Kind::kLagging;
+  }
   // The oldest release goes first: a newer minority must not write data that the majority cannot
   // hold.
   const uint8_t next = servers_.oldest_of(operation.set, others);
@@ -85,10 +129,7 @@ void ProposalSender::fetch(Operation& operation, PlaceMask from) {
   const uint8_t place = source_of(operation, from);
   operation.fetch().is_outstanding = true;
   operation.fetch().tried |= bit_of(place);
-  // A single runner's state is never split: kLargestState bounds it, and a client is waiting.
-  const uint64_t largest =
-      runs_on_one(operation) ? 0 : context_.options().part_size * limits::kPartsAtOnce;
-  requests_.ask(operation, place, acceptor::DumpAt{operation.proposal.version, largest},
+  requests_.ask(operation, place, acceptor::DumpAt{operation.proposal.version, largest_whole()},
                 About::kFetch, operation.step);
 }
 
@@ -96,18 +137,37 @@ bool ProposalSender::store_fetched(Operation& operation, uint8_t place,
                                    const acceptor::Answer* answer) {
   operation.fetch().is_outstanding = false;
   if (answer == nullptr || answer->kind != acceptor::AnswerKind::kOk || answer->blank) return false;
-  StateCopy& state = operation.state;
-  state.form = answer->form;
-  state.type = answer->form == acceptor::Form::kDeleted ? acceptor::Type::kNone : answer->meta.type;
-  state.expires_at_ms = answer->meta.expires_at_ms;
-  state.recorded.assign(answer->meta.reply);
-  state.payload.assign(answer->state);
-  state.elements = answer->elements;
-  state.memory = answer->memory;
-  fit_state_to_replicas(operation, place);
-  operation.proposal.is_state_known = true;
+  store_state(operation, place, *answer);
   operation.fetch().tried = static_cast<PlaceMask>(operation.fetch().tried & ~(1u << place));
   return true;
+}
+
+void ProposalSender::send_effects(Operation& operation, uint8_t place) {
+  requests_.ask_vote(operation, place,
+                     acceptor::Delta{.version = operation.proposal.version,
+                                     .base = operation.proposal.base,
+                                     .expires_at_ms = operation.result.expires_at_ms,
+                                     .body = acceptor::Body::kEffects,
+                                     .arguments = operation.effects.bulks,
+                                     .argument_count = operation.effects.count});
+}
+
+void ProposalSender::store_state(Operation& operation, uint8_t source,
+                                 const acceptor::Answer& answer) {
+  StateCopy& state = operation.state;
+  state.form = answer.form;
+  state.type = answer.form == acceptor::Form::kDeleted ? acceptor::Type::kNone : answer.meta.type;
+  state.expires_at_ms = answer.meta.expires_at_ms;
+  state.recorded.assign(answer.meta.reply, 0, answer.meta.reply.size() - answer.unstored);
+  state.payload.assign(answer.state);
+  state.elements = answer.elements;
+  state.memory = answer.memory;
+  fit_state_to_replicas(operation, source);
+  operation.proposal.is_state_known = true;
+}
+
+uint64_t ProposalSender::largest_whole() const {
+  return context_.options().part_size * limits::kPartsAtOnce;
 }
 
 int ProposalSender::runner_of(const Operation& operation) {

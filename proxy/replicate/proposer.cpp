@@ -108,7 +108,7 @@ void Proposer::propose_delta(Operation& operation) {
   proposal.base = operation.key->base.version;
   if (!operation.key->is_known) proposal.base = {};
   begin_proposal(operation, Purpose::kClient);
-  if (operation.plan.kind == redis::Plan::Kind::kDelta) {
+  if (sender_.may_run_on_all(operation)) {
     for (uint8_t i = 0; i < operation.set.count; ++i) sender_.send(operation, i);
   } else {
     sender_.run_on_one(operation);
@@ -209,16 +209,11 @@ void Proposer::judge(Operation& operation) {
     if (outstanding == 0) executor_.give_up(operation);
     return;
   }
-  // Once the state is known, an error means a failed transfer, which retry() repeats.
-  if (runs_on_one(operation) && errored != 0 && !proposal.is_state_known) {
-    if (accepted == 0) {
-      if (outstanding == 0 && sender_.run_elsewhere(operation)) return;
-    } else {
-      for (uint8_t i = 0; i < operation.set.count; ++i) {
-        if ((errored & 1u << i) != 0) operation.votes[i].kind = Vote::Kind::kLagging;
-      }
-    }
-  }
+  if (proposal.effects == Proposal::Effects::kKnown) return sender_.spread_effects(operation);
+  // A replica may lag for long on a large key, which only a sweep repairs. So the next one runs.
+  const bool has_run_in_vain =
+      runs_on_one(operation) && ((errored | operation.behind()) & proposal.run_on) != 0;
+  if (has_run_in_vain && outstanding == 0 && sender_.run_elsewhere(operation)) return;
   const auto lagging =
       static_cast<PlaceMask>(operation.voted(Vote::Kind::kLagging) & ~proposal.copied_to);
   const PlaceMask outran = operation.voted(Vote::Kind::kOutran);
@@ -271,6 +266,7 @@ void Proposer::begin_proposal(Operation& operation, Purpose purpose) {
   ASSERT(slots_.counter() < base::kMaxCounter);
   proposal.purpose = purpose;
   proposal.attempts = 0;
+  proposal.effects = Proposal::Effects::kNone;
   proposal.copied_to = proposal.staged = proposal.refused_by = 0;
   operation.set.assign(context_.table(), operation.key->slot);
   operation.votes.fill({});
@@ -284,6 +280,8 @@ void Proposer::begin_proposal(Operation& operation, Purpose purpose) {
 
 void Proposer::on_accepted(Operation& operation, uint8_t place, const acceptor::Answer& answer) {
   Proposal& proposal = operation.proposal;
+  const bool is_runner = runs_on_one(operation) && operation.voted(Vote::Kind::kAccepted) == 0;
+  if (is_runner) sender_.store_result(operation, place, answer);
   operation.votes[place].kind = Vote::Kind::kAccepted;
   if (runs_on_one(operation) && operation.plan.body == acceptor::Body::kScript) {
     const redis::ScriptEffects effects = redis::effects_of(answer.meta.reply);

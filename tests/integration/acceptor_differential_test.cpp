@@ -173,6 +173,11 @@ class Comparison {
         {"run",
          {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kOld,
           AnswerKind::kOldSequence, AnswerKind::kNeedState, AnswerKind::kTorn}},
+        {"single",
+         {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kError, AnswerKind::kNack}},
+        {"replay",
+         {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNeedState,
+          AnswerKind::kTorn, AnswerKind::kNack}},
         {"read",
          {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kNoFence,
           AnswerKind::kOtherConfiguration, AnswerKind::kTorn}},
@@ -402,8 +407,10 @@ class Comparison {
                                    .joined = 1 + static_cast<uint32_t>(random_.below(2))};
     } else if (kind < 330) {
       draw_full(asked);
-    } else if (kind < 600) {
+    } else if (kind < 540) {
       draw_delta(asked);
+    } else if (kind < 600) {
+      draw_effects(asked);
     } else if (kind < 680) {
       draw_transaction(asked);
     } else if (kind < 800) {
@@ -486,7 +493,33 @@ class Comparison {
     } else {
       draw_write(asked);
       delta.reply = reply_from_;
+      if (reply_from_ == ReplyFrom::kCommand) delta.largest_whole = some_largest_whole();
     }
+    asked.request.what = delta;
+  }
+  /// Returns the bound for a delta that runs on all, brings its effects, or brings its state.
+  uint64_t some_largest_whole() { return std::array<uint64_t, 3>{0, 1, 1 << 30}[random_.below(3)]; }
+  /// Draws effects. Their lengths are usually those of a runner with the model's present value.
+  void draw_effects(Asked& asked) {
+    Delta delta{.version = next_version(asked.request.target.slot),
+                .base = likely_base(asked.key),
+                .expires_at_ms = random_.chance_ppm(300'000) ? 1'900'000'000'123 : 0,
+                .body = Body::kEffects};
+    AcceptorModel runner = model_;
+    const std::string before = runner.measure(asked.key);
+    std::string commands;
+    for (uint64_t left = random_.below(4); left > 0; --left) {
+      Asked one;
+      one.key = asked.key;
+      draw_write(one);
+      const std::vector<std::string_view> words = bulks(one.arguments);
+      runner.damage_value(words);
+      wire::append_bulk(commands, std::to_string(words.size()));
+      commands += one.arguments;
+      ++count_;
+    }
+    add(asked, {":7", before, random_.chance_ppm(100'000) ? "l1" : runner.measure(asked.key)});
+    asked.arguments += commands;
     asked.request.what = delta;
   }
   /// Draws a part or the end of a copy, usually of the copy in progress. The copy's number
@@ -516,7 +549,8 @@ class Comparison {
   void draw_transaction(Asked& asked) {
     Delta delta{.version = next_version(asked.request.target.slot),
                 .base = likely_base(asked.key),
-                .body = Body::kTransaction};
+                .body = Body::kTransaction,
+                .largest_whole = some_largest_whole()};
     if (random_.chance_ppm(300'000)) delta.expires_at_ms = 1'900'000'000'123;
     for (uint64_t i = 0, count = 1 + random_.below(4); i < count; ++i) {
       Asked one;
@@ -568,6 +602,8 @@ class Comparison {
     if (Puts::takes(request)) return "put";
     const auto* delta = std::get_if<Delta>(&request.what);
     if (delta != nullptr && delta->body == Body::kTransaction) return "run";
+    if (delta != nullptr && delta->body == Body::kEffects) return "replay";
+    if (delta != nullptr && delta->largest_whole != 0) return "single";
     return kNames[request.what.index()];
   }
 
@@ -592,10 +628,8 @@ class Comparison {
     } else {
       check(real.reply == modelled.reply, "reply");
     }
-    if (std::holds_alternative<DumpAt>(asked.request.what)) {
-      if (real.form == Form::kString) check(real.state == modelled.state, "state");
-      if (real.form == Form::kDump) keep_dump(real, modelled);
-    }
+    if (real.form == Form::kDump) return keep_dump(real, modelled);
+    check(real.state == modelled.state, "state");
   }
   void keep_dump(const Answer& real, const Answer& modelled) {
     if (dumps_.size() >= 16) dumps_.erase(dumps_.begin());

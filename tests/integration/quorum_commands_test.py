@@ -188,24 +188,6 @@ class OnOneKey(QuorumTest):
                           ("HSCAN", "h", "0", "COUNT"), ("SSCAN", "h", "0")):
                 self.assertIsInstance(other.ask(*words), Error)
 
-    def test_one_replica_does_nothing_for_all_on_a_value_that_is_too_large_to_be_sent(self):
-        members, _ = self.quorum(proxies="ab")
-        with Resp(members[0].proxy.address()) as client, Resp(members[1].proxy.address()) as other:
-            for _ in range(10):
-                client.ask("RPUSH", "l", *["x" * 50000] * 20)  # 10 MB
-            size = client.ask("LLEN", "l")
-            for one in (client, other):
-                reply = one.ask("EVAL", "return redis.call('LPUSH', KEYS[1], 'y')", "1", "l")
-                self.assertIsInstance(reply, Error)
-                self.assertIn(b"the value takes", reply)
-                reply = one.ask_all([("MULTI",), ("LPUSH", "l", "y"), ("EXEC",)])[-1]
-                self.assertIn(b"the value takes", reply)
-            self.assertEqual(other.ask("LLEN", "l"), size)
-            # Commands that each replica applies by itself still work, and can shrink the value.
-            self.assertEqual(client.ask("RPUSH", "l", "y"), size + 1)
-            self.assertEqual(client.ask("LTRIM", "l", "0", "9"), b"OK")
-            self.assertEqual(other.ask("EVAL", "return redis.call('LPUSH', KEYS[1], 'y')", "1", "l"), 11)
-
     def test_georadius_reads_and_stores_nowhere_not_from_a_script_either(self):
         members, servers = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as client:

@@ -48,8 +48,8 @@ def stream_of(client, key):
                                             b"max-deleted-entry-id")]
 
 
-def values_at(server):
-    """Returns {key: (type and expiry in its meta, value)} for KEYS, read directly from `server`."""
+def values_at(server, keys=KEYS):
+    """Returns {key: (type and expiry in its meta, value)} for `keys`, read directly from `server`."""
     with Resp(server.address) as client:
         readers = {
             b"none": lambda key: None,
@@ -61,7 +61,7 @@ def values_at(server):
                                   fields(client.ask("ZRANGE", key, 0, -1, "WITHSCORES")).items()},
             b"stream": lambda key: stream_of(client, key)}
         return {key: ((client.ask("GET", "~q:m:" + key) or b"").split(b"|")[1:3],
-                      readers[bytes(client.ask("TYPE", key))](key)) for key in KEYS}
+                      readers[bytes(client.ask("TYPE", key))](key)) for key in keys}
 
 
 class VersionsTest(MovesTest):

@@ -1,15 +1,8 @@
--- Prelude of delta and run. Checks that the key has the base version that the owner expects.
--- ARGV: …, base, expiry, the size limit of the value (0: none).
+-- Prelude of delta, single, run and replay. Checks that the key has the expected base version.
+-- ARGV: …, base, expiry, Delta::largest_whole.
 if current ~= ARGV[5] then return {'NEED', current} end
 local kind = meta and string.sub(meta, #current + 3, #current + 3) or '-'
 if (kind ~= '-') ~= (redis.call('EXISTS', KEYS[3]) == 1) then return {'TORN', current} end
-if ARGV[7] ~= '0' and kind ~= '-' then
-  local size = redis.call('MEMORY', 'USAGE', KEYS[3])
-  if size > tonumber(ARGV[7]) then
-    return {'ERR', 'ERR the value takes ' .. string.format('%.0f', size) .. ' bytes: on more than ' ..
-      ARGV[7] .. ' a replicated pool does not run what one replica has to do for all'}
-  end
-end
 local letters = {string = 's', list = 'l', set = 'e', zset = 'z', hash = 'h', stream = 'x'}
 -- Returns the reply in the form that is recorded for a retry, or '' if the reply is too long.
 local function recorded(reply)

@@ -4,19 +4,28 @@
 --         delta; K acts as N; P is a PUBLISH, which the owner sends) and the argument count.
 --   S, R  the script's body, KEYS and ARGV.
 -- The commands may read and change the expiry, so the key has a native expiry while they run.
-local key = KEYS[3]
+local is_transaction = ARGV[9] == 'T'
+local function queued(i) return i + 1, i + tonumber(string.sub(ARGV[i], 2)) end
+-- Where every replica runs the commands, one must not leave out a command that the others run.
+if is_transaction and not is_runner then
+  local i = 10
+  while i <= #ARGV do
+    local first, last = queued(i)
+    if ARGV[i] ~= 'P3' and not redis.acl_check_cmd(unpack(ARGV, first, last)) then
+      return {'ERR', 'NOPERM the server does not allow ' .. ARGV[first]}
+    end
+    i = last + 1
+  end
+end
 local native
 if ARGV[6] ~= '0' and kind ~= '-' then
   -- The first write, so that it is refused if there is no memory: what follows would not be.
   redis.call('SET', KEYS[2], meta)
   local soonest = math.floor(server_us() / 1000) + 1
   native = math.max(moved(tonumber(ARGV[6]), ahead_ms), soonest)
-  native = math.min(native, 2 ^ 53 - 1)  -- exact, as it is compared
-  redis.call('PEXPIREAT', key, string.format('%.0f', native))
-end
-local function is_nack(text)
-  local code = string.match(text, '^%u+')
-  return code == 'OOM' or code == 'MISCONF' or code == 'READONLY' or code == 'NOREPLICAS'
+  -- Exact, as it is compared. Where every replica runs the commands, no server's clock may matter.
+  native = math.min(is_runner and native or math.huge, 2 ^ 53 - 1)
+  note(redis.call('PEXPIREAT', key, string.format('%.0f', native)), 'PEXPIREAT')
 end
 local function end_expiry()
   local at = redis.call('PEXPIRETIME', key)
@@ -26,13 +35,14 @@ local function end_expiry()
   return digits(math.min(moved(at, -ahead_ms), 2 ^ 63 - 1024))  -- Lua would round beyond 64 bits
 end
 
-if ARGV[9] == 'T' then
+if is_transaction then
   local replies, i = {}, 10
   while i <= #ARGV do
     local how = string.sub(ARGV[i], 1, 1)
-    local last = i + tonumber(string.sub(ARGV[i], 2))
+    local first, last = queued(i)
     redis.setresp((how == 'N' or how == 'K') and 3 or 2)
-    local reply = how == 'P' and 0 or in_cluster_time(redis.pcall, unpack(ARGV, i + 1, last))
+    local reply = how == 'P' and 0 or in_cluster_time(redis.pcall, unpack(ARGV, first, last))
+    if how ~= 'P' then note(reply, unpack(ARGV, first, last)) end
     if type(reply) == 'table' and reply.err then
       if is_nack(reply.err) then
         redis.setresp(2)
@@ -49,9 +59,9 @@ if ARGV[9] == 'T' then
     i = last + 1
   end
   redis.setresp(2)
-  local text = commit(end_expiry(), '')
+  local answer = conclude(end_expiry(), '', '', replies)
   redis.setresp(3)
-  return {'OK', text, replies}
+  return answer
 end
 
 local real = redis
@@ -66,12 +76,6 @@ local one_key = ' append bitcount bitfield bitfield_ro bitpos decr decrby del ex
   'zcard zcount zincrby zlexcount zmscore zpopmax zpopmin zrandmember zrange zrangebylex ' ..
   'zrangebyscore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange ' ..
   'zrevrangebylex zrevrangebyscore zrevrank zscan zscore '
-local reading = ' bitcount bitfield_ro bitpos exists expiretime geodist geohash geopos ' ..
-  'georadius_ro georadiusbymember_ro geosearch get getbit getrange hexists hget hgetall hkeys hlen ' ..
-  'hmget hrandfield hscan hstrlen hvals lindex llen lpos lrange pexpiretime pttl scard sismember ' ..
-  'smembers smismember srandmember sscan strlen substr touch ttl type xlen xpending xrange ' ..
-  'xrevrange zcard zcount zlexcount zmscore zrandmember zrange zrangebylex zrangebyscore zrank ' ..
-  'zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore '
 local names, has_key, has_others = {}, false, false
 for i = 1, tonumber(ARGV[8]) do
   names[i] = ARGV[10 + i]
@@ -127,7 +131,9 @@ local function confined(call)
       return text and {err = text} or 0
     end
     if kind == '-' and not has_existed then has_existed = real.call('EXISTS', key) == 1 end
-    return in_cluster_time(call, name, ...)
+    local reply = in_cluster_time(call, name, ...)
+    note(reply, name, ...)
+    return reply
   end
 end
 -- These locals hide every global that leads to the real table. Valkey calls that table `server`.
@@ -172,6 +178,5 @@ if made_key or #messages > 0 then
   record = (made_key and '!1' or '!0') .. #messages .. ':' .. messages .. record
 end
 -- Every read fetches the meta, so a long record is only returned, and not stored.
-if #messages > 1024 then return {'OK', commit(end_expiry(), '') .. record, reply} end
-local text = commit(end_expiry(), record)
-return {'OK', text, reply}
+if #messages > 1024 then return conclude(end_expiry(), '', record, reply) end
+return conclude(end_expiry(), record, '', reply)

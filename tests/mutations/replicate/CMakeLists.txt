@@ -14,7 +14,7 @@ target_compile_definitions(replicate_mutant PUBLIC QUORATE_MUTATIONS)
 target_link_libraries(replicate_mutant PUBLIC quorate_canary PkgConfig::LUA51)
 quorate_test_program(replicate_simulation_mutant ${simulation_sources})
 quorate_test_program(replicate_cases_mutant ${tests}/unit/main.cpp ${cases}/copies_test.cpp
-  ${cases}/patrol_test.cpp ${cases}/screening_test.cpp
+  ${cases}/effects_test.cpp ${cases}/patrol_test.cpp ${cases}/screening_test.cpp
   ${cases}/owners_test.cpp ${cases}/reads_test.cpp ${cases}/scene.cpp ${cases}/sweeps_test.cpp)
 target_compile_definitions(replicate_cases_mutant PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 target_compile_options(replicate_cases_mutant PRIVATE ${COMPILE_QUICKLY})

@@ -1,6 +1,7 @@
 #include "tests/simulation/replicate/acceptor_model.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "backends/wire/resp_cursor.h"
@@ -19,6 +20,12 @@ namespace {
 
 bool is(std::string_view word, std::string_view name) {
   return base::equal_ignoring_case(word, name);
+}
+
+bool only_reads_value(std::string_view command) {
+  constexpr std::array kReads = {"get",     "strlen", "llen",      "lrange",   "hget",  "hlen",
+                                 "hgetall", "scard",  "sismember", "smembers", "exists"};
+  return std::ranges::any_of(kReads, [command](const char* name) { return is(command, name); });
 }
 
 Answer of(AnswerKind kind) {
@@ -49,6 +56,8 @@ std::string_view difference(const Answer& a, const Answer& b) {
   if (a.kind != b.kind) return "kind";
   if (a.nack != b.nack) return "nack";
   if (a.blank != b.blank) return "blank";
+  if (a.has_result != b.has_result) return "has result";
+  if (a.unstored != b.unstored) return "unstored";
   if (a.form != b.form) return "form";
   if (a.floor != b.floor) return "floor";
   if (a.version != b.version) return "version";
@@ -186,7 +195,8 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
     case Form::kDeleted: data_.erase(key); break;
     case Form::kString: data_.insert_or_assign(key, Value(std::string(it.payload))); break;
     case Form::kDump: data_.insert_or_assign(key, restored(it.payload)); break;
-    case Form::kParts: ASSERT(false);
+    case Form::kParts:
+    case Form::kEffects: ASSERT(false);
   }
   commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded));
   return of(AnswerKind::kOk);
@@ -197,7 +207,10 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
     return refusal;
   }
   const Meta before = meta_of(target.key);
-  if (before.version != it.base && !mutated(replicate::Mutation::kNoBaseCheck)) {
+  const bool takes_any_base =
+      mutated(replicate::Mutation::kNoBaseCheck) ||
+      (it.body == Body::kEffects && mutated(replicate::Mutation::kEffectsOnAnyBase));
+  if (before.version != it.base && !takes_any_base) {
     Answer answer = of(AnswerKind::kNeedState);
     answer.version = before.version;
     return answer;
@@ -208,6 +221,13 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
     answer.version = before.version;
     return answer;
   }
+  if (it.body == Body::kEffects) return replay(target, it);
+  const std::string measured_before = measure(key);
+  std::vector<std::string> effects;
+  const auto note = [&effects](std::span<const std::string_view> command) {
+    effects.push_back(std::to_string(command.size()));
+    effects.insert(effects.end(), command.begin(), command.end());
+  };
   std::string recorded;
   int64_t expires_at_ms = it.expires_at_ms;
   text_.clear();
@@ -228,6 +248,7 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
         answer.reply = text_;
         return answer;
       }
+      note(args);
       recorded = recorded_of(reply);
       if (recorded.empty()) text_ = reply;
       break;
@@ -240,7 +261,14 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
         const auto count = base::parse_integer<size_t>(args[i].substr(1));
         ASSERT(count);
         const auto command = std::span(args).subspan(i + 1, *count);
-        const std::string reply = args[i][0] == 'P' ? ":0\r\n" : run_command(data_, command);
+        std::string reply = ":0\r\n";
+        if (is(command[0], "pexpiretime")) {
+          ASSERT(expires_at_ms == 0);  // the model has no clock
+          reply = data_.contains(key) ? ":-1\r\n" : ":-2\r\n";
+        } else if (args[i][0] != 'P') {
+          reply = run_command(data_, command);
+          if (reply[0] != '-' && !only_reads_value(command[0])) note(command);
+        }
         if (!data_.contains(key) || is(command[0], "set")) expires_at_ms = 0;
         const bool integer = args[i][0] == 'V' || args[i][0] == 'F';
         if (reply[0] == '_') {
@@ -258,16 +286,79 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
     case Body::kScript:
       data_.insert_or_assign(
           key, Value("run " + std::to_string(++runs_) + " of " + to_text(incarnation_)));
+      note(std::array<std::string_view, 3>{"SET", key, std::get<std::string>(data_.at(key))});
       recorded = ":1";
       break;
-    case Body::kReader: ASSERT(false);
+    case Body::kReader:
+    case Body::kEffects: ASSERT(false);
   }
   const Type type = type_of(target.key);
   commit(target, it.version, type, type == Type::kNone ? 0 : expires_at_ms, recorded);
   Answer answer = of(AnswerKind::kOk);
   answer.meta = meta_of(target.key);
   answer.reply = text_;
+  if (it.largest_whole != 0) bring_result(target, it, measured_before, effects, answer);
   return answer;
+}
+
+void AcceptorModel::bring_result(const Target& target, const Delta& it,
+                                 const std::string& measured_before,
+                                 const std::vector<std::string>& effects, Answer& answer) {
+  answer.has_result = true;
+  if (!answer.meta.present()) return;
+  // No test has a size between the two bounds, where the length of the effects decides.
+  const bool is_small = kMemoryOfValue < it.largest_whole / 32;
+  ASSERT(is_small || kMemoryOfValue > it.largest_whole);
+  if (is_small && !effects.empty()) {
+    const auto* text = std::get_if<std::string>(&data_.at(std::string(target.key)));
+    answer.form = text != nullptr ? Form::kString : Form::kDump;
+    state_ = text != nullptr ? *text : value_of(target.key);
+  } else {
+    answer.form = Form::kEffects;
+    answer.elements = 3 + effects.size();
+    state_.clear();
+    wire::append_bulk(state_, answer.meta.reply);
+    wire::append_bulk(state_, measured_before);
+    wire::append_bulk(state_, measure(target.key));
+    for (const std::string& word : effects) wire::append_bulk(state_, word);
+  }
+  answer.state = state_;
+}
+
+Answer AcceptorModel::replay(const Target& target, const Delta& it) {
+  const std::vector<std::string_view> args = bulks(it.arguments);
+  Answer refusal = of(AnswerKind::kNeedState);
+  refusal.version = meta_of(target.key).version;
+  if (measure(target.key) != args[1]) return refusal;
+  const auto drop_value = [&] {
+    if (!mutated(replicate::Mutation::kKeepHalfOfEffects)) evict_data(target.key);
+    refusal.kind = AnswerKind::kTorn;
+    return refusal;
+  };
+  const Answer nack = refuse_writes(args.size() > 3 && takes_no_memory(args[4]));
+  if (nack.kind != AnswerKind::kOk) return nack;
+  for (size_t i = 3; i < args.size();) {
+    const auto count = base::parse_integer<size_t>(args[i]);
+    ASSERT(count);
+    const auto command = std::span(args).subspan(i + 1, *count);
+    if (is(command[0], refused_in_effects_) || run_command(data_, command)[0] == '-') {
+      return i == 3 ? refusal : drop_value();
+    }
+    i += 1 + *count;
+  }
+  if (measure(target.key) != args[2]) return drop_value();
+  const Type type = type_of(target.key);
+  commit(target, it.version, type, type == Type::kNone ? 0 : it.expires_at_ms,
+         std::string(args[0]));
+  Answer answer = of(AnswerKind::kOk);
+  answer.meta = meta_of(target.key);
+  return answer;
+}
+
+std::string AcceptorModel::measure(std::string_view key) const {
+  const auto found = data_.find(std::string(key));
+  if (found == data_.end()) return "-";
+  return letter_of(found->second) + std::to_string(element_count(found->second));
 }
 
 Answer AcceptorModel::on(const Target& target, const Read& it) {

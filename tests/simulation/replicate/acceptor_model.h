@@ -10,9 +10,11 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "backends/redis/acceptor.h"
 #include "tests/simulation/replicate/keyspace.h"
@@ -42,6 +44,11 @@ class AcceptorModel {
   /// Refuses all further writes for this reason. kOutOfMemory still allows deletes.
   void set_nack(redis::acceptor::Nack nack) { nack_ = nack; }
 
+  /// Makes this command fail within effects, as on a server that does not know one of its forms.
+  void refuse_in_effects(std::string command) { refused_in_effects_ = std::move(command); }
+  /// Runs a command behind the proxies' back.
+  void damage_value(std::span<const std::string_view> command) { run_command(data_, command); }
+
   // ---- Inspection, for the simulator's invariants.
 
   struct Register {
@@ -56,6 +63,8 @@ class AcceptorModel {
   cluster::Nonce incarnation() const { return incarnation_; }
   /// Returns the value as a command would read it, or "" if the key is absent.
   std::string value_of(std::string_view key) const;
+  /// Returns the value's type and length, as scripts/length.lua does.
+  std::string measure(std::string_view key) const;
 
  private:
   using Answer = redis::acceptor::Answer;
@@ -83,6 +92,13 @@ class AcceptorModel {
   Answer on(const Target& target, const redis::acceptor::Purge& it);
   Answer on(const Target& target, const redis::acceptor::Scan& it);
 
+  /// Repeats a runner's effects on the right base.
+  Answer replay(const Target& target, const redis::acceptor::Delta& it);
+  /// Adds the result to a runner's answer. `effects` holds the commands that have written.
+  void bring_result(const Target& target, const redis::acceptor::Delta& it,
+                    const std::string& measured_before, const std::vector<std::string>& effects,
+                    Answer& answer);
+
   /// Returns kOk and the meta if the key has this version. Serves DumpAt and Part.
   Answer find_state(const Target& target, const base::Version& version) const;
   /// Returns kOk if this version may be written, otherwise the refusal.
@@ -100,6 +116,7 @@ class AcceptorModel {
   std::map<std::string, Register> metas_;
   Keyspace data_;
   redis::acceptor::Nack nack_ = redis::acceptor::Nack::kNone;
+  std::string refused_in_effects_;
   uint64_t runs_ = 0;  // the number of client scripts run
   std::string text_;   // the storage for the views in answers
   std::string state_;

@@ -163,6 +163,8 @@ void World::check_version(uint32_t backend, std::string_view key) {
   const auto found = model.metas().find(std::string(key));
   if (found == model.metas().end()) return;
   const acceptor::Meta& meta = found->second.meta;
+  const bool is_dropped = profile_.breaks_effects && meta.present() && model.value_of(key).empty();
+  if (is_dropped) return;
   const std::string name = std::string(key) + " " + base::to_string(meta.version);
   const std::string state = model.value_of(key) + std::to_string(meta.expires_at_ms);
   const auto [known, is_new] = states_.emplace(name, state);

@@ -200,6 +200,7 @@ Profile draw_profile(base::Random& random, Mix mix) {
   profile.rests = random.below(2) == 0;
   profile.has_slow_wishes = profile.rests && random.below(2) == 0;
   profile.damages_fence = !profile.loses_memory && random.below(10) == 0;
+  profile.breaks_effects = !profile.loses_memory && !profile.damages_fence && random.below(2) == 0;
   return profile;
 }
 
@@ -214,8 +215,9 @@ std::string describe(const Profile& p) {
          text("faults", p.faults) + text("cuts", p.cuts) + text("moves", p.moves) +
          text("duels", p.duels) + text("restarts", p.restarts) + text("slow_ppm", p.slow_ppm) +
          text("reads", p.reads) + text("deletes", p.deletes) + text("expiring", p.expiring) +
-         text("transactions", p.transactions) + text("rests", p.rests) +
-         text("slow_wishes", p.has_slow_wishes) + text("damages_fence", p.damages_fence) +
+         text("transactions", p.transactions) + text("breaks_effects", p.breaks_effects) +
+         text("rests", p.rests) + text("slow_wishes", p.has_slow_wishes) +
+         text("damages_fence", p.damages_fence) +
          text("part_size", static_cast<int64_t>(p.part_size));
 }
 

@@ -59,7 +59,8 @@ struct Profile {
   int64_t sweep_pause_us = 300'000;  ///< between two passes
   uint64_t part_size = 0;            ///< the size of a part of a large state; 0 sends states whole
   bool ends_deleted = false;         ///< the last command on each key deletes it
-  uint32_t transactions = 0;  ///< percent of pushes and pops in MULTI, which one replica runs
+  uint32_t transactions = 0;         ///< percent of pushes and pops in MULTI
+  bool breaks_effects = false;       ///< backend 1 meets an error in the middle of effects
   bool rests = false;  ///< after the faults, clients pause until owners and replicas are checked
   bool has_slow_wishes = false;  ///< a wish for an owner waits for a second, as in the program
   bool damages_fence = false;    ///< backend 0 gets a fence with a nonexistent configuration

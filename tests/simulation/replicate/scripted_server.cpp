@@ -90,6 +90,10 @@ class ScriptedServer::Script {
       the().is_resp3_ = lua_tointeger(lua, 1) == 3;
       return 0;
     });
+    offer("acl_check_cmd", [](lua_State* lua) {
+      lua_pushboolean(lua, 1);
+      return 1;
+    });
     lua_setglobal(lua_, "redis");
     for (size_t i = 0; i < redis::acceptor::kScripts; ++i) {
       const auto script = static_cast<redis::acceptor::Script>(i);
@@ -253,6 +257,8 @@ std::string ScriptedServer::execute(std::string_view bytes) {
       word = element.text;
     }
     may_write_ = false;
+    is_replaying_ =
+        words.size() > 1 && words[1] == redis::acceptor::sha1_of(redis::acceptor::Script::kReplay);
     replies += base::equal_ignoring_case(words[0], "evalsha") ? run_script(words) : run(words);
   }
   ASSERT(cursor.at_end());
@@ -287,6 +293,7 @@ std::string ScriptedServer::run(Arguments arguments) {
     if (is_out_of_memory_ && !is_free && !may_write_) return error(kOutOfMemory);
     may_write_ = true;
   }
+  if (is_replaying_ && name == refused_in_effects_) return error("ERR syntax error");
   if (name == "hmget" || (name == "hset" && arguments.size() > 4)) {
     return run_on_hash(name, arguments);
   }

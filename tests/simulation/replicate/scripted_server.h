@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "tests/simulation/replicate/keyspace.h"
 
@@ -26,6 +27,8 @@ class ScriptedServer {
   void flush() { *this = ScriptedServer(); }
   void remove(std::string_view key);
   void set_out_of_memory(bool is) { is_out_of_memory_ = is; }
+  /// See AcceptorModel::refuse_in_effects(). `command` is in lower case.
+  void refuse_in_effects(std::string command) { refused_in_effects_ = std::move(command); }
 
  private:
   class Script;
@@ -42,6 +45,8 @@ class ScriptedServer {
   Keyspace keys_;
   std::map<std::string, std::string> expiries_;  ///< milliseconds since the epoch
   bool is_out_of_memory_ = false;
+  std::string refused_in_effects_;
+  bool is_replaying_ = false;
   bool may_write_ = false;  ///< the script has written, so further writes are not refused
 };
 

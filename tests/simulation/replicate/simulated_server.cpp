@@ -47,6 +47,11 @@ void SimulatedServer::evict(std::string_view key) {
   scripts_->remove(std::string(acceptor::kMetaPrefix).append(key));
 }
 
+void SimulatedServer::refuse_in_effects(const std::string& command) {
+  model_.refuse_in_effects(command);
+  if (scripts_) scripts_->refuse_in_effects(command);
+}
+
 void SimulatedServer::set_out_of_memory(bool is) {
   model_.set_nack(is ? acceptor::Nack::kOutOfMemory : acceptor::Nack::kNone);
   if (scripts_) scripts_->set_out_of_memory(is);

@@ -29,6 +29,7 @@ class SimulatedServer {
   void flush();
   void evict(std::string_view key);
   void set_out_of_memory(bool is);
+  void refuse_in_effects(const std::string& command);
 
   const test::AcceptorModel& model() const { return model_; }
 

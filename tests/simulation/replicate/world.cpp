@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <set>
 
+#include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
 
 namespace quorate::replicate_simulation {
@@ -16,6 +17,18 @@ constexpr Duration kRequestTimeout = 400ms;
 
 constexpr const char* kNames[] = {"get", "set",   "set",  "set",   "append",
                                   "del", "rpush", "lpop", "lrange"};
+
+/// Adds commands that together change nothing. Their effects are two more commands, and PEXPIRETIME
+/// needs a clock, so only one replica runs the transaction.
+void leave_to_one_replica(redis::ReplicatedCommand& transaction, std::string_view list) {
+  using Words = std::vector<std::string_view>;
+  for (const Words& words :
+       {Words{"rpush", list, "x"}, Words{"rpop", list}, Words{"pexpiretime", list}}) {
+    const auto refused =
+        transaction.add_to_transaction(*wire::look_up_command(words).spec, words, "p");
+    ASSERT(!refused);
+  }
+}
 
 }  // namespace
 
@@ -34,6 +47,7 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     backend.incarnation = {1, i + 1};
     acceptor::Request admit{{pool_serial, 0, {}, {}}, acceptor::Admit{{1, 2}, {}, {1, i + 1}}};
     backend.server.handle(admit);
+    if (profile_.breaks_effects && i == 1) backend.server.refuse_in_effects("rpop");
     backends_.push_back(std::move(backend));
     cluster::Backend in_map;
     in_map.serial = cluster::BackendSerial{i + 1};
@@ -182,6 +196,7 @@ void World::submit(uint32_t client, uint32_t key, Verb verb) {
   const auto refused = is_transaction ? command.add_to_transaction(*found.spec, views, "p")
                                       : command.assign(*found.spec, views, "p");
   ASSERT(!refused);
+  if (is_transaction && random_.below(2) == 0) leave_to_one_replica(command, of.name);
   ++of.sent;
   ++me.under_way;
   const size_t place = of.history.add(event);
@@ -203,8 +218,10 @@ void World::end_of(Proxy& proxy, uint64_t id, replicate::End end, std::string_vi
   --clients_[pending.client].under_way;
   event.ended = now_;
   if (pending.is_transaction && end == replicate::End::kSucceeded) {
-    if (!reply.starts_with("*1\r\n")) throw Violation{"EXEC was answered " + std::string(reply)};
-    reply.remove_prefix(4);
+    if (!reply.starts_with("*1\r\n") && !reply.starts_with("*4\r\n")) {
+      throw Violation{"EXEC was answered " + std::string(reply)};
+    }
+    reply = wire::RespCursor(reply.substr(4)).skip();
   }
   event.reply = reply;
   switch (end) {
