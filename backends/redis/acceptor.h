@@ -11,7 +11,8 @@
 //   gN   "T:S:C": the floor below which a blank key (a key without a meta) counts as deleted
 //   cN   "T:S:C": the copy in progress
 // Each key has its data, in the native type but without a native TTL, and a Meta. A large
-// collection arrives in parts, which the slot's staging key collects.
+// collection arrives in parts, which the slot's staging key collects. The set "~q:l:N" names the
+// slot's keys whose meta holds a lock (lock_mark.h). It may name further keys, until an Install.
 //
 // The code does no I/O. Encoding appends to a reused string; decoding allocates nothing and
 // validates every byte. The callers are proxy/replicate (requests, answers) and the relay (bytes).
@@ -111,6 +112,9 @@ struct Full {
   int64_t expires_at_ms = 0;
   std::string_view recorded;  ///< the recorded reply (Meta::reply); may be empty
   std::string_view payload;
+  /// The state holds a lock or ends one. Such a string is not batched. If the key is locked, the
+  /// write needs no memory.
+  bool is_about_lock = false;
 };
 /// The kind of code that a delta runs.
 enum class Body : uint8_t {
@@ -153,6 +157,8 @@ struct Delta {
   uint64_t largest_whole = 0;
   /// The cluster's time since the epoch. Transactions and scripts see it instead of the server's.
   int64_t now_us = 0;
+  /// kNothing: the mark to record (lock_mark.h), or empty. Only a new lock needs memory.
+  std::string_view mark;
 };
 /// Returns the letter that stands for `reply` in the arguments of a script.
 char letter_of(ReplyFrom reply);
@@ -208,7 +214,7 @@ struct RaiseFloor {
   Term term;
   uint64_t counter = 0;
 };
-/// Forgets a tombstone at or below the floor.
+/// Forgets a tombstone at or below the floor, unless it is locked.
 struct Forget {
   Term term;
 };
@@ -289,6 +295,7 @@ struct Answer {
   /// The payload, in RESP3:
   ///   kOk of Delta   the command's reply, unless meta.reply has it (see finish_write())
   ///   kOk of Read    the value (kString: a bulk or nil), or the command's reply or error
+  ///   Install        bulks: the names of the slot's locked keys; `elements` counts them
   ///   kOk of Scan    the input of ScannedKeys
   ///   kOk of Part    bulks: each member or field, followed by its score or value
   ///   kError, kNack, kForeign, kBroken   the error line, if any, without '-' and CR LF

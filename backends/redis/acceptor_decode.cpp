@@ -144,6 +144,9 @@ class ScriptReply {
   Answer installed(Answer answer) {
     answer.high_water = must(base::parse_integer<uint64_t>(text()));
     answer.gc_floor = version();
+    answer.reply = cursor_.rest();
+    answer.elements = static_cast<uint64_t>(left_);
+    while (left_ > 0 && !broken_) text();
     return answer;
   }
   Answer dumped(Answer answer) {

@@ -84,6 +84,8 @@ class FenceKey {
   char* end_;
 };
 
+bool is_put(const Full& full) { return full.form == Form::kString && !full.is_about_lock; }
+
 class Encoder {
  public:
   Encoder(const Target& target, std::string& out) : target_(target), out_(out) {}
@@ -103,14 +105,14 @@ class Encoder {
     add(Digits(uint64_t{it.joined}));
   }
   void operator()(const Full& it) {
-    if (it.form == Form::kString) {
+    if (is_put(it)) {
       const Puts::Place alone{target_.slot, it.version.counter};
       begin_puts(it.version.term, {&alone, 1});
       return put(it);
     }
     about_key(Script::kFull, 5);
     add_version(it.version);
-    add(std::string_view(it.form == Form::kDeleted ? "D" : "R"));
+    add(std::string_view(it.form == Form::kDeleted ? "D" : it.form == Form::kString ? "S" : "R"));
     add_rest_of_meta(it);
     add(it.payload);
   }
@@ -156,7 +158,7 @@ class Encoder {
                                                          : "R"));
     } else {
       const char letter = letter_of(it.reply);
-      add({&letter, 1});
+      add(it.mark.empty() ? std::string_view(&letter, 1) : it.mark);
     }
     out_.append(it.arguments);
     if (runs) add(Digits(it.now_us));
@@ -346,7 +348,7 @@ struct Questions {
   Question operator()(const Admit&) const { return Question::kAdmit; }
   Question operator()(const Install&) const { return Question::kInstall; }
   Question operator()(const Full& it) const {
-    return it.form == Form::kString ? Question::kPut : Question::kFull;
+    return is_put(it) ? Question::kPut : Question::kFull;
   }
   Question operator()(const Delta&) const { return Question::kDelta; }
   Question operator()(const Read& it) const {
@@ -392,7 +394,7 @@ bool only_reads(const Request& request) {
 
 bool Puts::takes(const Request& request) {
   const auto* full = std::get_if<Full>(&request.what);
-  return full != nullptr && full->form == Form::kString && full->payload.size() <= kMostBytes;
+  return full != nullptr && is_put(*full) && full->payload.size() <= kMostBytes;
 }
 
 bool Puts::has_room_for(const Request& request) const {

@@ -12,6 +12,7 @@
 #include "consensus/base/fields.h"
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/record_keys.h"
 
 namespace quorate::redis {
 
@@ -21,13 +22,14 @@ using wire::RedisCommand;
 
 namespace {
 
-/// The head letter of a queued BLPOP that runs as LPOP. acceptor::letter_of() has the other
-/// letters.
-constexpr char kNamesItsKey = 'K';
 /// The prefix of the version in WATCH's internal reply, if the key is absent.
 constexpr std::string_view kAbsent = "absent ";
+/// The first byte of an encoded command that is_coordinated(). Other commands begin with a Kind.
+constexpr char kCoordinated = 'C';
 constexpr std::string_view kTooMany =
     "ERR too many arguments for a pool that keeps replicas: at most 7900";
+
+constexpr const char* kOnlyOutsideMulti = "; this pool serves it outside of MULTI";
 
 bool is_single(ReplicationClass replication) {
   switch (replication) {
@@ -235,6 +237,9 @@ void ReplicatedCommand::clear() {
   key_part_ = shown_keys_ = 0;
   script_key_.clear();
   watched_.reset();
+  has_several_keys_ = false;
+  watched_keys_.clear();
+  step_ = {};
   reading_ = {};
   bytes_.clear();
   parts_.clear();
@@ -253,12 +258,18 @@ std::optional<std::string> ReplicatedCommand::add_command(const wire::CommandSpe
                                                           ReplicationClass& replication,
                                                           bool in_transaction) {
   replication = class_of(spec);
-  if (!is_single(replication)) return refusal_text(spec, replication, pool);
+  const bool is_split =
+      in_transaction && (replication == ReplicationClass::kSplit || spec.id == RedisCommand::kMset);
+  if (!is_single(replication) && !is_split) {
+    return refusal_text(spec, replication, pool) +
+           (moves_between_keys(spec.id) ? kOnlyOutsideMulti : "");
+  }
   const wire::KeyWalk keys(spec, args);
   if (keys.error() != wire::KeyError::kNone || keys.empty()) return error_of_keys(spec, args);
   for (const wire::KeyPosition key : keys) {
-    if (args[key.index] == args[keys.front()]) continue;
-    return refusal_text(spec, ReplicationClass::kTransaction, pool);
+    if (args[key.index] == args[keys.front()] || is_split) continue;
+    return refusal_text(spec, ReplicationClass::kTransaction, pool) +
+           (moves_between_keys(spec.id) ? kOnlyOutsideMulti : "");
   }
   const std::string_view reader = reading_name(spec.id);
   if (!reader.empty() && keys.size() > 1) {  // STORE
@@ -299,7 +310,7 @@ std::optional<std::string> ReplicatedCommand::assign(const wire::CommandSpec& sp
   auto refusal = add_command(spec, args, pool, class_, false);
   if (refusal) {
     clear();
-    return refusal;
+    return moves_between_keys(spec.id) ? assign_move(spec, args, pool) : refusal;
   }
   id_ = spec.id;
   return std::nullopt;
@@ -311,11 +322,6 @@ void ReplicatedCommand::begin_transaction() {
   class_ = ReplicationClass::kState;
   id_ = RedisCommand::kExec;
   script_key_ = kNoKey;
-}
-
-void ReplicatedCommand::set_watched(std::string_view name, const Watched& seen) {
-  if (touches_no_key()) script_key_ = name;
-  watched_ = seen;
 }
 
 std::optional<Watched> ReplicatedCommand::watched_version(std::string_view reply) {
@@ -335,34 +341,39 @@ std::optional<std::string> ReplicatedCommand::add_to_transaction(
     for (const std::string_view arg : args) add_part(arg);
     return std::nullopt;
   }
-  const size_t bytes = bytes_.size();
-  const size_t parts = parts_.size();
   const uint32_t first_key = key_part_;
-  const auto undo = [&](std::string why) {
-    bytes_.resize(bytes);
-    parts_.resize(parts);
-    key_part_ = first_key;
-    return why;
-  };
   ReplicationClass replication{};
-  auto refusal = add_command(spec, args, pool, replication, true);
-  if (refusal) return undo(std::move(*refusal));
-  if (first_key == 0) return std::nullopt;
-  if (part(key_part_) != part(first_key)) {
-    return undo("CROSSSLOT a transaction in " +
-                cluster::describe_pool(pool, cluster::Consistency::kQuorum) + ", is about one key");
+  if (auto refusal = add_command(spec, args, pool, replication, true)) return refusal;
+  if (first_key != 0) key_part_ = first_key;
+  for (const wire::KeyPosition key : wire::KeyWalk(spec, args)) {
+    has_several_keys_ |= args[key.index] != part(key_part_);
   }
-  key_part_ = first_key;
   return std::nullopt;
 }
 
-void ReplicatedCommand::end_transaction() {
+std::optional<std::string> ReplicatedCommand::end_transaction(std::span<const WatchedKey> watched,
+                                                              std::string_view pool) {
+  if (!watched.empty() && touches_no_key()) script_key_ = watched.front().name;
+  for (const WatchedKey& one : watched) has_several_keys_ = has_several_keys_ || one.name != key();
+  if (has_several_keys_) {
+    script_key_.clear();
+    watched_keys_.assign(watched.begin(), watched.end());
+  } else if (!watched.empty()) {
+    watched_ = watched.front().seen;
+  }
+  classify_reading();
+  return has_several_keys_ ? check_bounds(pool) : std::nullopt;
+}
+
+void ReplicatedCommand::classify_reading() {
   reading_ = {};
-  if (watched_ || touches_no_key()) return;
+  if (watched_ || !watched_keys_.empty() || touches_no_key() || step_.ends_lock()) return;
   Reading reading{.is_read = true};
   for (size_t at = 0; at < parts_.size();) {
     const size_t head = at;
-    const auto form = form_of_queued(next_queued(at));
+    const Queued queued = next_queued(at);
+    if (has_several_keys_ && only_reads(queued.id)) continue;
+    const auto form = form_of_queued(queued);
     if (!form) return;
     if (*form == acceptor::ReadForm::kMeta) continue;
     if (reading.form != acceptor::ReadForm::kMeta) return;
@@ -403,8 +414,15 @@ void ReplicatedCommand::replace_last_argument(std::string_view argument) {
 }
 
 std::string_view ReplicatedCommand::key() const {
+  if (has_several_keys_) return cluster::kRecordPrefix;
   return kind_ == Kind::kScript || touches_no_key() ? std::string_view(script_key_)
                                                     : part(key_part_);
+}
+
+std::vector<std::string_view> ReplicatedCommand::words() const {
+  std::vector<std::string_view> all(parts_.size());
+  for (size_t i = 0; i < all.size(); ++i) all[i] = part(i);
+  return all;
 }
 
 // ---- Encoding.
@@ -412,10 +430,25 @@ std::string_view ReplicatedCommand::key() const {
 /// The fields that precede the arguments.
 struct ReplicatedCommand::Format {
   static void fields(auto& io, base::Is<ReplicatedCommand> auto& command) {
-    io.choice(command.kind_, Kind::kScript);
+    io.choice(command.kind_, Kind::kStep);
     io.choice(command.class_, ReplicationClass::kState);
     io(command.id_, command.key_part_, command.shown_keys_, command.script_key_, command.watched_);
     io.require(command.id_ < RedisCommand::kUnknown);
+  }
+
+  static void fields(auto& io, base::Is<base::Version> auto& version) {
+    io.unbounded(version.term.number, version.term.session, version.counter);
+  }
+
+  static void fields(auto& io, base::Is<Step> auto& step) {
+    io.choice(step.kind, Step::Kind::kAsk);  // the later kinds never leave the home
+    io(step.transaction, step.time_us);
+    io.require(step.transaction.term.number <= base::kMaxTermNumber &&
+               step.transaction.counter <= base::kMaxCounter);
+  }
+
+  static void fields(auto& io, base::Is<WatchedKey> auto& key) {
+    io(key.name, key.seen.version, key.seen.was_absent);
   }
 
   static void fields(auto& io, base::Is<std::optional<Watched>> auto& watched) {
@@ -424,12 +457,16 @@ struct ReplicatedCommand::Format {
     io(state);
     if (state == kNotWatched) return;
     base::Version version = watched.value_or(Watched{}).version;
-    io.unbounded(version.term.number, version.term.session, version.counter);
+    io(version);
     io.assign(watched, Watched{version, state == kWasAbsent});
   }
 };
 
 void ReplicatedCommand::encode(std::string& out) const {
+  if (is_coordinated()) {
+    out.push_back(kCoordinated);
+    base::FieldWriter<Format>{out}(has_several_keys_, watched_keys_, step_);
+  }
   base::FieldWriter<Format>{out}(*this);
   out.append(bytes_);
 }
@@ -440,7 +477,9 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
     clear();
     return false;
   };
-  base::FieldReader<Format> reader(bytes);
+  const bool has_prefix = bytes.starts_with(kCoordinated);
+  base::FieldReader<Format> reader(bytes.substr(has_prefix ? 1 : 0));
+  if (has_prefix) reader(has_several_keys_, watched_keys_, step_);
   reader(*this);
   if (reader.bad()) return fail();
   bytes = reader.rest();
@@ -448,10 +487,15 @@ bool ReplicatedCommand::decode(std::string_view bytes) {
     if (!take_bulk(bytes, bulk) || parts_.size() >= acceptor::kMaxArguments) return fail();
     add_part(bulk);
   }
+  if (has_several_keys_) {  // the home relies on the arguments, so they are always checked
+    if (kind_ == Kind::kTransaction) classify_reading();
+    return is_allowed_to_clients() || fail();
+  }
+  if (!watched_keys_.empty() || !is_valid_step()) return fail();
   if (touches_no_key())
     return (id_ == RedisCommand::kExec && class_ == ReplicationClass::kState) || fail();
   if (key_part_ >= parts_.size() || shown_keys_ >= parts_.size()) return fail();
-  if (kind_ == Kind::kTransaction) end_transaction();
+  if (kind_ == Kind::kTransaction) classify_reading();
   if (kind_ != Kind::kCommand) return true;
   const auto& spec = wire::redis_command_table()[static_cast<size_t>(id_)];
   return spec.accepts_count(parts_.size()) || find_newer_form(id_, parts_.size()) != nullptr ||
@@ -503,6 +547,8 @@ void ReplicatedCommand::finish_queued_reads(const acceptor::Meta& meta, std::str
 
 void ReplicatedCommand::finish_read(const acceptor::Meta& meta, std::string_view reply,
                                     int64_t now_ms, std::string& out) const {
+  if (step_.kind == Step::Kind::kLook) [[unlikely]]
+    append_state(meta, out);
   const int64_t expires = meta.expires_at_ms;
   const auto time = [&](int64_t value) {
     wire::append_integer(out, !meta.present() ? -2 : expires == 0 ? -1 : value);
@@ -559,9 +605,7 @@ std::vector<wire::ReplyShape> ReplicatedCommand::queued_shapes() const {
 wire::ReplyShape ReplicatedCommand::reply_shape() const {
   if (kind_ == Kind::kTransaction) return {.nil_is_array = true};
   if (kind_ != Kind::kCommand) return {};
-  std::vector<std::string_view> args;
-  for (size_t i = 0; i < parts_.size(); ++i) args.push_back(part(i));
-  return wire::reply_shape_of(id_, args);
+  return wire::reply_shape_of(id_, words());
 }
 
 }  // namespace quorate::redis

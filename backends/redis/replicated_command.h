@@ -1,5 +1,6 @@
-// ReplicatedCommand: a client's command on one key of a replicated pool. It can be queued,
-// forwarded to the slot's owner, and turned into requests to the acceptors.
+// ReplicatedCommand: a client's command in a replicated pool. It can be queued, forwarded to the
+// slot's owner, and turned into requests to the acceptors. A command of several keys goes to the
+// pool's home instead, which turns it into steps of one key each (step.h).
 //
 //   assign()                     classifies and copies the command, or refuses it
 //   read_form(), finish_read()   give the request and the reply of a read
@@ -10,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <span>
 #include <string>
@@ -17,6 +19,8 @@
 #include <vector>
 
 #include "backends/redis/acceptor.h"
+#include "backends/redis/lock_mark.h"
+#include "backends/redis/step.h"
 #include "backends/redis/watched.h"
 #include "backends/wire/command_rules.h"
 #include "backends/wire/resp_downgrade.h"
@@ -31,6 +35,12 @@ inline ReplicationClass class_of(const wire::CommandSpec& spec) {
   return wire::rule_of(spec.id).replication;
 }
 
+/// Returns true if a command that a transaction has queued changes nothing.
+bool only_reads(wire::RedisCommand id);
+/// Returns true for MSET, MSETNX, RENAME, RENAMENX, COPY, SMOVE, LMOVE, RPOPLPUSH, and the last two
+/// in their blocking forms.
+bool moves_between_keys(wire::RedisCommand id);
+
 /// Returns the way in which the command's reply leaves the acceptor's Lua script.
 acceptor::ReplyFrom reply_from(wire::RedisCommand id);
 
@@ -42,6 +52,10 @@ std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replica
 /// name. No server is asked, because the servers of a pool may run different releases.
 std::optional<std::string> refusal_of_newer(std::string_view name, std::string_view pool);
 
+/// The bounds of a command of several keys, and of a value that it moves.
+inline constexpr size_t kMostKeys = 1024;
+inline constexpr size_t kLargestTransaction = size_t{8} << 20;
+
 /// The newest state of a key that its owner knows.
 struct BaseState {
   base::Version version;  ///< zero: never written
@@ -49,9 +63,26 @@ struct BaseState {
   int64_t expires_at_ms = 0;
   base::Version gc_floor{};    ///< if `version` is zero: a tombstone up to here may be forgotten
   bool stayed_absent = false;  ///< the owner knows that the key was not created since WATCH
+  std::optional<Mark> mark{};
 
   bool present() const { return type != acceptor::Type::kNone; }
+  /// Returns the transaction that has locked the key, or nullptr.
+  const TransactionId* holder() const { return mark && mark->is_lock() ? &mark->holder : nullptr; }
+  /// Returns the version of the last change of the value. For an absent key it is an upper bound.
+  base::Version value_version() const {
+    return mark ? mark->value : version.is_zero() ? gc_floor : version;
+  }
+  bool has_changed_since(const Watched& seen) const {
+    if (present() == seen.was_absent) return true;
+    if (present()) return value_version() != seen.version;
+    return value_version() > seen.version && !stayed_absent;
+  }
 };
+
+/// Appends the state in the reply of a look or a lock: the value's version, the type, the expiry.
+void append_state(const acceptor::Meta& meta, std::string& out);
+/// Returns nullopt unless `reply` begins with a state. Otherwise removes the state from `reply`.
+std::optional<BaseState> take_state(std::string_view& reply);
 
 /// The next step of a write on a base state. plan() overwrites a Plan and reuses its strings.
 struct Plan {
@@ -79,7 +110,9 @@ struct Plan {
   int64_t expires_at_ms = 0;
   // kFull
   acceptor::Form form = acceptor::Form::kDeleted;
+  acceptor::Type type = acceptor::Type::kNone;
   std::string payload;
+  std::string mark;  ///< Body::kNothing: the mark to record, or empty
   /// The client's reply in RESP3, for kReply, kFull and Shape::kFixed.
   std::string reply;
   /// The messages to publish once the plan has succeeded (script_effects.h).
@@ -90,25 +123,25 @@ struct Plan {
 
 class ReplicatedCommand {
  public:
-  enum class Kind : uint8_t { kCommand, kTransaction, kScript };
+  enum class Kind : uint8_t { kCommand, kTransaction, kScript, kStep };
 
   /// Returns the client's error, without '-', if the command is refused; the object is then empty.
   /// Otherwise stores the command. REQUIRES: look_up_replicated(args) found `spec` without an
   /// error.
   std::optional<std::string> assign(const wire::CommandSpec& spec,
                                     std::span<const std::string_view> args, std::string_view pool);
-  /// Starts MULTI … EXEC on one key. The caller then calls add_to_transaction() for each command,
-  /// and set_watched() if the key was watched.
+  /// Starts MULTI … EXEC. The caller then calls add_to_transaction() for each command.
   void begin_transaction();
-  void set_watched(std::string_view name, const Watched& seen);
   /// Returns the state in a reply that finish_read() made for WATCH, or nullopt for an error.
   static std::optional<Watched> watched_version(std::string_view reply);
   std::optional<std::string> add_to_transaction(const wire::CommandSpec& spec,
                                                 std::span<const std::string_view> args,
                                                 std::string_view pool);
-  /// Ends the transaction. It becomes a read if it watches nothing, only reads, and needs the key's
-  /// value for at most one command (MULTI, PTTL k, GET k, EXEC). Any other transaction is a write.
-  void end_transaction();
+  /// Ends the transaction, and may be called again. Returns the error if it is too large. It
+  /// becomes a read if it watches nothing and only reads. On one key, at most one of its commands
+  /// may then need the value (MULTI, PTTL k, GET k, EXEC). Any other transaction is a write.
+  std::optional<std::string> end_transaction(std::span<const WatchedKey> watched,
+                                             std::string_view pool);
   /// Works like assign(), for EVAL on one key (key_of_script()). The caller resolves EVALSHA.
   std::optional<std::string> assign_script(std::string_view body,
                                            std::span<const std::string_view> keys,
@@ -126,13 +159,14 @@ class ReplicatedCommand {
   bool is_allowed_to_clients() const;
 
   void clear();
-  bool empty() const { return bytes_.empty() && !watched_; }
+  bool empty() const { return bytes_.empty() && !watched_ && !has_several_keys_; }
   /// Returns true for a transaction that is empty, or only publishes.
   bool touches_no_key() const { return kind_ == Kind::kTransaction && key_part_ == 0; }
   Kind kind() const { return kind_; }
   ReplicationClass replication() const { return class_; }
   bool is_read() const { return class_ == ReplicationClass::kRead || reading_.is_read; }
   wire::RedisCommand id() const { return id_; }
+  /// Returns the key. If has_several_keys(), returns a name in the slot of the pool's home.
   std::string_view key() const;
   std::optional<Watched> watched() const { return watched_; }
   /// Returns the size of the arguments in bytes, for the limits of queues.
@@ -150,6 +184,9 @@ class ReplicatedCommand {
     return std::string_view(bytes_).substr(parts_[index].begin, parts_[index].size);
   }
 
+  /// Returns all arguments.
+  std::vector<std::string_view> words() const;
+
   /// One command of a transaction.
   struct Queued {
     wire::RedisCommand id = wire::RedisCommand::kUnknown;
@@ -159,6 +196,31 @@ class ReplicatedCommand {
   };
   /// Returns the command whose head is part(at), and moves `at` to the next head.
   Queued next_queued(size_t& at) const;
+
+  // ---- Several keys (replicated_keys.cpp).
+
+  /// Returns true if the pool's home coordinates the command.
+  bool has_several_keys() const { return has_several_keys_; }
+  /// Returns each key once, without the keys that are only watched.
+  std::vector<std::string_view> keys() const;
+  /// Returns the watched keys if has_several_keys(); see also watched().
+  std::span<const WatchedKey> watched_keys() const { return watched_keys_; }
+
+  const Step& step() const { return step_; }
+  /// Returns true for a command of several keys, and for a step.
+  bool is_coordinated() const { return has_several_keys_ || step_.kind != Step::Kind::kNone; }
+  /// Returns a step that needs no Redis command. The first argument is the key.
+  static ReplicatedCommand make_step(const Step& step,
+                                     std::initializer_list<std::string_view> arguments,
+                                     std::optional<Watched> watched = std::nullopt);
+  /// Returns a look or a confirm that runs `words`, which are not checked. REQUIRES: `words` are a
+  /// known command of one key, and deterministic if they write.
+  static ReplicatedCommand make_step(Step::Kind kind, std::span<const std::string_view> words);
+  /// Adds a command of another transaction to this one, which is a confirm from then on.
+  void add_to_confirm(const Queued& queued);
+  void set_transaction(const TransactionId& id, uint64_t time_us = 0) {
+    step_ = {step_.kind, id, time_us};
+  }
 
   // ---- Reads.
 
@@ -192,6 +254,9 @@ class ReplicatedCommand {
   std::vector<wire::ReplyShape> queued_shapes() const;
 
  private:
+  /// The head letter of a queued BLPOP that runs as LPOP. acceptor::letter_of() has the others.
+  static constexpr char kNamesItsKey = 'K';
+
   struct Format;
   struct Part {
     uint32_t begin;  // the argument's offset in bytes_
@@ -209,6 +274,14 @@ class ReplicatedCommand {
 
   void finish_queued_reads(const acceptor::Meta& meta, std::string_view reply, int64_t now_ms,
                            std::string& out) const;
+  void classify_reading();
+  /// Returns the error if the call is wrong. REQUIRES: moves_between_keys(spec.id).
+  std::optional<std::string> assign_move(const wire::CommandSpec& spec,
+                                         std::span<const std::string_view> args,
+                                         std::string_view pool);
+  std::optional<std::string> check_bounds(std::string_view pool) const;
+  bool is_valid_step() const;
+  bool is_allowed_with_several_keys() const;
   bool is_allowed_command() const;
   bool is_allowed_transaction() const;
   void unwrap(std::string_view replies, std::string& out) const;
@@ -221,10 +294,13 @@ class ReplicatedCommand {
   Kind kind_ = Kind::kCommand;
   ReplicationClass class_ = ReplicationClass::kUnsupported;
   wire::RedisCommand id_ = wire::RedisCommand::kUnknown;
+  bool has_several_keys_ = false;
   uint32_t key_part_ = 0;
   uint32_t shown_keys_ = 0;  // kScript: the number of KEYS after the body
   std::string script_key_;   // the key of a script, or of a transaction that touches_no_key()
   std::optional<Watched> watched_;
+  std::vector<WatchedKey> watched_keys_;
+  Step step_;
   Reading reading_;
   std::string bytes_;        // the arguments, as bulk strings
   std::vector<Part> parts_;  // one per argument

@@ -32,6 +32,7 @@ void answer(Plan& out, std::string_view reply) {
 void write_string(Plan& out, std::string_view value, int64_t expires_at_ms) {
   out.kind = Plan::Kind::kFull;
   out.form = acceptor::Form::kString;
+  out.type = acceptor::Type::kString;
   out.payload = value;
   out.expires_at_ms = expires_at_ms;
 }
@@ -39,6 +40,7 @@ void write_string(Plan& out, std::string_view value, int64_t expires_at_ms) {
 void write_deleted(Plan& out) {
   out.kind = Plan::Kind::kFull;
   out.form = acceptor::Form::kDeleted;
+  out.type = acceptor::Type::kNone;
   out.payload.clear();
   out.expires_at_ms = 0;
 }
@@ -85,13 +87,6 @@ void append_invalid_expire(std::string& out, std::string_view name) {
   out.append("-ERR invalid expire time in '");
   for (const char c : name) out.push_back(base::ascii_lower(c));
   out.append("' command\r\n");
-}
-
-bool has_changed(const BaseState& base, const Watched& watched) {
-  if (base.present() == watched.was_absent) return true;
-  if (base.present()) return base.version != watched.version;
-  const base::Version deleted = base.version.is_zero() ? base.gc_floor : base.version;
-  return deleted > watched.version && !base.stayed_absent;
 }
 
 /// Returns true if the command of a transaction writes the same on every replica that has the base,
@@ -193,7 +188,7 @@ void WritePlanner::plan() {
 
 void WritePlanner::plan_on_server() {
   const std::optional<Watched> watched = command_.watched();
-  if (watched && has_changed(base_, *watched)) return answer(out_, "_\r\n");
+  if (watched && base_.has_changed_since(*watched)) return answer(out_, "_\r\n");
   out_.kind =
       command_.replication() == ReplicationClass::kState ? Plan::Kind::kState : Plan::Kind::kDelta;
   out_.arguments = command_.arguments();
@@ -239,9 +234,7 @@ void WritePlanner::plan_transaction() {
 
 void WritePlanner::plan_pop() {
   if (!base_.present()) return answer(out_, "_\r\n");
-  std::vector<std::string_view> args;
-  for (size_t i = 0; i < command_.argument_count(); ++i) args.push_back(part(i));
-  const auto pop = without_waiting(command_.id(), args);
+  const auto pop = without_waiting(command_.id(), command_.words());
   out_.arguments.clear();
   for (const std::string_view arg : pop) wire::append_bulk(out_.arguments, arg);
   out_.argument_count = static_cast<uint32_t>(pop.size());
@@ -431,6 +424,7 @@ void ReplicatedCommand::plan(const BaseState& base, std::string_view read_reply,
   out.shown_keys = 0;
   out.reply.clear();
   out.messages.clear();
+  out.mark.clear();
   out.may_make_key = false;
   out.expires_at_ms = base.present() ? base.expires_at_ms : 0;
   WritePlanner(*this, base, read_reply, now_ms, out).plan();

@@ -10,7 +10,7 @@ std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replica
   text.append(spec.name).append("' is not supported in ");
   text.append(cluster::describe_pool(pool, cluster::Consistency::kQuorum));
   if (replication == ReplicationClass::kTransaction) {
-    text.append(": what it does to several keys could not be one change");
+    text.append(": it needs all its keys on one server, as in a pool with consistency = \"all\"");
   }
   return text;
 }

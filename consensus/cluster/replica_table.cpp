@@ -6,6 +6,7 @@
 #include "consensus/base/assert.h"
 #include "consensus/cluster/hash.h"
 #include "consensus/cluster/hash_tag.h"
+#include "consensus/cluster/record_keys.h"
 #include "consensus/cluster/slot_members.h"
 
 namespace quorate::cluster {
@@ -38,6 +39,7 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
   table->pool_name_ = pool.rules.name;
   table->hash_tag_ = pool.rules.placement.hash_tag;
   table->replicas_ = pool.rules.replicas;
+  table->has_transactions_ = map.rules >= 3;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.rules.spare) continue;
     if (backend.state == BackendState::kRemoved) continue;
@@ -72,6 +74,8 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
 }
 
 uint16_t ReplicaTable::slot_of(std::string_view key) const {
+  if (is_record_key(key)) [[unlikely]]
+    return kHomeSlot;
   const std::string_view hashed =
       hash_tag_.empty() ? key : hashed_part(key, hash_tag_[0], hash_tag_[1]);
   return slot_of_hash(hash_of(HashKind::kXxh3, hashed));
@@ -100,7 +104,8 @@ void ReplicaTable::candidates(uint16_t slot, std::vector<SessionId>& out) const 
 bool ReplicaTable::says_the_same_as(const ReplicaTable& other) const {
   return cluster_ == other.cluster_ && pool_ == other.pool_ && pool_name_ == other.pool_name_ &&
          hash_tag_ == other.hash_tag_ && replicas_ == other.replicas_ && slots_ == other.slots_ &&
-         backends_ == other.backends_ && sessions_ == other.sessions_;
+         backends_ == other.backends_ && sessions_ == other.sessions_ &&
+         has_transactions_ == other.has_transactions_;
 }
 
 }  // namespace quorate::cluster

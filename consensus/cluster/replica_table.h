@@ -83,8 +83,10 @@ class ReplicaTable {
   Index index() const { return index_; }
   PoolSerial pool() const { return pool_; }
   uint32_t replicas() const { return replicas_; }
+  /// Returns true if all proxies know the locks and the records of transactions (rules.h).
+  bool has_transactions() const { return has_transactions_; }
 
-  /// Returns the upper 12 bits of XXH3 of the key or of its hash tag.
+  /// Returns the upper 12 bits of XXH3 of the key or of its hash tag; see also record_keys.h.
   uint16_t slot_of(std::string_view key) const;
   /// REQUIRES: slot < kSlots.
   const SlotView& slot(uint16_t slot) const { return slots_[slot]; }
@@ -113,6 +115,7 @@ class ReplicaTable {
   std::string pool_name_;
   std::string hash_tag_;  // empty, or the opening and the closing character
   uint32_t replicas_ = 0;
+  bool has_transactions_ = false;
   std::vector<SlotView> slots_;
   std::vector<ReplicaBackend> backends_;
   std::vector<ReplicaSession> sessions_;

@@ -11,6 +11,8 @@
 //                     NoteLoss, Pool::losses, NoteObstacle, Backend::obstacle
 //                     drills: BeginDrill, BeginFault, EndDrill, Lease::drill, drill lines between
 //                     proxies (proxy/member/drills), the zones of members and sessions
+//                     transactions: marks in metas, records, forwarded steps
+//                     (backends/redis/step.h)
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.

@@ -17,12 +17,25 @@ namespace quorate::replicate {
 void record_read(Operation& operation, uint8_t place, const acceptor::Answer& answer);
 
 /// Returns the replicas that hold the same state as `place`. Unless `exactly` is set, a blank
-/// replica agrees with a tombstone at or below its floor.
+/// replica agrees with a tombstone at or below its floor that is not locked.
 PlaceMask agreeing_with(const Operation& operation, uint8_t place, bool exactly);
 
 /// Returns true if a quorum holds the same state. Sets `agreeing` to that quorum, and `place` to
 /// a replica in it.
 bool find_agreement(const Operation& operation, bool exactly, uint8_t& place, PlaceMask& agreeing);
+
+/// Returns the version of an absent key: that of its tombstone, or a higher floor in the quorum.
+base::Version version_of_absent(const Operation& operation, uint8_t place, PlaceMask agreeing);
+
+/// Returns the version of the value that a quorum has reported as `version`.
+inline base::Version value_version_of(const Operation& operation, uint8_t place,
+                                      const base::Version& version) {
+  const Vote& vote = operation.votes[place];
+  return vote.has_mark && vote.version == version ? operation.marks[place].value : version;
+}
+
+/// Returns true if the operation may go on although `holder` has locked its key.
+bool may_pass_lock(const Operation& operation, const redis::TransactionId& holder);
 
 /// Returns true if the value may still arrive, and false if the read must start again. Calls
 /// `ask(place)` for another agreeing replica if the first source is slow: it may have died. A

@@ -17,6 +17,7 @@ Coordinator::Coordinator(const Options& options)
       slots_(context_, output_, counters_, requests_, *this),
       handover_(context_, output_, operations_, servers_, peers_, slots_),
       router_(context_, output_, counters_, operations_, timers_, peers_, slots_, handover_, *this),
+      transactions_(context_, output_, counters_, operations_, timers_, servers_, slots_, router_),
       schedule_(context_),
       ledger_(context_, slots_, schedule_),
       copy_watch_(context_, counters_, operations_, servers_, ledger_),
@@ -32,15 +33,16 @@ Coordinator::Coordinator(const Options& options)
       reconciler_(context_, counters_, operations_, timers_, servers_, copy_watch_, suspects_,
                   proposer_),
       checker_(context_, counters_, operations_, timers_, servers_, slots_, router_, schedule_,
-               ledger_, scanner_, tombstones_, copier_, proposer_, reconciler_),
+               ledger_, scanner_, tombstones_, copier_, proposer_, reconciler_,
+               transactions_.lock_waits()),
       owner_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
-                    proposer_, reconciler_, checker_, executor_),
+                    proposer_, reconciler_, checker_, executor_, transactions_.lock_waits()),
       executor_(context_, output_, counters_, operations_, servers_, slots_, router_, ledger_,
-                copy_watch_, repairer_, proposer_, owner_reader_),
+                copy_watch_, repairer_, proposer_, owner_reader_, transactions_.lock_waits()),
       sweeper_(context_, output_, counters_, operations_, slots_, schedule_, ledger_, copy_watch_,
                scanner_, tombstones_, copier_),
       scheduler_(counters_, operations_, timers_, slots_, handover_, router_, direct_reader_,
-                 proposer_, checker_, owner_reader_),
+                 proposer_, checker_, owner_reader_, transactions_),
       dispatcher_(context_, counters_, operations_, requests_, servers_, slots_, ledger_,
                   copy_watch_, screener_, direct_reader_, copier_, sender_, proposer_,
                   owner_reader_, sweeper_) {
@@ -111,12 +113,13 @@ void Coordinator::on_time(Now now) {
   slots_.on_time();
   handover_.on_time();
   sweeper_.on_time();
+  transactions_.on_time();
   finish_event();
 }
 
 base::Instant Coordinator::next_deadline() const {
   return std::min({timers_.next_deadline(), slots_.next_deadline(), handover_.next_deadline(),
-                   schedule_.next_deadline()});
+                   schedule_.next_deadline(), transactions_.next_deadline()});
 }
 
 void Coordinator::hand_over(Now now) {
@@ -165,7 +168,10 @@ void Coordinator::on_slot_lost(uint16_t slot) {
   router_.release_waiting(slot);
 }
 
-void Coordinator::execute(Operation& operation) { executor_.start(operation); }
+void Coordinator::execute(Operation& operation) {
+  if (operation.command.is_coordinated() && transactions_.execute(operation)) return;
+  executor_.start(operation);
+}
 
 void Coordinator::on_sweep_operation_finished(const Operation& operation) {
   scanner_.on_operation_finished(operation);

@@ -56,6 +56,7 @@
 #include "proxy/replicate/sweeper.h"
 #include "proxy/replicate/timers.h"
 #include "proxy/replicate/tombstones.h"
+#include "proxy/replicate/transactions/transactions.h"
 
 namespace quorate::replicate {
 
@@ -74,7 +75,7 @@ class Coordinator final : private Operations::Listener,
   /// Returns false if the caller must wait before it submits another command.
   bool has_room() const { return operations_.count(Origin::kClient) < limits::kOperations; }
   /// Starts a client's command, which ends exactly once, in Output::ended. REQUIRES: has_room(), a
-  /// table, and a command that is not empty.
+  /// table, and a command that is not empty. A command of several keys keeps no order with others.
   void submit(OperationId id, const redis::ReplicatedCommand& command, Now now);
   /// Starts a guest: a command that was forwarded to this worker as the slot's owner. The command
   /// ends exactly once, in Output::guests_ended. `seen` is the sender's Output::Forwarded::seen.
@@ -140,6 +141,9 @@ class Coordinator final : private Operations::Listener,
   Slots slots_;
   Handover handover_;
   Router router_;
+
+  // Commands of several keys. Their steps are operations like all others.
+  Transactions transactions_;
 
   // The condition of the replicas.
   SweepSchedule schedule_;

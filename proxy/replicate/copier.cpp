@@ -122,7 +122,7 @@ Operation* Copier::check_operation() {
     fail_receivers(*operation, operation->proposal.copied_to, nullptr);
     return nullptr;
   }
-  const bool is_waited_for = is_repair && operation->key->unstarted != nullptr;
+  const bool is_waited_for = is_repair && operation->next != nullptr;
   if (!is_waited_for || copies_given_up_ == limits::kCopiesGivenUp) return operation;
   ++copies_given_up_;
   scanner_.postpone(*operation);

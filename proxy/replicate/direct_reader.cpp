@@ -140,6 +140,8 @@ void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agree
   // Only the owner expires a key, by writing a tombstone. A reader's clock must not decide.
   const bool is_present = vote.type != acceptor::Type::kNone;
   if (is_present && context_.has_expired(vote.expires_at_ms)) return leave_to_owner(operation);
+  const redis::TransactionId* holder = operation.holder_at(place);
+  if (holder != nullptr && !may_pass_lock(operation, *holder)) return leave_to_owner(operation);
   // Only the owner can give a version to an absent key (redis::Watched).
   if (!is_present && operation.command.id() == wire::RedisCommand::kWatch) {
     return leave_to_owner(operation);
@@ -155,16 +157,11 @@ void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agree
     servers_.set_next_turn(place);  // this replica is asked for the value next
     return start(operation);
   }
-  base::Version read_version = vote.version;
-  for (uint8_t i = 0; i < operation.set.count; ++i) {
-    const bool counts = (agreeing & 1u << i) != 0 && operation.votes[i].is_blank;
-    if (counts && operation.votes[i].gc_floor > read_version) {
-      read_version = operation.votes[i].gc_floor;
-    }
-  }
+  const base::Version read_version =
+      is_present ? vote.version : version_of_absent(operation, place, agreeing);
   operation.reply.clear();
   operation.command.finish_read(
-      {vote.version, vote.type, vote.expires_at_ms, {}},
+      {value_version_of(operation, place, read_version), vote.type, vote.expires_at_ms, {}},
       needs_value ? std::string_view(operation.read_reply) : std::string_view(), context_.wall_ms(),
       operation.reply);
   operation.enter<Ready>().found = {read_version, vote.expires_at_ms, is_present};

@@ -2,7 +2,7 @@
 //
 // A version that a majority reports is chosen. It is also the newest version: every write that was
 // acknowledged before the read began is on a majority, and two majorities overlap. A read that
-// finds no such agreement goes to the slot's owner.
+// finds no such agreement, or a lock, goes to the slot's owner.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,9 @@ class DirectReader {
                Requests& requests, Servers& servers, Slots& slots, Router& router);
 
   static bool can_read(const Operation& operation) {
-    return operation.caller.origin == Origin::kClient && operation.command.is_read();
+    const Origin origin = operation.caller.origin;
+    return operation.command.is_read() && !operation.command.has_several_keys() &&
+           (origin == Origin::kClient || (origin == Origin::kStep && operation.key->is_private));
   }
   void start(Operation& operation);
   void on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer);

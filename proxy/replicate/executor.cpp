@@ -15,13 +15,15 @@
 #include "proxy/replicate/servers.h"
 #include "proxy/replicate/slots.h"
 #include "proxy/replicate/sweep_ledger.h"
+#include "proxy/replicate/transactions/lock_waits.h"
+#include "proxy/replicate/transactions/step_plan.h"
 
 namespace quorate::replicate {
 
 Executor::Executor(const Context& context, Output& output, Counters& counters,
-                   Operations& operations, const Servers& servers, const Slots& slots,
-                   Router& router, SweepLedger& ledger, CopyWatch& copy_watch, Repairer& repairer,
-                   Proposer& proposer, OwnerReader& owner_reader)
+                   Operations& operations, const Servers& servers, Slots& slots, Router& router,
+                   SweepLedger& ledger, CopyWatch& copy_watch, Repairer& repairer,
+                   Proposer& proposer, OwnerReader& owner_reader, LockWaits& lock_waits)
     : context_(context),
       output_(output),
       counters_(counters),
@@ -33,13 +35,15 @@ Executor::Executor(const Context& context, Output& output, Counters& counters,
       copy_watch_(copy_watch),
       repairer_(repairer),
       proposer_(proposer),
-      owner_reader_(owner_reader) {}
+      owner_reader_(owner_reader),
+      lock_waits_(lock_waits) {}
 
 void Executor::start(Operation& operation) {
   const uint16_t slot = operation.key->slot;
   operation.attempt = {.term = slots_[slot].term};
   if (operation.command.is_read()) return owner_reader_.touch(operation);
-  if (!is_base_cached(operation) && operation.command.needs_base()) {
+  if (!is_base_cached(operation) &&
+      (operation.command.needs_base() || may_be_locked(*operation.key))) {
     return owner_reader_.touch(operation);
   }
   // Read first if the quorum seems lost: the write then fails for certain instead of ending
@@ -48,15 +52,13 @@ void Executor::start(Operation& operation) {
   make_plan(operation);
 }
 
-void Executor::reply_to_read(Operation& operation, const Vote& vote, std::string_view value) {
-  base::Version version = vote.version;
-  if (vote.type == acceptor::Type::kNone && operation.command.id() == wire::RedisCommand::kWatch) {
-    version = {operation.attempt.term, slots_.counter()};
-    absent_keys_.note_absent(operation.key->hash, version);
+void Executor::reply_to_read(Operation& operation, acceptor::Meta meta, std::string_view value) {
+  if (!meta.present() && operation.command.id() == wire::RedisCommand::kWatch) {
+    meta.version = {operation.attempt.term, slots_.counter()};
+    absent_keys_.note_absent(operation.key->hash, meta.version);
   }
   operation.reply.clear();
-  operation.command.finish_read({version, vote.type, vote.expires_at_ms, {}}, value,
-                                context_.wall_ms(), operation.reply);
+  operation.command.finish_read(meta, value, context_.wall_ms(), operation.reply);
   if (!operation.caller.is_answered) operations_.succeed(operation);
   operations_.finish(operation);
 }
@@ -69,11 +71,18 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
                          absent_keys_.is_absent_since(key.hash, watched->version);
   }
   const bool needs_base = operation.command.needs_base();
-  if (needs_base && base.present() && context_.has_expired(base.expires_at_ms)) {
+  const redis::TransactionId* holder = base.holder();
+  const bool is_kept = holder != nullptr && !mutated(Mutation::kExpireLockedKey);
+  if (needs_base && base.present() && context_.has_expired(base.expires_at_ms) && !is_kept) {
     operation.attempt.is_plan_made = false;
     return proposer_.propose_deleted(operation, Purpose::kExpire);
   }
-  operation.command.plan(base, read_reply, context_.wall_ms(), operation.plan);
+  if (holder != nullptr && lock_waits_.blocks(operation, *holder)) return;
+  if (operation.command.is_coordinated()) [[unlikely]] {
+    plan_step(operation.command, base, read_reply, operation.plan);
+  } else {
+    operation.command.plan(base, read_reply, context_.wall_ms(), operation.plan);
+  }
   operation.attempt.is_plan_made = true;
   switch (operation.plan.kind) {
     case redis::Plan::Kind::kReply:
@@ -88,9 +97,7 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
     case redis::Plan::Kind::kRead: return owner_reader_.touch(operation);
     case redis::Plan::Kind::kFull:
       operation.state.form = operation.plan.form;
-      operation.state.type = operation.plan.form == acceptor::Form::kString
-                                 ? acceptor::Type::kString
-                                 : acceptor::Type::kNone;
+      operation.state.type = operation.plan.type;
       operation.state.expires_at_ms = operation.plan.expires_at_ms;
       operation.state.recorded.clear();
       operation.state.payload.assign(operation.plan.payload);
@@ -111,6 +118,8 @@ void Executor::on_chosen(Operation& operation) {
     key.base = operation.result;
     key.known_term = operation.attempt.term;
     key.is_known = true;
+    const bool is_locked = key.base.holder() != nullptr && !mutated(Mutation::kLockedNamesNotKept);
+    slots_.locked_keys().note(key.slot, key.name, is_locked);
   } else {
     key.is_known = false;
   }
@@ -171,6 +180,11 @@ bool Executor::is_base_cached(const Operation& operation) {
   const Key& key = *operation.key;
   return key.is_known &&
          (key.known_term == operation.attempt.term || mutated(Mutation::kKeepCache));
+}
+
+bool Executor::may_be_locked(const Key& key) const {
+  return slots_.locked_keys().contains(key.slot, key.name) &&
+         !mutated(Mutation::kBlindWriteIgnoresLocks);
 }
 
 void Executor::touch_torn(Operation& operation) {

@@ -15,6 +15,7 @@
 namespace quorate::replicate {
 
 class CopyWatch;
+class LockWaits;
 class Operations;
 class OwnerReader;
 class Proposer;
@@ -27,14 +28,14 @@ class SweepLedger;
 class Executor {
  public:
   Executor(const Context& context, Output& output, Counters& counters, Operations& operations,
-           const Servers& servers, const Slots& slots, Router& router, SweepLedger& ledger,
-           CopyWatch& copy_watch, Repairer& repairer, Proposer& proposer,
-           OwnerReader& owner_reader);
+           const Servers& servers, Slots& slots, Router& router, SweepLedger& ledger,
+           CopyWatch& copy_watch, Repairer& repairer, Proposer& proposer, OwnerReader& owner_reader,
+           LockWaits& lock_waits);
 
   /// REQUIRES: the operation is first in its key's queue, and this worker owns the slot.
   void start(Operation& operation);
-  /// Replies to a read. `vote` and `value` are the state on which a quorum agrees.
-  void reply_to_read(Operation& operation, const Vote& vote, std::string_view value);
+  /// Replies to a read. A quorum agrees on `meta` and `value`; the version is that of the value.
+  void reply_to_read(Operation& operation, acceptor::Meta meta, std::string_view value);
   /// Plans a write on the key's cached state, and starts the plan. `read_reply` is the result of
   /// the read that the previous plan asked for.
   void make_plan(Operation& operation, std::string_view read_reply = {});
@@ -49,6 +50,7 @@ class Executor {
 
  private:
   static bool is_base_cached(const Operation& operation);
+  bool may_be_locked(const Key& key) const;
   void touch_torn(Operation& operation);
 
   const Context& context_;
@@ -56,13 +58,14 @@ class Executor {
   Counters& counters_;
   Operations& operations_;
   const Servers& servers_;
-  const Slots& slots_;
+  Slots& slots_;
   Router& router_;
   SweepLedger& ledger_;
   CopyWatch& copy_watch_;
   Repairer& repairer_;
   Proposer& proposer_;
   OwnerReader& owner_reader_;
+  LockWaits& lock_waits_;
 
   AbsentKeys absent_keys_;
 };

@@ -15,6 +15,7 @@
 #include "proxy/replicate/sweep_schedule.h"
 #include "proxy/replicate/timers.h"
 #include "proxy/replicate/tombstones.h"
+#include "proxy/replicate/transactions/lock_waits.h"
 
 namespace quorate::replicate {
 
@@ -22,7 +23,7 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
                        Timers& timers, const Servers& servers, const Slots& slots, Router& router,
                        SweepSchedule& schedule, const SweepLedger& ledger, Scanner& scanner,
                        Tombstones& tombstones, const Copier& copier, Proposer& proposer,
-                       Reconciler& reconciler)
+                       Reconciler& reconciler, LockWaits& lock_waits)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -36,7 +37,8 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
       tombstones_(tombstones),
       copier_(copier),
       proposer_(proposer),
-      reconciler_(reconciler) {}
+      reconciler_(reconciler),
+      lock_waits_(lock_waits) {}
 
 void KeyChecker::start(Operation& operation) {
   if (!ledger_.in_pass(operation.key->slot)) return operations_.finish(operation);
@@ -75,8 +77,10 @@ void KeyChecker::judge(Operation& operation) {
   const auto place = static_cast<uint8_t>(newest);
   const PlaceMask in_sync = agreeing_with(operation, place, false);
   const Vote& vote = operation.votes[place];
+  const bool is_kept =
+      operation.holder_at(place) != nullptr && !mutated(Mutation::kExpireLockedKey);
   const bool has_expired =
-      vote.type != acceptor::Type::kNone && context_.has_expired(vote.expires_at_ms);
+      vote.type != acceptor::Type::kNone && context_.has_expired(vote.expires_at_ms) && !is_kept;
   const bool all_agree = (read & ~in_sync) == 0 && operation.set.is_write_quorum(in_sync) &&
                          !operation.attempt.damage.is_suspected;
   if (all_agree && !has_expired) return conclude(operation, place, in_sync);
@@ -100,8 +104,12 @@ void KeyChecker::conclude(Operation& operation, uint8_t newest, PlaceMask in_syn
   const Vote& vote = operation.votes[newest];
   operation.check.in_sync = in_sync;
   scanner_.note_checked(operation.key->name, vote.version);
-  if (vote.type != acceptor::Type::kNone) {
+  if (const redis::TransactionId* holder = operation.holder_at(newest)) {
+    lock_waits_.ask_about(operation.key->name, *holder);
+    schedule_.want_pass_soon();  // the home may have to settle the lane first
+  } else if (vote.type != acceptor::Type::kNone) {
     schedule_.expect_expiry(vote.expires_at_ms);
+    lock_waits_.ask_about_record(operation.key->name);
   } else {
     tombstones_.add(*operation.key, vote.version);
   }

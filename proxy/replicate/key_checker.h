@@ -13,6 +13,7 @@
 namespace quorate::replicate {
 
 class Copier;
+class LockWaits;
 class Operations;
 class Proposer;
 class Reconciler;
@@ -30,7 +31,8 @@ class KeyChecker {
   KeyChecker(const Context& context, Counters& counters, Operations& operations, Timers& timers,
              const Servers& servers, const Slots& slots, Router& router, SweepSchedule& schedule,
              const SweepLedger& ledger, Scanner& scanner, Tombstones& tombstones,
-             const Copier& copier, Proposer& proposer, Reconciler& reconciler);
+             const Copier& copier, Proposer& proposer, Reconciler& reconciler,
+             LockWaits& lock_waits);
 
   void start(Operation& operation);
   /// Decides the next step after a vote has changed.
@@ -53,6 +55,7 @@ class KeyChecker {
   const Copier& copier_;
   Proposer& proposer_;
   Reconciler& reconciler_;
+  LockWaits& lock_waits_;
 };
 
 }  // namespace quorate::replicate

@@ -25,6 +25,22 @@ Key& KeyTable::use(std::string_view name, uint64_t hash, uint16_t slot) {
     return *key;
   }
   if (size_ >= buckets_.size()) grow();
+  Key& key = make(name, slot);
+  key.hash = hash;
+  Key*& bucket = buckets_[hash & (buckets_.size() - 1)];
+  key.chain = bucket;
+  bucket = &key;
+  ++size_;
+  return key;
+}
+
+Key& KeyTable::make_private(std::string_view name, uint16_t slot) {
+  Key& key = make(name, slot);
+  key.is_private = true;
+  return key;
+}
+
+Key& KeyTable::make(std::string_view name, uint16_t slot) {
   if (free_ == nullptr) {
     memory_.push_back(std::make_unique<Key>());
     free_ = memory_.back().get();
@@ -32,16 +48,12 @@ Key& KeyTable::use(std::string_view name, uint64_t hash, uint16_t slot) {
   Key& key = *free_;
   free_ = key.chain;
   key.name.assign(name);
-  key.hash = hash;
   key.slot = slot;
   key.is_known = false;
   key.is_exclusive = false;
+  key.is_private = false;
   key.newest_read = {};
   key.first = key.last = key.unstarted = nullptr;
-  Key*& bucket = buckets_[hash & (buckets_.size() - 1)];
-  key.chain = bucket;
-  bucket = &key;
-  ++size_;
   return key;
 }
 
@@ -72,13 +84,15 @@ void KeyTable::unlink_idle(Key& key) {
 }
 
 void KeyTable::remove(Key& key) {
-  Key** link = &buckets_[key.hash & (buckets_.size() - 1)];
-  while (*link != &key) link = &(*link)->chain;
-  *link = key.chain;
+  if (!key.is_private) {
+    Key** link = &buckets_[key.hash & (buckets_.size() - 1)];
+    while (*link != &key) link = &(*link)->chain;
+    *link = key.chain;
+    --size_;
+  }
   if (key.name.capacity() > kKeptNameBytes) base::release(key.name);
   key.chain = free_;
   free_ = &key;
-  --size_;
 }
 
 void KeyTable::grow() {

@@ -22,6 +22,7 @@ struct Key {
   uint16_t slot = 0;
   bool is_known = false;      ///< `base` is the newest chosen state under `known_term`
   bool is_exclusive = false;  ///< `first` is running and is not a direct read
+  bool is_private = false;    ///< see KeyTable::make_private()
   bool is_woken = false;      ///< see Operations::wake()
   base::Term known_term;
   redis::BaseState base;
@@ -46,12 +47,15 @@ class KeyTable {
 
   /// Returns the key, which is created or taken out of the LRU list if necessary.
   Key& use(std::string_view name, uint64_t hash, uint16_t slot);
+  /// Returns a key that is not in the table, so that its queue is apart from that of its name.
+  Key& make_private(std::string_view name, uint16_t slot);
   /// Releases a key without operations. The key stays cached if its state is known and its name is
   /// short.
   void rest(Key& key);
   uint32_t size() const { return size_; }
 
  private:
+  Key& make(std::string_view name, uint16_t slot);
   void unlink_idle(Key& key);
   void remove(Key& key);
   void grow();

@@ -63,6 +63,24 @@ inline constexpr uint32_t kPartElements = 300;
 /// This many copies in a row may yield to a client's write. The next copy runs to its end.
 inline constexpr uint32_t kCopiesGivenUp = 3;
 
+// ---- Transactions.
+
+/// The number of record keys, and so the most transactions that run at a time. It is part of the
+/// format: an id names its lane modulo this number.
+inline constexpr uint16_t kLanes = 256;
+/// No further transaction begins once the running ones have this many arguments together.
+inline constexpr size_t kTransactionWeight = 32'768;
+/// The most bytes of replies that one transaction collects; less if memory is limited.
+inline constexpr size_t kTransactionReplyBytes = size_t{512} << 20;
+/// An attempt is given up if none of its steps ends for this time. The time doubles with each
+/// attempt, at most kLargestPatienceShift times.
+inline constexpr base::Duration kLockPatience = std::chrono::milliseconds(200);
+inline constexpr uint32_t kLargestPatienceShift = 3;
+/// The longest pause between two questions about one lock.
+inline constexpr base::Duration kLongestAskPause = std::chrono::milliseconds(100);
+/// A worker asks about no lock while it runs this many steps.
+inline constexpr uint32_t kStepsWithAsks = 131'072;
+
 // ---- Lists of keys.
 
 /// The approximate maximum of keys in one SCAN reply.

@@ -8,6 +8,7 @@
 #include "consensus/base/text.h"
 #include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/hash.h"
+#include "consensus/cluster/record_keys.h"
 #include "proxy/replicate/limits.h"
 
 namespace quorate::replicate {
@@ -203,7 +204,7 @@ void Listing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
 
 bool Listing::wants(std::string_view key, const acceptor::Meta& meta) {
   if (!meta.present() || (meta.expires_at_ms != 0 && meta.expires_at_ms <= now_ms_)) return false;
-  if (cluster::is_canary_key(key)) return false;
+  if (cluster::is_canary_key(key) || cluster::is_record_key(key)) return false;
   if (wanted_.type && meta.type != *wanted_.type) return false;
   glob_.grant_for(key);
   return !wanted_.pattern || glob_.matches(*wanted_.pattern, key);

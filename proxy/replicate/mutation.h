@@ -54,6 +54,27 @@ enum class Mutation : uint8_t {
   kForgetWithoutFloor,  // M10
   kFloorBeforeDrained,  // M12: an open proposal may be below the floor
   kEndMoveBeforeComplete,
+  // Transactions.
+  kCommitUnderAnyTerm,
+  kSettleWithoutWriting,
+  kOutcomeBeforeSettling,
+  kOutcomeByDeposedHome,
+  kEndAnyLock,
+  kReconcileDropsLock,
+  kLockTakenForGranted,
+  kUnknownCommitIsFailed,
+  kReleaseBeforeConfirmed,
+  kReadIgnoresLock,
+  kLookIgnoresLock,
+  kBreakLockWithoutAsking,
+  kBlindWriteIgnoresLocks,
+  kLockedNamesNotKept,
+  kInstallIgnoresLockedNames,
+  kNoSecondLook,
+  kSecondLookNotCompared,
+  kExpireLockedKey,
+  kStepsWaitInQueue,
+  kPublishBeforeCommit,
   // The acceptor (in the simulator's model).
   kNoFloorCheck,        // M2
   kNoBaseCheck,         // M3

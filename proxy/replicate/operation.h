@@ -30,11 +30,12 @@ enum class Origin : uint8_t {
   kClient,
   kGuest,  ///< another worker or proxy has forwarded the command
   kSweep,  ///< a sweep checks the key; no client waits for a reply
+  kStep,   ///< a transaction of this worker needs the step (transactions/steps.h)
 };
 
 struct Operation {
   struct Caller {
-    uint64_t id = 0;  ///< an OperationId or a GuestId
+    uint64_t id = 0;  ///< an OperationId, a GuestId or a Ticket
     Origin origin = Origin::kClient;
     bool is_answered = false;
   };
@@ -89,6 +90,7 @@ struct Operation {
   // These buffers keep their memory. A stage fills a buffer before it reads the buffer.
   ReplicaSet set;
   std::array<Vote, kMaxPlaces> votes;
+  std::array<redis::Mark, kMaxPlaces> marks;  ///< see Vote::has_mark
   redis::ReplicatedCommand command;
   redis::Plan plan;
   StateCopy state;
@@ -130,6 +132,11 @@ struct Operation {
 
   OperationRef ref() const { return {index, generation}; }
   bool is_sweep() const { return caller.origin == Origin::kSweep; }
+
+  /// Returns the transaction whose lock the replica has reported, or nullptr.
+  const redis::TransactionId* holder_at(uint8_t place) const {
+    return votes[place].has_mark && marks[place].is_lock() ? &marks[place].holder : nullptr;
+  }
 
   PlaceMask voted(Vote::Kind kind) const {
     unsigned mask = 0;

@@ -11,6 +11,25 @@
 
 namespace quorate::replicate {
 
+namespace {
+
+/// Returns nullptr if `test` holds for none of the steps that wait directly behind the key's first
+/// operation. Otherwise takes the first such step out of the queue.
+template <class Test>
+Operation* take_waiting_step(Key& key, Test test) {
+  for (Operation* before = key.first; before->next != key.unstarted; before = before->next) {
+    Operation& step = *before->next;
+    if (!step.command.step().passes_queue()) break;
+    if (!step.is<Inconclusive>() || !test(step.command.step())) continue;
+    before->next = step.next;
+    if (key.last == &step) key.last = before;
+    return &step;
+  }
+  return nullptr;
+}
+
+}  // namespace
+
 Operations::Operations(const Context& context, Output& output, Counters& counters,
                        Listener& listener)
     : context_(context),
@@ -32,7 +51,10 @@ Operation& Operations::add(Origin origin, uint64_t id, const redis::ReplicatedCo
   if (++operation.generation == 0) operation.generation = 1;
   operation.begin(origin, id, command);
   ++counts_[static_cast<size_t>(origin)];
-  enqueue(operation);
+  const std::string_view name = operation.command.key();
+  enqueue(operation, command.is_coordinated()
+                         ? keys_.make_private(name, context_.table().slot_of(name))
+                         : key_of(name));
   return operation;
 }
 
@@ -66,6 +88,8 @@ void Operations::answer(Operation& operation, End end) {
   ASSERT(!operation.caller.is_answered);
   ASSERT(!reply.empty());
   operation.caller.is_answered = true;
+  if (operation.caller.origin == Origin::kStep) [[unlikely]]
+    return step_results_.push_back({&operation, end, reply});
   if (end == End::kFailed) ++counters_.failed_ends;
   if (end == End::kUnknown) ++counters_.unknown_ends;
   if (operation.caller.origin == Origin::kClient) {
@@ -79,7 +103,8 @@ void Operations::succeed(Operation& operation) { answer(operation, End::kSucceed
 
 void Operations::succeed_direct_read(Operation& operation) {
   answer(operation, End::kSucceeded);
-  output_.ended.back().found = operation.as<Ready>().found;
+  if (operation.caller.origin == Origin::kClient)
+    output_.ended.back().found = operation.as<Ready>().found;
 }
 
 void Operations::fail(Operation& operation, std::string_view why) {
@@ -101,6 +126,12 @@ void Operations::finish(Operation& operation) {
   if (operation.is_sweep()) listener_.on_sweep_operation_finished(operation);
   operation.enter<Ready>();
   wake(*operation.key);
+}
+
+void Operations::end_with(Operation& operation, End end, std::string_view reply) {
+  operation.reply.assign(reply);
+  answer(operation, end);
+  finish(operation);
 }
 
 void Operations::recycle() {
@@ -131,6 +162,45 @@ void Operations::wake(Key& key) {
   if (key.is_woken) return;
   key.is_woken = true;
   woken_keys_.push_back(&key);
+}
+
+void Operations::join_queue(Operation& step) {
+  set_executing(step, false);
+  Key& alone = *step.key;
+  alone.first = alone.last = nullptr;
+  wake(alone);
+  Key& key = key_of(step.command.key());
+  step.enter<Queued>();
+  if (!step.command.step().passes_queue() || mutated(Mutation::kStepsWaitInQueue)) {
+    return enqueue(step, key);
+  }
+  step.enter<Inconclusive>();
+  step.key = &key;
+  Operation*& place = key.first == key.unstarted ? key.first : key.first->next;
+  step.next = std::exchange(place, &step);
+  if (step.next == nullptr) key.last = &step;
+  wake(key);
+}
+
+bool Operations::let_step_pass(Key& key) {
+  const redis::TransactionId holder = key.first->as<Blocked>().holder;
+  Operation* step =
+      take_waiting_step(key, [&](const redis::Step& one) { return one.passes_lock(holder); });
+  if (step == nullptr) return false;
+  key.first->enter<Inconclusive>();
+  key.is_exclusive = false;
+  step->next = std::exchange(key.first, step);
+  return true;
+}
+
+Operation* Operations::set_step_aside(Key& key) {
+  Operation* step = take_waiting_step(key, [](const redis::Step&) { return true; });
+  if (step == nullptr) return nullptr;
+  Key& alone = keys_.make_private(key.name, key.slot);
+  enqueue(*step, alone);
+  alone.unstarted = nullptr;
+  alone.is_exclusive = true;
+  return step;
 }
 
 void Operations::pop_front(Key& key) {
@@ -169,10 +239,12 @@ void Operations::forget_state(std::string_view name, uint16_t slot) {
   keys_.rest(key);
 }
 
-void Operations::enqueue(Operation& operation) {
-  const std::string_view name = operation.command.key();
-  Key& key = keys_.use(name, cluster::hash_of(cluster::HashKind::kXxh3, name),
-                       context_.table().slot_of(name));
+Key& Operations::key_of(std::string_view name) {
+  return keys_.use(name, cluster::hash_of(cluster::HashKind::kXxh3, name),
+                   context_.table().slot_of(name));
+}
+
+void Operations::enqueue(Operation& operation, Key& key) {
   operation.key = &key;
   operation.next = nullptr;
   if (key.last == nullptr) {

@@ -1,6 +1,9 @@
 // Operations: owns the operations in progress, queues them by key, and replies to their callers.
 // Scheduler decides when a queued operation starts.
 //
+// A command of several keys and a step begin in a private queue. Otherwise they could wait behind a
+// command that waits for their own transaction. A step joins its key's queue only at the owner.
+//
 // An operation is answered exactly once. Its memory is reused only after recycle(), because the
 // output holds views of its buffers.
 #pragma once
@@ -19,6 +22,13 @@
 #include "proxy/replicate/output.h"
 
 namespace quorate::replicate {
+
+/// The outcome of an operation of Origin::kStep. It stays valid until Operations::recycle().
+struct StepResult {
+  const Operation* step = nullptr;
+  End end{};
+  std::string_view reply;
+};
 
 class Operations {
  public:
@@ -53,13 +63,22 @@ class Operations {
   /// Sends `operation.reply` to the caller. The operation holds its key until finish().
   void answer(Operation& operation, End end);
   void succeed(Operation& operation);
-  /// Like succeed(), and reports the state that was found. REQUIRES: the caller is a client.
+  /// Like succeed(), and reports the state that was found.
   void succeed_direct_read(Operation& operation);
   /// Replies that the command was certainly not applied.
   void fail(Operation& operation, std::string_view why);
   void answer_unknown(Operation& operation);
   /// Lets the operation leave its queue when its turn comes. REQUIRES: it has been answered.
   void finish(Operation& operation);
+  /// Sends `reply` to the caller, and finishes the operation.
+  void end_with(Operation& operation, End end, std::string_view reply);
+  bool has_step_results() const { return !step_results_.empty(); }
+  /// Calls `visit(result)` once for each step that was answered.
+  template <class Visit>
+  void visit_step_results(Visit visit) {
+    for (size_t i = 0; i < step_results_.size(); ++i) visit(StepResult{step_results_[i]});
+    step_results_.clear();
+  }
   /// Frees the operations that have ended. REQUIRES: the output has been carried out.
   void recycle();
   bool has_any_ended() const { return !ended_.empty(); }
@@ -77,6 +96,16 @@ class Operations {
     }
     woken_keys_.clear();
   }
+  bool has_woken_keys() const { return !woken_keys_.empty(); }
+  /// Moves a step from its private queue to its key's queue: to the end, or behind the running
+  /// operation if the step passes_queue().
+  void join_queue(Operation& step);
+  /// Returns false if no step waits that may pass the lock. Otherwise makes such a step the first
+  /// in the queue. REQUIRES: the key's first operation is Blocked.
+  bool let_step_pass(Key& key);
+  /// Returns nullptr if no step waits directly behind the key's first operation. Otherwise moves
+  /// such a step to a private queue, in which it is running.
+  Operation* set_step_aside(Key& key);
   /// Ends the key's first operation. REQUIRES: that operation is Ready.
   void pop_front(Key& key);
   /// Ends the key's first unstarted operation, without waiting for the operations before it.
@@ -85,9 +114,10 @@ class Operations {
   void forget_state(std::string_view name, uint16_t slot);
 
  private:
-  using Counts = std::array<uint32_t, 3>;  // by Origin
+  using Counts = std::array<uint32_t, 4>;  // by Origin
 
-  void enqueue(Operation& operation);
+  Key& key_of(std::string_view name);
+  void enqueue(Operation& operation, Key& key);
   void end(Operation& operation);
 
   const Context& context_;
@@ -104,6 +134,7 @@ class Operations {
   size_t spare_bytes_ = 0;  // the buffers of the free operations
   KeyTable keys_{limits::kKnownKeys, context_.options().cache_bytes};
   std::vector<Key*> woken_keys_;
+  std::vector<StepResult> step_results_;
 };
 
 }  // namespace quorate::replicate

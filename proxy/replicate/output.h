@@ -128,13 +128,17 @@ struct Counters {
   uint64_t lazy_installs = 0;  ///< lagging fences raised after a takeover
   uint64_t unknown_ends = 0;
   uint64_t failed_ends = 0;
-  uint64_t sweeps = 0;          ///< completed passes
-  uint64_t keys_looked_at = 0;  ///< keys that sweeps have checked
-  uint64_t keys_mended = 0;     ///< checked keys written again because a replica differed
-  uint64_t failed_copies = 0;   ///< errors from servers while a sweep repaired a key
-  uint64_t lost_keys = 0;       ///< keys whose newest value had no whole copy
-  uint64_t forgotten = 0;       ///< tombstones dropped, counted per replica
-  uint64_t purged = 0;          ///< keys dropped from servers that no longer hold their slot
+  uint64_t transactions = 0;            ///< commands of several keys that this worker has committed
+  uint64_t attempts_given_up = 0;       ///< attempts of such commands that had to begin again
+  uint64_t recovered_transactions = 0;  ///< records that an earlier term had left
+  uint64_t lock_waits = 0;              ///< operations that have met a transaction's lock
+  uint64_t sweeps = 0;                  ///< completed passes
+  uint64_t keys_looked_at = 0;          ///< keys that sweeps have checked
+  uint64_t keys_mended = 0;             ///< checked keys written again because a replica differed
+  uint64_t failed_copies = 0;           ///< errors from servers while a sweep repaired a key
+  uint64_t lost_keys = 0;               ///< keys whose newest value had no whole copy
+  uint64_t forgotten = 0;               ///< tombstones dropped, counted per replica
+  uint64_t purged = 0;  ///< keys dropped from servers that no longer hold their slot
 };
 
 /// An answer that no correct server can give.

@@ -16,13 +16,14 @@
 #include "proxy/replicate/servers.h"
 #include "proxy/replicate/slots.h"
 #include "proxy/replicate/timers.h"
+#include "proxy/replicate/transactions/lock_waits.h"
 
 namespace quorate::replicate {
 
 OwnerReader::OwnerReader(const Context& context, Counters& counters, Operations& operations,
                          Timers& timers, Requests& requests, Servers& servers, Slots& slots,
                          Proposer& proposer, Reconciler& reconciler, KeyChecker& checker,
-                         Executor& executor)
+                         Executor& executor, LockWaits& lock_waits)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -33,7 +34,8 @@ OwnerReader::OwnerReader(const Context& context, Counters& counters, Operations&
       proposer_(proposer),
       reconciler_(reconciler),
       checker_(checker),
-      executor_(executor) {}
+      executor_(executor),
+      lock_waits_(lock_waits) {}
 
 void OwnerReader::touch(Operation& operation, int preferred) {
   ReadRound& round = operation.enter<Touching>().round;
@@ -152,6 +154,11 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
   const Vote& vote = operation.votes[place];
   const bool is_present = vote.type != acceptor::Type::kNone;
   Key& key = *operation.key;
+  const redis::TransactionId* holder = operation.holder_at(place);
+  slots_.locked_keys().note(key.slot, key.name, holder != nullptr);
+  const bool is_kept = holder != nullptr && !mutated(Mutation::kExpireLockedKey);
+  const bool has_expired = is_present && context_.has_expired(vote.expires_at_ms) && !is_kept;
+  if (holder != nullptr && !has_expired && lock_waits_.blocks(operation, *holder)) return;
   const bool wants_value =
       operation.command.is_read() ||
       (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead);
@@ -172,11 +179,12 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
       if ((agreeing & 1u << i) == 0) continue;
       key.base.gc_floor = std::max(key.base.gc_floor, operation.votes[i].gc_floor);
     }
+    if (vote.has_mark) key.base.mark = operation.marks[place];
     key.is_known = true;
     key.known_term = operation.attempt.term;
   }
   operation.attempt.has_touched = true;
-  if (is_present && context_.has_expired(vote.expires_at_ms) && !mutated(Mutation::kServeExpired)) {
+  if (has_expired && !mutated(Mutation::kServeExpired)) {
     if (!mutated(Mutation::kExpireWithoutCommit)) {
       return proposer_.propose_deleted(operation, Purpose::kExpire);
     }
@@ -190,7 +198,11 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
   if (lacks_value) return touch(operation, place);
   const std::string_view value = operation.read_reply;
   if (operation.command.is_read()) {
-    return executor_.reply_to_read(operation, vote, has_value ? value : std::string_view());
+    const base::Version version =
+        is_present ? vote.version : version_of_absent(operation, place, agreeing);
+    return executor_.reply_to_read(
+        operation, {value_version_of(operation, place, version), vote.type, vote.expires_at_ms, {}},
+        has_value ? value : std::string_view());
   }
   const bool has_read = operation.attempt.is_plan_made && operation.round().has_value;
   executor_.make_plan(operation, has_read ? value : std::string_view());

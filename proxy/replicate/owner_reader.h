@@ -17,6 +17,7 @@ namespace quorate::replicate {
 
 class Executor;
 class KeyChecker;
+class LockWaits;
 class Operations;
 class Proposer;
 class Reconciler;
@@ -29,7 +30,8 @@ class OwnerReader {
  public:
   OwnerReader(const Context& context, Counters& counters, Operations& operations, Timers& timers,
               Requests& requests, Servers& servers, Slots& slots, Proposer& proposer,
-              Reconciler& reconciler, KeyChecker& checker, Executor& executor);
+              Reconciler& reconciler, KeyChecker& checker, Executor& executor,
+              LockWaits& lock_waits);
 
   /// Reads all replicas. `preferred` is the replica to ask for the value, or -1 for any replica.
   void touch(Operation& operation, int preferred = -1);
@@ -57,6 +59,7 @@ class OwnerReader {
   Reconciler& reconciler_;
   KeyChecker& checker_;
   Executor& executor_;
+  LockWaits& lock_waits_;
 };
 
 }  // namespace quorate::replicate

@@ -32,9 +32,12 @@ void ProposalSender::send(Operation& operation, uint8_t place) {
   if (whole) {
     const StateCopy& state = operation.state;
     if (state.form == acceptor::Form::kParts) return copier_.send(operation, place);
-    return requests_.ask_vote(operation, place,
-                              acceptor::Full{proposal.version, state.form, state.type,
-                                             state.expires_at_ms, state.recorded, state.payload});
+    const bool is_about_lock =
+        operation.result.holder() != nullptr || operation.command.step().ends_lock();
+    return requests_.ask_vote(
+        operation, place,
+        acceptor::Full{proposal.version, state.form, state.type, state.expires_at_ms,
+                       state.recorded, state.payload, is_about_lock});
   }
   const redis::Plan& plan = operation.plan;
   acceptor::Delta delta;
@@ -43,6 +46,7 @@ void ProposalSender::send(Operation& operation, uint8_t place) {
   if (proposal.kind == Proposal::Kind::kRenewal) {
     delta.expires_at_ms = operation.state.expires_at_ms;
     delta.body = acceptor::Body::kNothing;
+    if (redis::looks_like_mark(operation.state.recorded)) delta.mark = operation.state.recorded;
     return requests_.ask_vote(operation, place, delta);
   }
   delta.expires_at_ms = plan.expires_at_ms;
@@ -51,7 +55,9 @@ void ProposalSender::send(Operation& operation, uint8_t place) {
   delta.arguments = plan.arguments;
   delta.argument_count = plan.argument_count;
   delta.shown_keys = plan.shown_keys;
-  delta.now_us = context_.wall_us();
+  delta.mark = plan.mark;
+  const auto commit_us = static_cast<int64_t>(operation.command.step().time_us);
+  delta.now_us = commit_us != 0 ? commit_us : context_.wall_us();
   if (plan.kind == redis::Plan::Kind::kState) delta.largest_whole = largest_whole();
   requests_.ask_vote(operation, place, delta);
 }

@@ -63,11 +63,11 @@ Proposer::Proposer(const Context& context, Counters& counters, Operations& opera
       repairer_(repairer),
       executor_(executor) {}
 
-void Proposer::propose_deleted(Operation& operation, Purpose purpose) {
+void Proposer::propose_deleted(Operation& operation, Purpose purpose, std::string_view mark) {
   operation.state.form = acceptor::Form::kDeleted;
   operation.state.type = acceptor::Type::kNone;
   operation.state.expires_at_ms = 0;
-  operation.state.recorded.clear();
+  operation.state.recorded.assign(mark);
   operation.state.payload.clear();
   if (purpose == Purpose::kExpire) ++counters_.expiries;
   propose_full(operation, purpose);
@@ -78,6 +78,7 @@ void Proposer::propose_full(Operation& operation, Purpose purpose) {
   proposal.kind = Proposal::Kind::kState;
   proposal.is_state_known = true;
   operation.result = {{}, operation.state.type, operation.state.expires_at_ms};
+  operation.result.mark = redis::mark_of(operation.state.recorded);
   begin_proposal(operation, purpose);
   operation.result.version = proposal.version;
   for (uint8_t i = 0; i < operation.set.count; ++i) sender_.send(operation, i);
@@ -291,6 +292,7 @@ void Proposer::on_accepted(Operation& operation, uint8_t place, const acceptor::
   // The answer to a whole state contains no meta.
   if (proposal.kind != Proposal::Kind::kState && answer.meta.version == proposal.version) {
     operation.result = {proposal.version, answer.meta.type, answer.meta.expires_at_ms};
+    operation.result.mark = redis::mark_of(answer.meta.reply);
   }
   if (operation.is<Repairing>() || !proposes_the_command(operation) || proposal.has_reply ||
       operation.caller.is_answered) {

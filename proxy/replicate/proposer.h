@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "consensus/base/version.h"
 #include "proxy/replicate/context.h"
@@ -31,7 +32,8 @@ class Proposer {
   Proposer(const Context& context, Counters& counters, Operations& operations, Timers& timers,
            Slots& slots, ProposalSender& sender, Repairer& repairer, Executor& executor);
 
-  void propose_deleted(Operation& operation, Purpose purpose);
+  /// `mark` is what the tombstone records (backends/redis/lock_mark.h).
+  void propose_deleted(Operation& operation, Purpose purpose, std::string_view mark = {});
   /// Proposes `operation.state`.
   void propose_full(Operation& operation, Purpose purpose);
   /// Proposes the state of `base` under a new version. `behind`: replicas known to lack that state.

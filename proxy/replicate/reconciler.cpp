@@ -5,8 +5,10 @@
 #include <cstdint>
 
 #include "consensus/base/version.h"
+#include "proxy/replicate/agreement.h"
 #include "proxy/replicate/copy_watch.h"
 #include "proxy/replicate/key_table.h"
+#include "proxy/replicate/mutation.h"
 #include "proxy/replicate/newest.h"
 #include "proxy/replicate/operations.h"
 #include "proxy/replicate/proposer.h"
@@ -48,8 +50,9 @@ void Reconciler::reconcile(Operation& operation) {
   }
   ++counters_.settlements;
   const Vote vote = operation.votes[newest.place];
+  const std::string mark = mark_to_keep(operation, newest.place);
   if (vote.type == acceptor::Type::kNone) {
-    return proposer_.propose_deleted(operation, Purpose::kReconcile);
+    return proposer_.propose_deleted(operation, Purpose::kReconcile, mark);
   }
   unsigned behind = 0;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
@@ -57,8 +60,19 @@ void Reconciler::reconcile(Operation& operation) {
     if (other.kind == Vote::Kind::kRead && !hold_the_same(other, vote)) behind |= 1u << i;
   }
   operation.state.expires_at_ms = vote.expires_at_ms;
+  operation.state.recorded = mark;
   proposer_.propose_renewal(operation, vote.version, static_cast<PlaceMask>(behind),
                             Purpose::kReconcile);
+}
+
+std::string Reconciler::mark_to_keep(const Operation& operation, uint8_t newest) const {
+  const Vote& vote = operation.votes[newest];
+  if (operation.holder_at(newest) != nullptr && !mutated(Mutation::kReconcileDropsLock)) {
+    return to_text(operation.marks[newest]);
+  }
+  // An older owner would compare the new version with the value's, and refuse every EXEC.
+  if (vote.type == acceptor::Type::kNone || !context_.table().has_transactions()) return {};
+  return to_text(redis::Mark{{}, value_version_of(operation, newest, vote.version)});
 }
 
 bool Reconciler::pass_over_torn(Operation& operation) {
@@ -96,6 +110,7 @@ bool Reconciler::pass_over_torn(Operation& operation) {
     if (!is_torn(i)) continue;
     Vote& vote = operation.votes[i];  // treat the replica as if it never had the key
     vote.is_blank = true;
+    vote.has_mark = false;
     vote.type = acceptor::Type::kNone;
     vote.version = vote.gc_floor = {};
   }

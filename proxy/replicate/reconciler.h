@@ -13,6 +13,9 @@
 // In the last two cases the newest value is lost. The loss is counted, and the key is reported.
 #pragma once
 
+#include <cstdint>
+#include <string>
+
 #include "proxy/replicate/context.h"
 #include "proxy/replicate/operation.h"
 #include "proxy/replicate/output.h"
@@ -38,6 +41,8 @@ class Reconciler {
   void reconcile(Operation& operation);
 
  private:
+  /// Returns the mark that the new version records, or "".
+  std::string mark_to_keep(const Operation& operation, uint8_t newest) const;
   /// Returns true if reconciling can go on. The torn replicas then count as blank.
   bool pass_over_torn(Operation& operation);
   void wait_for_whole_copy(Operation& operation, PlaceMask torn);

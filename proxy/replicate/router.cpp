@@ -11,6 +11,14 @@
 
 namespace quorate::replicate {
 
+namespace {
+
+bool is_bound_to_term(const Operation& operation) {
+  return operation.command.step().is_bound_to_term();
+}
+
+}  // namespace
+
 Router::Router(const Context& context, Output& output, Counters& counters, Operations& operations,
                Timers& timers, Peers& peers, Slots& slots, Handover& handover, Listener& listener)
     : context_(context),
@@ -26,6 +34,8 @@ Router::Router(const Context& context, Output& output, Counters& counters, Opera
 
 void Router::route(Operation& operation) {
   operation.enter<Routing>();
+  if (is_bound_to_term(operation)) [[unlikely]]
+    return run_under_term(operation);
   const uint16_t slot = operation.key->slot;
   const Slot& state = slots_[slot];
   cluster::SessionId to = slots_.owner_of(slot);
@@ -58,10 +68,13 @@ void Router::route_later(Operation& operation) {
 }
 
 void Router::run_here(Operation& operation) {
+  if (is_bound_to_term(operation)) [[unlikely]]
+    return run_under_term(operation);
   const uint16_t slot = operation.key->slot;
   const Slot& state = slots_[slot];
   if (state.stage == Slot::Stage::kOwned) {
-    if (context_.is_leaving()) {  // the slot's next owner executes the command
+    // The slot's next owner executes the command. But the hand-over may be waiting for a step.
+    if (context_.is_leaving() && !operation.command.step().ends_lock()) {
       operations_.set_executing(operation, false);
       return route_later(operation);
     }
@@ -75,6 +88,17 @@ void Router::run_here(Operation& operation) {
   }
   operation.enter<WaitingForSlot>();
   waiting_[slot].push_back(operation.ref());
+}
+
+void Router::run_under_term(Operation& step) {
+  const Slot& state = slots_[step.key->slot];
+  const bool is_its_term =
+      state.term == step.command.step().transaction.term || mutated(Mutation::kCommitUnderAnyTerm);
+  if (state.stage != Slot::Stage::kOwned || !is_its_term) {
+    return operations_.end_with(step, End::kFailed, "-TRYAGAIN the term of the home has ended\r\n");
+  }
+  operations_.set_executing(step, true);
+  listener_.execute(step);
 }
 
 void Router::release_waiting(uint16_t slot) {
@@ -202,6 +226,7 @@ void Router::forward(Operation& operation, cluster::SessionId to) {
   output_.forwarded.push_back({ForwardId{uint64_t{forward_stamp_} << 32 | operation.index}, to,
                                operation.key->slot, slots_[operation.key->slot].seen,
                                &operation.command});
+  if (operation.next != operation.key->unstarted) operations_.wake(*operation.key);  // for steps
 }
 
 void Router::end_as_not_owner(Operation& operation) {

@@ -4,7 +4,7 @@
 //
 // A forward hops once: the receiver executes it or replies "not the owner", which means certainly
 // not applied. A forwarded write whose reply is lost ends as unknown and is never sent again. A
-// read may be sent again.
+// read may be sent again. A step on a transaction's record is never forwarded.
 #pragma once
 
 #include <cstdint>
@@ -55,6 +55,7 @@ class Router {
   void on_peer_lost(cluster::SessionId session);
 
  private:
+  void run_under_term(Operation& step);
   void forward(Operation& operation, cluster::SessionId to);
   void end_as_not_owner(Operation& operation);
   void end_lost_write(Operation& operation);

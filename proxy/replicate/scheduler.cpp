@@ -13,12 +13,14 @@
 #include "proxy/replicate/router.h"
 #include "proxy/replicate/slots.h"
 #include "proxy/replicate/timers.h"
+#include "proxy/replicate/transactions/transactions.h"
 
 namespace quorate::replicate {
 
 Scheduler::Scheduler(Counters& counters, Operations& operations, Timers& timers, const Slots& slots,
                      Handover& handover, Router& router, DirectReader& direct_reader,
-                     Proposer& proposer, KeyChecker& checker, OwnerReader& owner_reader)
+                     Proposer& proposer, KeyChecker& checker, OwnerReader& owner_reader,
+                     Transactions& transactions)
     : counters_(counters),
       operations_(operations),
       timers_(timers),
@@ -28,10 +30,16 @@ Scheduler::Scheduler(Counters& counters, Operations& operations, Timers& timers,
       direct_reader_(direct_reader),
       proposer_(proposer),
       checker_(checker),
-      owner_reader_(owner_reader) {}
+      owner_reader_(owner_reader),
+      transactions_(transactions) {}
 
 void Scheduler::run_queues() {
-  operations_.visit_woken_keys([this](Key& key) { run_queue(key); });
+  do {
+    operations_.visit_woken_keys([this](Key& key) { run_queue(key); });
+    if (!transactions_.has_work()) [[likely]]
+      return;
+    transactions_.advance();
+  } while (operations_.has_woken_keys());
 }
 
 void Scheduler::on_time() {
@@ -74,7 +82,7 @@ void Scheduler::run_queue(Key& key) {
       start_exclusive(front);
       continue;
     }
-    break;
+    if (front.next == key.unstarted || !serve_waiting_steps(key)) break;
   }
   while (key.unstarted != nullptr) {
     Operation& next = *key.unstarted;
@@ -98,8 +106,17 @@ void Scheduler::run_queue(Key& key) {
   if (again) operations_.wake(key);
 }
 
+bool Scheduler::serve_waiting_steps(Key& key) {
+  if (key.first->is<Blocked>()) return operations_.let_step_pass(key);
+  if (!key.first->is<Forwarded>()) return false;
+  // The slot has another owner now. There the first operation may be waiting for these steps.
+  while (Operation* step = operations_.set_step_aside(key)) router_.route_later(*step);
+  return false;
+}
+
 void Scheduler::start_exclusive(Operation& operation) {
   if (operation.is_sweep()) return checker_.start(operation);
+  if (operation.command.has_several_keys()) return transactions_.home().start(operation);
   router_.route(operation);
 }
 
@@ -111,6 +128,7 @@ void Scheduler::on_hedge(Operation& operation) {
 void Scheduler::on_retry(Operation& operation) {
   operation.is_retry_armed = false;
   if (operation.is<Proposing>()) return proposer_.retry(operation);
+  if (operation.is<Blocked>()) return transactions_.lock_waits().on_retry(operation);
   if (operation.is<Touching>() && !operation.is_sweep()) return router_.run_here(operation);
   if (operation.is<Touching>() || operation.is<Routing>()) start_exclusive(operation);
 }
@@ -119,7 +137,12 @@ void Scheduler::on_deadline(Operation& operation) {
   if (operation.caller.is_answered) return;
   if (operation.is<Forwarded>()) return router_.on_forward_timeout(operation);
   if (operation.is<Proposing>()) return on_proposal_deadline(operation);
-  if (operation.is<Queued>()) {
+  if (operation.is<Transacting>()) return transactions_.home().on_deadline(operation);
+  const Operation& front = *operation.key->first;
+  if (front.is<Blocked>()) {
+    operations_.fail(operation, "TRYAGAIN a transaction on this key is not finished");
+  } else if (operation.is<Queued>() ||
+             (operation.is<Inconclusive>() && operation.command.is_coordinated())) {
     operations_.fail(operation, "TRYAGAIN an earlier command on this key is not finished");
   } else if (operation.is<Routing>()) {
     operations_.fail(operation, "TRYAGAIN the slot's owner could not be reached");

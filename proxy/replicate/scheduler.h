@@ -1,7 +1,7 @@
 // Scheduler: starts an operation when its turn comes, and resumes it when a timer fires.
 //
 // The operations of a key take effect in the order of their queue. Direct reads run side by side;
-// any other operation runs alone.
+// any other operation runs alone. Only the steps of transactions may pass others.
 #pragma once
 
 #include "proxy/replicate/key_table.h"
@@ -19,12 +19,13 @@ class Proposer;
 class Router;
 class Slots;
 class Timers;
+class Transactions;
 
 class Scheduler {
  public:
   Scheduler(Counters& counters, Operations& operations, Timers& timers, const Slots& slots,
             Handover& handover, Router& router, DirectReader& direct_reader, Proposer& proposer,
-            KeyChecker& checker, OwnerReader& owner_reader);
+            KeyChecker& checker, OwnerReader& owner_reader, Transactions& transactions);
 
   /// Advances the queues that have changed. Called after every event.
   void run_queues();
@@ -32,6 +33,8 @@ class Scheduler {
 
  private:
   void run_queue(Key& key);
+  /// Returns true if a step has become the first in the queue.
+  bool serve_waiting_steps(Key& key);
   void start_exclusive(Operation& operation);
   void on_hedge(Operation& operation);
   void on_retry(Operation& operation);
@@ -48,6 +51,7 @@ class Scheduler {
   Proposer& proposer_;
   KeyChecker& checker_;
   OwnerReader& owner_reader_;
+  Transactions& transactions_;
 };
 
 }  // namespace quorate::replicate

@@ -58,6 +58,16 @@ uint32_t Servers::release_of(const ReplicaSet::Place& place) const {
   return known == releases_.end() ? UINT32_MAX : known->second;
 }
 
+std::optional<uint32_t> Servers::oldest_of_mixed_releases() const {
+  uint32_t oldest = UINT32_MAX;
+  uint32_t newest = 0;
+  for (const auto& [backend, release] : releases_) {
+    oldest = std::min(oldest, release);
+    newest = std::max(newest, release);
+  }
+  return oldest < newest ? std::optional(oldest) : std::nullopt;
+}
+
 uint8_t Servers::oldest_of(const ReplicaSet& set, PlaceMask places) const {
   ASSERT(places != 0);
   auto oldest = static_cast<uint8_t>(std::countr_zero(places));

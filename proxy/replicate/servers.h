@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "consensus/base/time.h"
@@ -38,6 +39,9 @@ class Servers {
   uint32_t release_of(const ReplicaSet::Place& place) const;
   /// Returns the place with the oldest release. REQUIRES: `places` is not empty.
   uint8_t oldest_of(const ReplicaSet& set, PlaceMask places) const;
+
+  /// Returns the oldest release of all servers, or nullopt unless their known releases differ.
+  std::optional<uint32_t> oldest_of_mixed_releases() const;
 
   /// Returns the replica to try first, modulo the size of the set. Rotating it spreads the load.
   uint32_t next_turn() { return turn_++; }

@@ -1,5 +1,6 @@
 #include "proxy/replicate/slots.h"
 
+#include "backends/wire/resp_cursor.h"
 #include "proxy/replicate/key_table.h"
 #include "proxy/replicate/limits.h"
 #include "proxy/replicate/mutation.h"
@@ -154,6 +155,7 @@ void Slots::on_install_answer(const AcceptorRequest& request, const acceptor::An
   state.asked = static_cast<PlaceMask>(state.asked & ~bit);
   if (is_applied(answer)) {
     state.installed = static_cast<PlaceMask>(state.installed | bit);
+    note_locked_keys(slot, *answer);
     if (set.is_fence_quorum(state.installed)) activate(slot);
     return;
   }
@@ -185,6 +187,7 @@ void Slots::lose(uint16_t slot) {
   if (state.stage == Slot::Stage::kOwned) ++counters_.depositions;
   if (state.stage == Slot::Stage::kInstalling) std::erase(installing_, slot);
   state.stage = Slot::Stage::kNotOurs;
+  locked_keys_.forget_slot(slot);
   state.attempts = 0;
   const cluster::SessionId by{state.seen.session};
   if (state.seen > state.term && by != context_.self() &&
@@ -295,6 +298,12 @@ void Slots::retry_installs() {
       send_installs(slot);
     }
   }
+}
+
+void Slots::note_locked_keys(uint16_t slot, const acceptor::Answer& installed) {
+  if (mutated(Mutation::kInstallIgnoresLockedNames)) return;
+  wire::RespCursor names(installed.reply);
+  for (wire::RespElement name; names.read(name);) locked_keys_.note(slot, name.text, true);
 }
 
 void Slots::activate(uint16_t slot) {

@@ -26,6 +26,7 @@
 #include "proxy/replicate/patrol.h"
 #include "proxy/replicate/replica_set.h"
 #include "proxy/replicate/requests.h"
+#include "proxy/replicate/transactions/locked_keys.h"
 
 namespace quorate::replicate {
 
@@ -76,6 +77,8 @@ class Slots {
   uint64_t counter() const { return counter_; }
   uint64_t next_counter() { return ++counter_; }
 
+  LockedKeys& locked_keys() { return locked_keys_; }
+
   /// Returns false if no new term is available. Otherwise begins to install the next term.
   bool begin_install(uint16_t slot);
   void on_install_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
@@ -103,6 +106,7 @@ class Slots {
   void send_install(uint16_t slot, const ReplicaSet::Place& place);
   void send_installs(uint16_t slot);
   void retry_installs();
+  void note_locked_keys(uint16_t slot, const acceptor::Answer& installed);
   void activate(uint16_t slot);
   /// Returns true if the group has recorded this worker, which neither holds nor takes the slot.
   bool is_vacant(uint16_t slot) const;
@@ -122,6 +126,7 @@ class Slots {
   uint64_t counter_ = 0;
   base::Random random_;
   Patrol patrol_;
+  LockedKeys locked_keys_;
 };
 
 }  // namespace quorate::replicate

@@ -5,12 +5,15 @@
 //     └─► Routing ◄───────┘
 //            ├─► Forwarded ─► Ready, or Routing again if certainly not applied
 //            └─► WaitingForSlot ─► Touching ─► Proposing ─► Repairing ─► Ready
-//                                     └─────◄─────┘ after a reconciliation or an expiry
+//                    │                │  └──◄─────┘ after a reconciliation or an expiry
+//                    │                └─► Blocked ─► Inconclusive     a transaction's lock
+//                    └─► Transacting ─► Ready, or Routing again       a command of several keys
 #pragma once
 
 #include <cstdint>
 #include <variant>
 
+#include "backends/redis/lock_mark.h"
 #include "consensus/base/time.h"
 #include "consensus/cluster/replica_table.h"
 #include "proxy/replicate/output.h"
@@ -41,7 +44,8 @@ struct Queued {};
 struct Reading {
   ReadRound round;
 };
-/// A direct read needs the owner, and waits for earlier operations on its key.
+/// The operation needs the owner, and waits for earlier operations on its key. It is a direct read
+/// without a result, a step that has passed the queue, or an operation that such a step has passed.
 struct Inconclusive {};
 /// The operation looks for the owner, or pauses before it looks again.
 struct Routing {};
@@ -65,12 +69,21 @@ struct Proposing {
 struct Repairing {
   Fetch fetch;
 };
+/// The operation waits at the owner until a transaction's lock has ended.
+struct Blocked {
+  redis::TransactionId holder;
+  base::Instant since{};
+  base::Instant asks_at{};  ///< when to ask the home next
+};
+/// This worker coordinates the command of several keys (transactions/home.h).
+struct Transacting {};
 /// The operation is complete, and leaves the queue after the operations before it.
 struct Ready {
   FoundState found;  ///< the result of a direct read
 };
 
-using OperationStage = std::variant<Unused, Queued, Reading, Inconclusive, Routing, Forwarded,
-                                    WaitingForSlot, Touching, Proposing, Repairing, Ready>;
+using OperationStage =
+    std::variant<Unused, Queued, Reading, Inconclusive, Routing, Forwarded, WaitingForSlot,
+                 Touching, Proposing, Repairing, Blocked, Transacting, Ready>;
 
 }  // namespace quorate::replicate

@@ -27,6 +27,7 @@ struct Vote {
   bool is_outstanding = false;     ///< a request is in flight
   bool may_have_accepted = false;  ///< an earlier request for this version was lost
   bool is_blank = false;           ///< the replica has neither a value nor a tombstone
+  bool has_mark = false;           ///< Operation::marks holds the mark of the replica's meta
   acceptor::Type type = acceptor::Type::kNone;
   int64_t expires_at_ms = 0;
   base::Version version;   ///< zero if the replica is blank

@@ -6,7 +6,6 @@ local count = redis.call(counts[string.sub(ARGV[7], 1, 1)], KEYS[4])
 if count == 0 or count ~= tonumber(ARGV[6]) then return {'TORN', current} end
 redis.call('UNLINK', KEYS[3])  -- first: it needs no memory, and what follows is not refused then
 redis.call('RENAME', KEYS[4], KEYS[3])
-redis.call('SET', KEYS[2], 'a' .. version .. '|' .. ARGV[7])
+write_meta('a' .. version .. '|' .. ARGV[7])
 redis.call('HDEL', KEYS[1], 'c' .. slot)
-raise_high_water()
 return {'OK'}

@@ -1,5 +1,5 @@
 -- ARGV: …, T:S, C, base, expiry, size, reply (N as it is, 2 typed by RESP2, V GET, F HGET), command…
--- Without a command only the expiry changes.
+-- Without a command only the expiry changes, and a mark to record may stand in place of the reply.
 local reply
 if #ARGV > 8 then
   if ARGV[8] == 'N' then redis.setresp(3) end
@@ -17,8 +17,10 @@ local record
 if ARGV[8] == 'V' or ARGV[8] == 'F' then
   record = ':' .. reply
 elseif #ARGV == 8 then
-  redis.call('HDEL', KEYS[1], '-')  -- there is none; but it needs no memory, and so nor does the rest
-  record = ':1'
+  record = #ARGV[8] > 1 and ARGV[8] or ':1'
+  -- There is no such field; but the write needs no memory, and so nor does the rest. A full server
+  -- refuses only a new lock, because it could not refuse the transaction later.
+  if string.sub(record, 1, 1) ~= 'L' then redis.call('HDEL', KEYS[1], '-') end
 else
   record = recorded(reply)
 end

@@ -2,7 +2,17 @@
 local t, s = numbers(floor)
 local next_t, next_s = numbers(ARGV[3])
 if next_t < t or (next_t == t and next_s < s) then return {'STALE', floor} end
-if next_t == t and next_s == s then return {'DUP', high, forgotten} end
+local function with_locked_keys(reply)
+  for _, name in ipairs(redis.call('SMEMBERS', locks)) do
+    if is_locked(redis.call('GET', '~q:m:' .. name)) then
+      reply[#reply + 1] = name
+    else
+      redis.call('SREM', locks, name)  -- put has overwritten the meta of a replica that lagged
+    end
+  end
+  return reply
+end
+if next_t == t and next_s == s then return with_locked_keys({'DUP', high, forgotten}) end
 -- The previous owner's copy is dropped first. A delete needs no memory, so a full server still
 -- installs the term. A slot without an owner could never free memory.
 if redis.call('HDEL', KEYS[1], 'c' .. slot) == 1 then redis.call('UNLINK', KEYS[2]) end
@@ -12,4 +22,4 @@ if math.floor(t / 65536) < tonumber(ARGV[4]) then
   redis.call('HDEL', KEYS[1], 'g' .. slot)
   forgotten = '0:0:0'
 end
-return {'OK', high, forgotten}
+return with_locked_keys({'OK', high, forgotten})

@@ -25,7 +25,6 @@ local function commit(expiry, record)
   local now = letters[redis.call('TYPE', KEYS[3]).ok] or '-'
   if now == '-' then expiry = '0' end
   local text = 'a' .. version .. '|' .. now .. '|' .. expiry .. '|' .. record
-  redis.call('SET', KEYS[2], text)
-  raise_high_water()
+  write_meta(text)
   return text
 end

@@ -6,7 +6,17 @@ local version = term .. ':' .. ARGV[4]
 local meta = redis.call('GET', KEYS[2])
 local refused, current = refusal(term, ARGV[4], meta, high)
 if refused then return refused end
-local function raise_high_water()
+local was_locked = is_locked(meta)
+-- The end of a lock must not be refused. This write changes nothing and needs no memory, and after
+-- it the server refuses no write of the script.
+if was_locked then redis.call('HDEL', KEYS[1], '-') end
+local function write_meta(text)
+  redis.call('SET', KEYS[2], text)
+  if is_locked(text) then
+    redis.call('SADD', locks, KEYS[3])
+  elseif was_locked then
+    redis.call('SREM', locks, KEYS[3])
+  end
   if tonumber(ARGV[4]) > tonumber(high) then
     redis.call('HSET', KEYS[1], slot, term .. '|' .. ARGV[4])
   end

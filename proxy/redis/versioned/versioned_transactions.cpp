@@ -124,10 +124,13 @@ Progress VersionedTransactions::exec(Session& session) {
     session.transaction.reset();
     return replies_.send(session, is_resp3(session) ? "_\r\n" : "*-1\r\n");
   }
-  if (transaction.watched_key) {
-    transaction.replicated->set_watched(*transaction.watched_key, transaction.watched);
+  std::vector<WatchedKey> watched;
+  if (transaction.watched_key) watched.push_back({*transaction.watched_key, transaction.watched});
+  if (const auto error =
+          transaction.replicated->end_transaction(watched, relay_.pools[session.pool].plan->name)) {
+    session.transaction.reset();
+    return replies_.refuse(session, *error);
   }
-  transaction.replicated->end_transaction();
   const Progress progress = replication_.operations().submit(session, *transaction.replicated);
   if (!progress.is_done()) return progress;
   session.transaction.reset();

@@ -104,12 +104,14 @@ uint64_t Scene::submit_transaction(uint32_t proxy,
     const auto refused = command.add_to_transaction(*wire::look_up_command(views).spec, views, "p");
     ASSERT(!refused);
   }
+  std::vector<redis::WatchedKey> keys;
   if (!watched.empty()) {
     const auto seen = redis::ReplicatedCommand::watched_version(watched.substr(3) + "\r\n");
     ASSERT(seen);
-    command.set_watched("{k}", *seen);
+    keys.push_back({"{k}", *seen});
   }
-  command.end_transaction();
+  const auto refused = command.end_transaction(keys, "p");
+  ASSERT(!refused);
   return submit(proxy, command);
 }
 
