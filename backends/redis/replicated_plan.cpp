@@ -204,6 +204,7 @@ void WritePlanner::plan_on_server() {
       out_.reply_from = reply_from(command_.id());
       if (is_waiting_pop(command_.id())) plan_pop();
       break;
+    case Kind::kStep: break;  // proxy/replicate plans it
   }
 }
 

@@ -21,6 +21,7 @@ bool contains_read(const ReplicatedCommand& command) {
   switch (command.kind()) {
     case ReplicatedCommand::Kind::kCommand: return is_readonly(command.id());
     case ReplicatedCommand::Kind::kScript: return true;
+    case ReplicatedCommand::Kind::kStep: return false;
     case ReplicatedCommand::Kind::kTransaction: break;
   }
   for (size_t at = 0; at < command.argument_count();) {
