@@ -1,12 +1,15 @@
 // Fuzzes commands of replicated pools: a client's arguments, a peer's forwarded bytes and a
 // replica's reply. The code must not throw, overflow or fail an assertion.
 //
-// An input is a command (inline, or as a peer forwards it), then "`", then a replica's answer.
+// An input is a command (as a peer forwards it, or inline; further commands join it in a
+// transaction), then "`", then a replica's answer.
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "backends/redis/replicated_command.h"
+#include "backends/redis/transactions/transaction_plan.h"
 #include "backends/wire/resp_request.h"
 #include "consensus/base/assert.h"
 
@@ -15,7 +18,31 @@ namespace acceptor = redis::acceptor;
 
 namespace {
 
+void forward_and_run(const redis::ReplicatedCommand& command, std::string_view said);
+
+/// Plays the home. Every key has the type that `said` begins with; the rest is every step's reply.
+void coordinate(const redis::ReplicatedCommand& command, std::string_view said) {
+  const auto plan = redis::TransactionPlan::of(command);
+  ASSERT(!plan->keys().empty());
+  const std::string reply(said.substr(said.empty() ? 0 : 1));
+  redis::TransactionPlan::Findings findings{.oldest_release = 700};
+  findings.states.resize(plan->keys().size(),
+                         {.type = acceptor::Type{said.empty() ? '-' : said[0]}});
+  redis::TransactionPlan::Decision decision;
+  do {
+    decision = plan->decide(findings);
+    findings.replies.resize(findings.replies.size() + decision.reads.size(), reply);
+    for (auto& task : decision.reads.empty() ? decision.changes : decision.reads) {
+      ASSERT(task.step.key() == plan->keys()[task.key].name);
+      task.step.set_transaction({{1, 1}, 1});
+      forward_and_run(task.step, reply);
+    }
+  } while (!decision.reads.empty());
+  if (decision.reply.empty()) plan->reply_to(findings, std::vector(decision.changes.size(), reply));
+}
+
 void run(const redis::ReplicatedCommand& command, std::string_view said) {
+  if (command.has_several_keys()) return coordinate(command, said);
   constexpr int64_t kNowMs = 1'700'000'000'000;
   acceptor::Expected expected;
   expected.question = acceptor::Expected::Question::kDelta;
@@ -51,14 +78,21 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   redis::ReplicatedCommand command;
   if (command.decode(asked)) run(command, said);
 
-  wire::Request request;
-  const auto status = wire::frame_request(asked.data(), asked.data() + asked.size(), {}, request);
-  if (status != wire::RequestStatus::kComplete) return 0;
-  const auto lookup = wire::look_up_command(request.arguments);
-  if (lookup.error != wire::CommandError::kNone) return 0;
-  if (!command.assign(*lookup.spec, request.arguments, "p")) forward_and_run(command, said);
-  command.begin_transaction();
-  if (!command.add_to_transaction(*lookup.spec, request.arguments, "p"))
-    forward_and_run(command, said);
+  redis::ReplicatedCommand transaction;
+  transaction.begin_transaction();
+  for (std::string_view rest = asked; !rest.empty();) {
+    wire::Request request;
+    const auto status = wire::frame_request(rest.data(), rest.data() + rest.size(), {}, request);
+    if (status != wire::RequestStatus::kComplete || request.arguments.empty()) break;
+    rest.remove_prefix(request.size);
+    const auto lookup = wire::look_up_command(request.arguments);
+    if (lookup.error != wire::CommandError::kNone) break;
+    if (std::ranges::any_of(request.arguments, [](auto word) { return word.starts_with("~q:"); }))
+      break;
+    if (!command.assign(*lookup.spec, request.arguments, "p")) forward_and_run(command, said);
+    transaction.add_to_transaction(*lookup.spec, request.arguments, "p");
+  }
+  if (!transaction.empty() && !transaction.end_transaction({}, "p"))
+    forward_and_run(transaction, said);
   return 0;
 }

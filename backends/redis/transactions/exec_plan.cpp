@@ -45,7 +45,10 @@ void ExecPlan::add_pieces(const ReplicatedCommand::Queued& queued) {
   const RedisCommand id = queued.id;
   const std::vector<std::string_view>& words = queued.arguments;
   if (id == RedisCommand::kPublish || id == RedisCommand::kSpublish) return add_message(words);
-  if (id == RedisCommand::kMset && words.size() % 2 == 0) return;
+  if (id == RedisCommand::kMset && words.size() % 2 == 0) {  // the reply is an error
+    add_key(words[1], false);
+    return;
+  }
   const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(id)];
   for (const wire::KeyPosition position : wire::KeyWalk(spec, words)) {
     const std::string_view name = words[position.index];

@@ -38,4 +38,39 @@ TEST_CASE("a forwarded command must be one that a client could have sent") {
   CHECK_FALSE(passes_check(true, {"RPUSH", "k", "v", "N1", "FLUSHALL"}, "N5", "N3"));
 }
 
+TEST_CASE("a forwarded command of several keys is checked like any other") {
+  for (const bool queued : {false, true}) {
+    CHECK(passes_check(queued, {"MSET", "a", "1", "b", "2"}));
+    CHECK_FALSE(passes_check(queued, {"MSET", "a", "1", "xq:t:0", "2"}, "xq:", "~q:"));
+    CHECK_FALSE(passes_check(queued, {"MSET", "a", "1", "b", "2"}, "MSET", "SORT"));
+  }
+  CHECK(passes_check(false, {"LMOVE", "a", "b", "LEFT", "LEFT"}));
+  CHECK_FALSE(passes_check(false, {"LMOVE", "a", "b", "LEFT", "LEFT"}, "LEFT", "DOWN"));
+}
+
+TEST_CASE("a proxy that is no home may forward only the looks of a snapshot") {
+  const auto arrives = [](const ReplicatedCommand& step, bool is_trusted) {
+    std::string bytes;
+    step.encode(bytes);
+    ReplicatedCommand forwarded;
+    return forwarded.decode(bytes) && (is_trusted || forwarded.is_allowed_to_clients());
+  };
+  const TransactionId id{{1, 1}, 256};
+  ReplicatedCommand look =
+      ReplicatedCommand::make_step(Step::Kind::kLook, std::vector<std::string_view>{"GET", "k"});
+  CHECK(arrives(look, false));
+  look.set_transaction(id);
+  for (const ReplicatedCommand& step :
+       {look, ReplicatedCommand::make_step({Step::Kind::kLock, id}, {"k"}),
+        ReplicatedCommand::make_step({Step::Kind::kUnlock, id}, {"k"}),
+        ReplicatedCommand::make_step({Step::Kind::kReplace, id}, {"k", "s", "0", "v"}),
+        ReplicatedCommand::make_step({Step::Kind::kAsk, id}, {"~q:t:0", "k"})}) {
+    CHECK(arrives(step, true));
+    CHECK_FALSE(arrives(step, false));
+  }
+  for (const Step::Kind kind : {Step::Kind::kCommit, Step::Kind::kRelease, Step::Kind::kSettle}) {
+    CHECK_FALSE(arrives(ReplicatedCommand::make_step({kind, id}, {"~q:t:0", "record"}), true));
+  }
+}
+
 }  // namespace quorate::redis
