@@ -37,7 +37,8 @@ class EffectsTest(QuorumTest):
         first, *others = [values_at(one, keys) for one in servers]
         for other in others:
             for key in keys:
-                self.assertEqual(other[key], first[key], key)
+                if (other[key][1], first[key][1]) != (None, None):  # a tombstone goes at any time
+                    self.assertEqual(other[key], first[key], key)
         for server in servers:
             with Resp(server.address) as client:
                 self.assertLess(max(client.ask_all([("PTTL", key) for key in keys])), 0)
@@ -60,8 +61,12 @@ class RandomChanges(EffectsTest):
                     if isinstance(reply, Error):
                         self.assertRegex(reply, rb"^(ERR|WRONGTYPE|NOGROUP|BUSYGROUP) (?!.*pool)")
                 self.expect_equal(servers, list(kinds))
-        # No repair has hidden a difference.
-        self.assertEqual(member.proxy.metric("quorate_replication_stale_bases_total"), 0)
+        # No repair has hidden a difference: only a forgotten tombstone may have been a stale base.
+        metrics = member.proxy.metrics()
+        stale, forgotten = [metrics[f'quorate_replication_{name}_total{{pool="p"}}']
+                            for name in ("stale_bases", "forgotten_deletes")]
+        print(f"{stale:.0f} stale bases, {forgotten:.0f} forgotten tombstones")
+        self.assertLessEqual(stale, forgotten)
 
     def test_servers_of_one_release_end_equal(self):
         self.run_changes("redis-server", "redis-server", "redis-server")
