@@ -41,6 +41,9 @@ if(QUORATE_SANITIZE)
                       -fno-omit-frame-pointer ${COMPILE_QUICKLY})
   add_link_options(-fsanitize=${QUORATE_SANITIZE})
 endif()
+if(QUORATE_SANITIZE MATCHES undefined AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  add_compile_options(-fsanitize-ignorelist=${CMAKE_SOURCE_DIR}/tests/sanitizer_ignores.txt)
+endif()
 if(QUORATE_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
@@ -99,6 +102,14 @@ function(quorate_by_folder target)
   endif()
 endfunction()
 
+# The preset "asan" is unoptimized, except for targets that take much longer to run than to optimize.
+function(quorate_optimize_under_asan target)
+  if(QUORATE_PCH AND QUORATE_SANITIZE MATCHES address)
+    target_compile_options(${target} PRIVATE -O1)
+    set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  endif()
+endfunction()
+
 # Builds a library from all sources in the given folders and their subfolders, EXCEPT one of these.
 function(quorate_library name)
   cmake_parse_arguments(PARSE_ARGV 1 library "" EXCEPT "")
@@ -123,6 +134,7 @@ embed_report_style(${CMAKE_BINARY_DIR}/proxy/drill/html/style.inc)
 
 # The pure libraries.
 quorate_library(quorate_consensus consensus/base consensus/cluster consensus/group consensus/raft)
+quorate_optimize_under_asan(quorate_consensus)
 quorate_library(quorate_backends backends/wire backends/link backends/redis
   backends/memcached)
 target_link_libraries(quorate_backends PUBLIC quorate_consensus OpenSSL::Crypto)
@@ -141,10 +153,7 @@ target_link_libraries(quorate_drill PUBLIC quorate_canary quorate_control)
 quorate_library(quorate_peer proxy/peer)
 target_link_libraries(quorate_peer PUBLIC quorate_consensus OpenSSL::Crypto)
 
-if(QUORATE_SANITIZE)
-  # The simulations spend their time here.
-  target_compile_options(quorate_consensus PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
-else()
+if(NOT QUORATE_SANITIZE)
   # The data path needs the inlining of -O3: a call can cost a tenth of a request.
   foreach(library quorate_consensus quorate_backends quorate_replicate quorate_decides
           quorate_control)
@@ -154,6 +163,7 @@ endif()
 
 # The Raft log does its I/O through an interface that the simulated disk also implements.
 quorate_library(quorate_storage consensus/storage)
+quorate_optimize_under_asan(quorate_storage)
 target_link_libraries(quorate_storage PUBLIC quorate_consensus)
 
 # The I/O layer.

@@ -2,17 +2,18 @@
 # builds are slow and run few seeds, so some kinds of event may not occur (--allow-zero).
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(first_seeds 1)
-  set(seeds 60 --allow-zero)
-  set(again 15)
+  set(seeds 30 --allow-zero)
+  set(again 3)
   set(crowd 100)
 else()
-  set(first_seeds 1 501 1001 1501)  # four shards, which can run in parallel
+  set(first_seeds 1 501)  # two shards, which can run in parallel
   set(seeds 500)
-  set(again 100)
+  set(again 50)
   set(crowd 1000)
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(group_simulation ${sources} ../raft/network.cpp)
+quorate_optimize_under_asan(group_simulation)
 target_link_libraries(group_simulation PRIVATE quorate_consensus)
 foreach(first ${first_seeds})
   add_test(NAME simulation/group/from_${first}

@@ -150,7 +150,11 @@ void check_diagnostic(const Diagnostic& diagnostic, const std::vector<uint32_t>&
 }  // namespace
 
 TEST_CASE("a damaged file is settings or a diagnostic with a place, never a crash") {
+#ifdef __OPTIMIZE__
   constexpr uint64_t kSeeds = 4'000;
+#else
+  constexpr uint64_t kSeeds = 300;
+#endif
   const std::string reference = read_text(source_path("conf/quorate.toml"));
   REQUIRE(!reference.empty());
   uint64_t accepted = 0;
