@@ -58,16 +58,21 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
   }
   table->slots_.reserve(kSlots);
   for (const SlotRun& run : pool.slots) {
+    const bool is_joint = run.phase == SlotPhase::kJoint;
+    const size_t period = size_t{pool.member_sets[run.members].count} *
+                          (is_joint ? pool.member_sets[run.next].count : 1u);
     for (uint16_t i = 0; i < run.count; ++i) {
+      if (period != 0 && i >= period) {  // the rotation repeats itself, and a copy is cheaper
+        table->slots_.push_back(table->slots_[table->slots_.size() - period]);
+        continue;
+      }
       const auto slot = static_cast<uint16_t>(run.first + i);
       SlotView& view = table->slots_.emplace_back();
       view.configuration = run.configuration;
       view.phase = run.phase;
       view.owner = run.owner;
       view.members = turned(pool.member_sets[run.members], slot, table->backends_);
-      if (run.phase == SlotPhase::kJoint) {
-        view.next = turned(pool.member_sets[run.next], slot, table->backends_);
-      }
+      if (is_joint) view.next = turned(pool.member_sets[run.next], slot, table->backends_);
     }
   }
   return table;

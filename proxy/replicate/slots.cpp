@@ -23,6 +23,13 @@ bool same_places(const ReplicaSet& a, const ReplicaSet& b) {
   return true;
 }
 
+/// Like operator==, but skips the unused places. Each new table is compared slot by slot.
+bool is_same_view(const cluster::SlotView& a, const cluster::SlotView& b) {
+  return a.configuration == b.configuration && a.phase == b.phase && a.owner == b.owner &&
+         std::ranges::equal(a.members.all(), b.members.all()) &&
+         std::ranges::equal(a.next.all(), b.next.all());
+}
+
 }  // namespace
 
 Slots::Slots(const Context& context, Output& output, Counters& counters, Requests& requests,
@@ -47,7 +54,7 @@ void Slots::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
     Slot& state = slots_[slot];
     const cluster::SlotView& view = context_.table().slot(slot);
-    if (same_backends && !is_new_session && before->slot(slot) == view) continue;
+    if (same_backends && !is_new_session && is_same_view(before->slot(slot), view)) continue;
     if (is_new_session && state.stage != Slot::Stage::kNotOurs) {
       state.owner = {};
       lose(slot);
@@ -62,6 +69,8 @@ void Slots::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
       // slot in between, so a new term is needed.
       is_late = keeps && state.stage == Slot::Stage::kOwned;
     }
+    const bool may_be_ours = state.owner == context_.self() || view.owner == context_.self();
+    if (state.stage == Slot::Stage::kNotOurs && !may_be_ours) continue;
     new_set.assign(context_.table(), slot);
     if (state.stage != Slot::Stage::kNotOurs && before != nullptr) {
       old_set.assign(*before, slot);
