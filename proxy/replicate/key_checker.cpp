@@ -104,7 +104,9 @@ void KeyChecker::conclude(Operation& operation, uint8_t newest, PlaceMask in_syn
   const Vote& vote = operation.votes[newest];
   operation.check.in_sync = in_sync;
   scanner_.note_checked(operation.key->name, vote.version);
-  if (const redis::TransactionId* holder = operation.holder_at(newest)) {
+  const redis::TransactionId* holder = operation.holder_at(newest);
+  if (holder != nullptr &&
+      !(mutated(Mutation::kForgetLock) && vote.type == acceptor::Type::kNone)) {
     lock_waits_.ask_about(operation.key->name, *holder);
     schedule_.want_pass_soon();  // the home may have to settle the lane first
   } else if (vote.type != acceptor::Type::kNone) {

@@ -82,6 +82,8 @@ enum class Mutation : uint8_t {
   kNoIncarnationCheck,  // M22
   kPartOfAnyVersion,
   kAdoptAnything,
+  kCopyWithoutName,
+  kForgetLock,
   kKeepHalfOfEffects,
   kEffectsOnAnyBase,
   // The servers (in the simulator's world).

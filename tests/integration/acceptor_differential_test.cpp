@@ -35,6 +35,8 @@ constexpr cluster::Nonce kCluster{1, 2};
 constexpr uint16_t kSlotsUsed = 3;
 constexpr size_t kKeys = 9;
 constexpr size_t kBatch = 40;
+constexpr std::string_view kLock = "L65536:1:258,65536:2:7";
+constexpr std::string_view kUnlock = "W65536:2:7";
 constexpr const char* kAnswers[] = {"OK",   "DUP",     "NOFENCE", "STALE", "CFG",
                                     "OLD",  "OLDSEQ",  "NEED",    "TORN",  "ERR",
                                     "NACK", "FOREIGN", "BROKEN"};
@@ -376,7 +378,9 @@ class Comparison {
   }
   void draw_read(Asked& asked) {
     const std::string_view key = asked.key;
-    switch (random_.below(10)) {
+    switch (random_.below(12)) {
+      case 10: return add(asked, {"GETRANGE", key, "0", "100"});
+      case 11: return add(asked, {"LINDEX", key, random_.chance_ppm(500'000) ? "0" : "-1"});
       case 0: return add(asked, {"GET", key});
       case 1: return add(asked, {"STRLEN", key});
       case 2: return add(asked, {"LLEN", key});
@@ -405,6 +409,7 @@ class Comparison {
     if (kind < 14) {
       asked.request.what = Install{.term = some_later_term(target.slot),
                                    .joined = 1 + static_cast<uint32_t>(random_.below(2))};
+      asked.unordered = true;
     } else if (kind < 330) {
       draw_full(asked);
     } else if (kind < 540) {
@@ -454,9 +459,15 @@ class Comparison {
     admit.keeps = random_.chance_ppm(500'000);
     asked.request.what = admit;
   }
+  /// Returns a reply or a mark. The text is static.
+  std::string_view some_recorded() {
+    constexpr std::array<std::string_view, 5> kRecorded = {"", "+OK", "$|s|0|L", kLock, kUnlock};
+    return kRecorded[random_.below(kRecorded.size())];
+  }
   void draw_full(Asked& asked) {
     Full full{.version = next_version(asked.request.target.slot)};
-    asked.recorded = random_.chance_ppm(500'000) ? "+OK" : "";
+    asked.recorded = some_recorded();
+    full.is_about_lock = asked.recorded.starts_with('L') || random_.chance_ppm(200'000);
     const uint64_t form = random_.below(3);
     if (form == 1 || (form == 2 && dumps_.empty())) {
       full.form = Form::kString;
@@ -488,8 +499,9 @@ class Comparison {
   void draw_delta(Asked& asked) {
     Delta delta{.version = next_version(asked.request.target.slot), .base = likely_base(asked.key)};
     if (random_.chance_ppm(300'000)) delta.expires_at_ms = 1'900'000'000'123;
-    if (random_.chance_ppm(100'000)) {
+    if (random_.chance_ppm(250'000)) {
       delta.body = Body::kNothing;
+      if (random_.chance_ppm(800'000)) delta.mark = random_.chance_ppm(700'000) ? kLock : kUnlock;
     } else {
       draw_write(asked);
       delta.reply = reply_from_;
@@ -532,6 +544,7 @@ class Comparison {
     if (random_.chance_ppm(400'000)) {
       asked.request.what = Adopt{.version = next_version(slot),
                                  .type = type,
+                                 .recorded = some_recorded(),
                                  .copy = copy,
                                  .elements = staged + (random_.chance_ppm(100'000) ? 1 : 0)};
       return;

@@ -3,6 +3,11 @@
 add_library(acceptor_model STATIC acceptor_model.cpp keyspace.cpp)
 target_link_libraries(acceptor_model PUBLIC quorate_backends)
 
+# The checker for transactions. It has unit tests.
+add_library(serial_history STATIC serial_history.cpp single_server.cpp)
+quorate_by_folder(serial_history)
+target_link_libraries(serial_history PUBLIC acceptor_model)
+
 # A simulated server that runs the real scripts.
 add_library(scripted_server STATIC scripted_server.cpp)
 target_link_libraries(scripted_server PUBLIC acceptor_model PkgConfig::LUA51)
@@ -13,20 +18,29 @@ if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(seeds 30 --allow-zero)
   set(again 10)
   set(scripted 10)
+  set(transactions 15 --allow-zero)
+  set(few_transactions 5)
 else()
   set(seeds 10000)
   set(again 200)
   set(scripted 2000)
+  set(transactions 2000)
+  set(few_transactions 100)
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
-foreach(library acceptor_model keyspace scripted_server)
+foreach(library acceptor_model keyspace scripted_server serial_history single_server)
   list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${library}.cpp)
 endforeach()
 quorate_test_program(replicate_simulation ${sources})
 target_link_libraries(replicate_simulation PRIVATE quorate_replicate scripted_server
-  quorate_canary)
+  serial_history quorate_canary)
 add_test(NAME simulation/replicate COMMAND replicate_simulation --seeds ${seeds})
 add_test(NAME simulation/replicate/twice
          COMMAND replicate_simulation --seeds ${again} --from 50000 --twice --allow-zero)
 add_test(NAME simulation/replicate/scripts
          COMMAND replicate_simulation --seeds ${scripted} --from 70000 --scripts --allow-zero)
+add_test(NAME simulation/replicate/transactions
+         COMMAND replicate_simulation --mix transactions --seeds ${transactions})
+add_test(NAME simulation/replicate/transactions/scripts
+         COMMAND replicate_simulation --mix transactions --seeds ${few_transactions} --from 70000
+                 --scripts --twice --allow-zero)

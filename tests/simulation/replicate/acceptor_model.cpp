@@ -120,11 +120,17 @@ Answer AcceptorModel::on(const Target& target, const Install& it) {
     return stale;
   }
   const bool again = it.term == slot.floor;
-  if (!again) {
+  const auto is_free = [this](const std::string& name) { return !is_locked(name); };
+  if (!again || std::ranges::any_of(slot.locked_names, is_free)) {
     if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
-    if (slot.floor.configuration() < it.joined) slot.gc_floor = {};
   }
+  if (!again && slot.floor.configuration() < it.joined) slot.gc_floor = {};
+  std::erase_if(slot.locked_names, is_free);
+  text_.clear();
+  for (const std::string& name : slot.locked_names) wire::append_bulk(text_, name);
   Answer answer = of(again ? AnswerKind::kDuplicate : AnswerKind::kOk);
+  answer.reply = text_;
+  answer.elements = slot.locked_names.size();
   answer.high_water = slot.high_water;
   answer.gc_floor = slot.gc_floor;
   if (!again) {
@@ -164,6 +170,11 @@ Answer AcceptorModel::may_write(const Target& target, const Version& version) {
   return answer;
 }
 
+Answer AcceptorModel::begin_script(const Target& target, const Version& version) {
+  const Answer refusal = may_write(target, version);
+  return refusal.kind == AnswerKind::kOk && is_locked(target.key) ? refuse_writes(true) : refusal;
+}
+
 Answer AcceptorModel::refuse_writes(bool only_deletes) {
   if (nack_ == Nack::kNone || (nack_ == Nack::kOutOfMemory && only_deletes)) {
     return of(AnswerKind::kOk);
@@ -175,11 +186,16 @@ Answer AcceptorModel::refuse_writes(bool only_deletes) {
 }
 
 void AcceptorModel::commit(const Target& target, const Version& version, Type type,
-                           int64_t expires_at_ms, std::string recorded) {
+                           int64_t expires_at_ms, std::string recorded, bool keeps_names) {
+  Slot& slot = slots_[target.slot];
+  if (!keeps_names && recorded.starts_with('L')) {
+    slot.locked_names.emplace(target.key);
+  } else if (!keeps_names && is_locked(target.key)) {
+    slot.locked_names.erase(std::string(target.key));
+  }
   Register& entry = metas_[std::string(target.key)];
   entry.recorded = std::move(recorded);
   entry.meta = {.version = version, .type = type, .expires_at_ms = expires_at_ms, .reply = {}};
-  Slot& slot = slots_[target.slot];
   slot.high_water = std::max(slot.high_water, version.counter);
 }
 
@@ -187,9 +203,9 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
   if (const Answer refusal = may_write(target, it.version); refusal.kind != AnswerKind::kOk) {
     return refusal;
   }
-  if (const Answer nack = refuse_writes(it.form == Form::kDeleted); nack.kind != AnswerKind::kOk) {
-    return nack;
-  }
+  const bool is_put = it.form == Form::kString && !it.is_about_lock;
+  const bool takes_none = it.form == Form::kDeleted || (!is_put && is_locked(target.key));
+  if (const Answer nack = refuse_writes(takes_none); nack.kind != AnswerKind::kOk) return nack;
   const std::string key(target.key);
   switch (it.form) {
     case Form::kDeleted: data_.erase(key); break;
@@ -198,12 +214,13 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
     case Form::kParts:
     case Form::kEffects: ASSERT(false);
   }
-  commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded));
+  commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded),
+         is_put || mutated(replicate::Mutation::kCopyWithoutName));
   return of(AnswerKind::kOk);
 }
 
 Answer AcceptorModel::on(const Target& target, const Delta& it) {
-  if (const Answer refusal = may_write(target, it.version); refusal.kind != AnswerKind::kOk) {
+  if (const Answer refusal = begin_script(target, it.version); refusal.kind != AnswerKind::kOk) {
     return refusal;
   }
   const Meta before = meta_of(target.key);
@@ -234,12 +251,14 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   const std::vector<std::string_view> args = bulks(it.arguments);
   // Redis checks memory only at a script's first write. If that write needs none, all writes pass.
   const bool transaction = it.body == Body::kTransaction;
-  const bool takes_none =
-      it.body == Body::kNothing || (takes_no_memory(args[transaction ? 1 : 0]) &&
-                                    !(transaction && before.present() && it.expires_at_ms != 0));
+  const bool begins_without_memory =
+      it.body == Body::kNothing ? !it.mark.starts_with('L')
+                                : takes_no_memory(args[transaction ? 1 : 0]) &&
+                                      !(transaction && before.present() && it.expires_at_ms != 0);
+  const bool takes_none = begins_without_memory || is_locked(key);
   if (const Answer nack = refuse_writes(takes_none); nack.kind != AnswerKind::kOk) return nack;
   switch (it.body) {
-    case Body::kNothing: recorded = ":1"; break;
+    case Body::kNothing: recorded = it.mark.empty() ? ":1" : it.mark; break;
     case Body::kCommand: {
       const std::string reply = run_command(data_, args);
       if (reply[0] == '-') {
@@ -335,7 +354,8 @@ Answer AcceptorModel::replay(const Target& target, const Delta& it) {
     refusal.kind = AnswerKind::kTorn;
     return refusal;
   };
-  const Answer nack = refuse_writes(args.size() > 3 && takes_no_memory(args[4]));
+  const Answer nack =
+      refuse_writes(is_locked(target.key) || (args.size() > 3 && takes_no_memory(args[4])));
   if (nack.kind != AnswerKind::kOk) return nack;
   for (size_t i = 3; i < args.size();) {
     const auto count = base::parse_integer<size_t>(args[i]);
@@ -434,7 +454,7 @@ Answer AcceptorModel::on(const Target& target, const DumpAt& it) {
 }
 
 Answer AcceptorModel::on(const Target& target, const Adopt& it) {
-  if (const Answer refusal = may_write(target, it.version); refusal.kind != AnswerKind::kOk) {
+  if (const Answer refusal = begin_script(target, it.version); refusal.kind != AnswerKind::kOk) {
     return refusal;
   }
   Slot& slot = slots_[target.slot];
@@ -450,7 +470,8 @@ Answer AcceptorModel::on(const Target& target, const Adopt& it) {
   data_.insert_or_assign(std::string(target.key), std::move(*slot.staged));
   slot.staged.reset();
   slot.copy = {};
-  commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded));
+  commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded),
+         mutated(replicate::Mutation::kCopyWithoutName));
   return of(AnswerKind::kOk);
 }
 
@@ -542,7 +563,8 @@ Answer AcceptorModel::on(const Target& target, const Forget& it) {
   const Meta meta = meta_of(key);
   const bool is_above =
       slot.gc_floor < meta.version && !mutated(replicate::Mutation::kForgetWithoutFloor);
-  if (meta.present() || is_above) {
+  const bool holds_lock = is_locked(key) && !mutated(replicate::Mutation::kForgetLock);
+  if (meta.present() || holds_lock || is_above) {
     answer.kind = AnswerKind::kNeedState;
     answer.version = meta.version;
     return answer;
@@ -564,6 +586,7 @@ Answer AcceptorModel::on(const Target& target, const Purge& it) {
   if (!target.key.empty()) {
     metas_.erase(std::string(target.key));
     data_.erase(std::string(target.key));
+    slot.locked_names.erase(std::string(target.key));
   }
   return of(AnswerKind::kOk);
 }

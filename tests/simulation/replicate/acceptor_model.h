@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -60,6 +61,9 @@ class AcceptorModel {
   base::Version gc_floor_of(uint16_t slot) const;
   /// Returns the number of the slot's copy and its count of staged elements, or zeros.
   std::pair<uint64_t, size_t> copy_of(uint16_t slot) const;
+  bool names_as_locked(uint16_t slot, const std::string& key) const {
+    return slots_.contains(slot) && slots_.at(slot).locked_names.contains(key);
+  }
   cluster::Nonce incarnation() const { return incarnation_; }
   /// Returns the value as a command would read it, or "" if the key is absent.
   std::string value_of(std::string_view key) const;
@@ -76,6 +80,7 @@ class AcceptorModel {
     base::Version gc_floor;
     base::Version copy;  ///< the latest copy that was begun, or zero
     std::optional<Value> staged;
+    std::set<std::string> locked_names;
   };
 
   Answer on(const Target& target, const redis::acceptor::Admit& it);
@@ -104,8 +109,12 @@ class AcceptorModel {
   /// Returns kOk if this version may be written, otherwise the refusal.
   Answer may_write(const Target& target, const base::Version& version);
   Answer refuse_writes(bool only_deletes);
+  /// Works like may_write(), for every script but put. Such a script first makes sure that the
+  /// server will not refuse the end of a lock.
+  Answer begin_script(const Target& target, const base::Version& version);
+  bool is_locked(std::string_view key) const { return meta_of(key).reply.starts_with('L'); }
   void commit(const Target& target, const base::Version& version, redis::acceptor::Type type,
-              int64_t expires_at_ms, std::string recorded);
+              int64_t expires_at_ms, std::string recorded, bool keeps_names = false);
   redis::acceptor::Meta meta_of(std::string_view key) const;
   redis::acceptor::Type type_of(std::string_view key) const;
 

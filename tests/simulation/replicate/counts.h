@@ -9,6 +9,7 @@
 namespace quorate::replicate_simulation {
 
 enum class Count : uint8_t {
+  kSelfBumps,  ///< a transition that worlds with transactions seldom have, and so do not report
   // Faults.
   kCuts,
   kLateExecutions,
@@ -36,7 +37,6 @@ enum class Count : uint8_t {
   kForwards,
   kTakeovers,
   kEmergencies,
-  kSelfBumps,
   kDepositions,
   kSettlements,
   kNeedState,
@@ -50,18 +50,29 @@ enum class Count : uint8_t {
   kMended,
   kForgotten,
   kPurged,
+  // Only worlds with transactions have these counts.
+  kStrikes,
+  kLocks,
+  kCommits,
+  kUnlocks,
+  kLocksCopied,
+  kRecordsCopied,
+  kNilExecs,
+  kPublished,
   kEnd,
 };
 
 inline constexpr std::array<std::string_view, static_cast<size_t>(Count::kEnd)> kCountNames = {
-    "cuts",         "late_executions", "backend_pauses", "memory_lost",  "old_memory",
-    "peer_cuts",    "late_forwards",   "proxy_kills",    "proxy_pauses", "hand_overs",
-    "group_down",   "configurations",  "out_of_memory",  "moves_begun",  "readmissions",
-    "acknowledged", "failed",          "unknown",        "direct_reads", "inconclusive",
-    "hedged",       "forwards",        "takeovers",      "emergencies",  "self_bumps",
-    "depositions",  "settlements",     "need_state",     "old_sequence", "transfers",
-    "copies",       "expiries",        "lazy_installs",  "moves_ended",  "sweeps",
-    "mended",       "forgotten",       "purged"};
+    "self_bumps",   "cuts",         "late_executions", "backend_pauses", "memory_lost",
+    "old_memory",   "peer_cuts",    "late_forwards",   "proxy_kills",    "proxy_pauses",
+    "hand_overs",   "group_down",   "configurations",  "out_of_memory",  "moves_begun",
+    "readmissions", "acknowledged", "failed",          "unknown",        "direct_reads",
+    "inconclusive", "hedged",       "forwards",        "takeovers",      "emergencies",
+    "depositions",  "settlements",  "need_state",      "old_sequence",   "transfers",
+    "copies",       "expiries",     "lazy_installs",   "moves_ended",    "sweeps",
+    "mended",       "forgotten",    "purged",          "strikes",        "locks",
+    "commits",      "unlocks",      "locks_copied",    "records_copied", "nil_execs",
+    "published"};
 
 struct Counts {
   std::array<uint64_t, static_cast<size_t>(Count::kEnd)> of{};

@@ -39,7 +39,8 @@ bool takes_no_memory(std::string_view command) {
   return equal_ignoring_case(command, "getdel") || equal_ignoring_case(command, "lpop") ||
          equal_ignoring_case(command, "rpop") || equal_ignoring_case(command, "hdel") ||
          equal_ignoring_case(command, "srem") || equal_ignoring_case(command, "del") ||
-         equal_ignoring_case(command, "unlink") || equal_ignoring_case(command, "rename");
+         equal_ignoring_case(command, "unlink") || equal_ignoring_case(command, "rename") ||
+         equal_ignoring_case(command, "smove");
 }
 
 namespace {
@@ -59,11 +60,12 @@ class Interpreter {
     if (equal_ignoring_case(name, "get") || equal_ignoring_case(name, "getdel") ||
         equal_ignoring_case(name, "strlen") || equal_ignoring_case(name, "set") ||
         equal_ignoring_case(name, "append") || equal_ignoring_case(name, "incr") ||
-        equal_ignoring_case(name, "incrby")) {
+        equal_ignoring_case(name, "incrby") || equal_ignoring_case(name, "getrange")) {
       run_string(name);
     } else if (equal_ignoring_case(name, "rpush") || equal_ignoring_case(name, "lpush") ||
                equal_ignoring_case(name, "lpop") || equal_ignoring_case(name, "rpop") ||
-               equal_ignoring_case(name, "llen") || equal_ignoring_case(name, "lrange")) {
+               equal_ignoring_case(name, "llen") || equal_ignoring_case(name, "lrange") ||
+               equal_ignoring_case(name, "lindex") || equal_ignoring_case(name, "lmove")) {
       run_list(name);
     } else if (equal_ignoring_case(name, "hset") || equal_ignoring_case(name, "hget") ||
                equal_ignoring_case(name, "hdel") || equal_ignoring_case(name, "hlen") ||
@@ -71,12 +73,16 @@ class Interpreter {
       run_hash(name);
     } else if (equal_ignoring_case(name, "sadd") || equal_ignoring_case(name, "srem") ||
                equal_ignoring_case(name, "scard") || equal_ignoring_case(name, "sismember") ||
-               equal_ignoring_case(name, "smembers")) {
+               equal_ignoring_case(name, "smembers") || equal_ignoring_case(name, "smove")) {
       run_set(name);
     } else if (equal_ignoring_case(name, "exists")) {
       integer(static_cast<int64_t>(data_.count(key_)));
     } else if (equal_ignoring_case(name, "del")) {
       integer(static_cast<int64_t>(data_.erase(key_)));
+    } else if (equal_ignoring_case(name, "dump")) {
+      data_.contains(key_) ? bulk(dump_of(data_.at(key_))) : nil();
+    } else if (equal_ignoring_case(name, "memory")) {  // USAGE
+      integer(kMemoryOfValue);
     } else {
       known = false;
     }
@@ -119,6 +125,11 @@ class Interpreter {
     if (equal_ignoring_case(name, "get")) return value == nullptr ? nil() : bulk(*value);
     if (equal_ignoring_case(name, "strlen"))
       return integer(value == nullptr ? 0 : std::ssize(*value));
+    if (equal_ignoring_case(name, "getrange")) {  // from 0 to an index that is not negative
+      const auto last = base::parse_integer<size_t>(args_[3]);
+      ASSERT(args_[2] == "0" && last);
+      return bulk(value == nullptr ? "" : value->substr(0, *last + 1));
+    }
     if (equal_ignoring_case(name, "getdel")) {
       if (value == nullptr) return nil();
       bulk(*value);
@@ -146,6 +157,11 @@ class Interpreter {
     List* list = find<List>();
     if (!reply_.empty()) return;
     if (equal_ignoring_case(name, "llen")) return integer(list == nullptr ? 0 : std::ssize(*list));
+    if (equal_ignoring_case(name, "lindex")) {
+      ASSERT(args_[2] == "0" || args_[2] == "-1");
+      return list == nullptr ? nil() : bulk(args_[2] == "0" ? list->front() : list->back());
+    }
+    if (equal_ignoring_case(name, "lmove")) return list == nullptr ? nil() : rotate(*list);
     if (equal_ignoring_case(name, "lrange")) {
       // negative indexes are not supported
       const auto from = base::parse_integer<size_t>(args_[2]);
@@ -170,6 +186,16 @@ class Interpreter {
       grown.emplace(equal_ignoring_case(name, "lpush") ? grown.begin() : grown.end(), text);
     }
     integer(std::ssize(grown));
+  }
+
+  /// LMOVE within one list.
+  void rotate(List& list) {
+    ASSERT(args_[2] == key_);
+    const auto from = equal_ignoring_case(args_[3], "left") ? list.begin() : list.end() - 1;
+    std::string text = std::move(*from);
+    list.erase(from);
+    bulk(text);
+    list.insert(equal_ignoring_case(args_[4], "left") ? list.begin() : list.end(), std::move(text));
   }
 
   void run_hash(std::string_view name) {
@@ -220,8 +246,9 @@ class Interpreter {
       if (set != nullptr) std::ranges::for_each(*set, [this](const auto& text) { bulk(text); });
       return;
     }
-    const std::string member(args_[2]);
-    if (equal_ignoring_case(name, "sismember"))
+    const bool moves = equal_ignoring_case(name, "smove");  // within one set
+    const std::string member(args_[moves ? 3 : 2]);
+    if (moves || equal_ignoring_case(name, "sismember"))
       return integer(set != nullptr && set->contains(member) ? 1 : 0);
     if (equal_ignoring_case(name, "sadd")) {
       Set& grown = make<Set>();

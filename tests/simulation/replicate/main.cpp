@@ -3,13 +3,26 @@
 //
 //   [--mix NAME]   worlds of one family (profile.h)
 //   [--scripts]    backends also run the real scripts in an embedded Lua (slower)
+#include <array>
+#include <cstdio>
+#include <span>
+
 #include "tests/simulation/replicate/world.h"
 #include "tests/simulation/seeds.h"
 
 namespace quorate::replicate_simulation {
 namespace {
 
-seeds::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts) {
+/// Returns the entries, of counts or of their names, that the worlds of this mix report.
+template <class Entry, size_t kSize>
+std::span<const Entry> reported(const std::array<Entry, kSize>& all, Mix mix) {
+  return has_transactions(mix) ? std::span(all).subspan(static_cast<size_t>(Count::kCuts))
+                               : std::span(all).first(static_cast<size_t>(Count::kStrikes));
+}
+
+std::span<const std::string_view> names_of_counts(Mix mix) { return reported(kCountNames, mix); }
+
+seeds::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64_t& undecided) {
   World world(seed, mix, verbose, runs_scripts);
   seeds::Outcome outcome{.setting = describe(world.profile())};
   try {
@@ -17,7 +30,8 @@ seeds::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts) {
   } catch (const Violation& violation) {
     outcome.violation = violation.what;
   }
-  const auto& counts = world.counts().of;
+  if (world.is_undecided()) ++undecided;
+  const auto counts = reported(world.counts().of, mix);
   outcome.counts.assign(counts.begin(), counts.end());
   outcome.trace = world.trace();
   return outcome;
@@ -31,12 +45,13 @@ int main(int argc, char** argv) {
   using replicate_simulation::Mix;
   Mix mix = Mix::kAny;
   bool runs_scripts = false;
+  uint64_t undecided = 0;
   seeds::Simulation simulation{.run =
                                    [&](uint64_t seed, bool verbose) {
                                      return replicate_simulation::run(seed, mix, verbose,
-                                                                      runs_scripts);
+                                                                      runs_scripts, undecided);
                                    },
-                               .names = replicate_simulation::kCountNames,
+                               .names = replicate_simulation::names_of_counts(mix),
                                .repeat = "make replicate-sim",
                                .options = " [--mix NAME] [--scripts]"};
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
@@ -44,8 +59,13 @@ int main(int argc, char** argv) {
     const auto named = value != nullptr ? replicate_simulation::mix_named(value) : std::nullopt;
     if (option != "--mix" || !named) return false;
     mix = *named;
+    simulation.names = replicate_simulation::names_of_counts(mix);
     simulation.repeat = "make replicate-sim MIX=" + std::string(value);
     return took_value = true;
+  };
+  simulation.report = [&] {
+    if (undecided == 0) return;
+    std::printf("the checker gave up on %s histories\n", std::to_string(undecided).c_str());
   };
   return seeds::Program(simulation).run(argc, argv);
 }

@@ -32,6 +32,8 @@ void World::start_proxy(uint32_t index) {
   options.pool = cluster::PoolSerial{1};
   options.sweep_pause = std::chrono::microseconds(profile_.sweep_pause_us);
   if (profile_.part_size != 0) options.part_size = profile_.part_size;
+  if (workload_) options.lanes = static_cast<uint16_t>(profile_.lanes);
+  if (profile_.forgets_idle_keys) options.cache_bytes = 100;
   proxy.coordinator = std::make_unique<replicate::Coordinator>(options);
   proxy.coordinator->adopt(table_, proxy.session, now_of(proxy));
   proxy.coordinator->carried_out();
@@ -42,7 +44,6 @@ void World::start_proxy(uint32_t index) {
   map_.sessions.emplace(session.id, session);
   note("proxy " + std::to_string(index) + " starts as session " +
        std::to_string(cluster::number(proxy.session)));
-  publish();
 }
 
 void World::kill_proxy(uint32_t index) {
@@ -50,7 +51,8 @@ void World::kill_proxy(uint32_t index) {
   if (proxy.coordinator == nullptr) return;
   note("proxy " + std::to_string(index) + " dies");
   for (const auto& [id, pending] : proxy.pending) {
-    keys_[pending.key].history.at(pending.event).known = Known::kUnknown;
+    (workload_ ? calls_.at(pending.event).known
+               : keys_[pending.key].history.at(pending.event).known) = Known::kUnknown;
     --clients_[pending.client].under_way;
   }
   proxy.pending.clear();
@@ -67,7 +69,9 @@ void World::kill_proxy(uint32_t index) {
   after(std::chrono::microseconds(random_.between(50'000, 600'000)),
         [this, session] { end_session(session); });
   after(std::chrono::microseconds(random_.between(10'000, 900'000)), [this, index] {
-    if (proxies_[index].coordinator == nullptr) start_proxy(index);
+    if (proxies_[index].coordinator != nullptr) return;
+    start_proxy(index);
+    publish();
   });
 }
 
@@ -116,6 +120,7 @@ void World::publish() {
   pool().slots = runs;
   ++map_.index;
   table_ = cluster::ReplicaTable::build(map_, pool());
+  for (const auto& [slot, run] : ours) audit_.note_members(*table_, slot);
   for (uint32_t i = 0; i < proxies_.size(); ++i) tell(i);
 }
 
@@ -162,9 +167,6 @@ void World::fault() {
   if (is_calm_) return;
   const auto proxy = static_cast<uint32_t>(random_.below(proxies_.size()));
   const auto backend = static_cast<uint32_t>(random_.below(backends_.size()));
-  const auto for_some_time = [this] {
-    return now_ + std::chrono::microseconds(random_.between(1000, profile_.fault_us));
-  };
   const auto share = static_cast<uint32_t>(random_.below(100));
   Backend& saves = backends_[random_.below(backends_.size())];
   saves.saved = saves.server;
@@ -176,6 +178,7 @@ void World::fault() {
   if (share < profile_.cuts + profile_.moves + profile_.duels + profile_.restarts) {
     return random_.below(2) == 0 ? lose_memory(backend) : lose_what_another_lacks(backend);
   }
+  if (share >= 100 - profile_.pauses) return pause(proxy);
   if (replicate::mutated(replicate::Mutation::kAdmitEvicting) && random_.below(4) == 0) {
     return evict(backend);
   }
@@ -187,11 +190,7 @@ void World::fault() {
       note("backend " + std::to_string(backend) + " pauses");
       backends_[backend].paused_until = std::max(backends_[backend].paused_until, for_some_time());
       return;
-    case 3:
-      ++counts_[Count::kProxyPauses];
-      note("proxy " + std::to_string(proxy) + " pauses");
-      proxies_[proxy].paused_until = std::max(proxies_[proxy].paused_until, for_some_time());
-      return;
+    case 3: return pause(proxy);
     case 4: ++counts_[Count::kProxyKills]; return kill_proxy(proxy);
     case 5:
       ++counts_[Count::kPeerCuts];
@@ -211,18 +210,7 @@ void World::fault() {
       return;
     }
     case 8: return change_slots();
-    case 9: {
-      Proxy& it = proxies_[proxy];
-      if (it.coordinator == nullptr || it.is_leaving || group_down_) return;
-      ++counts_[Count::kHandOvers];
-      note("proxy " + std::to_string(proxy) + " hands over");
-      it.is_leaving = true;
-      on_proxy(proxy, [this](Proxy& one) { one.coordinator->hand_over(now_of(one)); });
-      after(600ms, [this, proxy, life = it.life] {
-        if (proxies_[proxy].life == life) kill_proxy(proxy);
-      });
-      return;
-    }
+    case 9: return hand_over(proxy);
     case 10:
     case 11:
     case 12: return begin_move();
@@ -235,17 +223,42 @@ void World::fault() {
   }
 }
 
-/// Each slot with keys gets another owner, or another configuration.
+Instant World::for_some_time() {
+  return now_ + std::chrono::microseconds(random_.between(1000, profile_.fault_us));
+}
+
+void World::pause(uint32_t proxy) {
+  ++counts_[Count::kProxyPauses];
+  note("proxy " + std::to_string(proxy) + " pauses");
+  proxies_[proxy].paused_until = std::max(proxies_[proxy].paused_until, for_some_time());
+}
+
+void World::hand_over(uint32_t proxy) {
+  Proxy& it = proxies_[proxy];
+  if (it.coordinator == nullptr || it.is_leaving || group_down_) return;
+  ++counts_[Count::kHandOvers];
+  note("proxy " + std::to_string(proxy) + " hands over");
+  it.is_leaving = true;
+  on_proxy(proxy, [this](Proxy& one) { one.coordinator->hand_over(now_of(one)); });
+  after(600ms, [this, proxy, life = it.life] {
+    if (proxies_[proxy].life == life) kill_proxy(proxy);
+  });
+}
+
+/// The slot gets another owner, or another configuration.
+void World::change_slot(cluster::SlotRun& run) {
+  if (random_.below(2) == 0) {
+    ++run.configuration;
+  } else {
+    run.owner = any_session();
+  }
+}
+
 void World::change_slots() {
   if (group_down_) return;
   ++counts_[Count::kConfigurations];
   for (cluster::SlotRun& run : pool().slots) {
-    if (run.owner == cluster::SessionId{}) continue;
-    if (random_.below(2) == 0) {
-      ++run.configuration;
-    } else {
-      run.owner = any_session();
-    }
+    if (run.owner != cluster::SessionId{}) change_slot(run);
   }
   note("the group changes slots");
   publish();
@@ -267,7 +280,10 @@ void World::heal() {
     Proxy& proxy = proxies_[i];
     proxy.paused_until = {};
     if (proxy.is_leaving) kill_proxy(i);
-    if (proxy.coordinator == nullptr) start_proxy(i);
+    if (proxy.coordinator == nullptr) {
+      start_proxy(i);
+      publish();
+    }
     for (Connection& connection : proxy.connections) connection.up = true;
   }
   for (auto& [pair, between] : links_) between.up = true;

@@ -74,6 +74,7 @@ void World::carry_out(uint32_t index) {
   for (const auto& ended : output.guests_ended) {
     guest_ended(index, ended.id, ended.end, std::string(ended.reply));
   }
+  for (const std::string& messages : output.published) note_published(messages);
   for (const auto& one : output.wishes) wish(index, one);
   proxy.coordinator->carried_out();
   const Instant wake = proxy.coordinator->next_deadline();
@@ -147,6 +148,7 @@ void World::arrive(const Journey& journey, bool is_late) {
          base::to_string(version_at(backend, key)));
   }
   check_version(backend, key);
+  if (workload_ && version_at(backend, key) != before) on_written(proxy, backend, key);
   if (!is_connected) return;
   Connection& connection = from.connections[backend];
   connection.last_back = std::max(connection.last_back, now_ + delay());

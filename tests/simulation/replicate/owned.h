@@ -39,6 +39,7 @@ struct OwnedRequest {
     } else if constexpr (std::is_same_v<What, acceptor::Delta> ||
                          std::is_same_v<What, acceptor::Read>) {
       own(what.arguments);
+      if constexpr (std::is_same_v<What, acceptor::Delta>) own(what.mark);
     } else if constexpr (std::is_same_v<What, acceptor::Scan> ||
                          std::is_same_v<What, acceptor::Part>) {
       own(what.cursor);

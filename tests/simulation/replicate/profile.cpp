@@ -180,6 +180,131 @@ Profile draw_by(base::Random& random, Mix mix) {
   }
 }
 
+// ---- Worlds with transactions.
+
+Profile with_transactions(base::Random& random, Mix faults) {
+  Draw draw(random);
+  Profile profile = draw_profile(random, faults);
+  profile.keys = draw.small(2, 2, 3, 4);
+  profile.same_slot = random.below(4) == 0;
+  profile.operations = static_cast<uint32_t>(random.between(12, 36));
+  profile.delay_us = std::min<int64_t>(profile.delay_us, draw.one_of(5000, 5000, 15'000));
+  profile.reads = draw.small(30, 60);
+  profile.breaks_effects = false;
+  profile.lanes = draw.small(1, 2, 3);
+  profile.blind = draw.small(20, 50, 90);
+  profile.shares = {draw.small(2, 6), draw.small(0, 1, 3), draw.small(0, 1, 3),
+                    draw.small(1, 2), draw.small(1, 3),    draw.small(0, 1, 3)};
+  profile.forgets_idle_keys = random.below(3) == 0;
+  profile.strikes = draw.small(0, 2, 4);
+  profile.strikes_at_locks = profile.strikes_at_records = 5;
+  return profile;
+}
+
+Profile flawless(base::Random& random) {
+  Profile profile = with_transactions(random, Mix::kSwarm);
+  profile.delay_us = Draw(random).one_of(200, 1000);
+  profile.think_us = Draw(random).one_of(100, 3000, 20'000);
+  profile.faults = profile.strikes = profile.slow_ppm = profile.late_news = 0;
+  profile.sweep_pause_us = Draw(random).one_of(20'000, 300'000);
+  profile.damages_fence = false;
+  profile.is_flawless = true;
+  return profile;
+}
+
+// Returns a world with few faults but those that strike, and with clients that outlast them.
+Profile striking(base::Random& random) {
+  Draw draw(random);
+  Profile profile = with_transactions(random, Mix::kSwarm);
+  profile.backends = 3;
+  profile.proxies = draw.small(2, 3, 3);
+  profile.delay_us = draw.one_of(1000, 3000);
+  profile.think_us = draw.one_of(10'000, 40'000, 100'000);
+  profile.faults = draw.small(0, 3, 8);
+  profile.duels = draw.small(0, 50);
+  profile.late_news = draw.small(12, 60);
+  profile.fault_us = draw.one_of(30'000, 100'000, 300'000);
+  profile.strikes = draw.small(2, 4, 8);
+  return profile;
+}
+
+Profile commits(base::Random& random) {
+  Profile profile = striking(random);
+  profile.strikes_at_records = Draw(random).small(15, 40);
+  return profile;
+}
+
+Profile locks(base::Random& random) {
+  Profile profile = striking(random);
+  profile.strikes_at_locks = Draw(random).small(10, 25);
+  profile.strings = 100;
+  profile.blind = 80;
+  profile.shares.alone = 8;
+  return profile;
+}
+
+Profile snapshots(base::Random& random) {
+  Draw draw(random);
+  Profile profile = with_transactions(random, Mix::kSwarm);
+  profile.keys = 2;
+  profile.same_slot = false;
+  profile.clients = 5;
+  profile.operations = 40;
+  profile.delay_us = draw.one_of(500, 2000);
+  profile.think_us = draw.one_of(1000, 5000);
+  profile.slow_ppm = draw.small(50'000, 200'000);
+  profile.faults = draw.small(0, 2);
+  profile.strikes = 0;
+  profile.reads = 20;
+  profile.shares = {draw.small(2, 6), 1, 1, draw.small(1, 4), 1, draw.small(1, 4)};
+  return profile;
+}
+
+Profile watches(base::Random& random) {
+  Profile profile = snapshots(random);
+  profile.proxies = 4;
+  profile.operations = 50;
+  profile.delay_us = 500;
+  profile.think_us = 8000;
+  profile.slow_ppm = 0;
+  profile.faults = 8;
+  profile.pauses = 100;
+  profile.fault_us = 30'000;
+  profile.strings = 100;
+  profile.deletes = profile.expiring = 0;
+  profile.reads = 60;
+  profile.shares = {.alone = 6, .snapshots = 1, .watching = 3};
+  return profile;
+}
+
+Profile absences(base::Random& random) {
+  Draw draw(random);
+  Profile profile = striking(random);
+  profile.strikes_at_locks = profile.strikes_at_records = 10;
+  profile.deletes = draw.small(10, 50);
+  profile.expiring = draw.small(0, 60, 90);
+  profile.sweep_pause_us = draw.one_of(5000, 20'000);
+  return profile;
+}
+
+Profile draw_transactions(base::Random& random, Mix mix) {
+  if (mix == Mix::kTransactions) {
+    const Mix list[] = {Mix::kTurmoil,   Mix::kTurmoil, Mix::kTurmoil,
+                        Mix::kFlawless,  Mix::kCommits, Mix::kLocks,
+                        Mix::kSnapshots, Mix::kWatches, Mix::kAbsences};
+    mix = list[random.below(std::size(list))];
+  }
+  Profile profile = mix == Mix::kFlawless    ? flawless(random)
+                    : mix == Mix::kCommits   ? commits(random)
+                    : mix == Mix::kLocks     ? locks(random)
+                    : mix == Mix::kSnapshots ? snapshots(random)
+                    : mix == Mix::kWatches   ? watches(random)
+                    : mix == Mix::kAbsences  ? absences(random)
+                                             : with_transactions(random, Mix::kAny);
+  profile.mix = mix;
+  return profile;
+}
+
 }  // namespace
 
 std::optional<Mix> mix_named(std::string_view name) {
@@ -189,6 +314,7 @@ std::optional<Mix> mix_named(std::string_view name) {
 }
 
 Profile draw_profile(base::Random& random, Mix mix) {
+  if (has_transactions(mix)) return draw_transactions(random, mix);
   if (mix == Mix::kAny) {
     const Mix list[] = {Mix::kSwarm, Mix::kSwarm,  Mix::kForgetting, Mix::kMoves,
                         Mix::kDuels, Mix::kExpiry, Mix::kStranded,   Mix::kRestarts};
@@ -217,8 +343,8 @@ std::string describe(const Profile& p) {
          text("reads", p.reads) + text("deletes", p.deletes) + text("expiring", p.expiring) +
          text("transactions", p.transactions) + text("breaks_effects", p.breaks_effects) +
          text("rests", p.rests) + text("slow_wishes", p.has_slow_wishes) +
-         text("damages_fence", p.damages_fence) +
-         text("part_size", static_cast<int64_t>(p.part_size));
+         text("damages_fence", p.damages_fence) + text("lanes", p.lanes) +
+         text("strikes", p.strikes) + text("part_size", static_cast<int64_t>(p.part_size));
 }
 
 }  // namespace quorate::replicate_simulation

@@ -23,20 +23,43 @@ enum class Mix : uint8_t {
   kExpiry,      ///< keys expire soon, and clocks differ
   kStranded,    ///< connections are lost while lists are being transferred
   kRestarts,    ///< servers restart with old data while other servers lag
+  // Worlds with transactions on several keys.
+  kTransactions,  ///< one of the following for each seed
+  kTurmoil,       ///< the faults of one of the mixes above
+  kFlawless,      ///< no fault, so every call must succeed
+  kCommits,       ///< faults strike just when a record is written
+  kLocks,         ///< faults strike just when a key is locked, among blind SETs
+  kSnapshots,     ///< reads and WATCH race with writes on a slow network
+  kWatches,       ///< proxies pause between the looks and the locks of watched transactions
+  kAbsences,      ///< locked keys are absent or expire, and sweeps hardly rest
   kEnd,
 };
 inline constexpr std::array<std::string_view, static_cast<size_t>(Mix::kEnd)> kMixNames = {
-    "any", "swarm", "forgetting", "moves", "duels", "expiry", "stranded", "restarts"};
+    "any",      "swarm",     "forgetting",   "moves",   "duels",    "expiry",
+    "stranded", "restarts",  "transactions", "turmoil", "flawless", "commits",
+    "locks",    "snapshots", "watches",      "absences"};
 std::optional<Mix> mix_named(std::string_view name);
 
+inline bool has_transactions(Mix mix) { return mix >= Mix::kTransactions; }
+
+/// The weights of the kinds of calls in a world with transactions.
+struct Shares {
+  uint32_t alone = 0;  ///< commands on one key
+  uint32_t msets = 0;
+  uint32_t moves = 0;      ///< RENAME, COPY, LMOVE and their like
+  uint32_t snapshots = 0;  ///< MULTI that only reads
+  uint32_t mixed = 0;      ///< MULTI that writes
+  uint32_t watching = 0;
+};
+
 struct Profile {
-  Mix mix = Mix::kSwarm;  ///< never kAny
+  Mix mix = Mix::kSwarm;  ///< never kAny or kTransactions
   uint32_t backends = 3;
   uint32_t spares = 0;  ///< extra backends to which slots can move
   uint32_t proxies = 2;
   uint32_t clients = 3;
   uint32_t keys = 1;
-  uint32_t operations = 12;  ///< for each key
+  uint32_t operations = 12;  ///< for each key; with transactions, for all keys together
   uint32_t depth = 1;        ///< commands in flight per client
   int64_t delay_us = 500;    ///< the longest normal network delay
   int64_t think_us = 5000;   ///< the longest pause between two commands
@@ -64,6 +87,17 @@ struct Profile {
   bool rests = false;  ///< after the faults, clients pause until owners and replicas are checked
   bool has_slow_wishes = false;  ///< a wish for an owner waits for a second, as in the program
   bool damages_fence = false;    ///< backend 0 gets a fence with a nonexistent configuration
+
+  // Only for worlds with transactions.
+  Shares shares;
+  uint32_t lanes = 0;    ///< the number of keys for records
+  uint32_t blind = 50;   ///< percent of the writes of strings
+  uint32_t strikes = 0;  ///< the most faults that come just when a lock or a record is written
+  uint32_t strikes_at_locks = 0;    ///< percent of such writes that bring a fault
+  uint32_t strikes_at_records = 0;  ///< likewise
+  uint32_t pauses = 0;              ///< extra percent of faults that pause a proxy
+  bool forgets_idle_keys = false;   ///< owners have no room for the states of idle keys
+  bool is_flawless = false;
 };
 
 /// `mix` may be kAny.

@@ -283,10 +283,11 @@ std::string ScriptedServer::run_script(Arguments arguments) {
 std::string ScriptedServer::run(Arguments arguments) {
   std::string name(arguments[0]);
   std::ranges::transform(name, name.begin(), [](unsigned char c) { return std::tolower(c); });
-  const bool reads = is_one_of(
-      name, {"get",         "mget",  "hget",      "hmget",    "exists", "type", "memory", "time",
-             "pexpiretime", "dump",  "scan",      "dbsize",   "strlen", "llen", "lrange", "hlen",
-             "hgetall",     "scard", "sismember", "smembers", "sscan",  "hscan"});
+  const bool reads =
+      is_one_of(name, {"get",       "mget",     "hget",        "hmget", "exists",   "type",
+                       "memory",    "time",     "pexpiretime", "dump",  "scan",     "dbsize",
+                       "strlen",    "llen",     "lrange",      "hlen",  "hgetall",  "scard",
+                       "sismember", "smembers", "sscan",       "hscan", "getrange", "lindex"});
   const bool is_free =
       takes_no_memory(name) || is_one_of(name, {"flushdb", "persist", "pexpireat"});
   if (!reads) {

@@ -71,8 +71,13 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     key.is_list = random_.below(100) >= profile_.strings;
     keys_.push_back(std::move(key));
   }
+  if (has_transactions(profile_.mix)) add_transactions();
   proxies_.resize(profile_.proxies);
-  for (uint32_t i = 0; i < profile_.proxies; ++i) start_proxy(i);
+  for (uint32_t i = 0; i < profile_.proxies; ++i) {
+    start_proxy(i);
+    // The first table gives all slots to the proxies that exist then.
+    if (!workload_ || i + 1 == profile_.proxies) publish();
+  }
   for (uint32_t i = 0; i < profile_.clients; ++i) {
     clients_.push_back({static_cast<uint32_t>(random_.below(profile_.proxies)), 0});
   }
@@ -100,10 +105,13 @@ void World::note(const std::string& line) {
 
 void World::run() {
   for (uint32_t i = 0; i < profile_.clients; ++i) {
-    after(10ms + delay(), [this, i] { client_turn(i); });
+    after(10ms + delay(), [this, i] { workload_ ? call_turn(i) : client_turn(i); });
   }
+  // Transactions take several round trips, and wait for each other.
+  const int64_t waiting_us = workload_ ? 2 * profile_.delay_us * profile_.operations : 0;
   const int64_t span_us =
-      static_cast<int64_t>(profile_.operations) * profile_.think_us / profile_.clients + 50'000;
+      static_cast<int64_t>(profile_.operations) * profile_.think_us / profile_.clients + 50'000 +
+      waiting_us;
   for (uint32_t i = 0; i < profile_.faults; ++i) {
     after(std::chrono::microseconds(random_.between(0, span_us)), [this] { fault(); });
   }
@@ -115,7 +123,10 @@ void World::run() {
   if (profile_.rests) {
     at(calm_at + 15s, [this] { check_owners(); });
     calm_at += 40s;
-    at(calm_at, [this] { check_members(false); });
+    at(calm_at, [this] {
+      check_members(false);
+      check_nothing_left();
+    });
   }
   at(calm_at + 2500ms, [this] { wake_owners(); });
   at(calm_at + 3s, [this] { final_reads(); });
@@ -214,32 +225,25 @@ void World::end_of(Proxy& proxy, uint64_t id, replicate::End end, std::string_vi
   if (found == proxy.pending.end()) throw Violation{"an operation ended twice"};
   const Pending pending = found->second;
   proxy.pending.erase(found);
-  Event& event = keys_[pending.key].history.at(pending.event);
   --clients_[pending.client].under_way;
-  event.ended = now_;
+  note("  (" + std::to_string(id) + ") ends " + std::to_string(static_cast<int>(end)) + " " +
+       std::string(reply.substr(0, reply.find('\r'))));
+  const auto [known, count] =
+      end == replicate::End::kSucceeded ? std::pair(Known::kSucceeded, Count::kAcknowledged)
+      : end == replicate::End::kFailed  ? std::pair(Known::kFailed, Count::kFailed)
+                                        : std::pair(Known::kUnknown, Count::kUnknown);
+  ++counts_[count];
+  if (workload_) return end_call(pending.event, known, reply);
   if (pending.is_transaction && end == replicate::End::kSucceeded) {
     if (!reply.starts_with("*1\r\n") && !reply.starts_with("*4\r\n")) {
       throw Violation{"EXEC was answered " + std::string(reply)};
     }
     reply = wire::RespCursor(reply.substr(4)).skip();
   }
+  Event& event = keys_[pending.key].history.at(pending.event);
+  event.ended = now_;
+  event.known = known;
   event.reply = reply;
-  switch (end) {
-    case replicate::End::kSucceeded:
-      event.known = Known::kSucceeded;
-      ++counts_[Count::kAcknowledged];
-      break;
-    case replicate::End::kFailed:
-      event.known = Known::kFailed;
-      ++counts_[Count::kFailed];
-      break;
-    default:
-      event.known = Known::kUnknown;
-      ++counts_[Count::kUnknown];
-      break;
-  }
-  note("  (" + std::to_string(id) + ") ends " + std::to_string(static_cast<int>(end)) + " " +
-       std::string(reply.substr(0, reply.find('\r'))));
 }
 
 bool World::all_ended() const {
@@ -280,6 +284,10 @@ void World::check_accusations() const {
 /// A proxy with an old table may have outbid the owner unnoticed. The owner finds out through a
 /// write, which ends as unknown. The next write must succeed.
 void World::wake_owners() {
+  if (workload_) {
+    for (const test::Call& call : workload_->write_each()) submit_call(1, call);
+    return;
+  }
   for (uint32_t key = 0; key < keys_.size(); ++key) {
     submit(1, key, keys_[key].is_list ? Verb::kPush : Verb::kAppend);
   }
@@ -287,6 +295,7 @@ void World::wake_owners() {
 
 void World::final_reads() {
   if (!all_ended()) throw Violation{"an operation has not ended long after its timeout"};
+  if (workload_) return final_calls();
   for (uint32_t key = 0; key < keys_.size(); ++key) {
     submit(0, key, keys_[key].is_list ? Verb::kRange : Verb::kGet);
     submit(1, key, keys_[key].is_list ? Verb::kPush : Verb::kAppend);
@@ -297,6 +306,15 @@ void World::final_reads() {
 
 void World::check() {
   if (!all_ended()) throw Violation{"an operation has not ended after the faults"};
+  workload_ ? check_calls() : check_histories();
+  check_members(profile_.ends_deleted && !profile_.damages_fence);
+  check_nothing_left();
+  check_owners();
+  check_accusations();
+  add_counters();
+}
+
+void World::check_histories() const {
   for (const Key& key : keys_) {
     const size_t last = profile_.ends_deleted ? 4 : 3;
     for (size_t i = key.history.size() - last; i < key.history.size(); ++i) {
@@ -312,9 +330,9 @@ void World::check() {
       throw Violation{key.name + " " + *violation};
     }
   }
-  check_members(profile_.ends_deleted && !profile_.damages_fence);
-  check_owners();
-  check_accusations();
+}
+
+void World::add_counters() {
   for (const Proxy& proxy : proxies_) {
     if (proxy.coordinator == nullptr) continue;
     const replicate::Counters& c = proxy.coordinator->counters();

@@ -10,6 +10,10 @@
 // service resumes after the faults. Commands repair much by themselves, so half of the worlds first
 // pause their clients: the group's record, the fences and the replicas must then agree.
 //
+// In a world with transactions, the calls on all keys must be strictly serializable
+// (serial_history.h), locks and records must follow their rules (lock_audit.h), and none may be
+// left at the end. The slot of the records suffers the same faults as the other slots.
+//
 // Not simulated: several workers in a proxy, slots without keys, the group's own choice of owners,
 // a live proxy whose session ends, `pool recover`, and the relay between clients and coordinator.
 #pragma once
@@ -27,9 +31,12 @@
 #include "proxy/drill/canary/history.h"
 #include "proxy/replicate/coordinator.h"
 #include "tests/simulation/replicate/counts.h"
+#include "tests/simulation/replicate/lock_audit.h"
 #include "tests/simulation/replicate/owned.h"
 #include "tests/simulation/replicate/profile.h"
+#include "tests/simulation/replicate/serial_history.h"
 #include "tests/simulation/replicate/simulated_server.h"
+#include "tests/simulation/replicate/workload.h"
 
 namespace quorate::replicate_simulation {
 
@@ -58,6 +65,8 @@ class World {
   const Profile& profile() const { return profile_; }
   const Counts& counts() const { return counts_; }
   uint64_t trace() const { return trace_; }
+  /// Returns true if the search for a serial order has reached its bound.
+  bool is_undecided() const { return is_undecided_; }
 
  private:
   struct Task {
@@ -119,6 +128,8 @@ class World {
     uint32_t proxy = 0;
     uint32_t under_way = 0;
     uint32_t connection = 0;
+    std::vector<test::Call> plan;  ///< the next calls, in a world with transactions
+    std::vector<size_t> watches;   ///< the WATCH calls for the last call of `plan`
   };
   struct Key {
     std::string name;
@@ -140,7 +151,24 @@ class World {
   void wake_owners();
   void final_reads();
   void check();
+  void check_histories() const;
+  void add_counters();
   bool all_ended() const;
+
+  // calls.cpp: the clients of a world with transactions
+  void call_turn(uint32_t client);
+  void submit_call(uint32_t client, test::Call call);
+  void end_call(size_t place, Known known, std::string_view reply);
+  void note_published(std::string_view messages);
+  void final_calls();
+  void check_messages();
+  void check_calls();
+
+  // locks.cpp: locks and records on the backends
+  void add_transactions();
+  void on_written(uint32_t proxy, uint32_t backend, const std::string& key);
+  void strike(uint32_t proxy, uint16_t slot);
+  void check_nothing_left() const;
 
   // network.cpp: carrying out the coordinators' output
   void on_proxy(uint32_t proxy, std::function<void(Proxy&)> what);
@@ -177,6 +205,10 @@ class World {
   void end_session(cluster::SessionId session);
   cluster::SessionId any_session();
   void fault();
+  Instant for_some_time();
+  void pause(uint32_t proxy);
+  void hand_over(uint32_t proxy);
+  void change_slot(cluster::SlotRun& run);
   void change_slots();
   void damage_fence();
   bool is_damaged(uint32_t backend) const { return profile_.damages_fence && backend == 0; }
@@ -214,7 +246,13 @@ class World {
   std::vector<Proxy> proxies_;
   std::map<std::pair<uint32_t, uint32_t>, PeerLink> links_;
   std::vector<Client> clients_;
-  std::vector<Key> keys_;
+  std::vector<Key> keys_;             // with transactions, the keys of the records come last
+  std::optional<Workload> workload_;  // only with transactions, like the next five
+  test::SerialHistory calls_;
+  size_t first_final_call_ = 0;
+  std::map<std::string, Instant> published_;
+  LockAudit audit_{counts_};
+  bool is_undecided_ = false;
   uint64_t next_operation_ = 1;
   uint64_t next_guest_ = 1;
   uint64_t next_value_ = 1;
