@@ -1,6 +1,7 @@
 // Builds the commands of several keys, and the steps into which the home turns them.
 #include <algorithm>
 #include <array>
+#include <unordered_map>
 #include <unordered_set>
 
 #include "backends/redis/newer_forms.h"
@@ -49,6 +50,25 @@ std::optional<std::string> error_of_move(const wire::CommandSpec& spec, Words ar
 std::string too_large(std::string_view pool) {
   return "ERR a transaction in " + cluster::describe_pool(pool, cluster::Consistency::kQuorum) +
          ", has at most 1024 keys and 8 MiB; a pool with consistency = \"all\" has no such limit";
+}
+
+/// Returns true if the commands of one key are too many for a script, once DEL, MSET and their like
+/// are split by key (transactions/exec_plan.h). Each piece has a head and at most three words.
+bool has_too_long_confirm(const ReplicatedCommand& exec) {
+  std::unordered_map<std::string_view, size_t> parts;
+  for (size_t at = 0; at < exec.argument_count();) {
+    const ReplicatedCommand::Queued queued = exec.next_queued(at);
+    const wire::CommandSpec& spec = wire::redis_command_table()[static_cast<size_t>(queued.id)];
+    const bool is_split =
+        class_of(spec) == ReplicationClass::kSplit || spec.id == RedisCommand::kMset;
+    for (const wire::KeyPosition key : wire::KeyWalk(spec, queued.arguments)) {
+      size_t& count = parts[queued.arguments[key.index]];
+      count += is_split ? 4 : 1 + queued.arguments.size();
+      if (count >= acceptor::kMaxArguments) return true;
+      if (!is_split) break;
+    }
+  }
+  return false;
 }
 
 /// Returns true if MSET or MSETNX names the same key in each pair.
@@ -117,6 +137,9 @@ std::optional<std::string> ReplicatedCommand::check_bounds(std::string_view pool
   for (const WatchedKey& one : watched_keys_) bytes += one.name.size();
   if (bytes > kLargestTransaction || watched_keys_.size() > kMostKeys) return too_large(pool);
   if (parts_.size() + watched_keys_.size() <= kMostKeys) return std::nullopt;
+  if (kind_ == Kind::kTransaction && has_too_long_confirm(*this)) {
+    return "ERR too many arguments about one key for a transaction in a pool that keeps replicas";
+  }
   const std::vector<std::string_view> named = keys();
   std::unordered_set<std::string_view> all(named.begin(), named.end());
   for (const WatchedKey& one : watched_keys_) all.insert(one.name);

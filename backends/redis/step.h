@@ -38,6 +38,8 @@ struct Step {
   uint64_t time_us = 0;         ///< kConfirm: the cluster's time at which the command counts as run
 
   bool ends_lock() const { return kind >= Kind::kConfirm && kind <= Kind::kUnlock; }
+  /// Returns true if waiting commands may depend on the step, so that it needs room before them.
+  bool frees_keys() const { return ends_lock() || kind == Kind::kAsk; }
   /// Returns true if the step must not wait behind commands, which may wait for its transaction.
   bool passes_queue() const { return kind == Kind::kLook || ends_lock(); }
   /// Returns true if the step may go on although `holder` has locked its key.

@@ -51,7 +51,7 @@ Key& KeyTable::make(std::string_view name, uint16_t slot) {
   key.slot = slot;
   key.is_known = false;
   key.is_exclusive = false;
-  key.is_private = false;
+  key.is_private = key.may_have_steps = false;
   key.newest_read = {};
   key.first = key.last = key.unstarted = nullptr;
   return key;

@@ -20,10 +20,11 @@ struct Key {
   std::string name;
   uint64_t hash = 0;
   uint16_t slot = 0;
-  bool is_known = false;      ///< `base` is the newest chosen state under `known_term`
-  bool is_exclusive = false;  ///< `first` is running and is not a direct read
-  bool is_private = false;    ///< see KeyTable::make_private()
-  bool is_woken = false;      ///< see Operations::wake()
+  bool is_known = false;        ///< `base` is the newest chosen state under `known_term`
+  bool is_exclusive = false;    ///< `first` is running and is not a direct read
+  bool is_private = false;      ///< see KeyTable::make_private()
+  bool may_have_steps = false;  ///< a step that passes the queue may be waiting in it
+  bool is_woken = false;        ///< see Operations::wake()
   base::Term known_term;
   redis::BaseState base;
   Operation* first = nullptr;  ///< the queue of operations

@@ -72,10 +72,14 @@ inline constexpr uint16_t kLanes = 256;
 inline constexpr size_t kTransactionWeight = 32'768;
 /// The most bytes of replies that one transaction collects; less if memory is limited.
 inline constexpr size_t kTransactionReplyBytes = size_t{512} << 20;
+inline constexpr size_t kCopiesOfMovedValue = 8;
 /// An attempt is given up if none of its steps ends for this time. The time doubles with each
 /// attempt, at most kLargestPatienceShift times.
 inline constexpr base::Duration kLockPatience = std::chrono::milliseconds(200);
 inline constexpr uint32_t kLargestPatienceShift = 3;
+/// Steps that end locks have this many further places among the guests, whose commands may be
+/// waiting for these very steps.
+inline constexpr uint32_t kGuestsThatEndLocks = 32'768;
 /// The longest pause between two questions about one lock.
 inline constexpr base::Duration kLongestAskPause = std::chrono::milliseconds(100);
 /// A worker asks about no lock while it runs this many steps.

@@ -13,14 +13,16 @@ namespace quorate::replicate {
 
 namespace {
 
-/// Returns nullptr if `test` holds for none of the steps that wait directly behind the key's first
-/// operation. Otherwise takes the first such step out of the queue.
+/// Returns nullptr if `test` holds for none of the steps that have passed the queue and wait behind
+/// the key's first operation. Otherwise takes the first such step out of the queue.
 template <class Test>
 Operation* take_waiting_step(Key& key, Test test) {
+  key.may_have_steps = false;
   for (Operation* before = key.first; before->next != key.unstarted; before = before->next) {
     Operation& step = *before->next;
-    if (!step.command.step().passes_queue()) break;
-    if (!step.is<Inconclusive>() || !test(step.command.step())) continue;
+    if (!step.command.step().passes_queue() || !step.is<Inconclusive>()) continue;
+    key.may_have_steps = true;
+    if (!test(step.command.step())) continue;
     before->next = step.next;
     if (key.last == &step) key.last = before;
     return &step;
@@ -176,6 +178,7 @@ void Operations::join_queue(Operation& step) {
   }
   step.enter<Inconclusive>();
   step.key = &key;
+  key.may_have_steps = true;
   Operation*& place = key.first == key.unstarted ? key.first : key.first->next;
   step.next = std::exchange(place, &step);
   if (step.next == nullptr) key.last = &step;

@@ -103,7 +103,7 @@ class Operations {
   /// Returns false if no step waits that may pass the lock. Otherwise makes such a step the first
   /// in the queue. REQUIRES: the key's first operation is Blocked.
   bool let_step_pass(Key& key);
-  /// Returns nullptr if no step waits directly behind the key's first operation. Otherwise moves
+  /// Returns nullptr if no step waits behind the key's first operation. Otherwise moves
   /// such a step to a private queue, in which it is running.
   Operation* set_step_aside(Key& key);
   /// Ends the key's first operation. REQUIRES: that operation is Ready.

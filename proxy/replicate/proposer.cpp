@@ -202,6 +202,13 @@ void Proposer::judge(Operation& operation) {
   }
   if (proposal.purpose == Purpose::kClient && operation.set.blocks_writes(proposal.refused_by) &&
       is_certainly_unapplied(operation)) {
+    // A confirm must not fail. For a single runner, a forbidden command is only an error reply.
+    if (operation.command.step().kind == redis::Step::Kind::kConfirm && !runs_on_one(operation) &&
+        operation.plan.body == acceptor::Body::kTransaction && !slots_.is_term_over(operation) &&
+        !operation.caller.is_answered) {
+      operation.plan.kind = redis::Plan::Kind::kState;
+      return propose_delta(operation);
+    }
     if (!operation.caller.is_answered) operations_.fail(operation, operation.refusal);
     return operations_.finish(operation);
   }

@@ -130,7 +130,8 @@ void Router::on_forward(GuestId id, const redis::ReplicatedCommand& command, bas
     output_.guests_ended.push_back({id, End::kNotOwner, "0:0"});
     return;
   }
-  if (operations_.count(Origin::kGuest) >= limits::kOperations) {
+  const uint32_t reserve = command.step().frees_keys() ? limits::kGuestsThatEndLocks : 0;
+  if (operations_.count(Origin::kGuest) >= limits::kOperations + reserve) {
     output_.guests_ended.push_back({id, End::kFailed, refused});
     return;
   }
@@ -226,7 +227,7 @@ void Router::forward(Operation& operation, cluster::SessionId to) {
   output_.forwarded.push_back({ForwardId{uint64_t{forward_stamp_} << 32 | operation.index}, to,
                                operation.key->slot, slots_[operation.key->slot].seen,
                                &operation.command});
-  if (operation.next != operation.key->unstarted) operations_.wake(*operation.key);  // for steps
+  if (operation.key->may_have_steps) operations_.wake(*operation.key);
 }
 
 void Router::end_as_not_owner(Operation& operation) {

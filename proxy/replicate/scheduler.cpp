@@ -82,7 +82,7 @@ void Scheduler::run_queue(Key& key) {
       start_exclusive(front);
       continue;
     }
-    if (front.next == key.unstarted || !serve_waiting_steps(key)) break;
+    if (!key.may_have_steps || !serve_waiting_steps(key)) break;
   }
   while (key.unstarted != nullptr) {
     Operation& next = *key.unstarted;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "backends/redis/dump_format.h"
 #include "consensus/base/assert.h"
 #include "proxy/replicate/limits.h"
 
@@ -59,7 +60,13 @@ uint32_t Servers::release_of(const ReplicaSet::Place& place) const {
 }
 
 std::optional<uint32_t> Servers::oldest_of_mixed_releases() const {
-  uint32_t oldest = UINT32_MAX;
+  // A server that has not been reached may run any release.
+  const auto is_unknown = [this](const cluster::ReplicaBackend& backend) {
+    return backend.admitted() && !releases_.contains(backend.serial);
+  };
+  uint32_t oldest = std::ranges::any_of(context_.table().backends(), is_unknown)
+                        ? redis::kOldestRelease
+                        : UINT32_MAX;
   uint32_t newest = 0;
   for (const auto& [backend, release] : releases_) {
     oldest = std::min(oldest, release);

@@ -40,7 +40,7 @@ class Servers {
   /// Returns the place with the oldest release. REQUIRES: `places` is not empty.
   uint8_t oldest_of(const ReplicaSet& set, PlaceMask places) const;
 
-  /// Returns the oldest release of all servers, or nullopt unless their known releases differ.
+  /// Returns the oldest release of all servers, or nullopt if no server is known to be newer.
   std::optional<uint32_t> oldest_of_mixed_releases() const;
 
   /// Returns the replica to try first, modulo the size of the set. Rotating it spreads the load.

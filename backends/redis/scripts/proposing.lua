@@ -21,6 +21,11 @@ local function recorded(reply)
   if type(double) == 'number' then return ',' .. string.format('%.17g', double) end
   return ''
 end
+-- Returns true if the server knows the command ARGV[first..last], and lets the proxy run it.
+local function is_allowed(first, last)
+  local is_known, allowed = pcall(redis.acl_check_cmd, unpack(ARGV, first, last))
+  return is_known and allowed
+end
 local function commit(expiry, record)
   local now = letters[redis.call('TYPE', KEYS[3]).ok] or '-'
   if now == '-' then expiry = '0' end

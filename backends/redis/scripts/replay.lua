@@ -8,7 +8,14 @@ local function drop_value()
   redis.call('UNLINK', key)
   return {'TORN', current}
 end
+-- All other replicas may share a refusal, and must not all drop their values for it.
 local i = 11
+while i <= #ARGV do
+  local last = i + tonumber(ARGV[i])
+  if not is_allowed(i + 1, last) then return {'NEED', current} end
+  i = last + 1
+end
+i = 11
 while i <= #ARGV do
   local last = i + tonumber(ARGV[i])
   local reply = redis.pcall(unpack(ARGV, i + 1, last))

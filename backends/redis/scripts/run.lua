@@ -11,7 +11,7 @@ if is_transaction and not is_runner then
   local i = 10
   while i <= #ARGV do
     local first, last = queued(i)
-    if ARGV[i] ~= 'P3' and not redis.acl_check_cmd(unpack(ARGV, first, last)) then
+    if ARGV[i] ~= 'P3' and not is_allowed(first, last) then
       return {'ERR', 'NOPERM the server does not allow ' .. ARGV[first]}
     end
     i = last + 1

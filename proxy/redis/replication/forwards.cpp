@@ -71,10 +71,15 @@ void Forwards::on_forward(const relay::Forward& forward) {
   Guest& guest = guests_.emplace(forward);
   const base::SlabId id = guest.id;
   // A local command has had its reservation. The sender repeats a refused command.
-  if (pool != nullptr && !forward.is_local && !has_room_for(*pool, forward.bytes.size())) {
-    return answer_guest(id, End::kNotDelivered, kNoRoom);
-  }
-  if (pool == nullptr || guests_.size() > limits::kReplicatedOperations ||
+  const bool has_room =
+      pool == nullptr || forward.is_local || has_room_for(*pool, forward.bytes.size());
+  const bool is_crowded = guests_.size() > limits::kReplicatedOperations;
+  // Room is seldom freed while commands wait for a lock. The coordinator bounds such steps.
+  const bool is_urgent = (!has_room || is_crowded) &&
+                         forward.bytes.size() <= replicate::limits::kSmallValueBytes &&
+                         command_.decode(forward.bytes) && command_.step().frees_keys();
+  if (!has_room && !is_urgent) return answer_guest(id, End::kNotDelivered, kNoRoom);
+  if (pool == nullptr || (is_crowded && !is_urgent) ||
       forward.header.to != relay_.pools.plan().session || !command_.decode(forward.bytes)) {
     return answer_guest(id, End::kNotOwner, "0:0");
   }

@@ -10,6 +10,15 @@ namespace quorate::replicate {
 
 using redis::ReplicatedCommand;
 
+namespace {
+
+/// A step also "succeeds" if a quorum of servers gives an error for its write.
+bool is_written(const StepResult& result) {
+  return result.end == End::kSucceeded && !result.reply.starts_with('-');
+}
+
+}  // namespace
+
 void Committer::commit(Prepared prepared) {
   const uint64_t number = steps_.next_batch();
   Open& open = open_[number] = {.lane = Lane::of(prepared.id), .outstanding = 1};
@@ -55,7 +64,7 @@ void Committer::on_tick() {
 void Committer::on_commit(uint64_t number, const StepResult& result) {
   Open& open = open_.at(number);
   const Prepared& prepared = open.prepared;
-  if (result.end == End::kSucceeded) {
+  if (is_written(result)) {
     ++counters_.transactions;
     if (!prepared.plan->messages().empty() && !mutated(Mutation::kPublishBeforeCommit)) {
       output_.published.push_back(prepared.plan->messages());
@@ -84,11 +93,11 @@ void Committer::on_commit(uint64_t number, const StepResult& result) {
 
 void Committer::on_confirm(uint64_t number, uint32_t item, const StepResult& result) {
   Open& open = open_.at(number);
-  if (result.end != End::kSucceeded || result.reply.starts_with('-')) {
+  if (!is_written(result)) {
     if (!mutated(Mutation::kReleaseBeforeConfirmed)) open.due.push_back(item);
   } else if (item < open.results.size()) {
-    open.prepared.reply_bytes += result.reply.size();
-    if (open.prepared.reply_bytes <= most_reply_bytes(context_)) open.results[item] = result.reply;
+    open.prepared.replies.add(result.reply.size());
+    if (!open.prepared.replies.is_too_large()) open.results[item] = result.reply;
   }
   if (--open.outstanding != 0 || !open.due.empty()) return;
   if (!open.results.empty()) {
@@ -100,7 +109,7 @@ void Committer::on_confirm(uint64_t number, uint32_t item, const StepResult& res
 void Committer::on_release(uint64_t number, const StepResult& result) {
   Open& open = open_.at(number);
   open.outstanding = 0;
-  if (result.end != End::kSucceeded) return;
+  if (!is_written(result)) return;
   lanes_.free(open.lane);
   open_.erase(number);
 }
@@ -109,7 +118,7 @@ void Committer::on_settle(const StepResult& result) {
   const Lane lane = Lane::of(result.step->command.step().transaction);
   wire::RespCursor cursor(result.reply);
   wire::RespElement value;
-  if (result.end != End::kSucceeded || !cursor.read(value)) return lanes_.doubt(lane);
+  if (!is_written(result) || !cursor.read(value)) return lanes_.doubt(lane);
   if (value.is_nil()) return lanes_.free(lane);
   auto confirms = decode_record(value.text);
   // A damaged record is not dropped, because its transaction may be half applied.

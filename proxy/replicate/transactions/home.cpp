@@ -70,7 +70,7 @@ void Home::begin_attempts() {
 
 void Home::on_tick() {
   for (const OperationRef ref : std::exchange(pausing_, {})) {
-    if (Command* command = find(ref)) join_lines(*command);
+    if (Command* command = find(ref)) resume(*command);
   }
 }
 
@@ -79,8 +79,8 @@ void Home::on_given_up(OperationRef ref) {
   if (command == nullptr) return;
   ++counters_.attempts_given_up;
   if (command->stage == Command::Stage::kSnapshot) return router_.route(remove(*command));
-  leave_lines(*command);  // a command with one unreachable key must not block its other keys
-  if (++command->failures == 1) return join_lines(*command);
+  leave_lines(*command);
+  if (++command->failures == 1) return resume(*command);
   pausing_.push_back(ref);
 }
 
@@ -101,6 +101,12 @@ Home::Command* Home::find(OperationRef ref) {
   const auto found = commands_.find(ref.index);
   const bool is_same = found != commands_.end() && found->second.ref.generation == ref.generation;
   return is_same ? &found->second : nullptr;
+}
+
+void Home::resume(Command& command) {
+  // A command with one unreachable key must not lock its other keys again and again.
+  if (preparer_.has_steps_left(command.attempt)) return pausing_.push_back(command.ref);
+  join_lines(command);
 }
 
 void Home::join_lines(Command& command) {

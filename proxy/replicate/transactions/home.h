@@ -72,6 +72,7 @@ class Home final : public AttemptListener {
   Command& add(Operation& command);
   /// Returns nullptr if the command has ended or is committed.
   Command* find(OperationRef ref);
+  void resume(Command& command);
   void join_lines(Command& command);
   void leave_lines(Command& command);
   /// Returns the command's operation.

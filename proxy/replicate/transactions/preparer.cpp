@@ -37,7 +37,10 @@ uint64_t Preparer::begin(OperationRef command, std::shared_ptr<const Transaction
   const uint64_t number = steps_.next_batch();
   const std::vector<TransactionPlan::Key>& keys = plan->keys();
   Attempt& attempt = attempts_[number];
-  attempt.prepared = {.command = command, .plan = std::move(plan), .id = id};
+  attempt.prepared = {.command = command,
+                      .plan = std::move(plan),
+                      .id = id,
+                      .replies = ReplyRoom::Share(reply_room_)};
   attempt.prepared.findings.states.resize(keys.size());
   attempt.prepared.findings.oldest_release = servers_.oldest_of_mixed_releases();
   attempt.prepared.is_locked.resize(keys.size());
@@ -63,6 +66,7 @@ bool Preparer::cancel(uint64_t number) {
   const Prepared& prepared = found->second.prepared;
   prepared.unlock_all(steps_);
   if (!prepared.id.is_zero()) lanes_.free(Lane::of(prepared.id));
+  if (found->second.outstanding != 0) steps_left_[number] = found->second.outstanding;
   attempts_.erase(found);
   return true;
 }
@@ -75,9 +79,11 @@ void Preparer::on_result(const StepResult& result) {
   const auto found = attempts_.find(number);
   if (found == attempts_.end()) {
     if (may_have_locked) steps_.unlock(step.key(), step.step().transaction);
+    if (--steps_left_.at(number) == 0) steps_left_.erase(number);
     return;
   }
   Attempt& attempt = found->second;
+  --attempt.outstanding;
   if (may_have_locked) attempt.prepared.is_locked[item] = true;
   const bool is_granted =
       may_have_locked && result.end == End::kUnknown && mutated(Mutation::kLockTakenForGranted);
@@ -89,7 +95,7 @@ void Preparer::on_result(const StepResult& result) {
                                                    : take_later_state(number, item, result.reply));
   if (!goes_on) return;
   attempt.progress_at = context_.now();
-  if (--attempt.outstanding == 0) next_round(number);
+  if (attempt.outstanding == 0) next_round(number);
 }
 
 void Preparer::on_tick() {
@@ -132,10 +138,15 @@ bool Preparer::take_later_state(uint64_t number, uint32_t item, std::string_view
     return false;
   }
   if (attempt.first_reply + item >= findings.replies.size()) return true;  // only the meta was read
-  attempt.prepared.reply_bytes += reply.size();
-  if (attempt.prepared.reply_bytes > most_reply_bytes(context_)) {
+  ReplyRoom::Share& share = attempt.prepared.replies;
+  share.add(reply.size());
+  if (share.is_too_large()) {
     end(number, End::kFailed,
         "-OOM the replies of the transaction are too large; nothing was applied\r\n");
+    return false;
+  }
+  if (share.is_crowded()) {
+    give_up(number);
     return false;
   }
   findings.replies[attempt.first_reply + item] = reply;

@@ -31,11 +31,12 @@ class Servers;
 class Preparer {
  public:
   Preparer(const Context& context, Output& output, const Servers& servers, Steps& steps,
-           Lanes& lanes, Committer& committer, AttemptListener& listener)
+           ReplyRoom& reply_room, Lanes& lanes, Committer& committer, AttemptListener& listener)
       : context_(context),
         output_(output),
         servers_(servers),
         steps_(steps),
+        reply_room_(reply_room),
         lanes_(lanes),
         committer_(committer),
         listener_(listener) {}
@@ -46,6 +47,8 @@ class Preparer {
                  const TransactionId& id, uint32_t failures);
   /// Returns false if the attempt has left this phase. Otherwise ends it, and tells no listener.
   bool cancel(uint64_t number);
+  /// Returns true if the attempt has ended, but some of its steps have not.
+  bool has_steps_left(uint64_t number) const { return steps_left_.contains(number); }
   void on_result(const StepResult& result);
   /// Gives up the attempts that have made no progress for too long, because they block others.
   void on_tick();
@@ -74,11 +77,13 @@ class Preparer {
   Output& output_;
   const Servers& servers_;
   Steps& steps_;
+  ReplyRoom& reply_room_;
   Lanes& lanes_;
   Committer& committer_;
   AttemptListener& listener_;
 
   std::map<uint64_t, Attempt> attempts_;
+  std::map<uint64_t, size_t> steps_left_;
 };
 
 }  // namespace quorate::replicate

@@ -10,11 +10,12 @@ Transactions::Transactions(const Context& context, Output& output, Counters& cou
     : context_(context),
       operations_(operations),
       steps_(context, operations, timers),
+      reply_room_(context.options().value_bytes),
       lanes_(context, slots, steps_),
       lock_waits_(context, counters, operations, timers, slots, router, steps_),
       home_(context, counters, operations, slots, router, lanes_, preparer_),
       committer_(context, output, counters, operations, steps_, lanes_, home_),
-      preparer_(context, output, servers, steps_, lanes_, committer_, home_) {}
+      preparer_(context, output, servers, steps_, reply_room_, lanes_, committer_, home_) {}
 
 bool Transactions::execute(Operation& operation) {
   const Step& step = operation.command.step();

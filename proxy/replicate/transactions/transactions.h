@@ -27,6 +27,7 @@
 #include "proxy/replicate/transactions/lanes.h"
 #include "proxy/replicate/transactions/lock_waits.h"
 #include "proxy/replicate/transactions/preparer.h"
+#include "proxy/replicate/transactions/reply_room.h"
 #include "proxy/replicate/transactions/steps.h"
 
 namespace quorate::replicate {
@@ -55,6 +56,7 @@ class Transactions {
   const Context& context_;
   Operations& operations_;
   Steps steps_;
+  ReplyRoom reply_room_;
   Lanes lanes_;
   LockWaits lock_waits_;
   Home home_;

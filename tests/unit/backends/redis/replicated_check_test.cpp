@@ -48,6 +48,21 @@ TEST_CASE("a forwarded command of several keys is checked like any other") {
   CHECK_FALSE(passes_check(false, {"LMOVE", "a", "b", "LEFT", "LEFT"}, "LEFT", "DOWN"));
 }
 
+TEST_CASE("a transaction is refused if the pieces of one key would not fit a script") {
+  for (const std::string_view name : {"DEL", "MSET", "EXISTS", "MGET"}) {
+    for (const size_t count : {size_t{1000}, size_t{4000}}) {
+      std::vector<std::string_view> words(1 + count, "a");
+      words.front() = name;
+      const std::vector<std::string_view> other{"MSET", "a", "1", "b", "1"};
+      ReplicatedCommand exec;
+      exec.begin_transaction();
+      REQUIRE_FALSE(exec.add_to_transaction(*wire::look_up_command(words).spec, words, "p"));
+      REQUIRE_FALSE(exec.add_to_transaction(*wire::look_up_command(other).spec, other, "p"));
+      CHECK(exec.end_transaction({}, "p").has_value() == (count == 4000));
+    }
+  }
+}
+
 TEST_CASE("a proxy that is no home may forward only the looks of a snapshot") {
   const auto arrives = [](const ReplicatedCommand& step, bool is_trusted) {
     std::string bytes;
