@@ -392,7 +392,7 @@ std::optional<std::string> ReplicatedCommand::assign_script(std::string_view bod
   const auto one = key_of_script(body, keys, args);
   if (!one) {
     return "CROSSSLOT a script in " + cluster::describe_pool(pool, cluster::Consistency::kQuorum) +
-           ", is about exactly one key";
+           ", is about exactly one key; a pool with consistency = \"all\" has no such limit";
   }
   if (keys.size() + args.size() + 1 > acceptor::kMaxArguments) return std::string(kTooMany);
   if (auto refusal = take_shebang(body, read_only)) return refusal;

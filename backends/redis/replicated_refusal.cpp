@@ -4,6 +4,17 @@
 
 namespace quorate::redis {
 
+namespace {
+
+/// Returns true for a known command with keys, of which no form can be queued or replicated.
+bool is_refused_whole(const wire::CommandSpec& spec) {
+  return spec.id != wire::RedisCommand::kUnknown &&
+         class_of(spec) == ReplicationClass::kUnsupported &&
+         wire::rule_of(spec.id).route.to == wire::RouteClass::kByKey;
+}
+
+}  // namespace
+
 std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replication,
                          std::string_view pool) {
   std::string text = replication == ReplicationClass::kTransaction ? "CROSSSLOT '" : "ERR '";
@@ -11,6 +22,9 @@ std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replica
   text.append(cluster::describe_pool(pool, cluster::Consistency::kQuorum));
   if (replication == ReplicationClass::kTransaction) {
     text.append(": it needs all its keys on one server, as in a pool with consistency = \"all\"");
+  } else if (is_refused_whole(spec)) {
+    if (has_trait(spec.id, wire::CommandTrait::kRunsScript)) text.append(", inside MULTI");
+    text.append("; a pool with consistency = \"all\" serves it");
   }
   return text;
 }

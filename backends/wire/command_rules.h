@@ -84,7 +84,7 @@ enum class ReplicationClass : uint8_t {
   kDelta,        ///< is deterministic, so every replica runs it on the same base state
   kRewrite,      ///< is first made deterministic from the base state; no command needs this
   kState,        ///< depends on time, chance or rounding: one replica runs it, the others copy
-  kTransaction,  ///< needs several keys atomically, and is refused with CROSSSLOT
+  kTransaction,  ///< needs several keys at once: the home coordinates it, or it gets CROSSSLOT
   kUnsupported,  ///< is refused with an error that names the pool's consistency
   kSplit,        ///< is split into independent commands of one key each
   kKeyspace,     ///< lists or counts the keys of all backends, without the reserved keys

@@ -237,7 +237,8 @@ class RedisDialect final : public relay::Dialect {
 
   // Versioned pools.
   VersionedCommands versioned_{relay_, replication_, replies_};
-  VersionedTransactions versioned_transactions_{relay_, replication_, replies_, paused_writes_};
+  VersionedTransactions versioned_transactions_{relay_,         replication_, replies_,
+                                                paused_writes_, local_,       exec_replies_};
   VersionedScripts versioned_scripts_{relay_, replication_, replies_, scripts_, versioned_};
   VersionedBlocking versioned_blocking_{relay_,  key_waiters_, replication_,
                                         rounds_, key_search_,  replies_};

@@ -12,6 +12,7 @@
 #include "proxy/redis/prefixes/commands_across.h"
 #include "proxy/redis/prefixes/listings_across.h"
 #include "proxy/redis/versioned/versioned_commands.h"
+#include "proxy/redis/versioned/versioned_transactions.h"
 
 namespace quorate::redis {
 
@@ -74,6 +75,7 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
     case JoinKind::kInfo: info_.render(session, join, text_); break;
     case JoinKind::kValues:
     case JoinKind::kParts: VersionedCommands::render(session, join, text_); break;
+    case JoinKind::kWatched: VersionedTransactions::on_watched(session, join, text_); break;
     case JoinKind::kAcross: CommandsAcross::render(relay_, session, join, text_); break;
     case JoinKind::kListing: ListingsAcross::render(relay_, session, join, text_); break;
     case JoinKind::kWithoutCanaries:

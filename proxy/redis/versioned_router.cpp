@@ -23,9 +23,9 @@ Progress VersionedRouter::route(const Command& command) {
     case ReplicationClass::kBlind:
     case ReplicationClass::kDelta:
     case ReplicationClass::kRewrite:
+    case ReplicationClass::kTransaction:
     case ReplicationClass::kState: return versioned_.submit(command);
     case ReplicationClass::kKeyspace: return versioned_.list(command);
-    case ReplicationClass::kTransaction:
     case ReplicationClass::kUnsupported: break;
   }
   return replies_.refuse(command.session, refusal_text(spec, replication, pool.plan->name));

@@ -220,6 +220,7 @@ bool Join::render(base::ChunkPool& pool, base::ByteChain& out) const {
     case JoinKind::kScan:
     case JoinKind::kValues:
     case JoinKind::kParts:
+    case JoinKind::kWatched:
     case JoinKind::kAcross:
     case JoinKind::kListing:
     case JoinKind::kExec:

@@ -28,6 +28,7 @@ enum class JoinKind : uint8_t {
   kScan,          ///< SCAN on one backend: the dialect encodes the backend in the cursor
   kValues,        ///< MGET in a replicated pool: the dialect makes fragment i element i
   kParts,         ///< DEL in a replicated pool: the dialect adds up one integer per key
+  kWatched,       ///< WATCH in a replicated pool: the dialect stores the state of each key
   kAcross,        ///< MGET, DEL, MSET in several pools: the dialect combines the replies
   kListing,       ///< KEYS, SCAN in several pools: the dialect keeps the keys that each pool holds
   kExec,          ///< EXEC: the dialect completes the reply

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/redis/lock_mark.h"
 #include "backends/wire/glob.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
@@ -202,12 +203,35 @@ void Listing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
   if (checks_ == 0 && !is_done_) go_on();
 }
 
+void Listing::on_type(uint32_t tag, std::string_view reply) {
+  if (is_done_) return;
+  const std::string_view text = reply.substr(1, reply.size() - 3);
+  if (reply.starts_with('-')) return end(text);
+  const auto type = type_named(text);
+  const bool is_wanted = type && (!wanted_.type || wanted_.type == type);
+  if (is_whole()) {
+    known_[checking_[tag - 1]].wanted = is_wanted;
+  } else if (is_wanted) {
+    listed_.push_back(checking_[tag - 1]);
+  }
+  if (--checks_ == 0) go_on();
+}
+
 bool Listing::wants(std::string_view key, const acceptor::Meta& meta) {
   if (!meta.present() || (meta.expires_at_ms != 0 && meta.expires_at_ms <= now_ms_)) return false;
+  return (!wanted_.type || meta.type == *wanted_.type) && wants_name(key);
+}
+
+bool Listing::wants_name(std::string_view key) {
   if (cluster::is_canary_key(key) || cluster::is_record_key(key)) return false;
-  if (wanted_.type && meta.type != *wanted_.type) return false;
   glob_.grant_for(key);
   return !wanted_.pattern || glob_.matches(*wanted_.pattern, key);
+}
+
+void Listing::check_locked(std::string_view key) {
+  if (!wants_name(key)) return;
+  checking_.emplace_back(key);
+  locked_.push_back({++checks_, std::string(key)});
 }
 
 void Listing::on_part(const acceptor::Answer& answer) {
@@ -216,7 +240,9 @@ void Listing::on_part(const acceptor::Answer& answer) {
   std::string_view key;
   acceptor::Meta meta;
   while (!glob_.is_spent() && keys.next(key, meta)) {
-    if (!is_whole() && !wants(key, meta)) continue;
+    const auto mark = redis::mark_of(meta.reply);
+    const bool is_locked = mark && mark->is_lock();
+    if (!is_whole() && !is_locked && !wants(key, meta)) continue;
     const uint16_t slot = table_->slot_of(key);
     bool is_asked = false;
     const cluster::BackendIndex speaker = speaker_of(slot, server_, is_asked);
@@ -229,9 +255,14 @@ void Listing::on_part(const acceptor::Answer& answer) {
       if (is_new) held_bytes_ += sizeof(std::string) + key.size();
       const bool is_newer = is_new || known->second.version < meta.version;
       if (is_newer) known->second = {meta.version, wants(key, meta)};
+      if (is_newer && is_locked) check_locked(key);
       continue;
     }
     held_bytes_ += sizeof(std::string) + key.size();
+    if (is_locked) {
+      check_locked(key);
+      continue;
+    }
     if (speaker == server_) {
       listed_.emplace_back(key);
       continue;
@@ -274,6 +305,7 @@ void Listing::go_on() {
 void Listing::give_up() {
   if (!error_.empty()) return;
   asked_.clear();
+  locked_.clear();
   end(is_whole() ? "ERR too many keys to be listed: use SCAN"
                  : "ERR too many keys to be listed: use a lower COUNT");
 }

@@ -7,6 +7,9 @@
 // be listed twice, which SCAN allows.) KEYS and DBSIZE need no speaker: they keep the newest
 // version of each key.
 //
+// A transaction may be answered while its keys are still locked, so the meta of a locked key says
+// nothing. The caller reads the TYPE of such a key, and that read waits for the lock.
+//
 // A cursor has 53 bits, because some clients store cursors as floating point numbers. A SCAN can
 // skip one server that is unavailable at its start; any other unavailable server is an error. A
 // SCAN also fails, with TRYAGAIN, if the replicas of any slot have changed: it could miss keys that
@@ -53,6 +56,11 @@ class Listing {
     cluster::BackendSerial backend{};
     redis::acceptor::Request request;
   };
+  /// A key whose TYPE the caller must read.
+  struct Locked {
+    uint32_t tag = 0;
+    std::string key;
+  };
   using Answers = std::function<bool(cluster::BackendSerial)>;
 
   /// Returns an error, without the leading '-', unless the arguments are "SCAN cursor [MATCH p]
@@ -68,6 +76,9 @@ class Listing {
   std::vector<Asked> take_asked() { return std::exchange(asked_, {}); }
   /// `answer` is nullptr if the request was lost.
   void on_answer(uint32_t tag, const redis::acceptor::Answer* answer);
+  std::vector<Locked> take_locked() { return std::exchange(locked_, {}); }
+  /// Takes the reply to the TYPE of a locked key.
+  void on_type(uint32_t tag, std::string_view reply);
 
   /// Returns the number of keys that the listing holds in memory.
   size_t remembered() const { return known_.size(); }
@@ -90,6 +101,8 @@ class Listing {
   void on_part(const redis::acceptor::Answer& answer);
   bool is_whole() const { return wanted_.kind == Kind::kKeys || wanted_.kind == Kind::kSize; }
   bool wants(std::string_view key, const redis::acceptor::Meta& meta);
+  bool wants_name(std::string_view key);
+  void check_locked(std::string_view key);
   /// Returns the last replica that is scanned for this slot, or kNone if too few replicas are left.
   cluster::BackendIndex speaker_of(uint16_t slot, cluster::BackendIndex asker,
                                    bool& is_asked) const;
@@ -108,8 +121,10 @@ class Listing {
   std::string place_ = "0";
   uint32_t laps_ = 0;  // kRandomKey: completed laps over all servers
   uint32_t checks_ = 0;
-  std::deque<std::string> checking_;  // keys that the speaker is asked for; by tag - 1
+  std::deque<std::string>
+      checking_;  // keys that are locked, or the speaker is asked for; by tag - 1
   std::vector<Asked> asked_;
+  std::vector<Locked> locked_;
   struct Known {
     base::Version version;
     bool wanted = false;

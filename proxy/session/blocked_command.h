@@ -68,7 +68,10 @@ struct BlockedCommand {
 
   // Replicated pools only.
   std::vector<redis::ReplicatedCommand> pops;  ///< one per key
-  bool is_asked = false;                       ///< pops[next] is in flight
+  bool is_asked = false;                       ///< a try is in flight
+  /// BLMOVE between two keys. Its only pop reads the length of the source.
+  std::optional<redis::ReplicatedCommand> move;
+  bool is_moving = false;  ///< the source had an element, so the try is `move`
 
   /// Returns the approximate memory of the command.
   size_t held_bytes() const {
@@ -77,7 +80,7 @@ struct BlockedCommand {
     // A key has a second copy, and its place, among the keys that the worker checks.
     for (const std::string& key : keys) bytes += 256 + 2 * key.size();
     for (const redis::ReplicatedCommand& pop : pops) bytes += sizeof(pop) + pop.size();
-    return bytes;
+    return bytes + (move ? move->size() : 0);
   }
 };
 

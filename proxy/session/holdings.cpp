@@ -30,8 +30,7 @@ size_t reply_bytes(const Session& session) {
 }
 
 size_t transaction_bytes(const Transaction& transaction) {
-  return transaction.size() + transaction.reservation.bytes() +
-         (transaction.watched_key ? transaction.watched_key->size() : 0);
+  return transaction.size() + transaction.reservation.bytes() + transaction.watched.held_bytes();
 }
 
 size_t subscription_bytes(const Session& session) {

@@ -17,7 +17,6 @@
 #include "backends/link/channel.h"
 #include "backends/link/link.h"
 #include "backends/redis/replicated_command.h"
-#include "backends/redis/watched.h"
 #include "backends/wire/acl.h"
 #include "backends/wire/memcached_text.h"
 #include "backends/wire/resp_request.h"
@@ -25,7 +24,6 @@
 #include "consensus/base/reservation.h"
 #include "consensus/base/slab.h"
 #include "consensus/base/time.h"
-#include "consensus/base/version.h"
 #include "consensus/cluster/consistency.h"
 #include "proxy/session/blocked_command.h"
 #include "proxy/session/client_filter.h"
@@ -37,6 +35,7 @@
 #include "proxy/session/timing.h"
 #include "proxy/session/tracking.h"
 #include "proxy/session/traffic.h"
+#include "proxy/session/watched_keys.h"
 
 namespace quorate::session {
 
@@ -66,12 +65,9 @@ struct Transaction {
   bool writes = false;      ///< a queued command is subject to CLIENT PAUSE WRITE
   bool needs_echo = false;  ///< a command or watched key is not exempt from the followers' echo
   bool watching = false;    ///< keys are watched on the pinned connection
-  bool watch_lost = false;  ///< the pinned connection was lost, which counts as a changed key
+  bool watch_lost = false;  ///< the state at WATCH is lost, which counts as a changed key
   std::unique_ptr<redis::ReplicatedCommand> replicated;  ///< a replicated pool's queued commands
-  // In a replicated pool, WATCH is limited to one key.
-  std::optional<std::string> watched_key;
-  redis::Watched watched;
-  std::optional<base::SlabId> watch;  ///< the running operation that reads the key's version
+  WatchedKeys watched;                                   ///< only in a replicated pool
   /// An element of EXEC's reply that the proxy makes itself, or changes.
   struct Own {
     enum class Kind : uint8_t {

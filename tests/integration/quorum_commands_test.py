@@ -36,7 +36,7 @@ class DualRun(QuorumTest):
         for kind in TYPES:
             if ONLY and kind not in ONLY.split(","):
                 continue
-            if kind == "transactions":  # refusals inside a transaction have their own tests
+            if kind == "transactions":  # see quorum_transactions_test.py
                 continue
             for protocol in (2, 3):
                 with self.subTest(kind, protocol=protocol):
@@ -288,18 +288,11 @@ class OnOneKey(QuorumTest):
             told = client.ask("INFO", "keyspace").split(b"db0:keys=")[1].split(b",")[0]
             self.assertAlmostEqual(int(told), client.ask("DBSIZE"), delta=5)  # writes are in flight
 
-    def test_more_than_one_key_is_refused_with_the_name_of_the_mode(self):
+    def test_a_script_without_exactly_one_key_is_refused_with_the_name_of_the_mode(self):
         members, _ = self.quorum(proxies="a")
         with Resp(members[0].proxy.address()) as client:
-            for commands in ([("WATCH", "a", "b")], [("WATCH", "a"), ("WATCH", "b")],
-                             [("MULTI",), ("SET", "a", "1"), ("SET", "b", "1")],
-                             [("WATCH", "a"), ("MULTI",), ("SET", "b", "1")],
-                             [("EVAL", "return 1", "2", "a", "b")], [("EVAL", "return 1", "0")]):
-                reply = client.ask_all(commands)[-1]
-                self.assertIsInstance(reply, Error)
-                self.assertIn(MODE, reply)
-                client.ask("DISCARD")
-                client.ask("UNWATCH")
+            for keys in (["a", "b"], []):
+                self.assertIn(MODE, client.ask("EVAL", "return 1", len(keys), *keys))
 
     def test_one_command_takes_more_keys_than_are_worked_on_at_once(self):
         members, _ = self.quorum(proxies="ab")

@@ -11,6 +11,9 @@
 
 namespace quorate::redis {
 
+/// The memory of a queued command besides its bytes: its entry here, and later on the link.
+inline constexpr size_t kBytesOfQueued = 96;
+
 /// Returns how many copies of a command exist at the same time while the pool executes it.
 size_t copies_of_command(const PoolPlan& pool);
 

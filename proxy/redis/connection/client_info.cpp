@@ -26,8 +26,7 @@ std::string_view last_command_of(const Session& session) {
 size_t watched_keys_of(const Session& session) {
   const session::Transaction* transaction = session.transaction.get();
   if (transaction == nullptr) return 0;
-  if (transaction->watched_key) return 1;
-  return transaction->watching ? transaction->watched_keys : 0;
+  return transaction->watching ? transaction->watched_keys : transaction->watched.size();
 }
 
 /// Writes the fields of one line.

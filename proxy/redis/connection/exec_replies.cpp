@@ -38,15 +38,31 @@ bool ExecReplies::is_own(const Command& command) {
          !command.session.listens();
 }
 
-void ExecReplies::forward(const Command& command) {
-  Session& session = command.session;
+std::optional<std::string_view> ExecReplies::error_of_one_more(const Command& command) {
+  constexpr size_t kMostLists = 16;  // all client lists are in memory at once
+  const bool lists = command.spec.id == wire::RedisCommand::kClientList;
+  const Transaction& transaction = *command.session.transaction;
+  if (transaction.own.size() < (lists ? kMostLists : limits::kOwnInTransaction) ||
+      transaction.aborted) {
+    return std::nullopt;
+  }
+  return "ERR too many commands of this kind in a MULTI";
+}
+
+Join& ExecReplies::await(Session& session) {
   const bool skips = session.skip_next_reply;
   execs_[session] = {.own = std::move(session.transaction->own)};
   Join& join = relay_.joins.open(session, JoinKind::kExec, 1, true);
   join.is_write = true;
+  session.skip_next_reply = skips;
+  return join;
+}
+
+void ExecReplies::forward(const Command& command) {
+  Session& session = command.session;
+  Join& join = await(session);
   relay_.requests.append(*session.pin, command.raw);
   relay_.joins.forward_fragment(session, *session.pin, join, 0, true);
-  session.skip_next_reply = skips;
 }
 
 void ExecReplies::keep(const Session& session, const Join& join) {
@@ -116,8 +132,10 @@ void ExecReplies::send(Session& session, std::string_view reply,
 void ExecReplies::run_own(Session& session, std::string_view raw) {
   wire::frame_request(raw.data(), raw.data() + raw.size(), {}, framed_);
   const CommandSpec& spec = *wire::look_up_command(framed_.arguments).spec;
+  // EXEC has ended the WATCH already.
+  if (spec.id == wire::RedisCommand::kUnwatch) return relay_.output.reply(session, kOkReply);
   const Progress progress = local_.run({session, spec, framed_.arguments, raw});
-  ASSERT(progress.is_done());  // is_own() accepts no command that waits
+  ASSERT(progress.is_done());  // no command that waits is queued for the proxy
 }
 
 }  // namespace quorate::redis

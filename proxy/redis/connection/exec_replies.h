@@ -3,11 +3,12 @@
 // inserts their replies. They do not run if the backend executed nothing. A reply with a CONFIG GET
 // is held too, so that its passwords can be masked.
 //
-//   EXEC          forward(): a silent join; the session waits
+//   EXEC          await(): a silent join; the session waits
 //   *2 …          keep()
 //   EXEC, again   send_kept(): *3, the first reply, the reply of CLIENT ID, the second reply
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,7 +27,13 @@ class ExecReplies {
 
   /// Returns true if the proxy answers this command of a transaction.
   static bool is_own(const Command& command);
-  /// Sends EXEC on the session's pinned link. Keeps the queued commands that the proxy answers.
+  /// Returns the error if the transaction has no room for one more element that the proxy makes or
+  /// changes.
+  static std::optional<std::string_view> error_of_one_more(const Command& command);
+  /// Returns the join that takes the reply of EXEC. Keeps the queued commands that the proxy
+  /// answers.
+  Join& await(Session& session);
+  /// Sends EXEC on the session's pinned link, for the join of await().
   void forward(const Command& command);
   /// Stores the backend's reply until EXEC is dispatched again.
   void keep(const Session& session, const Join& join);

@@ -23,9 +23,6 @@ using wire::RouteClass;
 
 namespace {
 
-/// The memory of a queued command besides its bytes: its entry here, and later on the link.
-constexpr size_t kBytesOfQueued = 96;
-
 /// Returns true if the command changes the connection's state. On a lent link, that change would
 /// outlast the transaction. A server allows some of these commands inside MULTI.
 bool changes_connection(const CommandSpec& spec) {
@@ -269,13 +266,10 @@ void Transactions::show_as_empty(Session& session, std::string_view exec) {
 std::optional<std::string> Transactions::queueing_error(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
-  const Transaction& transaction = *session.transaction;
   if (spec.flags.has(wire::CommandFlag::kNoMulti)) return not_in_multi(command);
-  constexpr size_t kMostLists = 16;  // all client lists are in memory at once
-  const size_t most = spec.id == RedisCommand::kClientList ? kMostLists : limits::kOwnInTransaction;
-  if (transaction.own.size() >= most && !transaction.aborted &&
-      (change_of_reply(command) || ExecReplies::is_own(command))) {
-    return "ERR too many commands of this kind in a MULTI";
+  if (const auto error = ExecReplies::error_of_one_more(command);
+      error && (change_of_reply(command) || ExecReplies::is_own(command))) {
+    return std::string(*error);
   }
   if (ExecReplies::is_own(command)) return std::nullopt;
   const bool one_backend = relay_.pools[session.pool].plan->members.size() == 1;

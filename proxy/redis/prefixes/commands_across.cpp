@@ -171,8 +171,9 @@ Stop CommandsAcross::prepare(const Command& command, Part& part) {
     return databases_.pick(session, *part.backend, Use::kShared, part.link);
   }
   if (command.spec.id == RedisCommand::kMset) {
-    return replies_.refuse(session, "CROSSSLOT MSET cannot include keys of " +
-                                        cluster::describe_pool(plan.name, plan.consistency));
+    return replies_.refuse(session, "CROSSSLOT MSET with keys of " +
+                                        cluster::describe_pool(plan.name, plan.consistency) +
+                                        ", cannot include keys of other pools");
   }
   size_t bytes = 0;
   for (const std::string_view key : part.words) bytes += key.size();

@@ -26,12 +26,15 @@ bool ClientOperations::has_room(Session& session, size_t weight) {
 }
 
 Progress ClientOperations::submit(Session& session, const ReplicatedCommand& command) {
+  const bool runs_alone = command.has_several_keys();
+  if (runs_alone && session.slots.in_flight() != 0) return Wait::kAnswered;
   const size_t weight = weight_of(session, command);
   if (!has_room(session, weight)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand, weight);
   if (session.tracking != nullptr) [[unlikely]]
     track(session, operation, command);
   begin(operation, command);
+  if (runs_alone && session.slots.in_flight() != 0) session.hold_later_commands(Wait::kAnswered);
   return kDone;
 }
 
@@ -43,15 +46,6 @@ Progress ClientOperations::submit(Session& session, std::unique_ptr<LatchedScrip
   if (session.tracking != nullptr) track(session, operation, operation.latched->command());
   begin(operation, operation.latched->command());
   if (session.slots.in_flight() != 0) session.hold_later_commands(session::Wait::kAnswered);
-  return kDone;
-}
-
-Progress ClientOperations::watch(Session& session, const ReplicatedCommand& command) {
-  const size_t weight = weight_of(session, command);
-  if (!has_room(session, weight)) return Wait::kBackend;
-  ClientOperation& operation = open(session, Kind::kWatch, weight);
-  session.transaction->watch = operation.id;
-  begin(operation, command);
   return kDone;
 }
 
@@ -67,9 +61,20 @@ bool ClientOperations::try_to_pop(Session& session, const ReplicatedCommand& com
 
 bool ClientOperations::check_key(cluster::PoolId pool, base::SlabId check,
                                  const ReplicatedCommand& read) {
+  return begin_read(pool, Kind::kCheck, check, 0, read);
+}
+
+bool ClientOperations::read_for_listing(cluster::PoolId pool, base::SlabId listing, uint32_t tag,
+                                        const ReplicatedCommand& read) {
+  return begin_read(pool, Kind::kListed, listing, tag, read);
+}
+
+bool ClientOperations::begin_read(cluster::PoolId pool, Kind kind, base::SlabId owner, uint32_t tag,
+                                  const ReplicatedCommand& read) {
   if (pools_.is_full(pool) || operations_.size() >= room_.capacity() / 2) return false;
-  ClientOperation& operation = operations_.emplace(pool, Kind::kCheck);
-  operation.owner = check;
+  ClientOperation& operation = operations_.emplace(pool, kind);
+  operation.owner = owner;
+  operation.slot = tag;
   operation.resp3 = true;
   begin(operation, read);
   return true;
@@ -111,14 +116,23 @@ void ClientOperations::track(const Session& session, ClientOperation& operation,
 void ClientOperations::begin(ClientOperation& operation, const ReplicatedCommand& command) {
   operation.shape = command.reply_shape();
   if (!operation.resp3) operation.queued_shapes = command.queued_shapes();
-  if (!key_waiters_.empty() && operation.kind != Kind::kPop && !command.is_read() &&
-      key_waiters_.contains(operation.pool, command.key())) {
-    operation.wakes = command.key();
-  }
+  if (!key_waiters_.empty() && !command.is_read()) note_waited_keys(operation, command);
   const base::SlabId id = operation.id;
   ReplicatedPool* pool = pools_.find(operation.pool);
   if (pool == nullptr) return finish(id, kUnknownPoolError, std::nullopt);
   pools_.coordinator_of(*pool).submit(replicate::OperationId{number_of(id)}, command, pools_.now());
+}
+
+void ClientOperations::note_waited_keys(ClientOperation& operation,
+                                        const ReplicatedCommand& command) {
+  const auto note = [&](std::string_view key) {
+    if (key_waiters_.contains(operation.pool, key)) operation.wakes.emplace_back(key);
+  };
+  if (command.has_several_keys()) {
+    for (const std::string_view key : command.keys()) note(key);
+  } else if (operation.kind != Kind::kPop) {
+    note(command.key());
+  }
 }
 
 void ClientOperations::finish(base::SlabId id, std::string_view reply,
@@ -131,9 +145,7 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
     if (!last_reply) return next_steps_.push_back(id);
     reply = *last_reply;
   }
-  if (operation->tracked != nullptr) [[unlikely]]
-    tracked_.finish(*operation->tracked, reply, found);
-  if (operation->kind == Kind::kWatch) reply = store_watched(*operation, reply);
+  for (const auto& running : operation->tracked) tracked_.finish(running, reply, found);
   if (Session* client = relay_.clients.find(operation->client)) room_.note_reply(*client, reply);
   const bool got_nothing = reply == "_\r\n";
   reply_.clear();
@@ -141,14 +153,14 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
     wire::append_as_resp2(reply, operation->shape, operation->queued_shapes, reply_);
     reply = reply_;
   }
-  if (!operation->wakes.empty()) key_waiters_.on_written(operation->pool, operation->wakes);
+  for (const std::string& key : operation->wakes) key_waiters_.on_written(operation->pool, key);
   const bool is_silent = operation->is_silent;
   const base::SlabId owner = operation->owner;
   const uint32_t slot = operation->slot;
   const Kind kind = operation->kind;
   room_.remove(operation->weight);
   operations_.erase(id);
-  if (kind == Kind::kCommand || kind == Kind::kWatch) {
+  if (kind == Kind::kCommand) {
     relay_.output.answer_slot(owner, slot, reply, is_silent);
   } else if (kind == Kind::kPop) {
     Session* session = relay_.clients.find_live(owner);
@@ -156,25 +168,12 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
   } else if (kind == Kind::kPart) {
     --running_parts_;
     relay_.joins.answer_fragment(owner, slot, reply);
+  } else if (kind == Kind::kListed) {
+    on_listed_(owner, slot, reply);
   } else {
     on_checked_(owner, reply);
   }
   if (reply_.capacity() > replicate::limits::kWarmBytes) base::release(reply_);
-}
-
-std::string_view ClientOperations::store_watched(const ClientOperation& operation,
-                                                 std::string_view reply) {
-  Session* session = relay_.clients.find(operation.owner);
-  session::Transaction* transaction = session == nullptr ? nullptr : session->transaction.get();
-  if (transaction == nullptr || transaction->watch != operation.id) return reply;
-  transaction->watch.reset();
-  const auto version = ReplicatedCommand::watched_version(reply);
-  if (!version) {
-    transaction->watch_lost = true;
-    return reply;
-  }
-  transaction->watched = *version;
-  return "+OK\r\n";
 }
 
 }  // namespace quorate::redis

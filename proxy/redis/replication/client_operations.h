@@ -1,7 +1,8 @@
 // ClientOperations: the clients' commands in replicated pools, from their submission to a
 // coordinator until their reply.
 //
-// Invariants: a session's commands are submitted in order, and each operation delivers one reply.
+// Invariants: a session's commands are submitted in order, and each operation delivers one reply. A
+// command of several keys runs alone: no other command of its session is in flight.
 // OperationRoom bounds the number and the size of the operations.
 #pragma once
 
@@ -31,17 +32,25 @@ class ClientOperations {
   using OnTried = std::function<void(Session& session, bool got_nothing, std::string_view reply)>;
   /// Receives the reply of check_key().
   using OnChecked = std::function<void(base::SlabId check, std::string_view reply)>;
+  /// Receives the reply of read_for_listing().
+  using OnListed = std::function<void(base::SlabId listing, uint32_t tag, std::string_view reply)>;
 
   ClientOperations(Core& relay, ReplicatedPools& pools, KeyWaiters& key_waiters,
-                   TrackedCommands& tracked, OnTried on_tried, OnChecked on_checked)
+                   TrackedCommands& tracked, OnTried on_tried, OnChecked on_checked,
+                   OnListed on_listed)
       : relay_(relay),
         pools_(pools),
         key_waiters_(key_waiters),
         tracked_(tracked),
         on_tried_(std::move(on_tried)),
-        on_checked_(std::move(on_checked)) {}
+        on_checked_(std::move(on_checked)),
+        on_listed_(std::move(on_listed)) {}
 
   OperationRoom& room() { return room_; }
+  size_t weight_of(const Session& session, const ReplicatedCommand& command) const {
+    const size_t steps = command.has_several_keys() ? kWeightOfKey * command.keys().size() : 0;
+    return room_.weight_of(session, command.size() + steps, command.is_read());
+  }
   /// Returns true if the session may submit an operation of this weight (operation_room.h).
   /// Otherwise queues the session for wake_waiters().
   bool has_room(Session& session, size_t weight);
@@ -50,16 +59,18 @@ class ClientOperations {
   size_t size() const { return operations_.size(); }
   size_t running_parts() const { return running_parts_; }
 
-  /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
+  /// Returns Wait::kBackend if there is no room, and Wait::kAnswered if the command must run alone.
+  /// The reply fills the session's next slot.
   Progress submit(Session& session, const ReplicatedCommand& command);
   /// Like the other submit(). The session's next command waits until the script has ended.
   Progress submit(Session& session, std::unique_ptr<LatchedScript> script);
-  /// Like submit(), for WATCH. The key's version is stored in the session's transaction.
-  Progress watch(Session& session, const ReplicatedCommand& command);
   /// Returns false if there is no room; the session does not wait. The result goes to OnTried.
   bool try_to_pop(Session& session, const ReplicatedCommand& command);
   /// Returns false if half of the room is in use. The reply to `read` goes to OnChecked.
   bool check_key(cluster::PoolId pool, base::SlabId check, const ReplicatedCommand& read);
+  /// Like check_key(). The reply goes to OnListed.
+  bool read_for_listing(cluster::PoolId pool, base::SlabId listing, uint32_t tag,
+                        const ReplicatedCommand& read);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.
   void submit_part(cluster::PoolId pool, base::SlabId client, size_t weight, base::SlabId join,
                    uint32_t part, bool resp3, const std::optional<TrackedCommands::Origin>& tracked,
@@ -74,12 +85,15 @@ class ClientOperations {
   void wake_waiters() { room_.wake(operations_.size()); }
 
  private:
+  /// The weight of the steps that a command of several keys takes for each key.
+  static constexpr size_t kWeightOfKey = 400;
+
   /// The destination of an operation's reply.
   enum class Kind : uint8_t {
     kCommand,  ///< a reply slot
-    kWatch,    ///< the session's transaction; a reply slot gets the OK
     kPop,      ///< OnTried
     kCheck,    ///< OnChecked
+    kListed,   ///< OnListed
     kPart,     ///< a fragment of a join
   };
   struct ClientOperation {
@@ -91,26 +105,25 @@ class ClientOperations {
     const Kind kind;
     bool is_silent = false;
     bool resp3 = false;
-    base::SlabId owner{};   ///< the session; for kPart, the join; for kCheck, the check
-    uint32_t slot = 0;      ///< the reply slot; for kPart, the fragment's number
+    base::SlabId owner{};   ///< the session, the join, the check or the listing
+    uint32_t slot = 0;      ///< the reply slot, the fragment's number or the listing's tag
     base::SlabId client{};  ///< the session, if it has sent the command
     size_t weight = 0;
     wire::ReplyShape shape{};
     std::vector<wire::ReplyShape> queued_shapes{};  ///< one per command of a transaction
-    std::string wakes{};                            ///< the written key, if a session waits for it
+    std::vector<std::string> wakes{};               ///< the written keys that a session waits for
     std::unique_ptr<LatchedScript> latched{};
-    std::unique_ptr<TrackedCommands::Running> tracked{};
+    std::vector<TrackedCommands::Running> tracked{};
   };
 
-  size_t weight_of(const Session& session, const ReplicatedCommand& command) const {
-    return room_.weight_of(session, command.size(), command.is_read());
-  }
   ClientOperation& open(Session& session, Kind kind, size_t weight);
   void track(const Session& session, ClientOperation& operation, const ReplicatedCommand& command);
   void begin(ClientOperation& operation, const ReplicatedCommand& command);
-  /// Returns the client's reply. Stores the watched key's version in the session's transaction, if
-  /// that WATCH is still open.
-  std::string_view store_watched(const ClientOperation& operation, std::string_view reply);
+  /// Returns false if half of the room is in use. Otherwise begins a read of the proxy's own.
+  bool begin_read(cluster::PoolId pool, Kind kind, base::SlabId owner, uint32_t tag,
+                  const ReplicatedCommand& read);
+  /// Notes the keys that the command may write, if a blocked command waits for them.
+  void note_waited_keys(ClientOperation& operation, const ReplicatedCommand& command);
 
   Core& relay_;
   ReplicatedPools& pools_;
@@ -118,6 +131,7 @@ class ClientOperations {
   TrackedCommands& tracked_;
   const OnTried on_tried_;
   const OnChecked on_checked_;
+  const OnListed on_listed_;
   base::Slab<ClientOperation> operations_;
   size_t running_parts_ = 0;
   OperationRoom room_{relay_};

@@ -1,7 +1,9 @@
 #include "proxy/redis/replication/key_listings.h"
 
+#include <array>
 #include <string>
 
+#include "consensus/base/assert.h"
 #include "proxy/replicate/limits.h"
 
 namespace quorate::redis {
@@ -61,6 +63,27 @@ void KeyListings::on_answer(base::SlabId id, uint32_t tag, const acceptor::Answe
   advance(*listing);
 }
 
+void KeyListings::read_locked_keys() {
+  while (!locked_keys_.empty()) {
+    const LockedKey& next = locked_keys_.front();
+    if (const RunningListing* listing = listings_.find(next.listing)) {
+      const std::array<std::string_view, 2> words{"TYPE", next.locked.key};
+      ReplicatedCommand read;
+      const auto refusal = read.assign(*wire::look_up_command(words).spec, words, {});
+      ASSERT(!refusal);
+      if (!operations_.read_for_listing(listing->pool, next.listing, next.locked.tag, read)) return;
+    }
+    locked_keys_.pop_front();
+  }
+}
+
+void KeyListings::on_type(base::SlabId id, uint32_t tag, std::string_view reply) {
+  RunningListing* listing = listings_.find(id);
+  if (listing == nullptr) return;
+  listing->keys->on_type(tag, reply);
+  advance(*listing);
+}
+
 void KeyListings::advance(RunningListing& listing) {
   const base::SlabId id = listing.id;
   size_t remembered = 0;
@@ -74,6 +97,9 @@ void KeyListings::advance(RunningListing& listing) {
   ReplicatedPool& pool = pools_[listing.pool];
   for (const replicate::Listing::Asked& one : listing.keys->take_asked()) {
     requests_.add(pool, one.backend, one.request, {}, id, one.tag);
+  }
+  for (replicate::Listing::Locked& one : listing.keys->take_locked()) {
+    locked_keys_.push_back({id, std::move(one)});
   }
   pools_.touch(pool);  // pump() sends the requests and wakes the waiting sessions
   if (!listing.keys->is_done()) return;

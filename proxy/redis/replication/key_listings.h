@@ -3,8 +3,10 @@
 // requests and delivers its reply. limits::kListings bounds the number of listings.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "proxy/redis/common/relay_names.h"
@@ -29,6 +31,10 @@ class KeyListings {
                   base::SlabId join, uint32_t fragment);
   /// Handles a replica's answer. `answer` is nullptr if the request was lost.
   void on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer);
+  /// Begins the reads of as many locked keys as there is room for.
+  void read_locked_keys();
+  /// Handles the reply to one of these reads.
+  void on_type(base::SlabId id, uint32_t tag, std::string_view reply);
 
  private:
   struct RunningListing {
@@ -46,6 +52,11 @@ class KeyListings {
     base::Reservation reservation{};  ///< for the copies of the reply
   };
 
+  struct LockedKey {
+    base::SlabId listing;
+    replicate::Listing::Locked locked;
+  };
+
   RunningListing& open(const Session& session, cluster::PoolId id,
                        replicate::Listing::Wanted wanted);
   /// Queues the listing's next requests, or replies to the client if the listing is done.
@@ -56,6 +67,7 @@ class KeyListings {
   ReplicaRequests& requests_;
   ClientOperations& operations_;
   base::Slab<RunningListing> listings_;
+  std::deque<LockedKey> locked_keys_;  // at most one part of a scan for each listing
 };
 
 }  // namespace quorate::redis

@@ -15,8 +15,8 @@ Replication::Replication(Core& relay, KeyWaiters& key_waiters, InvalidationQueue
       requests_(relay, pools_, std::bind_front(&KeyListings::on_answer, &listings_)),
       tracking_(relay, pools_, invalidations, tracked_keys),
       tracked_(relay, invalidations, tracked_keys, tracking_),
-      operations_(relay, pools_, key_waiters, tracked_, std::move(on_tried),
-                  std::move(on_checked)) {}
+      operations_(relay, pools_, key_waiters, tracked_, std::move(on_tried), std::move(on_checked),
+                  std::bind_front(&KeyListings::on_type, &listings_)) {}
 
 void Replication::on_plan() {
   operations_.room().adopt_memory_limit();
@@ -49,6 +49,7 @@ void Replication::pump() {
   requests_.report_unsent();
   operations_.submit_next_steps();
   multi_key_.submit_waiting_parts();
+  listings_.read_locked_keys();
   operations_.wake_waiters();
   multi_key_.wake_waiters();
 }

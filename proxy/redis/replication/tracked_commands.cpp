@@ -1,6 +1,7 @@
 #include "proxy/redis/replication/tracked_commands.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "proxy/redis/pushes/replica_broadcasts.h"
 
@@ -53,6 +54,7 @@ bool has_changed_key(RedisCommand id, std::string_view reply) {
   using enum RedisCommand;
   switch (id) {
     case kSet:
+    case kMset:
     case kSetex:
     case kPsetex:
     case kHmset:
@@ -72,6 +74,7 @@ bool has_changed_key(RedisCommand id, std::string_view reply) {
     case kHdel:
     case kHsetnx:
     case kLrem:
+    case kMsetnx:
     case kPersist:
     case kPexpire:
     case kPexpireat:
@@ -87,29 +90,43 @@ bool has_changed_key(RedisCommand id, std::string_view reply) {
 
 }  // namespace
 
-std::unique_ptr<TrackedCommands::Running> TrackedCommands::begin(const Origin& origin,
-                                                                 const ReplicatedCommand& command) {
+std::vector<TrackedCommands::Running> TrackedCommands::begin(const Origin& origin,
+                                                             const ReplicatedCommand& command) {
+  std::vector<Running> all;
   Session* session = relay_.clients.find_live(origin.session);
-  const std::string_view key = command.key();
-  // A script or transaction without a key has a reserved name in its place.
-  if (session == nullptr || key.starts_with(acceptor::kReservedPrefix)) return nullptr;
-  const session::TrackingOptions& options = session->tracking->options;
+  if (session == nullptr) return all;
+  const bool reads = contains_read(command);
+  for (const std::string_view key : command.keys()) {
+    auto running = begin_key(*session, origin, command, key, reads);
+    if (running) all.push_back(*std::move(running));
+  }
+  return all;
+}
+
+std::optional<TrackedCommands::Running> TrackedCommands::begin_key(Session& session,
+                                                                   const Origin& origin,
+                                                                   const ReplicatedCommand& command,
+                                                                   std::string_view key,
+                                                                   bool reads) {
+  // A script without a key has a reserved name in its place.
+  if (key.starts_with(acceptor::kReservedPrefix)) return std::nullopt;
+  const session::TrackingOptions& options = session.tracking->options;
   const bool is_covered = covers(options, origin.is_after_caching, key);
-  const bool is_cached = is_covered && contains_read(command);
+  const bool is_cached = is_covered && reads;
   const bool writes = !command.is_read() && key.size() <= limits::kTrackedKeyBytes;
-  if (!is_cached && !writes) return nullptr;
-  auto running = std::make_unique<Running>(Running{.origin = origin,
-                                                   .key = std::string(key),
-                                                   .id = command.id(),
-                                                   .writes = writes,
-                                                   .is_cached = is_cached});
+  if (!is_cached && !writes) return std::nullopt;
+  Running running{.origin = origin,
+                  .key = std::string(key),
+                  .id = command.id(),
+                  .writes = writes,
+                  .is_cached = is_cached};
   if (!writes || !options.skips_own) return running;
   // A replica may report this write before the reply arrives.
-  running->is_unreported = keys_.remove(session->pool, key, session->id).has_value();
+  running.is_unreported = keys_.remove(session.pool, key, session.id).has_value();
   if (!options.broadcasts || !is_covered) return running;
   if (const auto value = value_set_by(command)) {
-    ReplicaBroadcasts::remember_write(*session, key, *value);
-    running->is_unreported = true;
+    ReplicaBroadcasts::remember_write(session, key, *value);
+    running.is_unreported = true;
   }
   return running;
 }

@@ -3,17 +3,17 @@
 //   a direct read     The key is tracked (replica_tracking.h).
 //   any other read    The reply does not say which version it shows, so the key is invalidated
 //                     after the reply. These are reads that the owner answers, scripts, and
-//                     transactions that are writes.
+//                     transactions that are writes or have several keys.
 //   a write           The client's own copy is invalidated with the reply, because the replicas'
 //                     reports may come later. With NOLOOP, the copy is only forgotten, if the reply
 //                     shows that the key has changed.
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "backends/redis/replicated_command.h"
 #include "proxy/redis/common/relay_names.h"
@@ -31,7 +31,7 @@ class TrackedCommands {
     uint32_t slot = 0;
     bool is_after_caching = false;  ///< CLIENT CACHING applies to the command
   };
-  /// A command between begin() and finish().
+  /// One key of a command, between begin() and finish().
   struct Running {
     Origin origin;
     std::string key;
@@ -49,13 +49,16 @@ class TrackedCommands {
   static Origin origin_of(const Session& session, uint32_t slot) {
     return {.session = session.id, .slot = slot, .is_after_caching = session.tracking->caching};
   }
-  /// Returns nullptr if the command needs no finish().
-  std::unique_ptr<Running> begin(const Origin& origin, const ReplicatedCommand& command);
+  /// Returns the command's keys that need finish().
+  std::vector<Running> begin(const Origin& origin, const ReplicatedCommand& command);
   /// Takes the reply, in RESP3, before that reply fills its slot.
   void finish(const Running& running, std::string_view reply,
               const std::optional<replicate::FoundState>& found);
 
  private:
+  std::optional<Running> begin_key(Session& session, const Origin& origin,
+                                   const ReplicatedCommand& command, std::string_view key,
+                                   bool reads);
   void finish_write(Session& session, const Running& running, std::string_view reply);
 
   Core& relay_;

@@ -59,9 +59,13 @@ Progress VersionedBlocking::block(const Command& command) {
       refusal = ask_for_last_id(replicated_.key(), pool);
       if (blocked->words.empty()) blocked->words = {arguments.begin(), arguments.end()};
     }
+    if (!refusal && replicated_.has_several_keys()) {
+      refusal = prepare_move(*blocked, arguments[key.index], pool);
+    }
     if (refusal) return replies_.refuse(session, *refusal);
     blocked->pops.push_back(std::exchange(replicated_, {}));
     blocked->keys.emplace_back(arguments[key.index]);
+    if (blocked->move) break;  // the command does not wait for its destination
   }
   if (blocked->pops.empty()) {
     return replies_.refuse(session,
@@ -96,7 +100,9 @@ void VersionedBlocking::try_to_pop(Session& session) {
     return;
   }
   blocked.is_asked = true;
-  if (replication_.operations().try_to_pop(session, blocked.pops[blocked.next])) return;
+  const ReplicatedCommand& command =
+      blocked.move && blocked.is_moving ? *blocked.move : blocked.pops[blocked.next];
+  if (replication_.operations().try_to_pop(session, command)) return;
   blocked.is_asked = false;
   if (!end_if_left(session)) waiters_.pause(session);
 }
@@ -107,12 +113,24 @@ void VersionedBlocking::on_tried(Session& session, bool got_nothing, std::string
   if (blocked.pops[blocked.next].id() == RedisCommand::kXinfoStream) {
     return read_from(session, last_id_in(reply), reply);
   }
-  // As on a server, the client stays blocked if another client stores a value of another type.
-  const bool is_foreign = blocked.rounds > 0 && reply.starts_with("-WRONGTYPE");
-  if (!got_nothing && !is_foreign) return rounds_.end(session, reply);
+  const bool has_moved = std::exchange(blocked.is_moving, false);
+  const bool is_length = blocked.move && !has_moved && reply.starts_with(':');
+  // As on a server, the client stays blocked if another client stores a value of another type. A
+  // destination of another type ends the command.
+  const bool is_foreign = blocked.rounds > 0 && !has_moved && reply.starts_with("-WRONGTYPE");
+  if (!got_nothing && !is_length && !is_foreign) return rounds_.end(session, reply);
   if (blocked.rounds > 0 && end_if_left(session)) return;
-  ++blocked.next;
+  blocked.is_moving = is_length && reply != ":0\r\n";
+  if (!blocked.is_moving) ++blocked.next;
   relay_.clients.schedule(session);
+}
+
+std::optional<std::string> VersionedBlocking::prepare_move(BlockedCommand& blocked,
+                                                           std::string_view source,
+                                                           const std::string& pool) {
+  blocked.move = std::exchange(replicated_, {});
+  const std::array<std::string_view, 2> words{"LLEN", source};
+  return replicated_.assign(*wire::look_up_command(words).spec, words, pool);
 }
 
 std::optional<std::string> VersionedBlocking::ask_for_last_id(std::string_view key,

@@ -9,6 +9,9 @@
 // client has left. Unlike a server, the proxies do not serve the longest-waiting client first. A
 // read of several streams returns only the first stream that has entries. The ID "$" is resolved
 // once, before the first try.
+//
+// BLMOVE between two keys is a transaction, which locks both. So its try first reads the length of
+// the source, and moves only if there is an element.
 #pragma once
 
 #include <optional>
@@ -44,6 +47,10 @@ class VersionedBlocking {
   void on_tried(Session& session, bool got_nothing, std::string_view reply);
 
  private:
+  /// Returns the error, if any. Makes replicated_, which is BLMOVE between two keys, the move of
+  /// `blocked`, and then the command that reads the length of `source`.
+  std::optional<std::string> prepare_move(session::BlockedCommand& blocked, std::string_view source,
+                                          const std::string& pool);
   /// Returns the error, if any. Makes replicated_ the command that reads the stream's last ID.
   std::optional<std::string> ask_for_last_id(std::string_view key, const std::string& pool);
   /// Replaces "$" by the stream's last ID. Without an ID, `reply` ends the command.

@@ -17,7 +17,7 @@ class VersionedCommands {
   VersionedCommands(Core& relay, Replication& replication, OwnReplies& replies)
       : relay_(relay), replication_(replication), replies_(replies) {}
 
-  /// Submits a command with one key.
+  /// Submits a command as one operation, or refuses the command.
   Progress submit(const Command& command);
   /// Submits `operation`, and frees its memory if it is large.
   Progress submit_operation(Session& session, ReplicatedCommand& operation);

@@ -5,6 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/cluster_change.h"
+#include "consensus/cluster/rules.h"
 
 namespace quorate::conversation {
 
@@ -23,6 +24,7 @@ void change(cluster::ClusterMap& map, const cluster::Change& what) {
 }  // namespace
 
 Replicas::Replicas(uint32_t count) {
+  map_.rules = cluster::kNewestRules;
   cluster::DefinePool pool;
   pool.rules = {.name = "pool", .consistency = cluster::Consistency::kQuorum, .replicas = count};
   for (uint32_t i = 0; i < count; ++i) {

@@ -36,6 +36,13 @@ class Pool {
       stored_[index][key] = meta;
     }
   }
+  /// Locks the key on all servers that have it. After the lock, TYPE replies `type`.
+  void lock(const std::string& key, const std::string& type) {
+    for (auto& [index, keys] : stored_) {
+      if (keys.contains(key)) keys[key].reply = "L65536:1:256,65536:1:1";
+    }
+    types_[key] = type + "\r\n";
+  }
   std::vector<cluster::BackendIndex> members_of(const std::string& key) const {
     std::vector<cluster::BackendIndex> members;
     for (const auto& place : table_->slot(table_->slot_of(key)).members.all()) {
@@ -55,6 +62,7 @@ class Pool {
         1);
     for (auto asked = listing.take_asked(); !asked.empty(); asked = listing.take_asked()) {
       for (const Listing::Asked& one : asked) answer(listing, one);
+      for (const auto& one : listing.take_locked()) listing.on_type(one.tag, types_.at(one.key));
     }
     REQUIRE(listing.is_done());
     std::string reply;
@@ -133,6 +141,7 @@ class Pool {
   cluster::ClusterMap map_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   std::map<cluster::BackendIndex, std::map<std::string, acceptor::Meta>> stored_;
+  std::map<std::string, std::string> types_;
 };
 
 std::vector<std::string> sorted(std::vector<std::string> keys) {
@@ -223,6 +232,26 @@ TEST_CASE("a SCAN whose slots have other members, or another process, is to begi
   pool.rebuild();
   CHECK(pool.ask({"SCAN", cursor}).starts_with("-TRYAGAIN keys have moved"));
   CHECK(sorted(pool.scan("10")) == hundred());
+}
+
+TEST_CASE("a locked key is listed by what it holds after the lock") {
+  Pool pool(3);
+  pool.put("made", "abc", 1, acceptor::Type::kNone);
+  pool.lock("made", "+list");
+  pool.put("gone", "abc");
+  pool.lock("gone", "+none");
+  pool.put("plain", "abc");
+  const auto distinct = [](const std::vector<std::string>& keys) {
+    return std::set<std::string>(keys.begin(), keys.end());
+  };
+  CHECK(Pool::bulks_of(pool.ask({"KEYS", "*"})) == std::vector<std::string>{"made", "plain"});
+  CHECK(pool.ask({"DBSIZE"}) == ":2\r\n");
+  CHECK(distinct(pool.scan("2")) == std::set<std::string>{"made", "plain"});
+  CHECK(distinct(pool.scan("2", "*", "list")) == std::set<std::string>{"made"});
+
+  pool.lock("made", "-TRYAGAIN the key is locked");
+  CHECK(pool.ask({"DBSIZE"}) == "-TRYAGAIN the key is locked\r\n");
+  CHECK(Pool::bulks_of(pool.ask({"KEYS", "p*"})) == std::vector<std::string>{"plain"});
 }
 
 TEST_CASE("what cannot be a SCAN is refused as redis-server does") {
