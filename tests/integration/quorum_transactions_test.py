@@ -186,7 +186,7 @@ class SeveralKeys(QuorumTest, ShardsTest):
         self.begin(members)
         self.run_checks(self.order_of_a_connection, self.listings, self.expiry, self.watch_across_proxies,
                         self.limits, self.blocking_moves, self.waking, self.tracking, self.rights,
-                        self.pause, self.reserved_keys, self.full_servers)
+                        self.pause, self.reserved_keys, self.command_that_servers_deny, self.full_servers)
         counts = [one.get("/metrics")[1] for one in members]
         self.assertRegex("".join(counts), r"quorate_replication_transactions_total\{.*\} [1-9]")
 
@@ -374,6 +374,17 @@ class SeveralKeys(QuorumTest, ShardsTest):
                      "BRPOPLPUSH a ~q:l:0 0", "MULTI | SET a 1 | DEL b ~q:t:0"):
             self.assertIn(b"the proxy's own", self.clients[0].ask_all(parse(line))[-1], line)
         self.assertRegex(self.clients[0].ask("EXEC"), b"^EXECABORT")
+
+    def command_that_servers_deny(self):
+        one, other, _ = self.clients
+        servers = [self.connect(server.address) for server in self.servers]
+        for server in servers:
+            server.ask("ACL", "SETUSER", "default", "-lpush")
+        replies = one.ask_all(parse("MULTI | SET a 1 | LPUSH h x | SADD h x | EXEC"))[-1]
+        self.assertEqual([isinstance(reply, Error) or reply for reply in replies], [b"OK", True, 1], replies)
+        self.assertEqual(other.ask_all(parse("INCR a | SADD h x")), [2, 0])
+        for server in servers:
+            server.ask("ACL", "SETUSER", "default", "+lpush")
 
     def full_servers(self):
         one, other, _ = self.clients
