@@ -118,7 +118,8 @@ class Replicated(AnyPool, QuorumTest):
         self.check_modes(address, writer)
         self.check_rueidis(address, writer, False)
         cache = Rueidis(self, address)
-        self.assertIn(b"EXECABORT", self.mget_of_rueidis(cache, "{m}1", "{m}2"))
+        self.assertEqual(self.mget_of_rueidis(cache, "{m}0", "{m}1"), [-2, -2, [None, None]])
+        cache.wait_for(b"{m}1")  # the keys of a snapshot are invalidated at once
         self.assertEqual(self.mget_of_rueidis(cache, "{m}2"), [-2, [None]])
         writer.ask("SET", "{m}2", "x")
         cache.wait_for(b"{m}2")
