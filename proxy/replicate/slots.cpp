@@ -1,6 +1,7 @@
 #include "proxy/replicate/slots.h"
 
 #include "backends/wire/resp_cursor.h"
+#include "consensus/cluster/record_keys.h"
 #include "proxy/replicate/key_table.h"
 #include "proxy/replicate/limits.h"
 #include "proxy/replicate/mutation.h"
@@ -193,15 +194,21 @@ void Slots::self_bump(uint16_t slot) {
 
 void Slots::lose(uint16_t slot) {
   Slot& state = slots_[slot];
-  if (state.stage == Slot::Stage::kOwned) ++counters_.depositions;
+  const bool was_owned = state.stage == Slot::Stage::kOwned;
+  if (was_owned) ++counters_.depositions;
   if (state.stage == Slot::Stage::kInstalling) std::erase(installing_, slot);
   state.stage = Slot::Stage::kNotOurs;
   locked_keys_.forget_slot(slot);
   state.attempts = 0;
   const cluster::SessionId by{state.seen.session};
-  if (state.seen > state.term && by != context_.self() &&
-      context_.table().find_session(by) != nullptr) {
-    state.owner = by;
+  if (state.seen > state.term && by != context_.self()) {
+    if (context_.table().find_session(by) != nullptr) {
+      state.owner = by;
+    } else if (was_owned && slot == cluster::kHomeSlot && is_vacant(slot)) {
+      // A proxy that has lost its peers still reaches the servers. It would take the home again and
+      // again, and end all transactions each time. It cannot outbid a new configuration.
+      output_.wishes.push_back({Output::Wish::Kind::kRaiseConfiguration, slot, {}});
+    }
   }
   if (is_vacant(slot)) patrol_.add_vacancy(slot, context_.now());
   listener_.on_slot_lost(slot);
