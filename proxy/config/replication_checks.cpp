@@ -174,10 +174,6 @@ void check_replication(const PoolSettings& pool, const TableFindings& table, boo
     refuse("discovery", "discovery " + toml_of(pool.discovery) + " with " + mode +
                             "; a replicated pool needs an explicit list of backends");
   }
-  if (table.sound({"close_on_failure"}) && pool.close_on_failure) {
-    refuse("close_on_failure", std::string("close_on_failure with ") + mode +
-                                   "; a replicated pool keeps its clients when a backend fails");
-  }
   if (table.sound({"backends"})) check_replicated_backends(pool, table);
 }
 

@@ -33,6 +33,26 @@ class QuorumTest(ClusterTest):
         except (OSError, EOFError):
             return False
 
+    @staticmethod
+    def wait_for_transactions(members):
+        """A new cluster serves commands of several keys once it has raised its rules."""
+        for member in members:
+            with Resp(member.proxy.address()) as client:
+                wait_until(lambda: client.ask("MSET", "~1", 1, "~2", 2) == b"OK", "MSET to succeed", 30)
+
+    @staticmethod
+    def route(member, key):
+        with Resp(member.proxy.address()) as client:
+            words = client.ask("QUORATE", "ROUTE", key)
+        return dict(zip(words[::2], words[1::2]))
+
+    def home(self, members):
+        """Returns the member that runs the commands of several keys, once all agree on it."""
+        def agreed():
+            names = {self.route(one, "~q:t:0")[b"owner"].decode() for one in members}
+            return next((one for one in members if names == {one.name}), None)
+        return wait_until(agreed, "one home that all know")
+
     def record(self, members, **options):
         record = Record([one.proxy.address() for one in members], **options)
         wait_until(lambda: record.count("acknowledged") > 50 or record.failures, "clients to be "
@@ -152,6 +172,18 @@ class Commands(QuorumTest):
 
 
 class Faults(QuorumTest):
+    def test_with_close_on_failure_a_lost_majority_closes_clients_and_their_own_errors_do_not(self):
+        (member,), servers = self.quorum(proxies="a", close_on_failure=True, busy_timeout="1s")
+        with Resp(member.proxy.address()) as client:
+            self.assertIn(b"not an integer", client.ask("INCR", "~a0"))
+            self.assertEqual(client.ask("PING"), b"PONG")
+        for server in servers[1:]:
+            server.kill()
+        for words in (("GET", "k"), ("SET", "k", 1), ("MGET", "k", "l"), ("WATCH", "k"),
+                      ("MSET", "k", 1, "l", 2), ("BLPOP", "k", 0)):
+            with self.subTest(words), Resp(member.proxy.address()) as client:
+                self.assertRaises(EOFError, client.ask, *words)
+
     def test_a_backend_is_killed_and_comes_back_empty(self):
         members, servers = self.quorum()
         record = self.record(members)

@@ -7,6 +7,16 @@
 
 namespace quorate::redis {
 
+namespace {
+
+bool is_fault_of_pool(std::string_view reply) {
+  return reply.starts_with('-') &&
+         (reply.starts_with("-TRYAGAIN ") || reply.starts_with("-CLUSTERDOWN ") ||
+          reply.starts_with("-INDETERMINATE "));
+}
+
+}  // namespace
+
 bool ClientOperations::has_room(Session& session, size_t weight) {
   if (operations_.size() < room_.capacity() && room_.admits(weight) &&
       !pools_.is_full(session.pool)) [[likely]]
@@ -146,7 +156,11 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
     reply = *last_reply;
   }
   for (const auto& running : operation->tracked) tracked_.finish(running, reply, found);
-  if (Session* client = relay_.clients.find(operation->client)) room_.note_reply(*client, reply);
+  if (Session* client = relay_.clients.find(operation->client)) {
+    room_.note_reply(*client, reply);
+    if (is_fault_of_pool(reply) && !operation->is_silent) [[unlikely]]
+      relay_.clients.hang_up(*client);
+  }
   const bool got_nothing = reply == "_\r\n";
   reply_.clear();
   if (!operation->resp3) {

@@ -129,7 +129,6 @@ void Draw::replicate(PoolSettings& pool) {
   pool.discovery = Discovery::kNone;
   pool.reads = Reads::kPrimary;
   pool.sentinel_name.clear();
-  pool.close_on_failure = false;
   pool.limits.request_timeout = std::max<Duration>(pool.limits.request_timeout, 1ms);
 }
 
