@@ -57,9 +57,11 @@ class MovesTest(QuorumTest):
                 for meta, text in zip(metas, client.ask("MGET", *metas) if metas else []):
                     if text is None:
                         continue
-                    value = client.ask("DUMP", meta[len(META):]) if b"|h|" not in text else \
-                        sorted(client.ask("HGETALL", meta[len(META):]))
-                    found[meta[len(META):]] = (text, str(value))
+                    key = meta[len(META):]
+                    value = (sorted(client.ask("HGETALL", key)) if b"|h|" in text else
+                             client.ask("LRANGE", key, 0, -1) if b"|l|" in text else
+                             client.ask("DUMP", key))
+                    found[key] = (text, str(value))
                 if cursor == b"0":
                     return found
 
