@@ -20,7 +20,7 @@ make record-release keep the files and frames of this version in tests/releases/
 make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 min;
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
-make bench-quorum   measure a replicated pool: cost, failover times, lost writes (35 min)
+make bench-quorum   measure a replicated pool: cost, failover times, lost writes (40 min)
 make bench-shards   measure pools with followers: lost writes, cost, failover times (12 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
@@ -59,7 +59,7 @@ suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; \
-	for suite in applications queues; do QUORATE=$(CURDIR)/build/quorate \
+	for suite in applications queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
 record-release: deps-test build
 	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py

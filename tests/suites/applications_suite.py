@@ -19,24 +19,22 @@ from quorum_test import QuorumTest  # noqa: E402
 
 TARGETS = ("direct", "one", "three", "quorum")
 UNSHARDED, SHARDED, EVERYWHERE = TARGETS[:2], TARGETS[:3], TARGETS
+ANY_TRANSACTION = (*UNSHARDED, "quorum")
 NODE = ("node", "node_trials.js")
 PYTHON = (sys.executable, "python_trials.py")
 RUBY = ("ruby", "sidekiq_trial.rb")
 PHP = ("php", "session_trial.php")
 
 CELERY_TAG = {"broker_transport_options": {"global_keyprefix": "{c}"}}
-CELERY_SINGLE_KEYS = {"broker_transport_options": {"ack_emulation": False, "priority_steps": [0]}}
 
 # The program, the application, its setting, and the targets where it works.
 TRIALS = [
-    (PYTHON, "celery", None, UNSHARDED),
-    (PYTHON, "celery", CELERY_TAG, SHARDED),
-    (PYTHON, "celery", {**CELERY_TAG, "chords": True}, UNSHARDED),
-    (PYTHON, "celery", CELERY_SINGLE_KEYS, EVERYWHERE),
-    (PYTHON, "celery", {**CELERY_SINGLE_KEYS, "chords": True}, UNSHARDED),
-    (PYTHON, "rq", None, UNSHARDED),
-    (RUBY, "sidekiq", None, UNSHARDED),
-    (RUBY, "sidekiq", "{s}", SHARDED),
+    (PYTHON, "celery", None, ANY_TRANSACTION),
+    (PYTHON, "celery", CELERY_TAG, EVERYWHERE),
+    (PYTHON, "celery", {**CELERY_TAG, "chords": True}, ANY_TRANSACTION),
+    (PYTHON, "rq", None, ANY_TRANSACTION),
+    (RUBY, "sidekiq", None, ANY_TRANSACTION),
+    (RUBY, "sidekiq", "{s}", EVERYWHERE),
     (NODE, "bullmq", None, UNSHARDED),
     (NODE, "bullmq", "{q}", SHARDED),
     (NODE, "bull", None, UNSHARDED),
@@ -44,7 +42,7 @@ TRIALS = [
     (NODE, "bee-queue", None, UNSHARDED),
     (NODE, "bee-queue", "{q}", SHARDED),
     (PYTHON, "django-redis", None, EVERYWHERE),
-    (PYTHON, "django-redis", {"set_many": True}, UNSHARDED),
+    (PYTHON, "django-redis", {"set_many": True}, ANY_TRANSACTION),
     (PYTHON, "Flask-Caching", None, EVERYWHERE),
     (NODE, "connect-redis", None, EVERYWHERE),
     (PHP, "phpredis", None, EVERYWHERE),
@@ -67,7 +65,9 @@ class Stage(QuorumTest):
         if target == "direct":
             return self.redis().address
         if target == "quorum":
-            return self.quorum()[0][0].proxy.address()
+            members, _ = self.quorum()
+            self.wait_for_transactions(members)
+            return members[0].proxy.address()
         servers = [self.redis() for _ in range(1 if target == "one" else 3)]
         # Fixed backend names put each key on the same server in every run.
         backends = [{"address": one.address, "name": str(n)} for n, one in enumerate(servers)]

@@ -8,6 +8,8 @@ A queue that moves a job to its worker must lose none. A queue that pops it may 
 pop that ended with an unknown outcome (quorate_backend_unknown_pops_total). Celery and RQ also drop
 a job that they have received, if their next command fails. No server can prevent that, so their
 workers note what each pop returns, in FILE.received, and these jobs are counted apart.
+A worker that pops appends its process id to FILE.pops for each pop that it sends, and the negative
+id for each that returns a job or nothing.
 
 Each program is called as PROGRAM NAME ROLE HOST PORT FILE [PREFIX], and prints its version first.
 The role "add" adds jobs with the numbers 1, 2, … for ever. It appends the number of each accepted
@@ -48,17 +50,23 @@ class Trial(ShardsTest):
     def begin(self, name, program, prefix, shards, settings):
         self.groups = self.shard_servers(shards)
         self.proxy_member, = self.found_with_shards(self.groups, **settings)
-        host, port = self.proxy_member.proxy.host_and_port()
-        self.commands = {role: [program[0], os.path.join(HERE, "applications", program[1]), name, role,
-                                host, str(port), self.write(role, ""), *([prefix] if prefix else [])]
-                         for role in ("add", "work")}
-        self.write("work.received", "")
+        self.start_queue(name, program, prefix, WORKERS * [self.proxy_member])
+
+    def start_queue(self, name, program, prefix, members):
+        """Starts a worker at each of `members`, and the adder at the first."""
+        self.command = [program[0], os.path.join(HERE, "applications", program[1]), name]
+        self.prefix = [prefix] if prefix else []
+        self.addresses = [member.proxy.host_and_port() for member in members]
+        for file in ("add", "work", "work.received", "work.pops"):
+            self.write(file, "")
         self.exits = 0
-        self.workers = [self.start("work") for _ in range(WORKERS)]
+        self.workers = [self.start("work", at) for at in range(len(members))]
         self.adder = self.start("add")
 
-    def start(self, role):
-        return self.spawn(self.commands[role], self.path(f"{role}.log"))
+    def start(self, role, at=0):
+        host, port = self.addresses[at % len(self.addresses)]
+        return self.spawn([*self.command, role, host, str(port), self.path(role), *self.prefix],
+                          self.path(f"{role}.log"))
 
     def numbers(self, role):
         with open(self.path(role)) as file:
@@ -69,7 +77,7 @@ class Trial(ShardsTest):
         for at, worker in enumerate(self.workers):
             if not worker.runs():
                 self.exits += 1
-                self.workers[at] = self.start("work")
+                self.workers[at] = self.start("work", at)
 
     def wait_for(self, condition, what):
         try:

@@ -3,6 +3,7 @@
 import importlib.metadata
 import itertools
 import json
+import os
 import sys
 import time
 
@@ -11,6 +12,7 @@ import redis
 NAME, ROLE, HOST, PORT, FILE = sys.argv[1:6]
 PREFIX = sys.argv[6] if len(sys.argv) > 6 else ""
 URL = f"redis://{HOST}:{PORT}/0"
+POPS = ("BLPOP", "BRPOP")
 
 
 def note(number, path=FILE):
@@ -20,13 +22,21 @@ def note(number, path=FILE):
 
 def note_what_pops_return(number_of):
     """Only watches the replies. number_of(element) returns the number of a popped job."""
-    parse = redis.Redis.parse_response
+    send, parse = redis.Connection.send_command, redis.Redis.parse_response
+
+    def send_and_note(connection, command, *arguments, **options):
+        send(connection, command, *arguments, **options)
+        if command in POPS:
+            note(os.getpid(), FILE + ".pops")
 
     def parse_and_note(client, connection, command, **options):
         reply = parse(client, connection, command, **options)
-        if command in ("BLPOP", "BRPOP") and reply:
-            note(number_of(reply[1]), FILE + ".received")
+        if command in POPS:
+            note(-os.getpid(), FILE + ".pops")
+            if reply:
+                note(number_of(reply[1]), FILE + ".received")
         return reply
+    redis.Connection.send_command = send_and_note
     redis.Redis.parse_response = parse_and_note
 
 

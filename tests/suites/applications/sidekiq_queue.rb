@@ -10,9 +10,24 @@ Redis.silence_deprecations = true
 Sidekiq.logger.level = Logger::ERROR
 Sidekiq.redis = { url: "redis://#{host}:#{port}/0", namespace: namespace }.compact
 
-def note(number)
-  File.write(FILE, "#{number}\n", mode: "a")
+def note(number, path = FILE)
+  File.write(path, "#{number}\n", mode: "a")
 end
+
+# Only watches the pops. The client runs the block again when it repeats a pop by itself.
+module NotedPops
+  def process(commands)
+    return super unless commands.dig(0, 0) == :brpop
+
+    reply = super(commands) do
+      note(Process.pid, "#{FILE}.pops")
+      yield
+    end
+    note(-Process.pid, "#{FILE}.pops") unless reply.is_a?(Redis::CommandError)
+    reply
+  end
+end
+Redis::Client.prepend(NotedPops)
 
 class Note
   include Sidekiq::Worker
