@@ -1,7 +1,7 @@
 """`make bench-quorum`: measures the cost and the failover times of a pool with consistency =
 "quorum".
 
-    quorum --build build                 everything; writes bench/results/ (35 minutes)
+    quorum --build build                 everything; writes bench/results/ (40 minutes)
     quorum --build build --mode quick    a short round into BUILD/bench-results
     quorum --build build cost memory     repeats these parts and keeps the other results
 
@@ -21,10 +21,12 @@ def main():
     ClusterTest.TIMES = {}  # the defaults
     import beside_cluster
     import cost
+    import counted
     import memory
     import pauses
     import repair
     import report
+    import transactions
     import waited
 
     full = run.full
@@ -32,6 +34,8 @@ def main():
         "cost": lambda: cost.measure(*(3, 1.5) if full else (1, 0.3)),
         "latency": lambda: cost.latencies(3 if full else 1),
         "waited": lambda: waited.measure(run.build, *(3, 1.5) if full else (1, 0.3)),
+        "transactions": lambda: transactions.measure(*(3, 200_000) if full else (1, 10_000)),
+        "counted": lambda: counted.measure(5 if full else 2),
         "memory": lambda: memory.measure(100_000 if full else 10_000),
         "coordinators": lambda: pauses.coordinators(24 if full else 2),
         "backends": lambda: pauses.backends(10 if full else 1),

@@ -6,6 +6,8 @@ from setting import gnuplot, percentile
 
 COLOURS = ("#c8553d", "#6f8fb3", "#8fae6b", "#b8b8b8", "#8a6fb3", "#c9a227")
 TARGETS = {"GET": 2.5, "SET": 5.0}  # times the CPU of a pool without replicas, without pipelining
+MSET_ROUND_TRIPS = 3
+TIMES_SET = {"MSET": 4, "EVAL": 2.5}  # the targets for p50
 
 
 class Measured:
@@ -113,6 +115,50 @@ def _waited(_, it):
     return [*lines, ""]
 
 
+def _verdict(value, target):
+    return "" if target is None else f" ({target} {'reached' if value <= target else '**missed**'})"
+
+
+def _transactions(_, it):
+    found = it.transactions
+    lines = ["One client waits for each answer. With three proxies, it does not use the home, so "
+             "commands of several keys are forwarded; so are the scripts and two thirds of the SETs. "
+             "The script sets one field. Round trips to the servers are counted until the answer, "
+             "with one proxy whose servers answer 20 ms late. Targets are in brackets.", "",
+             "| command | round trips | one proxy: p50 ms | times SET | three proxies: p50 ms | times SET |",
+             "|---|---|---|---|---|---|"]
+    for name, measured in found["round_trips"].items():
+        command, trips = name.split()[0], round(measured)
+        cells = [name, f"{trips}{_verdict(trips, MSET_ROUND_TRIPS if command == 'MSET' else None)}"]
+        for p50 in found["p50"].values():
+            times = p50[name] / p50["SET"]
+            cells += [f"{p50[name]:.2f}", f"{times:.1f}{_verdict(times, TIMES_SET.get(command))}"]
+        lines.append(f"| {' | '.join(cells)} |")
+    lines += ["", "50 clients send MSETs of 10 out of 10,000 keys. One worker of one proxy, the home, "
+              "runs them all.", "",
+              "| proxies | MSET/s | p50 ms | p99 ms | CPU µs of proxies | CPU µs of servers |",
+              "|---|---|---|---|---|---|"]
+    lines += [f"| {proxies} | {row['rate']:.0f} | {row['p50']:.1f} | {row['p99']:.1f} | "
+              f"{row['proxies_us']:.0f} | {row['servers_us']:.0f} |"
+              for proxies, row in found["msets"].items()]
+    return [*lines, ""]
+
+
+def _counted(_, it):
+    lines = ["One client sends pipelines of 16 to one proxy. The figures are per command, from the "
+             "round with the least work in the background.", "",
+             "| command | bytes to the servers | commands on the servers, also in scripts | instructions of the proxy |",
+             "|---|---|---|---|"]
+    before = it.counted.get("before")
+    if before:
+        lines[0] += " In brackets: the change against the program that QUORATE_BEFORE named."
+    for name, figures in it.counted["now"].items():
+        cells = [f"{value:,.1f}" + (f" ({value / before[name][at] - 1:+.1%})" if before else "")
+                 for at, value in enumerate(figures)]
+        lines.append(f"| {name} | {' | '.join(cells)} |")
+    return [*lines, ""]
+
+
 def _memory(_, it):
     lines = ["| | bytes per key and copy |", "|---|---|"]
     lines += [f"| {who} | {value:.0f} |" for who, value in it.memory.items()]
@@ -216,6 +262,8 @@ SECTIONS = {
     "cost": ("CPU of all servers and proxies for a command", _cost),
     "latency": ("Latency of one client that waits for each answer", _latency),
     "waited": ("SET replicated to three servers, 50 clients", _waited),
+    "transactions": ("Commands of several keys, and scripts", _transactions),
+    "counted": ("Keys in no transaction", _counted),
     "memory": ("Memory of a server for a key of 16 bytes with a value of 100", _memory),
     "coordinators": ("After kill -9 of a proxy that owns slots, until writes resume", _coordinators),
     "backends": ("After kill -9 of one of three servers: the longest pause of a client", _backends),

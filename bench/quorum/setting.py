@@ -18,12 +18,16 @@ class Setting(ClusterTest):
     def runTest(self):
         """Does nothing: only the harness's setup and cleanup are used."""
 
-    def build(self, proxies, backends=3, replicas=3):
+    def build(self, proxies, backends=3, replicas=3, front=str):
+        """front(address) returns the address at which the proxies reach a server of "p"."""
         self.quorum_servers = [self.redis() for _ in range(backends)]
         self.none_servers = [self.redis() for _ in range(backends)]
         self.other_pools = {"n": {"backends": [one.address for one in self.none_servers]}}
-        pool = {"backends": [one.address for one in self.quorum_servers], "consistency": "quorum",
-                "replicas": replicas}
+        return self.serve(proxies, [front(one.address) for one in self.quorum_servers],
+                          replicas=replicas)
+
+    def serve(self, proxies, addresses, **settings):
+        pool = {"backends": addresses, "consistency": "quorum", **settings}
         self.members = self.found("abcde"[:proxies], pool)
         for member in self.members:
             wait_until(lambda one=member: serves(one), "the pool to serve", 30)
@@ -42,8 +46,8 @@ def serves(member, pool="p"):
 
 
 @contextlib.contextmanager
-def setting(proxies, **options):
-    it = Setting()
+def setting(proxies, kind=Setting, **options):
+    it = kind()
     it.setUp()
     try:
         yield it.build(proxies, **options)
