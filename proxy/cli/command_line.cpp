@@ -219,7 +219,8 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
                  true, change, result);
   recover->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   recover->add_option("--without", change.without,
-                      "backends that are lost permanently, with their data");
+                      "backends that are lost permanently, with their data; a transaction that "
+                      "loses a write may stay half done");
   auto* set = add_change(pool, "set", "change a pool's promise, health checks and failover", true,
                          change, result);
   set->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
