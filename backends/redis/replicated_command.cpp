@@ -29,8 +29,6 @@ constexpr char kCoordinated = 'C';
 constexpr std::string_view kTooMany =
     "ERR too many arguments for a pool that keeps replicas: at most 7900";
 
-constexpr const char* kOnlyOutsideMulti = "; this pool serves it outside of MULTI";
-
 bool is_single(ReplicationClass replication) {
   switch (replication) {
     case ReplicationClass::kRead:
@@ -260,16 +258,12 @@ std::optional<std::string> ReplicatedCommand::add_command(const wire::CommandSpe
   replication = class_of(spec);
   const bool is_split =
       in_transaction && (replication == ReplicationClass::kSplit || spec.id == RedisCommand::kMset);
-  if (!is_single(replication) && !is_split) {
-    return refusal_text(spec, replication, pool) +
-           (moves_between_keys(spec.id) ? kOnlyOutsideMulti : "");
-  }
+  if (!is_single(replication) && !is_split) return refusal_text(spec, replication, pool);
   const wire::KeyWalk keys(spec, args);
   if (keys.error() != wire::KeyError::kNone || keys.empty()) return error_of_keys(spec, args);
   for (const wire::KeyPosition key : keys) {
     if (args[key.index] == args[keys.front()] || is_split) continue;
-    return refusal_text(spec, ReplicationClass::kTransaction, pool) +
-           (moves_between_keys(spec.id) ? kOnlyOutsideMulti : "");
+    return refusal_text(spec, ReplicationClass::kTransaction, pool);
   }
   const std::string_view reader = reading_name(spec.id);
   if (!reader.empty() && keys.size() > 1) {  // STORE

@@ -20,7 +20,9 @@ std::string refusal_text(const wire::CommandSpec& spec, ReplicationClass replica
   std::string text = replication == ReplicationClass::kTransaction ? "CROSSSLOT '" : "ERR '";
   text.append(spec.name).append("' is not supported in ");
   text.append(cluster::describe_pool(pool, cluster::Consistency::kQuorum));
-  if (replication == ReplicationClass::kTransaction) {
+  if (moves_between_keys(spec.id)) {
+    text.append(", inside MULTI: send it alone, or use a pool with consistency = \"all\"");
+  } else if (replication == ReplicationClass::kTransaction) {
     text.append(": it needs all its keys on one server, as in a pool with consistency = \"all\"");
   } else if (is_refused_whole(spec)) {
     if (has_trait(spec.id, wire::CommandTrait::kRunsScript)) text.append(", inside MULTI");

@@ -72,6 +72,7 @@ inline constexpr uint16_t kLanes = 256;
 inline constexpr size_t kTransactionWeight = 32'768;
 /// The most bytes of replies that one transaction collects; less if memory is limited.
 inline constexpr size_t kTransactionReplyBytes = size_t{512} << 20;
+/// A value that RENAME has read is held about so many times on its way to the record.
 inline constexpr size_t kCopiesOfMovedValue = 8;
 /// An attempt is given up if none of its steps ends for this time. The time doubles with each
 /// attempt, at most kLargestPatienceShift times.

@@ -121,8 +121,7 @@ class Listing {
   std::string place_ = "0";
   uint32_t laps_ = 0;  // kRandomKey: completed laps over all servers
   uint32_t checks_ = 0;
-  std::deque<std::string>
-      checking_;  // keys that are locked, or the speaker is asked for; by tag - 1
+  std::deque<std::string> checking_;  // keys whose type or speaker is asked; by tag - 1
   std::vector<Asked> asked_;
   std::vector<Locked> locked_;
   struct Known {

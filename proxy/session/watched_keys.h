@@ -1,7 +1,8 @@
 // WatchedKeys: the keys that a client of a replicated pool watches, and their states at WATCH.
 //
 // A key is *unread* from add() until its state is known. The session's later commands wait for the
-// reply to WATCH, so all unread keys belong to one WATCH. The caller bounds the keys.
+// reply to WATCH, so all unread keys belong to one WATCH. After a failed WATCH the states mean
+// nothing, and the caller fails the next EXEC. The caller also bounds the keys.
 #pragma once
 
 #include <cstddef>

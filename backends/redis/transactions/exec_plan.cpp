@@ -15,11 +15,16 @@ namespace {
 
 /// Appends the reply of the command `id`, from the replies of its pieces.
 void append_joined(RedisCommand id, std::span<const std::string_view> replies, std::string& out) {
-  if (id == RedisCommand::kMget) {
+  const auto is_nil = [id](std::string_view reply) {  // each piece of MGET is a GET
+    return id == RedisCommand::kMget && reply.starts_with("-WRONGTYPE");
+  };
+  const auto error = std::ranges::find_if(
+      replies, [&](std::string_view reply) { return reply.starts_with('-') && !is_nil(reply); });
+  if (error != replies.end()) {
+    out.append(*error);
+  } else if (id == RedisCommand::kMget) {
     wire::append_array(out, replies.size());
-    // Each piece is a GET, which fails for a key of another type.
-    for (const std::string_view reply : replies)
-      out.append(reply.starts_with('-') ? "_\r\n" : reply);
+    for (const std::string_view reply : replies) out.append(is_nil(reply) ? "_\r\n" : reply);
   } else if (id == RedisCommand::kMset) {
     out.append(replies.empty() ? "-ERR wrong number of arguments for 'mset' command\r\n"
                                : replies.front());

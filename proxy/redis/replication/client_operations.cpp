@@ -25,6 +25,13 @@ bool ClientOperations::has_room(Session& session, size_t weight) {
   return false;
 }
 
+size_t ClientOperations::weight_of_steps(const ReplicatedCommand& command) {
+  constexpr size_t kWeightOfKey = 400;
+  size_t weight = kWeightOfKey * command.keys().size();
+  for (const WatchedKey& key : command.watched_keys()) weight += kWeightOfKey + key.name.size();
+  return weight;
+}
+
 [[gnu::always_inline]] inline ClientOperations::ClientOperation& ClientOperations::open(
     Session& session, Kind kind, size_t weight) {
   ClientOperation& operation = operations_.emplace(session.pool, kind);
@@ -71,7 +78,8 @@ bool ClientOperations::try_to_pop(Session& session, const ReplicatedCommand& com
 
 bool ClientOperations::check_key(cluster::PoolId pool, base::SlabId check,
                                  const ReplicatedCommand& read) {
-  return begin_read(pool, Kind::kCheck, check, 0, read);
+  return operations_.size() < room_.capacity() / 2 &&
+         begin_read(pool, Kind::kCheck, check, 0, read);
 }
 
 bool ClientOperations::read_for_listing(cluster::PoolId pool, base::SlabId listing, uint32_t tag,
@@ -81,7 +89,7 @@ bool ClientOperations::read_for_listing(cluster::PoolId pool, base::SlabId listi
 
 bool ClientOperations::begin_read(cluster::PoolId pool, Kind kind, base::SlabId owner, uint32_t tag,
                                   const ReplicatedCommand& read) {
-  if (pools_.is_full(pool) || operations_.size() >= room_.capacity() / 2) return false;
+  if (pools_.is_full(pool) || operations_.size() >= room_.capacity()) return false;
   ClientOperation& operation = operations_.emplace(pool, kind);
   operation.owner = owner;
   operation.slot = tag;

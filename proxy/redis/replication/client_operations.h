@@ -48,7 +48,7 @@ class ClientOperations {
 
   OperationRoom& room() { return room_; }
   size_t weight_of(const Session& session, const ReplicatedCommand& command) const {
-    const size_t steps = command.has_several_keys() ? kWeightOfKey * command.keys().size() : 0;
+    const size_t steps = command.has_several_keys() ? weight_of_steps(command) : 0;
     return room_.weight_of(session, command.size() + steps, command.is_read());
   }
   /// Returns true if the session may submit an operation of this weight (operation_room.h).
@@ -68,7 +68,7 @@ class ClientOperations {
   bool try_to_pop(Session& session, const ReplicatedCommand& command);
   /// Returns false if half of the room is in use. The reply to `read` goes to OnChecked.
   bool check_key(cluster::PoolId pool, base::SlabId check, const ReplicatedCommand& read);
-  /// Like check_key(). The reply goes to OnListed.
+  /// Returns false if there is no room. The reply to `read` goes to OnListed.
   bool read_for_listing(cluster::PoolId pool, base::SlabId listing, uint32_t tag,
                         const ReplicatedCommand& read);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.
@@ -85,9 +85,6 @@ class ClientOperations {
   void wake_waiters() { room_.wake(operations_.size()); }
 
  private:
-  /// The weight of the steps that a command of several keys takes for each key.
-  static constexpr size_t kWeightOfKey = 400;
-
   /// The destination of an operation's reply.
   enum class Kind : uint8_t {
     kCommand,  ///< a reply slot
@@ -116,10 +113,12 @@ class ClientOperations {
     std::vector<TrackedCommands::Running> tracked{};
   };
 
+  /// Returns the weight of a command of several keys, beside that of its arguments.
+  static size_t weight_of_steps(const ReplicatedCommand& command);
   ClientOperation& open(Session& session, Kind kind, size_t weight);
   void track(const Session& session, ClientOperation& operation, const ReplicatedCommand& command);
   void begin(ClientOperation& operation, const ReplicatedCommand& command);
-  /// Returns false if half of the room is in use. Otherwise begins a read of the proxy's own.
+  /// Returns false if there is no room. Otherwise begins a read of the proxy's own.
   bool begin_read(cluster::PoolId pool, Kind kind, base::SlabId owner, uint32_t tag,
                   const ReplicatedCommand& read);
   /// Notes the keys that the command may write, if a blocked command waits for them.

@@ -74,7 +74,8 @@ void Forwards::on_forward(const relay::Forward& forward) {
   const bool has_room =
       pool == nullptr || forward.is_local || has_room_for(*pool, forward.bytes.size());
   const bool is_crowded = guests_.size() > limits::kReplicatedOperations;
-  // Room is seldom freed while commands wait for a lock. The coordinator bounds such steps.
+  // Commands that wait for a lock may hold all the room. So a small step that frees their key needs
+  // none; the coordinator bounds such steps.
   const bool is_urgent = (!has_room || is_crowded) &&
                          forward.bytes.size() <= replicate::limits::kSmallValueBytes &&
                          command_.decode(forward.bytes) && command_.step().frees_keys();

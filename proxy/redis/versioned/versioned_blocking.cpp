@@ -116,7 +116,7 @@ void VersionedBlocking::on_tried(Session& session, bool got_nothing, std::string
   const bool has_moved = std::exchange(blocked.is_moving, false);
   const bool is_length = blocked.move && !has_moved && reply.starts_with(':');
   // As on a server, the client stays blocked if another client stores a value of another type. A
-  // destination of another type ends the command.
+  // move that finds another type ends the command; normally that is the destination's type.
   const bool is_foreign = blocked.rounds > 0 && !has_moved && reply.starts_with("-WRONGTYPE");
   if (!got_nothing && !is_length && !is_foreign) return rounds_.end(session, reply);
   if (blocked.rounds > 0 && end_if_left(session)) return;

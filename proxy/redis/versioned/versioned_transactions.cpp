@@ -73,7 +73,12 @@ Stop VersionedTransactions::intercept(const Command& command) {
 
 Progress VersionedTransactions::watch(const Command& command) {
   Session& session = command.session;
-  if (VersionedCommands::names_reserved_key(command)) return replies_.refuse(session, kReservedKey);
+  // A pipeline may go on with MULTI and EXEC, which must not run unguarded.
+  const auto refuse = [&](std::string_view error) {
+    session.begin_transaction().watch_lost = true;
+    return replies_.refuse(session, error);
+  };
+  if (VersionedCommands::names_reserved_key(command)) return refuse(kReservedKey);
   const session::WatchedKeys none;
   const auto& before = session.transaction != nullptr ? session.transaction->watched : none;
   std::set<std::string_view> names;
@@ -83,12 +88,11 @@ Progress VersionedTransactions::watch(const Command& command) {
     bytes += name.size();
     if (before.size() + names.size() > kMostKeys ||
         before.name_bytes() + bytes > kLargestTransaction) {
-      // A pipeline may go on with MULTI and EXEC, which must not run unguarded.
-      session.begin_transaction().watch_lost = true;
-      return replies_.refuse(session, kWatchesTooMuch);
+      return refuse(kWatchesTooMuch);
     }
   }
   if (names.empty()) return replies_.ok(session);
+  if (bytes > limits::kReadBytes && !relay_.memory.fits(bytes)) return refuse(kNoMemoryForCommand);
   if (!replication_.multi_key().has_room(session, names.size(), bytes)) return Wait::kBackend;
   Transaction& transaction = session.begin_transaction();
   for (const std::string_view name : names) transaction.watched.add(name);

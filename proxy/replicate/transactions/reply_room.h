@@ -34,11 +34,11 @@ class ReplyRoom {
     }
     /// Returns true if the attempt could not succeed even alone.
     bool is_too_large() const { return bytes_ > room_->most_; }
-    /// Returns true if the attempt should make way for the others. A moved value is copied several
-    /// times on its way to the record, so the shares together get only a part of the room.
+    /// Returns true if the attempt should make way for the others. The other shares get only a
+    /// part of the room, because their values are copied.
     bool is_crowded() const {
-      return bytes_ > limits::kSmallValueBytes && room_->used_ > bytes_ &&
-             room_->used_ > room_->most_ / limits::kCopiesOfMovedValue;
+      return bytes_ > limits::kSmallValueBytes &&
+             room_->used_ - bytes_ > room_->most_ / limits::kCopiesOfMovedValue;
     }
 
    private:
