@@ -9,6 +9,7 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 #include <string_view>
 
 #include "proxy/replicate/mutation.h"
@@ -20,11 +21,15 @@ struct ReplicateFault {
   std::string_view name;
   std::string_view what;
   std::string_view mix;
+  /// A world that has caught the fault, or 0. A change of the code can make it miss; the search
+  /// through all seeds then only takes longer.
+  uint64_t seed;
 };
 
 constexpr ReplicateFault fault(replicate::Mutation mutation, std::string_view name,
-                               std::string_view what, std::string_view mix = "any") {
-  return {static_cast<int>(mutation), name, what, mix};
+                               std::string_view what, std::string_view mix = "any",
+                               uint64_t seed = 0) {
+  return {static_cast<int>(mutation), name, what, mix, seed};
 }
 
 inline constexpr std::array kReplicateFaults = {

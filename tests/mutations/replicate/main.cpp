@@ -3,7 +3,8 @@
 //
 //   replicate_mutations [--quick] [--seeds N] [NAME...]     the last line: caught N of M
 //
-// --quick skips the simulation for a fault that a case has caught.
+// --quick skips the simulation for a fault that a case has caught. For a fault with a known seed
+// (faults.h), it first tries only that world.
 //
 // replicate_cases_mutant and replicate_simulation_mutant must be in this program's directory. A
 // fault counts as caught only if a test fails with the fault and passes without it. A timeout does
@@ -39,6 +40,17 @@ class Judge {
     if (simulation.passed || !simulation.has_ended) return {};
     return {std::string(mix) + " " + describe_simulation(simulation)};
   }
+  /// Runs the fault's known world, with and without the fault.
+  std::vector<std::string> by_known_seed(const ReplicateFault& fault) const {
+    if (fault.seed == 0) return {};
+    const std::string world = folder_ +
+                              "/replicate_simulation_mutant --allow-zero --seeds 1 --mix " +
+                              std::string(fault.mix) + " --from " + std::to_string(fault.seed);
+    const Run planted = run(world, fault.number);
+    if (planted.passed || !planted.has_ended || !run(world, 0).passed) return {};
+    return {std::string(fault.mix) + " seed " + std::to_string(fault.seed) + ": " +
+            first_with(planted, "): ")};
+  }
 
  private:
   std::string folder_;
@@ -66,7 +78,9 @@ int judge_all(const Judge& judge, bool is_quick, const std::vector<std::string>&
   Trial trial(names);
   for (const ReplicateFault& one : kReplicateFaults) {
     if (!trial.wants(one.name)) continue;
-    std::vector<std::string> by = judge.by_cases(one.number);
+    std::vector<std::string> by;
+    if (is_quick) by = judge.by_known_seed(one);
+    if (by.empty()) by = judge.by_cases(one.number);
     if (by.empty() || !is_quick) {
       const std::vector<std::string> more = judge.by_simulation(one.number, one.mix);
       by.insert(by.end(), more.begin(), more.end());

@@ -1,5 +1,5 @@
-// The clients of a world with transactions. Each client waits for a reply before its next call, as
-// a session does around a command on several keys.
+// The clients of a world with transactions. A client waits for its replies before its next call, as
+// a session does around a command on several keys. Only commands on one key are sent in a pipeline.
 #include <algorithm>
 #include <utility>
 
@@ -61,14 +61,13 @@ void World::call_turn(uint32_t client) {
       me.plan = workload_->draw(now_of(proxy).wall.count() / 1000);
       me.watches.clear();
     }
-    Call call = std::move(me.plan.front());
-    me.plan.erase(me.plan.begin());
-    if (me.plan.empty()) {
-      call.watches = std::exchange(me.watches, {});
-    } else {
-      me.watches.push_back(calls_.calls().size());
-    }
-    submit_call(client, std::move(call));
+    do {
+      Call call = std::move(me.plan.front());
+      me.plan.erase(me.plan.begin());
+      if (call.is_multi) call.watches = std::exchange(me.watches, {});
+      if (call.commands[0][0] == "watch") me.watches.push_back(calls_.calls().size());
+      submit_call(client, std::move(call));
+    } while (!me.plan.empty() && me.plan.front().is_pipelined);
   }
   const int64_t longest_us = std::max(profile_.think_us, profile_.delay_us);
   after(std::chrono::microseconds(random_.between(1, longest_us)),

@@ -5,7 +5,6 @@
 
 #include "backends/redis/lock_mark.h"
 #include "consensus/cluster/record_keys.h"
-#include "consensus/cluster/rules.h"
 #include "tests/simulation/replicate/world.h"
 
 namespace quorate::replicate_simulation {
@@ -19,7 +18,6 @@ redis::TransactionId holder_in(const test::AcceptorModel::Register& entry) {
 }  // namespace
 
 void World::add_transactions() {
-  map_.rules = cluster::kNewestRules;
   std::vector<std::string> names;
   for (const Key& key : keys_) names.push_back(key.name);
   workload_.emplace(profile_, random_, std::move(names));
@@ -38,6 +36,9 @@ void World::on_written(uint32_t proxy, uint32_t backend, const std::string& key)
   if (verbose_)
     note("      " + key + " holds " + std::string(1, static_cast<char>(found->second.meta.type)) +
          " " + found->second.recorded);
+  if (!state.holder.is_zero() && !model.names_as_locked(slot, key)) {
+    throw Violation{"backend " + std::to_string(backend) + " does not name " + key + " as locked"};
+  }
   audit_.note_accepted(cluster::BackendSerial{backend + 1}, slot, key, state);
   const uint32_t percent = cluster::is_record_key(key) ? profile_.strikes_at_records
                            : state.holder.is_zero()    ? 0

@@ -178,7 +178,6 @@ void World::fault() {
   if (share < profile_.cuts + profile_.moves + profile_.duels + profile_.restarts) {
     return random_.below(2) == 0 ? lose_memory(backend) : lose_what_another_lacks(backend);
   }
-  if (share >= 100 - profile_.pauses) return pause(proxy);
   if (replicate::mutated(replicate::Mutation::kAdmitEvicting) && random_.below(4) == 0) {
     return evict(backend);
   }

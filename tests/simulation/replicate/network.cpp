@@ -214,7 +214,9 @@ void World::forward(uint32_t index, const replicate::Output::Forwarded& forwarde
   }
   PeerLink& between = link(index, to);
   Instant& last = between.last[index < to ? 0 : 1];
-  last = std::max(last, now_ + delay());
+  const bool is_slow = forwarded.command->step().kind == redis::Step::Kind::kLock && !is_calm_ &&
+                       random_.below(100) < profile_.slow_locks;
+  last = std::max(last, now_ + delay() * (is_slow ? 100 : 1));
   const uint64_t guest = next_guest_++;
   guests_[guest] = {index, from.life, between.epoch, id};
   at(last, [this, index, to, guest, epoch = between.epoch, to_life = proxies_[to].life,

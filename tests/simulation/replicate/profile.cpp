@@ -267,13 +267,11 @@ Profile watches(base::Random& random) {
   profile.delay_us = 500;
   profile.think_us = 8000;
   profile.slow_ppm = 0;
-  profile.faults = 8;
-  profile.pauses = 100;
-  profile.fault_us = 30'000;
+  profile.slow_locks = 50;
   profile.strings = 100;
   profile.deletes = profile.expiring = 0;
   profile.reads = 60;
-  profile.shares = {.alone = 6, .snapshots = 1, .watching = 3};
+  profile.shares = {.alone = 10, .snapshots = 1, .watching = 3};
   return profile;
 }
 

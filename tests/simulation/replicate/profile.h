@@ -30,7 +30,7 @@ enum class Mix : uint8_t {
   kCommits,       ///< faults strike just when a record is written
   kLocks,         ///< faults strike just when a key is locked, among blind SETs
   kSnapshots,     ///< reads and WATCH race with writes on a slow network
-  kWatches,       ///< proxies pause between the looks and the locks of watched transactions
+  kWatches,       ///< watched keys change while the locks of their transaction are on their way
   kAbsences,      ///< locked keys are absent or expire, and sweeps hardly rest
   kEnd,
 };
@@ -95,7 +95,7 @@ struct Profile {
   uint32_t strikes = 0;  ///< the most faults that come just when a lock or a record is written
   uint32_t strikes_at_locks = 0;    ///< percent of such writes that bring a fault
   uint32_t strikes_at_records = 0;  ///< likewise
-  uint32_t pauses = 0;              ///< extra percent of faults that pause a proxy
+  uint32_t slow_locks = 0;          ///< percent of forwarded locks that take long
   bool forgets_idle_keys = false;   ///< owners have no room for the states of idle keys
   bool is_flawless = false;
 };

@@ -44,6 +44,7 @@ class OrderSearch {
   struct Facts {
     std::set<std::string> keys;  ///< including the watched keys
     uint64_t watches = 0;
+    uint64_t sent_before = 0;  ///< the acknowledged calls before it in its pipeline
     bool writes = false;
   };
   struct Shown {
@@ -62,6 +63,10 @@ class OrderSearch {
     for (const Words& command : call.commands) {
       for (const std::string& key : keys_in(command)) facts.keys.insert(key);
       facts.writes |= may_write(command);
+    }
+    if (call.is_pipelined) {
+      facts.sent_before = facts_[place - 1].sent_before;
+      if (calls_[place - 1].known == Known::kSucceeded) facts.sent_before |= bit(place - 1);
     }
     const bool has_succeeded = call.known == Known::kSucceeded;
     if (is_watch(place) || call.known == Known::kFailed || (!has_succeeded && !facts.writes) ||
@@ -129,7 +134,7 @@ class OrderSearch {
   }
   bool can_be_next(const State& state, size_t place, base::Instant latest) const {
     if ((state.placed & bit(place)) != 0 || calls_[place].began > latest) return false;
-    if ((facts_[place].watches & ~state.placed) != 0) return false;
+    if (((facts_[place].watches | facts_[place].sent_before) & ~state.placed) != 0) return false;
     return std::ranges::all_of(facts_[place].keys, [&](const std::string& key) {
       const int64_t expiry_ms = state.server.expiry_ms_of(key);
       return expiry_ms == 0 || calls_[place].began <= instant_of(expiry_ms) + rules_.skew;

@@ -5,8 +5,6 @@
 // A call with an unknown end takes effect at any time after it began, or never; a failed call has
 // no effect. An EXEC may run only if its watched keys have not changed since their WATCH. A key
 // expires at its time, give or take the skew of the clocks.
-//
-// A client waits for each reply, so the times also give the order of its calls.
 #pragma once
 
 #include <cstddef>
@@ -28,6 +26,7 @@ struct Call {
   uint32_t client = 0;
   std::vector<Words> commands;
   bool is_multi = false;
+  bool is_pipelined = false;    ///< sent behind the previous call of the history, which runs first
   std::vector<size_t> watches;  ///< the places in the history of its WATCH calls, each of one key
   base::Instant began{};
   base::Instant ended{};  ///< only for kSucceeded

@@ -20,7 +20,7 @@ std::vector<Call> Workload::draw(int64_t wall_ms) {
   const auto is_in = [&place](uint32_t share) {
     return std::exchange(place, place - share) < share;
   };
-  if (is_in(shares.alone)) return {Call{.commands = {alone(wall_ms)}}};
+  if (is_in(shares.alone)) return pipeline(wall_ms);
   if (is_in(shares.msets)) return {Call{.commands = {on_several(chance(70) ? "mset" : "msetnx")}}};
   if (is_in(shares.moves)) return {Call{.commands = {move()}}};
   if (is_in(shares.snapshots)) return {snapshot()};
@@ -87,8 +87,16 @@ Words Workload::write(size_t key) {
   return chance(70) ? Words{"rpush", name, text()} : Words{"lpop", name};
 }
 
-Words Workload::alone(int64_t wall_ms) {
+std::vector<Call> Workload::pipeline(int64_t wall_ms) {
   const size_t key = any_key();
+  std::vector<Call> calls;
+  do {
+    calls.push_back({.commands = {alone(key, wall_ms)}, .is_pipelined = !calls.empty()});
+  } while (calls.size() < profile_.depth && chance(40));
+  return calls;
+}
+
+Words Workload::alone(size_t key, int64_t wall_ms) {
   if (chance(profile_.reads)) return read(key);
   if (chance(profile_.expiring)) {
     const std::string time = std::to_string(wall_ms + random_.between(5, 100));

@@ -19,8 +19,8 @@ class Workload {
   /// `profile` and `random` must outlive the workload. REQUIRES: at least two keys.
   Workload(const Profile& profile, base::Random& random, std::vector<std::string> keys);
 
-  /// Returns the calls that a client sends next, one after the other: any WATCH calls, and a last
-  /// call. Only `commands` and `is_multi` are set.
+  /// Returns the calls that a client sends next, one after the other: a pipeline on one key, or any
+  /// WATCH calls and a last call.
   std::vector<test::Call> draw(int64_t wall_ms);
   /// Returns a write for each key, and a transaction on all keys.
   std::vector<test::Call> write_each();
@@ -40,7 +40,8 @@ class Workload {
   std::string member() { return chance(50) ? "a" : "b"; }
   test::Words read(size_t key);
   test::Words write(size_t key);
-  test::Words alone(int64_t wall_ms);
+  test::Words alone(size_t key, int64_t wall_ms);
+  std::vector<test::Call> pipeline(int64_t wall_ms);
   test::Words on_several(const std::string& name);
   test::Words move();
   test::Call snapshot();

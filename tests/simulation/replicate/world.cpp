@@ -6,6 +6,7 @@
 
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
+#include "consensus/cluster/rules.h"
 
 namespace quorate::replicate_simulation {
 
@@ -36,6 +37,8 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     : random_(seed), profile_(draw_profile(random_, mix)), verbose_(verbose) {
   const auto pool_serial = cluster::PoolSerial{1};
   map_.cluster = {1, 2};
+  // Under the first rules, owners write no marks.
+  if (has_transactions(mix) || seed % 4 != 0) map_.rules = cluster::kNewestRules;
   cluster::Pool pool;
   pool.serial = pool_serial;
   pool.rules.name = "p";

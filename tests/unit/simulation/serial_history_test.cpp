@@ -33,6 +33,11 @@ class Story {
     return *this;
   }
 
+  Story& as_pipelined() {
+    history_.at(history_.calls().size() - 1).is_pipelined = true;
+    return *this;
+  }
+
   bool is_legal(bool allows_needless_nil = false) const {
     const SerialHistory::Rules rules{.skew = std::chrono::milliseconds(5),
                                      .allows_needless_nil = allows_needless_nil};
@@ -67,6 +72,13 @@ TEST_CASE("a call that begins after another one has ended comes after it, on any
   };
   CHECK(second_read_begins(2));
   CHECK_FALSE(second_read_begins(4));
+}
+
+TEST_CASE("the calls of a pipeline run in their order") {
+  Story story;
+  story.call(0, 9, "set a (1)", "+OK").call(0, 9, "get a", "_");
+  CHECK(story.is_legal());
+  CHECK_FALSE(story.as_pipelined().is_legal());
 }
 
 TEST_CASE("an unknown end is all or nothing, at any later time; a failure is nothing") {
