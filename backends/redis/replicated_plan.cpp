@@ -295,6 +295,7 @@ void WritePlanner::plan_set() {
   if (refused) return answer(out_, options.get ? old : "_\r\n");
   if (expires != 0 && expires <= now_ms_) {
     write_deleted(out_);
+    out_.may_make_key = true;  // for WATCH, the key is made and expires at once
   } else {
     write_string(out_, part(2), expires);
   }

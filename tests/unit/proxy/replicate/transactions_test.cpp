@@ -37,6 +37,13 @@ TEST_CASE("replicate: WATCH notices a key that came and went") {
   }
 }
 
+TEST_CASE("replicate: WATCH notices a key that is set with a time that has passed") {
+  Scene scene;
+  const std::string watched = scene.call(1, {"watch", "{k}"});
+  REQUIRE(scene.call(0, {"set", "{k}", "5", "pxat", "1"}) == "ok +OK");
+  CHECK(!commits(scene, watched));
+}
+
 TEST_CASE("replicate: WATCH does not abort for a key that has stayed absent") {
   Scene scene;
   scene.call(0, {"set", "{k}", "5"});
