@@ -10,13 +10,23 @@ from cost import measure_one
 from distance import Distance
 from harness import wait_until
 from resp import Error, Resp, encode
-from setting import KEYS, VALUE, benchmark, fill, key_name, setting
+from setting import KEYS, VALUE, Setting, benchmark, fill, key_name, setting
 
 PAIRS = 100  # of keys for RENAME and for LMOVE
 SCRIPT = "return redis.call('HSET', KEYS[1], 'field', ARGV[1])"
 HASHES = {"100 bytes": 1, "10 kB": 100, "1 MB": 10_000, "20 MB": 200_000}  # fields
 DELAY = 0.02  # seconds that stand for one round trip
 TEXT = b"x" * VALUE
+
+
+class Calm(Setting):
+    """On a busy machine, no slot changes its owner in the middle of a measurement, and no
+    command runs out of time."""
+
+    TIMES = {"election_timeout": "2s", "probe_timeout": "2s"}
+
+    def serve(self, proxies, addresses, **settings):
+        return super().serve(proxies, addresses, busy_timeout="30s", connect_timeout="2s", **settings)
 
 
 def route(client, key):
@@ -87,7 +97,8 @@ def prepare(client, tag, hashes):
 
 def round_trips(hashes, samples):
     """Returns {name: round trips} for one proxy whose servers answer DELAY late."""
-    with Distance() as distance, setting(1, front=distance.front) as on, connect(on) as (client, tag):
+    with Distance() as distance, setting(1, Calm, front=distance.front) as on, \
+            connect(on) as (client, tag):
         cases = prepare(client, tag, hashes)
         distance.delay = DELAY
 
@@ -120,7 +131,7 @@ def measure(rounds, largest_fields):
     hashes = {size: fields for size, fields in HASHES.items() if fields <= largest_fields}
     found = {"round_trips": round_trips(hashes, 2 * rounds + 1), "p50": {}, "msets": {}}
     for proxies in (1, 3):
-        with setting(proxies) as on, connect(on) as (client, tag):
+        with setting(proxies, Calm) as on, connect(on) as (client, tag):
             found["p50"][proxies] = latencies(client, prepare(client, tag, hashes), rounds, 0.3)
             found["msets"][proxies] = throughput(on, rounds, 1.5)
     return found

@@ -21,11 +21,18 @@ from resp import Resp
 
 
 class QuorumTrial(Trial, MovesTest):
+    # The workers keep a small machine busy, and only kills shall change the owners of slots.
+    TIMES = {"election_timeout": "2s", "probe_timeout": "2s"}
+
     def begin_on_quorum(self, name, program, settings):
-        self.members, self.servers = self.quorum(**settings)
+        self.members, self.servers = self.quorum(connect_timeout="2s", **settings)
         self.wait_for_transactions(self.members)
         self.has_heartbeats = name == "Sidekiq"
         self.start_queue(name, program, None, self.members)
+
+    def settled(self, members):
+        time.sleep(0.2)  # status pages cost CPU that the workers need
+        return super().settled(members)
 
     def pops(self):
         """Returns {process id: answered pops}, and the number of pops with an unknown outcome."""
