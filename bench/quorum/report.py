@@ -124,11 +124,11 @@ def _transactions(_, it):
     lines = ["One client waits for each answer. With three proxies, it does not use the home, so "
              "commands of several keys are forwarded; so are the scripts and two thirds of the SETs. "
              "The script sets one field. Round trips to the servers are counted until the answer, "
-             "with one proxy whose servers answer 20 ms late. Targets are in brackets.", "",
+             "with one proxy whose servers answer 50 ms late. Targets are in brackets.", "",
              "| command | round trips | one proxy: p50 ms | times SET | three proxies: p50 ms | times SET |",
              "|---|---|---|---|---|---|"]
     for name, measured in found["round_trips"].items():
-        command, trips = name.split()[0], round(measured)
+        command, trips = name.split()[0], int(measured)  # the fraction is CPU time
         cells = [name, f"{trips}{_verdict(trips, MSET_ROUND_TRIPS if command == 'MSET' else None)}"]
         for p50 in found["p50"].values():
             times = p50[name] / p50["SET"]

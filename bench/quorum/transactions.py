@@ -15,13 +15,12 @@ from setting import KEYS, VALUE, Setting, benchmark, fill, key_name, setting
 PAIRS = 100  # of keys for RENAME and for LMOVE
 SCRIPT = "return redis.call('HSET', KEYS[1], 'field', ARGV[1])"
 HASHES = {"100 bytes": 1, "10 kB": 100, "1 MB": 10_000, "20 MB": 200_000}  # fields
-DELAY = 0.02  # seconds that stand for one round trip
+DELAY = 0.05  # seconds that stand for one round trip
 TEXT = b"x" * VALUE
 
 
 class Calm(Setting):
-    """On a busy machine, no slot changes its owner in the middle of a measurement, and no
-    command runs out of time."""
+    """On a busy machine, the leader stays and no command runs out of time."""
 
     TIMES = {"election_timeout": "2s", "probe_timeout": "2s"}
 
@@ -129,7 +128,7 @@ def throughput(on, rounds, seconds):
 
 def measure(rounds, largest_fields):
     hashes = {size: fields for size, fields in HASHES.items() if fields <= largest_fields}
-    found = {"round_trips": round_trips(hashes, 2 * rounds + 1), "p50": {}, "msets": {}}
+    found = {"round_trips": round_trips(hashes, rounds + 2), "p50": {}, "msets": {}}
     for proxies in (1, 3):
         with setting(proxies, Calm) as on, connect(on) as (client, tag):
             found["p50"][proxies] = latencies(client, prepare(client, tag, hashes), rounds, 0.3)

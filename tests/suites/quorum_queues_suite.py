@@ -21,7 +21,7 @@ from resp import Resp
 
 
 class QuorumTrial(Trial, MovesTest):
-    # The workers keep a small machine busy, and only kills shall change the owners of slots.
+    # The workers keep a small machine busy, and only kills shall cause elections.
     TIMES = {"election_timeout": "2s", "probe_timeout": "2s"}
 
     def begin_on_quorum(self, name, program, settings):
