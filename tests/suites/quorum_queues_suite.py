@@ -10,6 +10,7 @@ After each kill, every worker must pop again, and every Sidekiq must write its h
 
 import argparse
 import collections
+import os
 import random
 import sys
 import time
@@ -18,6 +19,8 @@ from queues_suite import QUEUES, Trial
 
 from quorum_moves_test import MovesTest
 from resp import Resp
+
+UNKNOWN_POPS_PER_KILL = 9  # three for each worker
 
 
 class QuorumTrial(Trial, MovesTest):
@@ -112,13 +115,15 @@ def main():
     arguments.add_argument("--name", nargs="+", choices=list(queues), default=list(queues))
     arguments.add_argument("--kills", type=int, default=12)
     given = arguments.parse_args()
+    os.environ["WITHOUT_REMOTE_CONTROL"] = "1"  # for Celery; conf/compatibility.md says why
     failures = []
     for name in given.name:
         row = run_trial(name, *queues[name], given.kills)
         if name == given.name[0]:
             print(f"| {' | '.join(row)} |\n" + "|---" * len(row) + "|")
         print(f"| {' | '.join(str(cell) for cell in row.values())} |", flush=True)
-        if row["missing"] - row["dropped by a worker"] > row["unknown pops"]:
+        if not (row["missing"] - row["dropped by a worker"] <= row["unknown pops"]
+                <= UNKNOWN_POPS_PER_KILL * given.kills):
             failures.append(name)
     print(f"{len(failures)} trials lost too many jobs", *failures, sep="\n  ")
     return 1 if failures else 0
