@@ -59,10 +59,12 @@ def succeeds(client, command):
 
 
 def count_once(on, client, command):
+    """Returns None if a command has failed: a proxy that callgrind stalls may lose its slots."""
+    wait_until(lambda: succeeds(client, command), "commands to succeed", 60)
     before = on.work_of_servers()
     on.tell_callgrind("zero")
     if not all(succeeds(client, command) for _ in range(LAPS)):
-        raise SystemExit("a command has failed")
+        return None
     totals = [*(b - a for a, b in zip(before, on.work_of_servers())), on.instructions()]
     return [total / (LAPS * KEYS) for total in totals]
 
@@ -76,8 +78,8 @@ def count(program, rounds):
                    "all slots to be owned")
         on.tell_callgrind("instrumentation", "on")
         for name, command in COMMANDS.items():
-            wait_until(lambda: succeeds(client, command), f"{name} to succeed")
-            every = [count_once(on, client, command) for _ in range(rounds)]
+            every = [wait_until(lambda: count_once(on, client, command), f"a round of {name}", 60)
+                     for _ in range(rounds)]
             found[name] = [min(column) for column in zip(*every)]
     return found
 
