@@ -184,6 +184,20 @@ class Faults(QuorumTest):
             with self.subTest(words), Resp(member.proxy.address()) as client:
                 self.assertRaises(EOFError, client.ask, *words)
 
+    def test_channels_and_patterns_work_while_a_server_is_down(self):
+        (member,), servers = self.quorum(proxies="a")
+        servers[0].kill()
+        wait_until(lambda: self.serves(member), "the pool to serve")
+        channels = [b"c%d" % i for i in range(20)]  # each server is the home of some
+        address = member.proxy.address()
+        with Resp(address) as named, Resp(address) as matching, Resp(address) as publisher:
+            self.assertEqual(matching.ask("PSUBSCRIBE", "c*"), [b"psubscribe", b"c*", 1])
+            for channel in channels:
+                self.assertEqual(named.ask("SUBSCRIBE", channel)[:2], [b"subscribe", channel])
+                self.assertEqual(publisher.ask("PUBLISH", channel, "m"), 2)
+                self.assertEqual(named.read(), [b"message", channel, b"m"])
+                self.assertEqual(matching.read(), [b"pmessage", b"c*", channel, b"m"])
+
     def test_a_backend_is_killed_and_comes_back_empty(self):
         members, servers = self.quorum()
         record = self.record(members)

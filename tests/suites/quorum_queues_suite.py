@@ -10,7 +10,6 @@ After each kill, every worker must pop again, and every Sidekiq must write its h
 
 import argparse
 import collections
-import os
 import random
 import sys
 import time
@@ -115,7 +114,6 @@ def main():
     arguments.add_argument("--name", nargs="+", choices=list(queues), default=list(queues))
     arguments.add_argument("--kills", type=int, default=12)
     given = arguments.parse_args()
-    os.environ["WITHOUT_REMOTE_CONTROL"] = "1"  # for Celery; conf/compatibility.md says why
     failures = []
     for name in given.name:
         row = run_trial(name, *queues[name], given.kills)

@@ -32,6 +32,21 @@ bool has_much(const Session& session) {
   return session.subscriber != nullptr && session.subscriber->topic_bytes > limits::kTopicNameBytes;
 }
 
+/// Returns the channel's home. A quorum pool works without any one server, and so do its channels:
+/// the subscribers listen on all servers.
+link::Backend& backend_for_channel(Core& relay, PoolRuntime& pool, std::string_view channel) {
+  const auto is_up = [](link::Backend& backend) {
+    return backend.available() &&
+           backend.main_link(link::Flavor::kResp3, 0).state() == link::LinkState::kReady;
+  };
+  link::Backend& home = relay.backends.for_key(pool, channel);
+  if (!pool.plan->versioned() || is_up(home)) return home;
+  for (const cluster::BackendId member : pool.plan->members) {
+    if (is_up(relay.backends[member])) return relay.backends[member];
+  }
+  return home;
+}
+
 /// Returns the names for the next step. `cursor` moves behind them.
 std::vector<std::string_view> next_names(wire::RespCursor& cursor) {
   std::vector<std::string_view> names;
@@ -183,7 +198,7 @@ Progress PubSub::remove_topics(Session& session, TopicKind kind, Arguments names
 Progress PubSub::publish(const Command& command) {
   Session& session = command.session;
   const std::string_view channel = command.arguments[1];
-  link::Backend& backend = relay_.backends.for_key(relay_.pools[session.pool], channel);
+  link::Backend& backend = backend_for_channel(relay_, relay_.pools[session.pool], channel);
   if (!relay_.facts.subscriber_counts.any_unseen()) return forwarder_.send(command, backend);
   link::Link* link = nullptr;
   const size_t size = command.raw.size();

@@ -193,6 +193,11 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
     release_wanted(subscriber);
     return Verdict::kRefused;
   };
+  // In a quorum pool, PUBLISH avoids a server that is down. So a majority of the feeds is enough.
+  const auto opens = [this](auto member) { return open_feed(relay_.backends[member]); };
+  const bool has_enough = pool.plan->versioned() && 2 * static_cast<size_t>(std::ranges::count_if(
+                                                            pool.plan->members, opens)) >
+                                                        pool.plan->members.size();
   for (const cluster::BackendId member : pool.plan->members) {
     Backend& backend = relay_.backends[member];
     const bool is_open = open_feed(backend);
@@ -200,7 +205,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
     for (const uint32_t number : subscriber.wanted) {
       const Topic& topic = *by_number_[number];
       if (!is_open) {
-        if (!has_home(topic, backend)) continue;
+        if (has_enough || !has_home(topic, backend)) continue;
         if (relay_.leads.waits_after_failure(backend)) return Verdict::kNoLead;
         refuse("ERR backend " + backend.label() + " unavailable");
         return Verdict::kLost;

@@ -59,7 +59,6 @@ def run_celery():
     app.conf.broker_transport_options = {"global_keyprefix": PREFIX, "visibility_timeout": 2,
                                          "unacked_mutex_expire": 2}
     app.conf.task_acks_late = True
-    app.conf.worker_enable_remote_control = "WITHOUT_REMOTE_CONTROL" not in os.environ
     task = app.task(name="note")(note)
     if ROLE == "add":
         add_for_ever(lambda number: task.apply_async([number], task_id=str(number)),
