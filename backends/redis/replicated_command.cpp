@@ -258,7 +258,12 @@ std::optional<std::string> ReplicatedCommand::add_command(const wire::CommandSpe
   replication = class_of(spec);
   const bool is_split =
       in_transaction && (replication == ReplicationClass::kSplit || spec.id == RedisCommand::kMset);
-  if (!is_single(replication) && !is_split) return refusal_text(spec, replication, pool);
+  if (!is_single(replication) && !is_split) {
+    const bool works_alone =
+        replication == ReplicationClass::kKeyspace || replication == ReplicationClass::kLocal;
+    return refusal_text(spec, replication, pool) +
+           (works_alone && in_transaction ? ", inside MULTI" : "");
+  }
   const wire::KeyWalk keys(spec, args);
   if (keys.error() != wire::KeyError::kNone || keys.empty()) return error_of_keys(spec, args);
   for (const wire::KeyPosition key : keys) {

@@ -122,6 +122,19 @@ class Owners(OwnersTest):
         wait_until(are_back, "the recorded owner to have its slots again", 40)
         self.wait_for_owners(members)
 
+    def test_commands_at_a_frozen_home_end_with_its_session_and_not_at_their_timeout(self):
+        members, _ = self.quorum(busy_timeout="10m", request_timeout="10m")
+        self.wait_for_transactions(members)
+        home = self.home(members)
+        other = next(one for one in members if one is not home)
+        with Resp(other.proxy.address(), 60) as client:
+            home.proxy.freeze()
+            reply = client.ask("MSET", "a", 1, "b", 1)
+            self.assertRegex(reply, b"^(OK|INDETERMINATE)")
+            wait_until(lambda: client.ask("MSET", "a", 2, "b", 2) == b"OK", "the next home", 30)
+            home.proxy.thaw()
+            self.assertEqual(client.ask("MGET", "a", "b"), [b"2", b"2"])
+
     def test_a_slot_without_an_owner_is_reported(self):
         (member,), servers = self.quorum(proxies="a")
         self.wait_for_owners([member])

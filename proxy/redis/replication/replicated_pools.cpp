@@ -1,6 +1,7 @@
 #include "proxy/redis/replication/replicated_pools.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "backends/redis/identity.h"
 #include "proxy/redis/replication/versioned_links.h"
@@ -13,6 +14,17 @@ namespace {
 constexpr size_t kCacheDivisor = 64;
 /// The same for the unconfirmed values of its reads.
 constexpr size_t kValuesDivisor = 16;
+/// The last replies of a proxy that stops may arrive after the news that its session has ended.
+constexpr base::Duration kLastRepliesTime = std::chrono::milliseconds(250);
+
+void note_ended_sessions(Core& relay, ReplicatedPool& pool, const cluster::ReplicaTable& next) {
+  if (pool.table == nullptr) return;
+  for (const cluster::ReplicaSession& session : pool.table->sessions()) {
+    if (!session.coordinator || next.find_session(session.id) != nullptr) continue;
+    pool.ended_sessions.emplace_back(relay.turn.now() + kLastRepliesTime, session.id);
+    relay.turn.wake_in(kLastRepliesTime);
+  }
+}
 
 }  // namespace
 
@@ -41,8 +53,19 @@ void ReplicatedPools::adopt() {
         replicas->backends[backend->serial] = backend->id;
       }
     }
+    note_ended_sessions(relay_, *replicas, *pool->replica_table);
     replicas->table = pool->replica_table;
     coordinator.adopt(pool->replica_table, plan.session, now());
+  }
+}
+
+void ReplicatedPools::give_up_ended_sessions(ReplicatedPool& pool) {
+  auto& ended = pool.ended_sessions;
+  while (!ended.empty()) {
+    const auto [lost_at, session] = ended.front();
+    if (lost_at > relay_.turn.now()) return relay_.turn.wake_at(lost_at);
+    ended.erase(ended.begin());
+    coordinator_of(pool).on_peer_lost(session, now());
   }
 }
 

@@ -37,6 +37,8 @@ struct ReplicatedPool {
   std::shared_ptr<const cluster::ReplicaTable> table;
   /// Maps the cluster's number of each backend to this process's number.
   std::map<cluster::BackendSerial, cluster::BackendId> backends;
+  /// The sessions that have ended, each with the time from which its replies count as lost.
+  std::vector<std::pair<base::Instant, cluster::SessionId>> ended_sessions;
   bool touched = false;  ///< the pool may have output to carry out or requests to send
 };
 
@@ -50,6 +52,9 @@ class ReplicatedPools {
 
   /// Creates or updates the coordinators for the relay's current plan.
   void adopt();
+  /// Ends the forwards to sessions that have ended. A frozen proxy keeps its connections, so its
+  /// forwards would otherwise hold their keys until the request timeout.
+  void give_up_ended_sessions(ReplicatedPool& pool);
   /// Returns the time for a coordinator's event. `wall` is the cluster's time, by which keys
   /// expire.
   replicate::Now now() const;

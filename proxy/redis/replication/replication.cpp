@@ -27,6 +27,7 @@ void Replication::on_plan() {
 void Replication::on_time() {
   pools_.for_each([this](ReplicatedPool& pool) {
     pool.publications.send(requests_);
+    pools_.give_up_ended_sessions(pool);
     if (pool.coordinator.next_deadline() <= relay_.turn.now()) {
       pool.coordinator.note_in_touch(relay_.facts.in_touch);
       pools_.coordinator_of(pool).on_time(pools_.now());

@@ -14,11 +14,20 @@
 
 namespace quorate::replicate {
 
+namespace {
+
+constexpr uint8_t kWaitsForRules = 50;  // of limits::kRetryDelay each
+constexpr std::string_view kLacksRules =
+    "-TRYAGAIN commands of several keys need rules 3: every member must have started once, with "
+    "release 0.3.0 or later; see `quorate member list`\r\n";
+
+}  // namespace
+
 void Home::start(Operation& command) {
   if (!context_.table().has_transactions()) {
-    return operations_.end_with(command, End::kFailed,
-                                "-CROSSSLOT a quorum pool serves commands of several keys once all "
-                                "proxies run release 0.3.0 or later (rules 3)\r\n");
+    // A new cluster raises its rules within a moment.
+    if (++command.direct.attempts < kWaitsForRules) return router_.route_later(command);
+    return operations_.end_with(command, End::kFailed, kLacksRules);
   }
   const bool takes_snapshot = command.is<Queued>() && command.caller.origin == Origin::kClient &&
                               command.command.is_read() &&
