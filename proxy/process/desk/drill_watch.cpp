@@ -52,9 +52,10 @@ void DrillWatch::update() {
 
 bool DrillWatch::trusts_map(const member::Standing& standing, base::Instant now) {
   const cluster::ClusterMap& map = topology_.map();
-  if (!caught_up_ && standing.in_touch && standing.behind == 0U && standing.applied == map.index) {
-    caught_up_ = now;
-  }
+  // After a restart of all members nothing counts as committed at first, so no member is behind.
+  const bool has_applied_all =
+      map.index != 0 && standing.behind == 0U && standing.applied == map.index;
+  if (!caught_up_ && standing.in_touch && has_applied_all) caught_up_ = now;
   return caught_up_ && (now - *caught_up_ >= kRestOfLogComes || standing.leads ||
                         map.drill() == nullptr || map.last_drill == docket_.bulletin().number);
 }
