@@ -354,8 +354,10 @@ Answer AcceptorModel::replay(const Target& target, const Delta& it) {
     refusal.kind = AnswerKind::kTorn;
     return refusal;
   };
-  const Answer nack =
-      refuse_writes(is_locked(target.key) || (args.size() > 3 && takes_no_memory(args[4])));
+  // Without any command, the first write is that of drop_value() or of the meta.
+  const bool begins_without_memory =
+      args.size() > 3 ? takes_no_memory(args[4]) : args[1] != args[2];
+  const Answer nack = refuse_writes(is_locked(target.key) || begins_without_memory);
   if (nack.kind != AnswerKind::kOk) return nack;
   for (size_t i = 3; i < args.size();) {
     const auto count = base::parse_integer<size_t>(args[i]);
