@@ -5,7 +5,8 @@
 // The worker subscribes to every topic on every backend of the pool. PUBLISH goes to the channel's
 // home, the backend that the pool's placement selects. But scripts, transactions and keyspace
 // events publish on the backend where they run, and a home moves when the ring changes. Each
-// message is published on one backend, so it still arrives once.
+// message is published on one backend, so it still arrives once. In a quorum pool, PUBLISH goes to
+// another backend while the home is down, and SUBSCRIBE needs only a majority of the backends.
 //
 // Messages may be lost with a feed. The affected clients get an error and are closed, as if the
 // server were gone. These are the subscribers of patterns, of keyspace events, and of channels
