@@ -74,7 +74,7 @@ struct Members<PoolSettings> {
       std::variant<bool PoolLimits::*, uint32_t PoolLimits::*, uint64_t PoolLimits::*,
                    Duration PoolLimits::*, Types PoolSettings::*...>;
   using Type = LimitOrMember<bool, uint32_t, Duration, FileMode, std::string, Protocol, Consistency,
-                             HashKind, Distribution, OnEject, Discovery, Reads,
+                             HashKind, Distribution, OnEject, Discovery, Reads, Resolve,
                              std::vector<Address>, std::vector<BackendSettings>,
                              std::vector<RuleSettings>, std::vector<std::string>>;
 };

@@ -39,6 +39,11 @@ enum class Discovery : uint8_t {
   kSentinel,  ///< the sentinels that `backends` names: one primary and its replicas
   kCluster,   ///< the Redis Cluster of the nodes that `backends` names
 };
+/// What a backend with a DNS name stands for.
+enum class Resolve : uint8_t {
+  kOne,  ///< one server, at the first address that accepts a connection
+  kAll,  ///< one server for each address
+};
 enum class Reads : uint8_t {
   kPrimary,
   kReplica,
@@ -120,6 +125,8 @@ struct PoolSettings {
   std::vector<BackendSettings> backends{};
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
   std::vector<std::string> password_hosts{};
+  Resolve resolve = Resolve::kOne;
+  Duration resolve_interval = 5s;
   std::vector<RuleSettings> rules{};
   FileMode unix_mode{0660};
   uint32_t backlog = 512;
