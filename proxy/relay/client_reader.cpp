@@ -68,8 +68,9 @@ void ClientReader::consume_with_care(Session& session, const char* begin, const 
     session.pacing.limit_credit(session.held_bytes());
     if (session.output.size() > session.pacing.high_water()) return Wait::kOutput;
   }
-  if (pauses_.holds_all(session.home)) [[unlikely]]
-    return Wait::kPaused;
+  if (pauses_.any()) [[unlikely]] {
+    if (const Wait wait = pauses_.wait_of(session); wait != Wait::kNone) return wait;
+  }
   if (memory_.must_measure()) [[unlikely]]
     return Wait::kMemory;
   return Wait::kNone;

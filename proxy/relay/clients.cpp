@@ -16,6 +16,13 @@ constexpr base::Duration kStallCheck = std::chrono::milliseconds(250);
 /// The most reports for the log between two timer events. The metric counts all reports.
 constexpr size_t kKeptLimitReports = 64;
 
+/// Returns true if the session's wait may last until its client reads, or leaves.
+bool waits_for_client(const Session& session) {
+  if (session.wait == Wait::kBlocked || session.is_output_full()) return true;
+  return session.wait == Wait::kHandOver && session.slots.in_flight() == 0 &&
+         !session.output.empty();
+}
+
 }  // namespace
 
 Clients::~Clients() {
@@ -87,6 +94,7 @@ void Clients::resume_if_possible(Session& session) {
     case Wait::kPaused:
     case Wait::kLogin:
     case Wait::kMemory:
+    case Wait::kHandOver:
     case Wait::kQuestion: break;
   }
   if (ready) resume(session);
@@ -153,7 +161,7 @@ void Clients::decide_on_reading(Session& session) {
     wants = !session.wants_close;
   } else if (session.wait == Wait::kPaused) {
     wants = session.backlog_bytes() <= limits::kOutputHighWater;
-  } else if (!wants && (session.wait == Wait::kBlocked || session.is_output_full())) {
+  } else if (!wants && waits_for_client(session)) {
     const bool is_near_bound =
         session.held_bytes() > pools_[session.home].plan->limits.max_client_output / 2;
     wants = !is_near_bound || session.backlog == nullptr || !session.pacing.pauses(turn_.now());

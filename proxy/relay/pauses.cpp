@@ -8,6 +8,7 @@ void Pauses::begin(cluster::PoolId pool, base::Duration duration, bool writes_on
   Pause& pause = by_pool_[pool];
   pause = {.until = std::max(pause.until, turn_.now() + duration), .writes_only = writes_only};
   turn_.wake_at(pause.until);
+  any_ = true;
 }
 
 void Pauses::end(cluster::PoolId pool) {
@@ -20,6 +21,17 @@ const Pauses::Pause* Pauses::find(cluster::PoolId pool) const {
   return found != by_pool_.end() && turn_.now() < found->second.until ? &found->second : nullptr;
 }
 
+void Pauses::set_gate(Gate* gate) {
+  gate_ = gate;
+  any_ = gate_ != nullptr || !by_pool_.empty();
+}
+
+Wait Pauses::wait_of(Session& session) const {
+  if (gate_ != nullptr && gate_->holds(session)) return Wait::kHandOver;
+  const Pause* pause = find(session.home);
+  return pause != nullptr && !pause->writes_only ? Wait::kPaused : Wait::kNone;
+}
+
 void Pauses::hold(Session& session) {
   if (session.has_left) {  // as on a server, the waiting commands are dropped
     session.closing = true;
@@ -30,8 +42,9 @@ void Pauses::hold(Session& session) {
 }
 
 void Pauses::on_time() {
-  if (!any()) return;
+  if (by_pool_.empty()) return;
   std::erase_if(by_pool_, [this](const auto& entry) { return turn_.now() >= entry.second.until; });
+  any_ = gate_ != nullptr || !by_pool_.empty();
   for (const auto& [pool, pause] : by_pool_) turn_.wake_at(pause.until);
   clients_.for_each([this](Session& session) {
     if (session.wait != Wait::kPaused || holds_writes(session.home)) return;

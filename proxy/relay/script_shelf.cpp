@@ -57,6 +57,13 @@ std::shared_ptr<const std::string> ScriptShelf::find(uint32_t pool, const std::s
   return body == scripts->second.bodies.end() ? nullptr : body->second;
 }
 
+std::vector<std::string> ScriptShelf::names(uint32_t pool) const {
+  const std::lock_guard lock(mutex_);
+  const auto scripts = pools_.find(pool);
+  if (scripts == pools_.end()) return {};
+  return {scripts->second.by_age.begin(), scripts->second.by_age.end()};
+}
+
 void ScriptShelf::flush(uint32_t pool) {
   const std::lock_guard lock(mutex_);
   pools_.erase(pool);

@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "proxy/relay/memory_budget.h"
 
@@ -31,6 +32,8 @@ class ScriptShelf {
   void put(uint32_t pool, std::string_view body);
   /// Returns nullptr if the script is unknown. `name` has 40 lower-case hexadecimal digits.
   std::shared_ptr<const std::string> find(uint32_t pool, const std::string& name) const;
+  /// Returns the names of the pool's scripts, the oldest first.
+  std::vector<std::string> names(uint32_t pool) const;
   void flush(uint32_t pool);
   /// Returns the number of new scripts stored so far.
   uint64_t puts() const { return puts_.load(std::memory_order_acquire); }

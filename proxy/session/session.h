@@ -54,6 +54,7 @@ enum class Wait : uint8_t {
   kQuestion,  ///< until a backend answers a request that the proxy made for this command
   kMemory,    ///< until the worker has measured the process' memory (relay/memory.h)
   kBlocked,   ///< until the previous, blocking command is answered; the client is still read
+  kHandOver,  ///< until the client moves to the process of an upgrade (relay/emigration.h)
 };
 
 /// The proxy's share of the state of MULTI and WATCH. The backend has the rest.
@@ -194,7 +195,7 @@ struct Session : link::Channel, Detours {
 
   const base::SlabId id;
   const uint64_t client_id;  ///< unique in the process; the reply to CLIENT ID
-  const base::Instant created;
+  base::Instant created;
   base::Instant last_input{};
   const uint32_t home;  ///< the pool whose address the client has connected to
   /// The pool that serves the current command: `home`, or the pool that a rule names for its keys.
