@@ -180,6 +180,27 @@ if(QUORATE_LTO)
   target_link_options(quorate PRIVATE -flto=auto)
 endif()
 
+set(WRITE_COMMIT ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR}
+    -DOUTPUT=${CMAKE_BINARY_DIR}/proxy/commit.h -P ${CMAKE_SOURCE_DIR}/conf/packaging/commit.cmake)
+execute_process(COMMAND ${WRITE_COMMIT})  # for clang-tidy, which builds nothing
+add_custom_target(commit ${WRITE_COMMIT} BYPRODUCTS proxy/commit.h COMMENT "Reading the commit")
+add_dependencies(quorate commit)
+
+# An optimized program is hardened. The standard library checks its indexes outside the data path.
+if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
+  set(DATA_PATH quorate_consensus quorate_backends quorate_replicate quorate_decides)
+  set(OTHER_PARTS quorate_control quorate_canary quorate_drill quorate_peer quorate_storage
+      quorate_acts quorate)
+  foreach(part ${DATA_PATH} ${OTHER_PARTS})
+    target_compile_options(${part} PRIVATE -fPIE -fstack-protector-strong -fstack-clash-protection
+                           -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+  endforeach()
+  foreach(part ${OTHER_PARTS})
+    target_compile_definitions(${part} PRIVATE _GLIBCXX_ASSERTIONS)
+  endforeach()
+  target_link_options(quorate PRIVATE -pie LINKER:-z,relro,-z,now,-z,noexecstack,--build-id)
+endif()
+
 if(QUORATE_TESTS)
   pkg_check_modules(LUA51 REQUIRED IMPORTED_TARGET lua5.1)
   enable_testing()

@@ -410,11 +410,13 @@ std::string unknown_command(const CLI::App& app) {
 
 }  // namespace
 
-int run_command_line(int argc, char** argv) {
+int run_command_line(int argc, char** argv, std::string_view commit) {
+  std::string version_line = std::string("quorate ") + kVersion;
+  if (!commit.empty()) version_line.append(" (commit ").append(commit).append(")");
   CLI::App app{"quorate: a drop-in Redis and memcached endpoint in front of the servers you have."};
   app.name("quorate");
   app.footer(kFooter);
-  app.set_version_flag("--version", std::string("quorate ") + kVersion);
+  app.set_version_flag("--version", version_line);
   app.require_subcommand(1);
   int result = kExitOk;
 
@@ -459,8 +461,8 @@ int run_command_line(int argc, char** argv) {
   std::string twemproxy_file;
   add_import_command(app, twemproxy_file, result);
 
-  auto* version = app.add_subcommand("version", "print the version");
-  version->callback([] { std::cout << "quorate " << kVersion << "\n"; });
+  auto* version = app.add_subcommand("version", "print the version and the commit");
+  version->callback([&] { std::cout << version_line << "\n"; });
 
   try {
     app.parse(argc, argv);

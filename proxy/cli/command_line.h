@@ -2,8 +2,11 @@
 // calls the command; decides nothing itself.
 #pragma once
 
+#include <string_view>
+
 namespace quorate::cli {
 
-int run_command_line(int argc, char** argv);
+/// `commit` is the commit that the program was built from, or an empty string.
+int run_command_line(int argc, char** argv, std::string_view commit);
 
 }  // namespace quorate::cli

@@ -458,6 +458,7 @@ void Process::announce() {
                 {"workers", worker_count_},
                 {"max_memory", facts_.memory.limit.load()},
                 {"admin", admin_socket_ ? std::to_string(admin_socket_->port()) : "none"}});
+  service_.ready();
 }
 
 // ---- The map and the plan.
@@ -526,6 +527,7 @@ void Process::on_tick() {
     shard_watch_.on_tick(*membership_, accountant_.backends(), accountant_.has_caught_up());
   }
   following_->on_tick();
+  service_.on_tick(io::monotonic_now(), workers_, accountant_);
   if (phase_ == Phase::kServing) cache_following_.step(*membership_);
 }
 
@@ -597,6 +599,7 @@ void Process::order_drill(const std::string& body, std::function<void(int, std::
 }
 
 admin::ReloadOutcome Process::reload() {
+  const ServiceManager::Reloading reloading(service_);
   admin::ReloadOutcome outcome;
   auto loaded = config::load_file(options_.config_file, config::process_environment());
   if (!loaded.ok()) {
@@ -655,6 +658,7 @@ void Process::on_signal(int number) {
 /// Hands the slots over before the clients leave, so that no command waits for a takeover.
 void Process::begin_drain() {
   phase_ = Phase::kDraining;
+  service_.stopping();
   io::log_info("draining", {{"clients", connected_clients(facts_)}});
   const bool others = std::ranges::any_of(topology_.map().sessions, [this](const auto& entry) {
     return entry.second.coordinator && entry.first != topology_.plan().session;

@@ -40,6 +40,7 @@
 #include "proxy/process/memory_keeper.h"
 #include "proxy/process/operator_steps.h"
 #include "proxy/process/replica_upkeep.h"
+#include "proxy/process/service/service_manager.h"
 #include "proxy/process/shards/cache_following.h"
 #include "proxy/process/shards/following.h"
 #include "proxy/process/stray_job.h"
@@ -119,6 +120,7 @@ class Process final : private admin::Commands {
   uint32_t worker_count_ = 1;
   Phase phase_ = Phase::kServing;
   int exit_code_ = 0;
+  ServiceManager service_;
 
   uv_loop_t loop_{};
   io::Mailbox mailbox_;

@@ -1,0 +1,67 @@
+// ServiceManager: tells systemd the state of this process, by the protocol of sd_notify(3): one
+// datagram for each message, to the socket that $NOTIFY_SOCKET names. Without that variable, every
+// call does nothing. No call blocks. Runs on the control loop.
+//
+// Only a process that serves speaks. So neither a new program that fails to start nor an old
+// program that finishes its clients after an upgrade changes the state of the service.
+#pragma once
+
+#include <sys/types.h>
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "consensus/base/time.h"
+#include "proxy/process/account/accountant.h"
+#include "proxy/process/worker_queries.h"
+
+namespace quorate::process {
+
+class ServiceManager {
+ public:
+  /// Says RELOADING when it is constructed, and READY when it is destroyed.
+  class Reloading {
+   public:
+    explicit Reloading(ServiceManager& manager);
+    ~Reloading();
+    Reloading(const Reloading&) = delete;
+    Reloading& operator=(const Reloading&) = delete;
+
+   private:
+    ServiceManager& manager_;
+  };
+
+  /// Reads the environment and leaves it as it is, for the next program.
+  ServiceManager();
+  ~ServiceManager();
+  ServiceManager(const ServiceManager&) = delete;
+  ServiceManager& operator=(const ServiceManager&) = delete;
+
+  /// Says that clients are accepted.
+  void ready();
+  void stopping();
+  /// Makes `successor` the main process of the service. This process then says nothing more.
+  void hand_over(pid_t successor);
+  /// Keeps the line in `systemctl status` true. Feeds the watchdog, but only while every worker
+  /// answers: systemd restarts a process in which one thread hangs.
+  void on_tick(base::Instant now, const Workers& workers, const Accountant& accountant);
+
+ private:
+  enum class State { kStarting, kServing, kStopping, kHandedOver };
+
+  void feed_watchdog(base::Instant now, const Workers& workers);
+  /// Returns false if the message was not sent.
+  bool say(std::string_view message) const;
+
+  std::string socket_;
+  int descriptor_ = -1;
+  base::Duration feeding_interval_{};  ///< zero without a watchdog
+  State state_ = State::kStarting;
+  std::string status_;
+  base::Instant next_status_{};
+  base::Instant next_feeding_{};
+  std::weak_ptr<bool> question_;  ///< lives until the last worker has answered
+};
+
+}  // namespace quorate::process
