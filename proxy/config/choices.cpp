@@ -101,6 +101,15 @@ std::span<const Choice<Reads>> choices<Reads>() {
 }
 
 template <>
+std::span<const Choice<Resolve>> choices<Resolve>() {
+  static constexpr std::array<Choice<Resolve>, 2> kChoices{{
+      {"one", Resolve::kOne},
+      {"all", Resolve::kAll},
+  }};
+  return kChoices;
+}
+
+template <>
 std::span<const Choice<Consistency>> choices<Consistency>() {
   static constexpr std::array<Choice<Consistency>, 4> kChoices{{
       {to_string(Consistency::kNone), Consistency::kNone},

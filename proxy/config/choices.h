@@ -39,6 +39,8 @@ template <>
 std::span<const Choice<Discovery>> choices<Discovery>();
 template <>
 std::span<const Choice<Reads>> choices<Reads>();
+template <>
+std::span<const Choice<Resolve>> choices<Resolve>();
 
 template <class Enumeration>
 std::string_view choice_text(Enumeration value) {
