@@ -15,7 +15,7 @@ DescriptorNeed descriptors_needed(const config::Settings& settings, uint32_t wor
     // A backend has connections for two protocol flavors, and one connection for the probe.
     need.others +=
         backends * (2ull * workers * (pool.limits.connections + pool.limits.side_connections) + 1);
-    need.others += pool.listen.size() * workers;
+    need.others += pool.listen.size() * workers * 2;  // each socket, and a worker's copy of it
     if (pool.protocol != config::Protocol::kRedis) continue;
     need.lent += std::min<uint64_t>(pool.limits.max_clients,
                                     backends * workers * pool.limits.pinned_connections);

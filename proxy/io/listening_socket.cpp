@@ -1,5 +1,6 @@
 #include "proxy/io/listening_socket.h"
 
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -67,7 +68,8 @@ bool is_alive(const sockaddr_un& address) {
 }  // namespace
 
 base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpec& spec,
-                                                                 uint32_t workers) {
+                                                                 uint32_t workers,
+                                                                 bool is_own_port) {
   ListeningSocket socket;
   if (!spec.path.empty()) {
     sockaddr_un address{};
@@ -89,7 +91,7 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpe
     }
     socket.path_ = spec.path;
     socket.descriptors_.push_back(fd);
-    for (uint32_t i = 1; i < workers; ++i) socket.descriptors_.push_back(::dup(fd));
+    socket.owns_file_ = true;
     return socket;
   }
 
@@ -104,15 +106,32 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpe
 
   // SO_REUSEPORT would let a second proxy take half of the clients unnoticed. So the port is first
   // bound without that option, which fails if the port is in use.
-  const int alone = open_socket(*found, false);
-  if (alone < 0) return Failure{why(spec, errno)};
-  socket.port_ = port_of(alone);
-  ::close(alone);
-  set_port(*found, socket.port_);
+  socket.port_ = spec.port;
+  if (!is_own_port) {
+    const int alone = open_socket(*found, false);
+    if (alone < 0) return Failure{why(spec, errno)};
+    socket.port_ = port_of(alone);
+    ::close(alone);
+    set_port(*found, socket.port_);
+  }
   for (uint32_t i = 0; i < workers; ++i) {
-    const int fd = open_socket(*found, workers > 1);
+    const int fd = open_socket(*found, true);
     if (fd < 0) return Failure{why(spec, errno)};
     socket.descriptors_.push_back(fd);
+  }
+  return socket;
+}
+
+ListeningSocket ListeningSocket::adopt(std::vector<int> descriptors) {
+  ListeningSocket socket;
+  socket.descriptors_ = std::move(descriptors);
+  sockaddr_un address{};
+  socklen_t size = sizeof address;
+  ::getsockname(socket.descriptors_.front(), reinterpret_cast<sockaddr*>(&address), &size);
+  if (address.sun_family == AF_UNIX) {
+    socket.path_.assign(address.sun_path, ::strnlen(address.sun_path, sizeof address.sun_path));
+  } else {
+    socket.port_ = port_of(socket.descriptors_.front());
   }
   return socket;
 }
@@ -120,15 +139,53 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpe
 ListeningSocket::ListeningSocket(ListeningSocket&& other) noexcept
     : descriptors_(std::exchange(other.descriptors_, {})),
       port_(other.port_),
-      path_(std::exchange(other.path_, {})) {}
+      path_(std::exchange(other.path_, {})),
+      owns_file_(other.owns_file_) {}
 
 ListeningSocket::~ListeningSocket() {
-  for (const int fd : descriptors_) {
-    if (fd >= 0) ::close(fd);
-  }
-  if (!path_.empty()) ::unlink(path_.c_str());
+  for (const int fd : descriptors_) ::close(fd);
+  if (owns_file_ && !path_.empty()) ::unlink(path_.c_str());
 }
 
-int ListeningSocket::take(uint32_t worker) { return std::exchange(descriptors_[worker], -1); }
+int ListeningSocket::listen(int backlog) const {
+  for (const int fd : descriptors_) {
+    if (::listen(fd, backlog) != 0) return errno;
+  }
+  return 0;
+}
+
+int ListeningSocket::set_mode(uint32_t mode) const {
+  return is_tcp() || ::chmod(path_.c_str(), mode) == 0 ? 0 : errno;
+}
+
+int ListeningSocket::copy() const { return ::fcntl(descriptors_.front(), F_DUPFD_CLOEXEC, 0); }
+
+std::vector<int> ListeningSocket::copies_for(uint32_t worker, uint32_t workers) const {
+  std::vector<int> copies;
+  for (size_t i = worker % descriptors_.size(); i < descriptors_.size(); i += workers) {
+    const int copy = ::fcntl(descriptors_[i], F_DUPFD_CLOEXEC, 0);
+    if (copy < 0) {
+      for (const int fd : copies) ::close(fd);
+      return {};
+    }
+    copies.push_back(copy);
+  }
+  return copies;
+}
+
+void ListeningSocket::spread_over(uint32_t workers) {
+  if (!is_tcp()) return;
+  sockaddr_storage bound{};
+  addrinfo address{};
+  address.ai_addr = reinterpret_cast<sockaddr*>(&bound);
+  address.ai_addrlen = sizeof bound;
+  if (::getsockname(descriptors_.front(), address.ai_addr, &address.ai_addrlen) != 0) return;
+  address.ai_family = bound.ss_family;
+  while (descriptors_.size() < workers) {
+    const int fd = open_socket(address, true);
+    if (fd < 0) return;
+    descriptors_.push_back(fd);
+  }
+}
 
 }  // namespace quorate::io

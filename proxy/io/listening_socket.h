@@ -1,4 +1,4 @@
-// Listening sockets. They are bound before any thread runs, so an address in use stops the start.
+// ListeningSocket: one address on which the process accepts connections.
 #pragma once
 
 #include <cstdint>
@@ -15,14 +15,19 @@ struct ListenSpec {
   std::string path;  ///< the path of a unix socket
   uint32_t mode = 0660;
   std::string text;  ///< the address as the operator wrote it
+  std::string key;   ///< names the socket: `text`, and for port 0 also who asks for it
 };
 
-/// One bound address, with a descriptor for each worker. For TCP, each worker has its own socket
-/// (SO_REUSEPORT), and the kernel spreads the connections. Workers share a unix socket.
+/// For TCP, each worker has its own socket (SO_REUSEPORT), and the kernel spreads the connections.
+/// Workers share a unix socket.
 class ListeningSocket {
  public:
   /// Returns an error text for the operator on failure. Port 0 binds any free port; see port().
-  static base::Result<ListeningSocket, std::string> bind(const ListenSpec& spec, uint32_t workers);
+  /// `is_own_port` says that this process has the port already, on another address.
+  static base::Result<ListeningSocket, std::string> bind(const ListenSpec& spec, uint32_t workers,
+                                                         bool is_own_port);
+  /// Takes over the descriptors of one address, but not its file. REQUIRES: at least one.
+  static ListeningSocket adopt(std::vector<int> descriptors);
 
   ListeningSocket(ListeningSocket&& other) noexcept;
   ListeningSocket& operator=(ListeningSocket&&) = delete;
@@ -30,15 +35,28 @@ class ListeningSocket {
 
   bool is_tcp() const { return path_.empty(); }
   uint16_t port() const { return port_; }
-  /// Returns the descriptor for one worker. The worker then owns the descriptor.
-  int take(uint32_t worker);
+  const std::vector<int>& descriptors() const { return descriptors_; }
+  /// Returns 0 or an errno. Lets clients connect; a later call changes the length of their queue.
+  int listen(int backlog) const;
+  /// Returns 0 or an errno. Sets the permissions of a unix socket.
+  int set_mode(uint32_t mode) const;
+  /// Returns a new descriptor for the only user of the socket, or -1.
+  int copy() const;
+  /// Returns new descriptors for one of `workers`, who then owns them; none if the process has no
+  /// more. Each socket goes to some worker, and each worker gets some socket.
+  std::vector<int> copies_for(uint32_t worker, uint32_t workers) const;
+  /// Binds further sockets until each worker has its own. Workers share if that fails.
+  void spread_over(uint32_t workers);
+  /// Says whether the destructor removes the file of a unix socket.
+  void set_owns_file(bool owns) { owns_file_ = owns; }
 
  private:
   ListeningSocket() = default;
 
   std::vector<int> descriptors_;
   uint16_t port_ = 0;
-  std::string path_;  // the socket file, which the destructor removes
+  std::string path_;
+  bool owns_file_ = false;
 };
 
 }  // namespace quorate::io

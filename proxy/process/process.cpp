@@ -16,6 +16,7 @@
 #include "proxy/config/reload.h"
 #include "proxy/control/descriptors.h"
 #include "proxy/control/seed.h"
+#include "proxy/control/where/where.h"
 #include "proxy/exit_code.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/observer.h"
@@ -221,43 +222,19 @@ bool Process::load_configuration() {
 
 bool Process::bind_addresses() {
   topology_.build_plan(settings_, {}, {});
-  const auto& pools = topology_.plan().pools;
-  for (const config::PoolSettings& pool : settings_.pools) {
-    for (const config::ListenAddress& address : pool.listen) {
-      auto socket = io::ListeningSocket::bind({.host = address.host,
-                                               .port = address.port,
-                                               .path = address.path,
-                                               .mode = pool.unix_mode.bits,
-                                               .text = address.text()},
-                                              worker_count_);
-      if (!socket.ok()) {
-        return cannot_start(socket.error(), {{"pool", pool.name}});
-      }
-      config::ListenAddress real = address;
-      if (!real.is_unix()) real.port = socket.value().port();
-      cluster::PoolId id = 0;
-      while (pools[id] == nullptr || pools[id]->name != pool.name) ++id;
-      pages_.add_listen_address(id, real.text());
-      bound_.push_back({.pool = pool.name,
-                        .text = real.text(),
-                        .socket = std::move(socket).value(),
-                        .id = id,
-                        .backlog = static_cast<int>(pool.backlog)});
-    }
-  }
-  return true;
+  const std::string why = listeners_.open(settings_, worker_count_);
+  return why.empty() || cannot_start(why, {});
 }
 
 bool Process::bind_admin() {
   if (!settings_.admin.listen) return true;
   const auto& address = *settings_.admin.listen;
-  auto socket = io::ListeningSocket::bind(
-      {.host = address.host, .port = address.port, .path = {}, .text = address.text()}, 1);
+  auto socket = sockets_.open(listen_spec(address, "the admin port"), 1);
   if (!socket.ok()) {
     return cannot_start(socket.error(),
                         {{"hint", "each proxy on a host needs its own admin.listen"}});
   }
-  admin_socket_.emplace(std::move(socket).value());
+  admin_socket_ = socket.value();
   std::string token;
   auto created = admin::create_token(admin_socket_->port());
   if (created.ok()) {
@@ -269,7 +246,7 @@ bool Process::bind_admin() {
   }
   admin_.emplace(&loop_, buffer_,
                  admin::make_admin_api(pages_, *this, admin_gate_, std::move(token)));
-  const int status = admin_->listen(admin_socket_->take(0));
+  const int status = admin_->listen(admin_socket_->copy());
   if (status == 0) return true;
   return cannot_start("cannot listen", {{"address", address.text()}, {"why", uv_strerror(status)}});
 }
@@ -278,10 +255,9 @@ bool Process::bind_peer_port() {
   const config::ClusterSettings& cluster = settings_.cluster;
   if (!cluster.grouped() || cluster.role == config::MemberRole::kObserver) return true;
   const config::Address& address = *cluster.listen;
-  auto socket = io::ListeningSocket::bind(
-      {.host = address.host, .port = address.port, .path = {}, .text = address.text()}, 1);
+  auto socket = sockets_.open(listen_spec(address, "the peer port"), 1);
   if (socket.ok()) {
-    peer_socket_.emplace(std::move(socket).value());
+    peer_socket_ = socket.value();
     return true;
   }
   return cannot_start(socket.error(), {{"hint", "this is the peer port; see [cluster] listen"}});
@@ -338,7 +314,7 @@ bool Process::start_membership() {
     set_membership(std::make_unique<member::Observer>(&loop_, buffer_, settings_.cluster, upcalls));
   } else {
     auto voter = member::Voter::open(&loop_, buffer_, mailbox_, settings_.cluster,
-                                     pool_seeds(settings_), peer_socket_->take(0), upcalls);
+                                     pool_seeds(settings_), peer_socket_->copy(), upcalls);
     if (!voter.ok()) {
       return cannot_start("cannot take part in the cluster", {{"why", voter.error()}});
     }
@@ -407,9 +383,17 @@ bool Process::start_workers() {
   for (uint32_t number = 0; number < worker_count_; ++number) {
     workers_.push_back(
         std::make_unique<io::Worker>(number, member::random_number(), facts_, upcalls));
-    for (Bound& bound : bound_) {
-      const int status = workers_.back()->listen(bound.socket.take(number), bound.socket.is_tcp(),
-                                                 bound.id, bound.backlog, bound.text);
+  }
+  for (const Listeners::Bound& bound : listeners_.bound()) {
+    const cluster::PoolId pool = control::pool_named(topology_.plan(), bound.pool)->id;
+    pages_.add_listen_address(pool, bound.text);
+    for (uint32_t number = 0; number < worker_count_; ++number) {
+      const std::vector<int> copies = bound.socket->copies_for(number, worker_count_);
+      int status = copies.empty() ? UV_EMFILE : 0;
+      for (const int copy : copies) {
+        status = std::min(status, workers_[number]->listen(copy, bound.socket->is_tcp(), pool,
+                                                           bound.backlog, bound.text));
+      }
       if (status == 0) continue;
       return cannot_start("cannot listen", {{"address", bound.text}, {"why", uv_strerror(status)}});
     }
@@ -443,14 +427,15 @@ bool Process::report_ready() {
   ready["pid"] = ::getpid();
   if (admin_socket_) ready["admin"] = admin_socket_->port();
   if (peer_socket_) ready["peer"] = peer_socket_->port();
-  for (const Bound& bound : bound_) ready["pools"][bound.pool].push_back(bound.text);
+  for (const Listeners::Bound& bound : listeners_.bound())
+    ready["pools"][bound.pool].push_back(bound.text);
   const std::string why = write_ready_file(options_.ready_file, ready.dump() + "\n");
   return why.empty() ||
          cannot_start("cannot write the ready file", {{"file", options_.ready_file}, {"why", why}});
 }
 
 void Process::announce() {
-  for (const Bound& bound : bound_) {
+  for (const Listeners::Bound& bound : listeners_.bound()) {
     io::log_info("listening", {{"pool", bound.pool}, {"address", bound.text}});
   }
   io::log_info("started",
@@ -679,6 +664,7 @@ void Process::on_handed_over() {
 
 void Process::drain_workers() {
   if (phase_ == Phase::kStopping || std::exchange(workers_drain_, true)) return;
+  listeners_.close_all();
   for (auto& worker : workers_) worker->drain();
   const auto limit = std::chrono::duration_cast<std::chrono::milliseconds>(settings_.drain_timeout);
   uv_timer_start(

@@ -37,6 +37,7 @@
 #include "proxy/process/evidence.h"
 #include "proxy/process/figures/figure_keeper.h"
 #include "proxy/process/forwarding.h"
+#include "proxy/process/listeners.h"
 #include "proxy/process/memory_keeper.h"
 #include "proxy/process/operator_steps.h"
 #include "proxy/process/replica_upkeep.h"
@@ -67,14 +68,6 @@ class Process final : private admin::Commands {
   int run();
 
  private:
-  struct Bound {
-    std::string pool;
-    std::string text;  ///< the address with the port that was actually bound
-    io::ListeningSocket socket;
-    cluster::PoolId id;
-    int backlog;
-  };
-
   // Start. A step returns false if the process cannot start.
   bool load_configuration();
   bool bind_addresses();
@@ -136,9 +129,10 @@ class Process final : private admin::Commands {
   member::Alone* alone_ = nullptr;           ///< membership_, if there is no cluster
   std::optional<member::LastMap> last_map_;  ///< only with a data directory
 
-  std::optional<io::ListeningSocket> admin_socket_;
-  std::optional<io::ListeningSocket> peer_socket_;
-  std::vector<Bound> bound_;
+  io::ListeningSockets sockets_;
+  const io::ListeningSocket* admin_socket_ = nullptr;
+  const io::ListeningSocket* peer_socket_ = nullptr;
+  Listeners listeners_{sockets_};
   Workers workers_;
   uint32_t drained_workers_ = 0;
   uint32_t handed_over_ = 0;

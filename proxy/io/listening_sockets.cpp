@@ -1,0 +1,51 @@
+#include "proxy/io/listening_sockets.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::io {
+
+base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenSpec& spec,
+                                                                   uint32_t workers) {
+  if (const auto known = open_.find(spec.key); known != open_.end()) return &known->second;
+  if (auto inherited = inherited_.extract(spec.key)) {
+    ListeningSocket& socket = open_.insert(std::move(inherited)).position->second;
+    socket.spread_over(workers);
+    return &socket;
+  }
+  // A change from 127.0.0.1:6379 to 0.0.0.0:6379 binds while the old socket still has the port.
+  const auto has_port = [&spec](const auto& entry) { return entry.second.port() == spec.port; };
+  const bool is_own_port = spec.port != 0 && (std::ranges::any_of(open_, has_port) ||
+                                              std::ranges::any_of(inherited_, has_port));
+  auto bound = ListeningSocket::bind(spec, workers, is_own_port);
+  if (!bound.ok()) return base::Failure{bound.error()};
+  return &open_.emplace(spec.key, std::move(bound).value()).first->second;
+}
+
+std::vector<ListeningSockets::Entry> ListeningSockets::list() const {
+  std::vector<Entry> entries;
+  for (const auto& [key, socket] : open_) {
+    for (const int descriptor : socket.descriptors()) entries.push_back({key, descriptor});
+  }
+  return entries;
+}
+
+void ListeningSockets::inherit(const std::vector<Entry>& entries) {
+  std::map<std::string, std::vector<int>> by_key;
+  for (const Entry& entry : entries) by_key[entry.key].push_back(entry.descriptor);
+  for (auto& [key, descriptors] : by_key) {
+    inherited_.emplace(key, ListeningSocket::adopt(std::move(descriptors)));
+  }
+}
+
+void ListeningSockets::settle() {
+  for (auto& [key, socket] : inherited_) socket.set_owns_file(true);
+  inherited_.clear();
+  for (auto& [key, socket] : open_) socket.set_owns_file(true);
+}
+
+void ListeningSockets::leave_files() {
+  for (auto& [key, socket] : open_) socket.set_owns_file(false);
+}
+
+}  // namespace quorate::io
