@@ -137,7 +137,7 @@ class Addresses(Life):
                              log={"file": self.path("the.log")})
         done = run(QUORATE, "run", "--config", config)
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stderr, "^quorate: .*Address already in use; pool: p\n$")
+        self.assertRegex(done.stderr, "^quorate: .*Address already in use \\(pool p\\)\n$")
         with open(self.path("the.log")) as log:
             self.assertIn("Address already in use", log.read())
 
