@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <sys/auxv.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -86,6 +87,8 @@ void Child::end(int patience_ms) {
 
 std::string own_program() {
   std::error_code ignored;
+  // The launcher of the tarball starts the loader as the program, and puts its own path in argv[0].
+  if (::getauxval(AT_BASE) == 0) return std::filesystem::absolute(program_invocation_name, ignored);
   return std::filesystem::read_symlink("/proc/self/exe", ignored);
 }
 

@@ -14,7 +14,9 @@
 #include "proxy/cli/check_command.h"
 #include "proxy/cli/cluster_command.h"
 #include "proxy/cli/drill_options.h"
+#include "proxy/cli/health_command.h"
 #include "proxy/cli/import_command.h"
+#include "proxy/cli/manual_commands.h"
 #include "proxy/cli/output_form.h"
 #include "proxy/cli/playground/playground_command.h"
 #include "proxy/cli/recover_command.h"
@@ -461,9 +463,12 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   std::string twemproxy_file;
   add_import_command(app, twemproxy_file, result);
 
+  add_health_command(app, result);
+  add_manual_commands(app, result);
   auto* version = app.add_subcommand("version", "print the version and the commit");
   version->callback([&] { std::cout << version_line << "\n"; });
 
+  if (answer_completion(app, argc, argv)) return kExitOk;
   try {
     app.parse(argc, argv);
   } catch (const CLI::RequiredError& error) {

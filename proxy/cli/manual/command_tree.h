@@ -1,0 +1,31 @@
+// The commands of the program as plain data, as `--help` shows them. The man pages and the
+// completion are made from this tree, so they cannot miss a command.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace quorate::cli {
+
+/// An option, or an argument without a name.
+struct Parameter {
+  std::vector<std::string> spellings;  ///< "-c" and "--config"; empty for an argument
+  std::string value;                   ///< "FILE"; empty for a flag
+  std::string description;
+  std::string default_value;
+  std::vector<std::string> choices;  ///< empty if the value is free
+  bool is_path = false;
+  bool is_required = false;
+  bool repeats = false;
+};
+
+struct CommandTree {
+  std::string name;
+  std::string description;
+  std::string footer;
+  std::vector<Parameter> options;
+  std::vector<Parameter> arguments;
+  std::vector<CommandTree> commands;
+};
+
+}  // namespace quorate::cli
