@@ -185,6 +185,8 @@ set(WRITE_COMMIT ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR}
 execute_process(COMMAND ${WRITE_COMMIT})  # for clang-tidy, which builds nothing
 add_custom_target(commit ${WRITE_COMMIT} BYPRODUCTS proxy/commit.h COMMENT "Reading the commit")
 add_dependencies(quorate commit)
+install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND ${CMAKE_COMMAND} -E env
+  PREFIX=\${CMAKE_INSTALL_PREFIX} ${CMAKE_SOURCE_DIR}/conf/packaging/install $<TARGET_FILE:quorate>)")
 
 # An optimized program is hardened. The standard library checks its indexes outside the data path.
 if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)

@@ -1,11 +1,14 @@
 .DEFAULT_GOAL := help
-.PHONY: help run build test check soak format sim group-sim replicate-sim mutations suites \
+.PHONY: help run build install deb tarball image test check soak format sim group-sim replicate-sim mutations suites \
   copies-sim shards-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
   deps deps-test clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
 make build          build the optimized program, build/quorate
+make install        install it with man pages, completion and a systemd unit (PREFIX, DESTDIR)
+make deb            build a Debian package in build/; make tarball: an archive for any Linux;
+                    make image: a container image. See conf/installing.md
 make test           run every kind of test once (ONLY=relay: one part; ONLY=list lists the parts)
 make check          format, lint, sanitizers, fuzzers, gcc against clang (takes ONLY, too)
 make soak           long simulations and fault injection, for hours (ONLY: a part, within an hour)
@@ -31,6 +34,11 @@ PYTHON := /usr/bin/python3 -B
 RELEASE := cmake --preset release > /dev/null && cmake --build build --target
 SIMULATE := --seed $(or $(SEED),1) $(if $(MIX),--mix $(MIX)) $(if $(VERBOSE),--verbose)
 MEASURE := --build build --mode $(or $(BENCH),full)
+# With PROGRAM=path, the packages take that program and nothing is compiled.
+PROGRAM := build/quorate
+BUILT := $(if $(filter build/quorate,$(PROGRAM)),build)
+IMAGE = quorate:$(word 2,$(shell $(PROGRAM) version))
+IMAGE_BUILDER := $(firstword $(foreach one,docker podman buildah,$(if $(shell command -v $(one)),$(one))))
 
 help:
 	@: $(info $(HELP))
@@ -41,6 +49,15 @@ run: deps
 	build-unoptimized/quorate playground
 build:
 	$(RELEASE) quorate
+install: $(BUILT)
+	@conf/packaging/install $(PROGRAM)
+deb tarball: $(BUILT)
+	@conf/packaging/$@ $(PROGRAM) build
+# The format of OCI has no HEALTHCHECK.
+image: $(BUILT)
+	@conf/container/image $(PROGRAM) build
+	BUILDAH_FORMAT=docker $(or $(IMAGE_BUILDER),$(error install docker, podman or buildah)) build \
+	  -t $(IMAGE) -f build/image/Containerfile build/image
 test: deps-test
 	@tests/run $(ONLY)
 check soak: deps-test

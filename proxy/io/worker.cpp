@@ -1,7 +1,10 @@
 #include "proxy/io/worker.h"
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <cstring>
+#include <string>
 
 #include "consensus/base/release.h"
 #include "proxy/io/clock.h"
@@ -149,7 +152,11 @@ void Worker::start(std::shared_ptr<const relay::ServingPlan> plan) {
   });
 }
 
-void Worker::run() { uv_run(&loop_, UV_RUN_DEFAULT); }
+void Worker::run() {
+  // `top -H` and debuggers show this name.
+  ::pthread_setname_np(::pthread_self(), ("worker-" + std::to_string(number_)).c_str());
+  uv_run(&loop_, UV_RUN_DEFAULT);
+}
 
 // --- from other threads ---
 

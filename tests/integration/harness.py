@@ -138,6 +138,11 @@ def valkey():
     return _from_conda_forge("valkey-9.1", "bin", "valkey-server")
 
 
+def kubernetes_program(name):
+    """Returns the path of kube-apiserver, etcd or helm."""
+    return _from_conda_forge("kubernetes", "bin", name)
+
+
 def newest_redis_py():
     """Returns the folder with the package `redis` of redis-py 7.4, for PYTHONPATH."""
     return _from_conda_forge("redis-py-7.4")

@@ -1,0 +1,72 @@
+# shellcheck shell=bash
+# Shared by the scripts of this folder. Each script takes a program that is already built.
+set -euo pipefail
+umask 022
+export LC_ALL=C
+SOURCE=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
+PROGRAM=$(realpath -e "${1:?usage: $0 PROGRAM [FOLDER]}")
+VERSION=$("$PROGRAM" version | cut -d ' ' -f 2)
+WORK=$(mktemp -d)
+trap 'rm -rf "$WORK"' EXIT
+# All files get the time of the commit, so that one program always gives the same package.
+: "${SOURCE_DATE_EPOCH:=$(git -C "$SOURCE" log -1 --format=%ct 2> /dev/null ||
+  stat -c %Y "$SOURCE/CHANGELOG.md")}"
+export SOURCE_DATE_EPOCH
+
+# These Debian packages have only headers, so their code is part of the program.
+COMPILED_IN=(libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev)
+
+# put_program FILE: the file is replaced and not overwritten, so a running proxy is not disturbed.
+put_program() {
+  strip --remove-section=.comment -o "$WORK/stripped" "$PROGRAM"
+  install -D -m 755 "$WORK/stripped" "$1.new"
+  mv -f "$1.new" "$1"
+}
+
+# put_symbols FOLDER: gdb finds them there by the build id, as it does in /usr/lib/debug.
+put_symbols() {
+  BUILD_ID=$(readelf -n "$PROGRAM" | sed -n 's/.*Build ID: //p')
+  local file=$1/.build-id/${BUILD_ID:0:2}/${BUILD_ID:2}.debug
+  mkdir -p "${file%/*}"
+  objcopy --only-keep-debug --compress-debug-sections "$PROGRAM" "$file"
+  chmod 644 "$file"
+}
+
+# put_shared FOLDER: man pages, completion and guides. The links between the guides stay valid.
+put_shared() {
+  local share=$1 guides=$1/doc/quorate
+  mkdir -p "$share"/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d} "$guides"
+  "$PROGRAM" manual "$share/man/man1"
+  "$PROGRAM" completion bash > "$share/bash-completion/completions/quorate"
+  "$PROGRAM" completion zsh > "$share/zsh/site-functions/_quorate"
+  "$PROGRAM" completion fish > "$share/fish/vendor_completions.d/quorate.fish"
+  tar -C "$SOURCE" --exclude={conf/packaging,conf/container} --mode=u=rwX,go=rX -c \
+    README.md CHANGELOG.md LICENSE conf | tar -C "$guides" --no-same-owner -x
+}
+
+# put_service FOLDER PREFIX SYSCONFDIR: the unit and its user, for a program in PREFIX/bin.
+put_service() {
+  mkdir -p "$1/systemd/system"
+  sed -e "s,/usr/bin/,$2/bin/,; s,/usr/share/,$2/share/,; s,/etc/,$3/," \
+    "$SOURCE/conf/systemd/quorate.service" > "$1/systemd/system/quorate.service"
+  install -D -m 644 "$SOURCE/conf/systemd/sysusers.conf" "$1/sysusers.d/quorate.conf"
+}
+
+# Prints the paths of the libraries that the program loads, and of its loader.
+libraries() { ldd "$PROGRAM" | sed -n 's,^.* => \(/.*\) (0x.*,\1,p'; }
+loader() { readelf -l "$PROGRAM" | sed -n 's/.*interpreter: \(.*\)]/\1/p'; }
+
+# put_notices FOLDER: the licences of the bundled libraries, and the versions of their sources.
+put_notices() {
+  local library patterns=() packages package
+  for library in $(libraries | xargs realpath); do patterns+=("*${library#/usr}"); done
+  mapfile -t packages < <(dpkg-query -S "${patterns[@]}" | cut -d : -f 1 | sort -u)
+  packages+=("${COMPILED_IN[@]}")
+  for package in "${packages[@]}"; do
+    install -D -m 644 "/usr/share/doc/$package/copyright" "$1/$package"
+  done
+  cp /usr/share/common-licenses/{Apache-2.0,GPL-2,GPL-3,LGPL-2.1} "$1"
+  echo "The libraries are Debian's, unchanged. https://snapshot.debian.org has their sources:" \
+    > "$1/SOURCES"
+  dpkg-query -W -f '${Package}: ${source:Package} ${source:Version}\n' "${packages[@]}" >> "$1/SOURCES"
+}

@@ -1,0 +1,52 @@
+"""Runs a program as a container engine would: in a read-only root, without root's rights, with its
+own /dev/shm. The network stays the host's. As a program:  jail.py ROOT [HOST:INSIDE …] -- COMMAND …"""
+
+import ctypes
+import os
+import subprocess
+import sys
+import unittest
+
+from harness import die_with_parent, run
+
+USER = 65532
+NEW_MOUNTS = 0x20000
+
+
+def jailed(root, *command, binds=None):
+    """Returns the command line. `binds` is {path inside: path of the host}. Skips the test if this
+    machine does not permit a jail."""
+    if run("unshare", "-m", "true").returncode != 0:
+        raise unittest.SkipTest("a jail needs the rights of root")
+    pairs = [f"{outside}:{inside}" for inside, outside in (binds or {}).items()]
+    for inside, outside in {"/proc": "/", "/dev/shm": "/", "/dev/null": "/dev/null", **(binds or {})}.items():
+        os.makedirs(root + (inside if os.path.isdir(outside) else os.path.dirname(inside)), exist_ok=True)
+        if not os.path.exists(root + inside):
+            os.mknod(root + inside)
+    return [sys.executable, "-B", __file__, root, *pairs, "--", *command]
+
+
+def enter(root, pairs, command):
+    def mount(*words):
+        subprocess.run(["/bin/mount", *words], check=True)
+
+    if ctypes.CDLL(None).unshare(NEW_MOUNTS) != 0:
+        sys.exit("cannot unshare")
+    mount("--make-rprivate", "/")
+    mount("--bind", "-o", "ro", root, root)
+    mount("-t", "tmpfs", "shm", root + "/dev/shm")
+    for pair in ["/proc:/proc", "/dev/null:/dev/null", *pairs]:
+        outside, inside = pair.split(":")
+        mount("--rbind", outside, root + inside)
+    os.chroot(root)
+    os.chdir("/")
+    os.setgroups([])
+    os.setgid(USER)
+    os.setuid(USER)
+    die_with_parent()  # a change of the user has cleared it
+    os.execv(command[0], command)
+
+
+if __name__ == "__main__":
+    end = sys.argv.index("--")
+    enter(sys.argv[1], sys.argv[2:end], sys.argv[end + 1:])

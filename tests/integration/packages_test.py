@@ -1,0 +1,122 @@
+"""`make install`, the Debian package, the tarball and the image. debian_soak.py installs the package."""
+
+import json
+import os
+import re
+import unittest
+
+from harness import HOST, QUORATE, SANITIZED, free_port, main, run, wait_until
+from jail import USER, jailed
+from packages import SOURCE, PackageTest, read
+
+
+def size_of(folder):
+    return sum(os.lstat(os.path.join(above, name)).st_size for above, _, names in os.walk(folder) for name in names)
+
+
+def is_optimized():
+    cache = os.path.join(os.path.dirname(QUORATE), "CMakeCache.txt")
+    return not SANITIZED and os.path.exists(cache) and "CMAKE_BUILD_TYPE:STRING=Rel" in read(cache)
+
+
+class Packages(PackageTest):
+    def on_loopback(self, text, backend):
+        """Returns a shipped configuration with addresses of this test, and the address of its pool."""
+        address = f"{HOST}:{free_port()}"
+        text = re.sub(r"[\d.]+:6380", address, text).replace("127.0.0.1:6379", backend.address)
+        return re.sub(r"[\d.]+:9180", f"{HOST}:{free_port()}", text), address
+
+    def install(self, *variables):
+        self.must("make", "-C", SOURCE, "install", f"PROGRAM={QUORATE}", *variables,
+                  env={"PATH": os.environ["PATH"]})
+
+    @unittest.skipUnless(is_optimized(), "only optimized builds are hardened")
+    def test_the_program_is_hardened(self):
+        headers = self.must("readelf", "-W", "--segments", "--dynamic", "--dyn-syms", QUORATE)
+        for sign in ("GNU_RELRO", "Flags: NOW PIE", r"GNU_STACK .* RW ", "__stack_chk_fail", "printf_chk",
+                     "__glibcxx_assert_fail"):
+            self.assertTrue(re.search(sign, headers), sign)
+
+    @unittest.skipUnless(os.path.exists(f"{SOURCE}/.git"), "the tree has no commit")
+    def test_the_version_names_a_commit_of_this_tree(self):
+        line = re.fullmatch(r"quorate [\d.]+ \(commit (\w+)(-dirty)?\)\n", self.must(QUORATE, "version"))
+        self.assertEqual(self.must("git", "-C", SOURCE, "cat-file", "-t", line[1]), "commit\n")
+
+    def test_make_install_lays_out_a_proxy_that_starts_and_keeps_the_operators_file(self):
+        self.install(f"DESTDIR={self.path('root')}")
+        prefix = self.path("root/usr/local")
+        for name in ("share/man/man1/quorate.1", "share/man/man1/quorate-backend.1",
+                     "share/bash-completion/completions/quorate", "share/zsh/site-functions/_quorate",
+                     "share/fish/vendor_completions.d/quorate.fish", "share/doc/quorate/LICENSE",
+                     "share/doc/quorate/conf/installing.md", "lib/sysusers.d/quorate.conf"):
+            self.assertTrue(read(prefix, name), name)
+        self.assertIn("ExecStart=/usr/local/bin/quorate run --config /etc/quorate/quorate.toml\n",
+                      read(prefix, "lib/systemd/system/quorate.service"))
+        self.assertNotIn(".symtab", self.must("readelf", "-S", f"{prefix}/bin/quorate"))
+
+        text, address = self.on_loopback(read(self.folder, "root/etc/quorate/quorate.toml"), self.redis())
+        config = self.write("root/etc/quorate/quorate.toml", text)
+        proxy = self.spawn([f"{prefix}/bin/quorate", "run", "--config", config], self.path("log"), env=self.env)
+        self.check_serves(proxy, address)
+        self.install(f"DESTDIR={self.path('root')}")
+        self.assertEqual(read(config), text)
+        self.check_serves(proxy, address)
+
+    def test_systemd_accepts_the_units_and_finds_the_service_well_confined(self):
+        self.install(f"PREFIX={self.folder}")
+        service = self.path("lib/systemd/system/quorate.service")
+        socket = self.write("lib/systemd/system/quorate.socket", read(SOURCE, "conf/systemd/quorate.socket"))
+        done = run("systemd-analyze", "verify", "--man=no", service, socket)
+        self.assertEqual((done.returncode, re.findall(".*quorate.*", done.stderr)), (0, []))
+        self.must("systemd-analyze", "security", "--offline=true", "--threshold=15", service)
+
+    def test_the_debian_package_passes_lintian_and_has_its_symbols_apart(self):
+        package, symbols = self.pack("packaging/deb")
+        self.must("lintian", "--allow-root", "--fail-on", "error,warning", package)
+        self.assertRegex(self.must("dpkg-deb", "--field", package, "Depends"), r"libc6 \(>= .*libuv1 \(>= ")
+        build_id = re.search(r"Build ID: (\w\w)(\w+)", self.must("readelf", "-n", QUORATE))
+        self.assertIn(f"usr/lib/debug/.build-id/{build_id[1]}/{build_id[2]}.debug",
+                      self.must("dpkg-deb", "--contents", symbols))
+
+    def test_the_tarball_serves_in_an_empty_root(self):
+        archive, _ = self.pack("packaging/tarball")
+        root = self.path("root")
+        os.makedirs(f"{root}/any folder")
+        self.must("tar", "-C", f"{root}/any folder", "--strip-components=1", "-xf", archive)
+        os.symlink("any folder/bin/quorate", f"{root}/link")
+        text, address = self.on_loopback(read(root, "any folder/etc/quorate/quorate.toml"), self.redis())
+        self.write("root/quorate.toml", text)
+        proxy = self.spawn(jailed(root, "/link", "run", "--config", "/quorate.toml"), self.path("log"),
+                           env={"XDG_RUNTIME_DIR": "/dev/shm"})
+        self.check_serves(proxy, address)
+        self.assertEqual(read(f"/proc/{proxy.pid}/comm"), "quorate\n")
+
+    def test_the_image_is_small_and_serves_without_root_on_a_read_only_root(self):
+        context, = self.pack("container/image")
+        jailed(self.path("probe"))
+        buildah = ["buildah", "--root", self.path("store"), "--runroot", self.path("run"), "--storage-driver=vfs"]
+        self.must(*buildah, "build", "--isolation=chroot", "--format=docker", "-t", "quorate", context)
+        image = json.loads(self.must(*buildah, "inspect", "quorate"))["Docker"]["config"]
+        self.assertEqual(image["User"], f"{USER}:{USER}")
+        root = self.must(*buildah, "mount", self.must(*buildah, "from", "--pull-never", "quorate").strip()).strip()
+        self.assertEqual(os.stat(f"{root}/var/lib/quorate").st_uid, USER)
+        if is_optimized():
+            self.assertLessEqual(size_of(root), 20_000_000)
+
+        server = self.redis()
+        text, address = self.on_loopback(read(root, "etc/quorate/quorate.toml"), server)
+        binds = {"/etc/quorate/quorate.toml": self.write("quorate.toml", text),
+                 "/etc/hosts": self.write("hosts", f"{HOST} redis\n")}
+        env = dict((one.split("=", 1) for one in image["Env"]), QUORATE_BACKEND=f"redis:{server.port}")
+        admin = ["--admin", re.search(r'\[admin\]\nlisten = "(.*)"', text)[1]]
+        check = jailed(root, *image["Healthcheck"]["Test"][1:], *admin, binds=binds)
+        self.assertNotEqual(run(*check, env=env).returncode, 0)
+        proxy = self.spawn(jailed(root, *image["Entrypoint"], *image["Cmd"], binds=binds), self.path("log"), env=env)
+        self.check_serves(proxy, address)
+        wait_until(lambda: run(*check, env=env).returncode == 0, "the health check to pass")
+        self.must("/usr/bin/nsenter", "-t", proxy.pid, "-m", "-r", "-S", USER, "-G", USER,
+                  "/usr/bin/quorate", "reload", *admin, env=env)
+
+
+if __name__ == "__main__":
+    main()
