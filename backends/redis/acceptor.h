@@ -104,7 +104,7 @@ enum class Form : uint8_t {
   kParts,    ///< too large for DUMP; copied by Part, Stage and Adopt
   kEffects,  ///< only the change from the base: the arguments of a Body::kEffects
 };
-/// Writes a whole state. Several strings may be batched (Puts).
+/// Writes a whole state. Several strings may be batched (Writes).
 struct Full {
   Version version;
   Form form = Form::kDeleted;
@@ -112,8 +112,7 @@ struct Full {
   int64_t expires_at_ms = 0;
   std::string_view recorded;  ///< the recorded reply (Meta::reply); may be empty
   std::string_view payload;
-  /// The state holds a lock or ends one. Such a string is not batched. If the key is locked, the
-  /// write needs no memory.
+  /// The state holds a lock or ends one. If the key is locked, the write needs no memory.
   bool is_about_lock = false;
 };
 /// The kind of code that a delta runs.
@@ -152,7 +151,7 @@ struct Delta {
   uint32_t shown_keys = 0;      ///< kScript: how many KEYS there are
   /// 0: every replica runs the delta, which must then depend on no clock and no chance. Otherwise
   /// this replica is the runner, and its answer brings the result: the whole state if the key takes
-  /// less than 1/32 of this many bytes, else the effects. If they are longer than the state, or
+  /// less than 1/256 of this many bytes, else the effects. If they are longer than the state, or
   /// cannot tell the change, it brings the state up to this size, and otherwise no result.
   uint64_t largest_whole = 0;
   /// The cluster's time since the epoch. Transactions and scripts see it instead of the server's.
@@ -323,7 +322,8 @@ struct Expected {
   enum class Question : uint8_t {
     kAdmit,
     kInstall,
-    kPut,
+    kWrite,  ///< a batch of one string
+    kLock,   ///< a batch of one lock
     kFull,
     kDelta,
     kReadMeta,
@@ -356,11 +356,11 @@ bool only_reads(const Request& request);
 /// exactly the expected number of RESP3 replies.
 Answer decode(const Expected& expected, std::string_view replies);
 
-// ---- Batches of strings. A batch costs the server a third of what the single requests cost. Each
+// ---- Batches of writes. A batch costs the server a third of what the single requests cost. Each
 // request is answered in order, as if it had come alone.
 
-/// A batch of Full requests that write strings to one server.
-class Puts {
+/// A batch of writes to one server: either plain strings, or locks and strings that end a lock.
+class Writes {
  public:
   static constexpr size_t kMost = 64;                ///< requests
   static constexpr size_t kMostBytes = 64UL * 1024;  ///< per batch, roughly
@@ -368,17 +368,24 @@ class Puts {
     uint16_t slot = 0;
     uint64_t counter = 0;
   };
+  /// The facts about a batch that are needed to decode its answers.
+  struct Shape {
+    size_t size = 0;
+    uint64_t locks = 0;  ///< bit N: request N is a lock, whose answer brings the new meta
+  };
 
   /// Returns true if `request` can be batched.
   static bool takes(const Request& request);
   /// Returns true if `request` can join the batch. Unless the batch is empty, the request must fit,
-  /// have the same pool, incarnation and term, and have a higher counter than the last request.
+  /// be of the same kind, have the same pool, incarnation and term, and have a higher counter than
+  /// the last request. A batch about locks takes each key once. REQUIRES: takes(request).
   bool has_room_for(const Request& request) const;
   /// REQUIRES: takes(request) and has_room_for(request).
   void add(const Request& request);
-  size_t size() const { return size_; }
+  size_t size() const { return shape_.size; }
+  Shape shape() const { return shape_; }
   void clear() {
-    size_ = 0;
+    shape_ = {};
     bytes_.clear();
   }
 
@@ -389,20 +396,23 @@ class Puts {
   cluster::PoolSerial pool_{};
   cluster::Nonce incarnation_;
   Term term_;
+  bool is_about_locks_ = false;
+  Shape shape_;
   std::array<Place, kMost> places_{};
-  size_t size_ = 0;
-  std::string bytes_;  ///< keys, values and metas: the tail of the command
+  std::array<size_t, kMost> key_hashes_{};  ///< only if is_about_locks_
+  std::string bytes_;                       ///< the tail of the command
 };
 
-/// Iterates over the answers to Puts. Every answer is kBroken if the reply does not fit `count`.
-class PutAnswers {
+/// Iterates over the answers to Writes. Every answer is kBroken if the reply does not fit `shape`.
+class WriteAnswers {
  public:
-  PutAnswers(std::string_view reply, size_t count);
+  WriteAnswers(std::string_view reply, Writes::Shape shape);
   Answer next();
 
  private:
   std::string_view rest_;  ///< the unread answers, if the reply has one per request
   Answer all_;             ///< otherwise the answer to all requests
+  uint64_t locks_;         ///< Shape::locks of the unread answers
 };
 
 /// Appends a meta in its stored form.
@@ -421,6 +431,7 @@ enum class Script : uint8_t {
   kAdmit,
   kInstall,
   kPut,
+  kLocking,
   kFull,
   kDelta,
   kSingle,
@@ -435,7 +446,7 @@ enum class Script : uint8_t {
   kPurge,
   kScan,
 };
-inline constexpr size_t kScripts = 16;
+inline constexpr size_t kScripts = 17;
 /// The format version of the scripts, the metas and the fence. A fence of another format is
 /// refused.
 inline constexpr std::string_view kFormat = "2";
@@ -443,8 +454,8 @@ inline constexpr std::string_view kFormat = "2";
 std::string_view text_of(Script script);
 /// Returns 40 hexadecimal digits.
 std::string_view sha1_of(Script script);
-/// Appends SCRIPT LOAD for every script. Each reply is the script's SHA1, as a bulk.
-void append_script_loads(std::string& out);
+/// Appends SCRIPT LOAD for the first `count` scripts. Each reply is the script's SHA1, as a bulk.
+void append_script_loads(std::string& out, size_t count);
 /// Returns true if the reply to SCRIPT LOAD confirms `script`.
 bool is_loaded(Script script, std::string_view reply);
 

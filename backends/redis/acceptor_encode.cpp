@@ -1,6 +1,8 @@
 // Encodes requests as commands: EVALSHA of our scripts, or a pipeline of plain reads.
+#include <algorithm>
 #include <array>
 #include <charconv>
+#include <functional>
 #include <span>
 
 #include "backends/redis/acceptor.h"
@@ -86,6 +88,30 @@ class FenceKey {
 
 bool is_put(const Full& full) { return full.form == Form::kString && !full.is_about_lock; }
 
+/// Returns true for a string that ends a lock. It goes by the script `locking`, as a lock does.
+bool is_confirm(const Full& full) {
+  return full.form == Form::kString && full.is_about_lock && !full.recorded.starts_with('L');
+}
+
+bool is_lock(const Delta& delta) {
+  return delta.mark.starts_with('L') && delta.base < delta.version;
+}
+
+/// The facts about a write that decide whether it can join a batch.
+struct Batchable {
+  const Version& version;
+  size_t size;
+  bool is_about_lock;
+};
+
+/// REQUIRES: Writes::takes(request).
+Batchable batchable(const Request& request) {
+  if (const auto* full = std::get_if<Full>(&request.what)) {
+    return {full->version, full->payload.size(), full->is_about_lock};
+  }
+  return {std::get<Delta>(request.what).version, 0, true};
+}
+
 class Encoder {
  public:
   Encoder(const Target& target, std::string& out) : target_(target), out_(out) {}
@@ -106,9 +132,13 @@ class Encoder {
   }
   void operator()(const Full& it) {
     if (is_put(it)) {
-      const Puts::Place alone{target_.slot, it.version.counter};
+      const Writes::Place alone{target_.slot, it.version.counter};
       begin_puts(it.version.term, {&alone, 1});
       return put(it);
+    }
+    if (is_confirm(it)) {
+      begin_locking(it.version.term, 1);
+      return confirm(it);
     }
     about_key(Script::kFull, 5);
     add_version(it.version);
@@ -117,15 +147,15 @@ class Encoder {
     add(it.payload);
   }
   /// Begins a batch of strings. The arguments of one put() must follow for each place.
-  void begin_puts(const Term& term, std::span<const Puts::Place> places) {
+  void begin_puts(const Term& term, std::span<const Writes::Place> places) {
     begin(Script::kPut, 1, 4 + 7 * places.size());
     add(FenceKey(target_.pool));
     add(NonceText(target_.incarnation));
     add_term(term);
     add(Digits(uint64_t{places.size()}));
     add(Digits(places[0].counter));
-    for (const Puts::Place& place : places) add(Digits(uint64_t{place.slot}));
-    for (const Puts::Place& place : places) {
+    for (const Writes::Place& place : places) add(Digits(uint64_t{place.slot}));
+    for (const Writes::Place& place : places) {
       add(Digits(uint64_t{place.slot}));
       add_high_water({term, place.counter});
     }
@@ -141,7 +171,33 @@ class Encoder {
     out_.append("a").append(text).append("|");
     end_rest_of_meta(it, expiry);
   }
+  /// Begins a batch about locks. The arguments of `count` calls of lock() or confirm() must follow.
+  void begin_locking(const Term& term, size_t count) {
+    begin(Script::kLocking, 1, 2 + 6 * count);
+    add(FenceKey(target_.pool));
+    add(NonceText(target_.incarnation));
+    add_term(term);
+  }
+  void lock(const Delta& it) {
+    add_place(it.version);
+    add(VersionText(it.base));
+    const Digits digits(it.expires_at_ms);
+    const std::string_view expiry = digits;
+    begin_bulk(expiry.size() + 1 + it.mark.size());
+    out_.append(expiry).append("|").append(it.mark).append("\r\n");
+    add("");
+  }
+  void confirm(const Full& it) {
+    add_place(it.version);
+    add("");
+    add_rest_of_meta(it);
+    add(it.payload);
+  }
   void operator()(const Delta& it) {
+    if (is_lock(it)) {
+      begin_locking(it.version.term, 1);
+      return lock(it);
+    }
     if (it.body == Body::kEffects) {
       begin_delta(Script::kReplay, it, 0);
       out_.append(it.arguments);
@@ -262,6 +318,11 @@ class Encoder {
     add_term(version.term);
     add(Digits(version.counter));
   }
+  void add_place(const Version& version) {
+    add(Digits(uint64_t{target_.slot}));
+    add(target_.key);
+    add(Digits(version.counter));
+  }
   /// `more`: the number of further arguments, besides Delta::arguments.
   void begin_delta(Script script, const Delta& it, size_t more) {
     about_key(script, 5 + more + it.argument_count);
@@ -348,9 +409,11 @@ struct Questions {
   Question operator()(const Admit&) const { return Question::kAdmit; }
   Question operator()(const Install&) const { return Question::kInstall; }
   Question operator()(const Full& it) const {
-    return is_put(it) ? Question::kPut : Question::kFull;
+    return is_put(it) || is_confirm(it) ? Question::kWrite : Question::kFull;
   }
-  Question operator()(const Delta&) const { return Question::kDelta; }
+  Question operator()(const Delta& it) const {
+    return is_lock(it) ? Question::kLock : Question::kDelta;
+  }
   Question operator()(const Read& it) const {
     constexpr std::array kForms = {Question::kReadMeta, Question::kReadString,
                                    Question::kReadCommand};
@@ -392,30 +455,52 @@ bool only_reads(const Request& request) {
          std::holds_alternative<Part>(request.what) || std::holds_alternative<Scan>(request.what);
 }
 
-bool Puts::takes(const Request& request) {
-  const auto* full = std::get_if<Full>(&request.what);
-  return full != nullptr && is_put(*full) && full->payload.size() <= kMostBytes;
+bool Writes::takes(const Request& request) {
+  if (const auto* full = std::get_if<Full>(&request.what)) {
+    return (is_put(*full) || is_confirm(*full)) && full->payload.size() <= kMostBytes;
+  }
+  const auto* delta = std::get_if<Delta>(&request.what);
+  return delta != nullptr && is_lock(*delta);
 }
 
-bool Puts::has_room_for(const Request& request) const {
-  if (size_ == 0) return true;
-  const auto& full = std::get<Full>(request.what);
-  return size_ < kMost && bytes_.size() + full.payload.size() <= kMostBytes &&
-         pool_ == request.target.pool && incarnation_ == request.target.incarnation &&
-         term_ == full.version.term && places_[size_ - 1].counter < full.version.counter;
+bool Writes::has_room_for(const Request& request) const {
+  const size_t count = size();
+  if (count == 0) return true;
+  const Batchable write = batchable(request);
+  const auto has_key = [&] {
+    const auto hashes = std::span(key_hashes_).first(count);
+    return std::ranges::count(hashes, std::hash<std::string_view>()(request.target.key)) != 0;
+  };
+  return count < kMost && bytes_.size() + write.size <= kMostBytes &&
+         is_about_locks_ == write.is_about_lock && pool_ == request.target.pool &&
+         incarnation_ == request.target.incarnation && term_ == write.version.term &&
+         places_[count - 1].counter < write.version.counter && !(is_about_locks_ && has_key());
 }
 
-void Puts::add(const Request& request) {
-  const auto& full = std::get<Full>(request.what);
+void Writes::add(const Request& request) {
+  const Batchable write = batchable(request);
+  const size_t index = shape_.size++;
   pool_ = request.target.pool;
   incarnation_ = request.target.incarnation;
-  term_ = full.version.term;
-  places_[size_++] = {request.target.slot, full.version.counter};
-  Encoder(request.target, bytes_).put(full);
+  term_ = write.version.term;
+  is_about_locks_ = write.is_about_lock;
+  places_[index] = {request.target.slot, write.version.counter};
+  Encoder encoder(request.target, bytes_);
+  if (!is_about_locks_) return encoder.put(std::get<Full>(request.what));
+  key_hashes_[index] = std::hash<std::string_view>()(request.target.key);
+  if (const auto* full = std::get_if<Full>(&request.what)) return encoder.confirm(*full);
+  shape_.locks |= uint64_t{1} << index;
+  encoder.lock(std::get<Delta>(request.what));
 }
 
-void Puts::encode(std::string& out) const {
-  Encoder({pool_, 0, incarnation_, {}}, out).begin_puts(term_, std::span(places_.data(), size_));
+void Writes::encode(std::string& out) const {
+  const Target target{pool_, 0, incarnation_, {}};
+  Encoder encoder(target, out);
+  if (is_about_locks_) {
+    encoder.begin_locking(term_, size());
+  } else {
+    encoder.begin_puts(term_, std::span(places_).first(size()));
+  }
   out.append(bytes_);
 }
 

@@ -21,8 +21,8 @@ constexpr std::array<Text, kScripts> kTexts = {{
 std::string_view text_of(Script script) { return kTexts[static_cast<size_t>(script)].text; }
 std::string_view sha1_of(Script script) { return kTexts[static_cast<size_t>(script)].sha1; }
 
-void append_script_loads(std::string& out) {
-  for (const Text& script : kTexts) wire::append_command(out, {"SCRIPT", "LOAD", script.text});
+void append_script_loads(std::string& out, size_t count) {
+  for (size_t i = 0; i < count; ++i) wire::append_command(out, {"SCRIPT", "LOAD", kTexts[i].text});
 }
 
 bool is_loaded(Script script, std::string_view reply) {

@@ -79,24 +79,25 @@ std::string objection_to(const Identity& identity) {
   return {};
 }
 
-link::Greeting replica_greeting(const link::Credentials& credentials) {
+link::Greeting replica_greeting(const link::Credentials& credentials, size_t scripts) {
   link::Greeting result = greeting(link::Flavor::kResp3, credentials);
   // Errorstats is left out: clients can make it longer than the limit for a handshake reply.
   wire::append_command(result.bytes, {"INFO", "server", "memory", "persistence", "stats",
                                       "replication", "keyspace"});
-  acceptor::append_script_loads(result.bytes);
-  result.replies += 1 + acceptor::kScripts;
+  acceptor::append_script_loads(result.bytes, scripts);
+  result.replies += 1 + static_cast<uint32_t>(scripts);
   return result;
 }
 
-link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view reply, Identity& who) {
+link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view reply, Identity& who,
+                                             size_t scripts) {
   link::GreetingVerdict verdict = judge_greeting_reply(link::Flavor::kResp3, reply);
   if (!verdict.refusal.empty()) return verdict;
-  if (left == acceptor::kScripts + 1) {
+  if (left == scripts + 1) {
     who = read_identity(reply);
     verdict.refusal = objection_to(who);
-  } else if (left <= acceptor::kScripts) {
-    const auto script = static_cast<acceptor::Script>(acceptor::kScripts - left);
+  } else if (left <= scripts) {
+    const auto script = static_cast<acceptor::Script>(scripts - left);
     if (!acceptor::is_loaded(script, reply)) verdict.refusal = "does not load the proxy's scripts";
   }
   return verdict;

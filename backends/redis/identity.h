@@ -9,6 +9,7 @@
 // checks.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -38,12 +39,13 @@ Identity read_identity(std::string_view info);
 /// Returns "" if the server can hold replicas, else the reason, for the operator.
 std::string objection_to(const Identity& identity);
 
-/// Returns the handshake of a RESP3 connection for versioned requests: INFO, then the acceptor's
-/// scripts.
-link::Greeting replica_greeting(const link::Credentials& credentials);
+/// Returns the handshake of a RESP3 connection for versioned requests: INFO, then the first
+/// `scripts` scripts of the acceptor.
+link::Greeting replica_greeting(const link::Credentials& credentials, size_t scripts);
 /// Judges the next reply of that handshake. `left` counts down from the number of replies to 1. The
 /// reply to INFO fills in `who`.
-link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view reply, Identity& who);
+link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view reply, Identity& who,
+                                             size_t scripts);
 /// Returns "" if `who` is the admitted `process`, else the reason.
 std::string mismatch(const Identity& who, std::string_view process);
 

@@ -9,6 +9,9 @@ namespace quorate::process {
 
 namespace acceptor = redis::acceptor;
 
+/// Visits recur, so they load only the script that they run.
+constexpr size_t kScriptsOfVisit = static_cast<size_t>(acceptor::Script::kAdmit) + 1;
+
 Admitter::Admitter(uv_loop_t* loop, io::ReadBuffer& buffer, OnResult on_result)
     : visitor_(loop, buffer), on_result_(std::move(on_result)) {}
 
@@ -20,7 +23,7 @@ bool Admitter::ask(AdmitOrder order) {
   errand.visit = visitor_.open(plan, link::Flavor::kResp3, errand.order.timeout,
                                [this, &errand](const std::string& why) { end(errand, why); });
   const auto greeting = redis::replica_greeting(
-      {.user = plan.user, .password = plan.password, .database = plan.database});
+      {.user = plan.user, .password = plan.password, .database = plan.database}, kScriptsOfVisit);
   // Each reply is judged when it arrives, because a server may be silent after a refusal.
   for (uint32_t left = greeting.replies; left > 0; --left) {
     visitor_.ask(
@@ -31,7 +34,8 @@ bool Admitter::ask(AdmitOrder order) {
 }
 
 void Admitter::take_greeting(Errand& errand, uint32_t replies_left, std::string_view reply) {
-  auto verdict = redis::judge_replica_greeting(replies_left, reply, errand.result.who);
+  auto verdict =
+      redis::judge_replica_greeting(replies_left, reply, errand.result.who, kScriptsOfVisit);
   if (!verdict.refusal.empty()) {
     if (verdict.refusal.starts_with("NOAUTH") && errand.order.backend->password.empty()) {
       verdict.refusal =

@@ -3,6 +3,7 @@
 #include <functional>
 #include <utility>
 
+#include "backends/redis/acceptor.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
 #include "backends/wire/key_walk.h"
@@ -159,7 +160,7 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
 
 link::Greeting RedisDialect::greeting(const link::Link& link,
                                       const link::Credentials& credentials) {
-  if (is_versioned(relay_, link)) return replica_greeting(credentials);
+  if (is_versioned(relay_, link)) return replica_greeting(credentials, acceptor::kScripts);
   link::Greeting result = redis::greeting(link.flavor(), credentials);
   if (relay_.backends.pool_of(link).plan->has_followers()) ask_for_run_id(result);
   return result;

@@ -55,7 +55,7 @@ inline constexpr uint32_t kAttemptsBeforeSelfBump = 2;
 /// The approximate size of one part of a large collection, in bytes of server memory. A part blocks
 /// a server for a few milliseconds at most.
 inline constexpr uint64_t kPartSize = 256u << 10;
-/// A state up to the size of this many parts is sent whole. From 1/32 of that size on, a script
+/// A state up to the size of this many parts is sent whole. From 1/256 of that size on, a script
 /// travels as its effects (acceptor::Delta::largest_whole).
 inline constexpr uint64_t kPartsAtOnce = 2;
 /// The most elements in a part.

@@ -71,7 +71,7 @@ class Comparison {
  public:
   explicit Comparison(uint64_t seed) : random_(seed) {
     std::string loads;
-    append_script_loads(loads);
+    append_script_loads(loads, kScripts);
     const std::string hello = server_.exchange("*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n", 1);
     require(hello[0] == '%', "HELLO 3");
     const std::string replies = server_.exchange(loads, kScripts);
@@ -163,6 +163,13 @@ class Comparison {
          {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNoFence,
           AnswerKind::kNack}},
         {"put",
+         {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNoFence,
+          AnswerKind::kOld, AnswerKind::kOldSequence, AnswerKind::kNack}},
+        {"lock",
+         {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNoFence,
+          AnswerKind::kOld, AnswerKind::kOldSequence, AnswerKind::kNeedState, AnswerKind::kTorn,
+          AnswerKind::kNack}},
+        {"confirm",
          {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNoFence,
           AnswerKind::kOld, AnswerKind::kOldSequence, AnswerKind::kNack}},
         {"full",
@@ -267,12 +274,12 @@ class Comparison {
     asked.reserve(kBatch);
     std::string bytes;
     size_t replies = 0;
-    Puts together;
-    std::vector<size_t> companies;  // sizes of the groups of requests that are sent together
+    Writes together;
+    std::vector<Writes::Shape> companies;  // the groups of requests that are sent together
     const auto send = [&] {
       if (together.size() == 0) return;
       together.encode(bytes);
-      companies.push_back(together.size());
+      companies.push_back(together.shape());
       together.clear();
       ++replies;
     };
@@ -283,7 +290,7 @@ class Comparison {
       joins ? draw_companion(asked[i - 1], asked.back()) : draw(asked.back());
       bind(asked.back());
       const Request& request = asked.back().request;
-      if (Puts::takes(request)) {
+      if (Writes::takes(request)) {
         if (!together.has_room_for(request) || random_.chance_ppm(200'000)) send();
         together.add(request);
         continue;
@@ -296,16 +303,16 @@ class Comparison {
     check(asked, companies, server_.exchange(bytes, replies));
   }
 
-  void check(std::vector<Asked>& asked, const std::vector<size_t>& companies,
+  void check(std::vector<Asked>& asked, const std::vector<Writes::Shape>& companies,
              std::string_view received) {
     wire::RespCursor cursor(received);
     auto company = companies.begin();
     for (size_t i = 0; i < asked.size();) {
       Asked& one = asked[i];
-      if (Puts::takes(one.request)) {
+      if (Writes::takes(one.request)) {
         const std::string_view own = cursor.skip();
-        PutAnswers answers(own, *company);
-        for (size_t left = *company++; left > 0; --left, ++i) {
+        WriteAnswers answers(own, *company);
+        for (size_t left = company++->size; left > 0; --left, ++i) {
           compare(asked[i], answers.next(), model_.handle(asked[i].request), own);
         }
         continue;
@@ -485,16 +492,30 @@ class Comparison {
     }
     asked.request.what = full;
   }
-  /// Draws a request that can be sent together with the string write `before`.
+  /// Draws a request that can be sent together with the write `before`.
   void draw_companion(const Asked& before, Asked& asked) {
     asked.key = some_key();
     Target& target = asked.request.target = before.request.target;
     target.slot = static_cast<uint16_t>(asked.key[1] % kSlotsUsed);
+    count_ = 0;
+    const auto* full = std::get_if<Full>(&before.request.what);
+    Version version =
+        full != nullptr ? full->version : std::get<Delta>(before.request.what).version;
+    version.counter = random_.chance_ppm(300'000) ? version.counter + 1 : ++counter_;
+    const bool is_about_lock = full == nullptr || full->is_about_lock;
+    if (is_about_lock && random_.chance_ppm(500'000)) {
+      asked.request.what = Delta{.version = version,
+                                 .base = likely_base(asked.key),
+                                 .expires_at_ms = random_.between(0, 1) * 1'900'000'000'123,
+                                 .body = Body::kNothing,
+                                 .mark = kLock};
+      return;
+    }
     asked.payload = asked.other_payload = std::to_string(random_.below(1000));
-    asked.request.what =
-        Full{.version = {std::get<Full>(before.request.what).version.term, ++counter_},
-             .form = Form::kString,
-             .type = Type::kString};
+    asked.request.what = Full{.version = version,
+                              .form = Form::kString,
+                              .type = Type::kString,
+                              .is_about_lock = is_about_lock};
   }
   void draw_delta(Asked& asked) {
     Delta delta{.version = next_version(asked.request.target.slot), .base = likely_base(asked.key)};
@@ -612,8 +633,12 @@ class Comparison {
     constexpr const char* kNames[] = {"admit",  "install", "full", "delta", "read",
                                       "adopt",  "dumpat",  "part", "stage", "floor",
                                       "forget", "purge",   "scan"};
-    if (Puts::takes(request)) return "put";
     const auto* delta = std::get_if<Delta>(&request.what);
+    if (Writes::takes(request)) {
+      return delta != nullptr                             ? "lock"
+             : std::get<Full>(request.what).is_about_lock ? "confirm"
+                                                          : "put";
+    }
     if (delta != nullptr && delta->body == Body::kTransaction) return "run";
     if (delta != nullptr && delta->body == Body::kEffects) return "replay";
     if (delta != nullptr && delta->largest_whole != 0) return "single";

@@ -5,7 +5,7 @@ import json
 import random
 
 TYPES = ("string", "list", "set", "hash", "zset", "stream")
-LARGE = 300  # elements: with their padding they take more than 16 KiB
+LARGE = 300  # elements: with their padding they take more than 2 KiB
 # Runs the commands in ARGV[1]. Numbers stay Lua's numbers, and "now" differs from run to run.
 SCRIPT = """
 local program = cjson.decode(ARGV[1])

@@ -115,7 +115,7 @@ local function result(record)
     -- A sample may miss the one large element of a short collection.
     local size = redis.call('MEMORY', 'USAGE', key, 'SAMPLES', length <= 400 and '0' or '5')
     local largest = tonumber(ARGV[7])
-    if size < largest / 32 or size <= largest and (not effects or weight > size) then
+    if size < largest / 256 or size <= largest and (not effects or weight > size) then
       if string.sub(after, 1, 1) == 's' then return 'S', redis.call('GET', key) end
       return 'R', redis.call('DUMP', key)
     end

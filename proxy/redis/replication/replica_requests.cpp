@@ -64,7 +64,7 @@ void count_caught_error(link::Backend& backend, const acceptor::Answer& answer) 
 void ReplicaRequests::adopt(const ReplicatedPool& pool) {
   if (batches_.size() <= pool.id) batches_.resize(pool.id + 1);
   std::erase_if(batches_[pool.id], [&](const Batch& batch) {
-    const bool is_empty = batch.requests.empty() && batch.puts.size() == 0;
+    const bool is_empty = batch.requests.empty() && batch.writes.size() == 0;
     return is_empty && !pool.backends.contains(batch.backend);
   });
 }
@@ -93,13 +93,13 @@ void ReplicaRequests::add(ReplicatedPool& pool, cluster::BackendSerial backend,
                           const acceptor::Request& request, replicate::RequestId id,
                           base::SlabId listing, uint32_t tag) {
   Batch& batch = batch_for(pool, backend);
-  if (acceptor::Puts::takes(request)) {
-    if (!batch.puts.has_room_for(request)) close_puts(pool, batch);
-    batch.puts.add(request);
-    batch.put_requests.push_back(id);
+  if (acceptor::Writes::takes(request)) {
+    if (!batch.writes.has_room_for(request)) close_writes(pool, batch);
+    batch.writes.add(request);
+    batch.write_requests.push_back(id);
     return;
   }
-  if (!acceptor::only_reads(request)) close_puts(pool, batch);
+  if (!acceptor::only_reads(request)) close_writes(pool, batch);
   if (!batch.has_room) {
     const link::Link* link = pools_.link_to(pool, backend);
     batch.has_room = link != nullptr && link->has_room();
@@ -120,20 +120,20 @@ void ReplicaRequests::add(ReplicatedPool& pool, cluster::BackendSerial backend,
       {open.id, open.expected.replies, batch.bytes.size() - begin, has_unknown_form(request)});
 }
 
-void ReplicaRequests::close_puts(ReplicatedPool& pool, Batch& batch) {
-  if (batch.puts.size() == 0) return;
+void ReplicaRequests::close_writes(ReplicatedPool& pool, Batch& batch) {
+  if (batch.writes.size() == 0) return;
   const size_t begin = batch.bytes.size();
-  batch.puts.encode(batch.bytes);
-  batch.puts.clear();
+  batch.writes.encode(batch.bytes);
   AcceptorRequest& open = open_.emplace(pool.id);
-  open.puts = std::exchange(batch.put_requests, take_list());
-  open.expected.question = acceptor::Expected::Question::kPut;
+  open.shape = batch.writes.shape();
+  batch.writes.clear();
+  open.writes = std::exchange(batch.write_requests, take_list());
   batch.requests.push_back({open.id, 1, batch.bytes.size() - begin});
 }
 
 void ReplicaRequests::send(ReplicatedPool& pool) {
   for (Batch& batch : batches_[pool.id]) {
-    close_puts(pool, batch);
+    close_writes(pool, batch);
     batch.has_room.reset();
     if (batch.requests.empty()) continue;
     link::Link* link = pools_.link_to(pool, batch.backend);
@@ -187,7 +187,7 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
   const base::Reservation reservation = std::move(open->reservation);
   const std::string_view replies = is_only_piece ? piece.view() : std::string_view(kept);
   ReplicatedPool& pool = pools_[open->pool];
-  if (!open->puts.empty()) return on_puts_answered(link, *open, replies);
+  if (!open->writes.empty()) return on_writes_answered(link, *open, replies);
   const auto answer = acceptor::decode(open->expected, replies);
   const replicate::RequestId request = open->request;
   const base::SlabId listing = open->listing;
@@ -200,12 +200,12 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
   if (reservation.bytes() != 0) pools_.carry_out(pool);  // while the copies have their room
 }
 
-void ReplicaRequests::on_puts_answered(link::Link& link, AcceptorRequest& open,
-                                       std::string_view reply) {
+void ReplicaRequests::on_writes_answered(link::Link& link, AcceptorRequest& open,
+                                         std::string_view reply) {
   ReplicatedPool& pool = pools_[open.pool];
-  auto requests = std::move(open.puts);
+  auto requests = std::move(open.writes);
+  acceptor::WriteAnswers answers(reply, open.shape);
   open_.erase(open.id);
-  acceptor::PutAnswers answers(reply, requests.size());
   bool is_fine = true;
   for (const replicate::RequestId request : requests) {
     const acceptor::Answer answer = answers.next();
@@ -226,15 +226,15 @@ void ReplicaRequests::on_lost(base::SlabId id, bool certainly_not_sent) {
   const replicate::RequestId request = open->request;
   const base::SlabId listing = open->listing;
   const uint32_t tag = open->tag;
-  auto puts = std::move(open->puts);
+  auto writes = std::move(open->writes);
   open_.erase(id);
   if (listing != base::SlabId{}) return on_listed_(listing, tag, nullptr);
-  if (puts.empty())
+  if (writes.empty())
     return pools_.coordinator_of(pool).on_request_lost(request, is_unsent, pools_.now());
-  for (const replicate::RequestId put : puts) {
-    pools_.coordinator_of(pool).on_request_lost(put, is_unsent, pools_.now());
+  for (const replicate::RequestId write : writes) {
+    pools_.coordinator_of(pool).on_request_lost(write, is_unsent, pools_.now());
   }
-  recycle_list(std::move(puts));
+  recycle_list(std::move(writes));
 }
 
 std::vector<replicate::RequestId> ReplicaRequests::take_list() {

@@ -1,8 +1,8 @@
 // ReplicaRequests: sends acceptor requests to the replicas and returns their answers to the
 // coordinator or listing that asked.
 //
-// The requests of one turn of the loop collect in one batch per replica. Writes of strings (puts)
-// are merged into one command, and reads may overtake them.
+// The requests of one turn of the loop collect in one batch per replica. Writes of strings, and
+// locks, are merged into one command, and reads may overtake them.
 //
 // Invariant: each request is either answered or reported as lost, once. For a lost request, the
 // report states whether the request was certainly not sent.
@@ -56,8 +56,9 @@ class ReplicaRequests final : public Receiver {
     const base::SlabId id;
     const cluster::PoolId pool;
     replicate::RequestId request{};
-    std::vector<replicate::RequestId> puts{};  ///< replaces `request` for merged puts
-    base::SlabId listing{};                    ///< not set for a coordinator's request
+    std::vector<replicate::RequestId> writes{};  ///< replaces `request` for merged writes
+    acceptor::Writes::Shape shape{};             ///< of the merged writes
+    base::SlabId listing{};                      ///< not set for a coordinator's request
     uint32_t tag = 0;
     acceptor::Expected expected;
     uint8_t replies_left = 1;
@@ -75,15 +76,15 @@ class ReplicaRequests final : public Receiver {
     cluster::BackendSerial backend{};
     std::optional<bool> has_room;  ///< the link's state, checked once per turn
     std::vector<BatchedRequest> requests;
-    std::string bytes;                               ///< the encoded `requests`
-    acceptor::Puts puts;                             ///< the puts that will follow `requests`
-    std::vector<replicate::RequestId> put_requests;  ///< the id of each put
+    std::string bytes;                                 ///< the encoded `requests`
+    acceptor::Writes writes;                           ///< the writes that will follow `requests`
+    std::vector<replicate::RequestId> write_requests;  ///< the id of each write
   };
 
   Batch& batch_for(ReplicatedPool& pool, cluster::BackendSerial backend);
-  /// Encodes the batch's collected puts as one request.
-  void close_puts(ReplicatedPool& pool, Batch& batch);
-  void on_puts_answered(link::Link& link, AcceptorRequest& open, std::string_view reply);
+  /// Encodes the batch's collected writes as one request.
+  void close_writes(ReplicatedPool& pool, Batch& batch);
+  void on_writes_answered(link::Link& link, AcceptorRequest& open, std::string_view reply);
   void on_lost(base::SlabId id, bool certainly_not_sent);
   std::vector<replicate::RequestId> take_list();
   void recycle_list(std::vector<replicate::RequestId> list);

@@ -87,7 +87,8 @@ link::GreetingVerdict ReplicatedPools::judge_greeting(const relay::BackendPlan& 
                                                       const link::Link& link,
                                                       std::string_view reply) {
   Identity identity;
-  auto verdict = judge_replica_greeting(link.greeting_replies_left(), reply, identity);
+  auto verdict =
+      judge_replica_greeting(link.greeting_replies_left(), reply, identity, acceptor::kScripts);
   if (verdict.refusal.empty() && !identity.process.empty()) {
     verdict.refusal = mismatch(identity, backend.run_id);
     if (ReplicatedPool* pool = find(backend.pool)) {

@@ -220,9 +220,11 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
 }
 
 Answer AcceptorModel::on(const Target& target, const Delta& it) {
-  if (const Answer refusal = begin_script(target, it.version); refusal.kind != AnswerKind::kOk) {
-    return refusal;
-  }
+  // A batch makes all its checks before its first write.
+  const Answer refusal = redis::acceptor::Writes::takes({target, it})
+                             ? may_write(target, it.version)
+                             : begin_script(target, it.version);
+  if (refusal.kind != AnswerKind::kOk) return refusal;
   const Meta before = meta_of(target.key);
   const bool takes_any_base =
       mutated(replicate::Mutation::kNoBaseCheck) ||
@@ -326,7 +328,7 @@ void AcceptorModel::bring_result(const Target& target, const Delta& it,
   answer.has_result = true;
   if (!answer.meta.present()) return;
   // No test has a size between the two bounds, where the length of the effects decides.
-  const bool is_small = kMemoryOfValue < it.largest_whole / 32;
+  const bool is_small = kMemoryOfValue < it.largest_whole / 256;
   ASSERT(is_small || kMemoryOfValue > it.largest_whole);
   if (is_small && !effects.empty()) {
     const auto* text = std::get_if<std::string>(&data_.at(std::string(target.key)));

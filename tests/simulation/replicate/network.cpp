@@ -98,10 +98,11 @@ void World::send(uint32_t proxy, replicate::RequestId id, cluster::BackendSerial
     return;
   }
   connection.unanswered.push_back(id);
-  // Requests stay in order, but reads may overtake string writes, which the real proxy batches.
+  // Requests stay in order, but reads may overtake the writes that the real proxy batches.
   Instant arrives = std::max(connection.last_there, now_ + delay());
-  if (!acceptor::only_reads(request)) arrives = std::max(arrives, connection.last_put_there);
-  (acceptor::Puts::takes(request) ? connection.last_put_there : connection.last_there) = arrives;
+  if (!acceptor::only_reads(request)) arrives = std::max(arrives, connection.last_batched_there);
+  (acceptor::Writes::takes(request) ? connection.last_batched_there : connection.last_there) =
+      arrives;
   const Journey journey{proxy,
                         from.life,
                         backend,

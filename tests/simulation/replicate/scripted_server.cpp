@@ -381,6 +381,10 @@ std::string ScriptedServer::run_on_keys(std::string_view name, Arguments argumen
     keys_.insert(std::move(moved));
     return kOk;
   }
+  if (name == "exists") {
+    const auto is_there = [this](std::string_view key) { return keys_.contains(std::string(key)); };
+    return integer(std::ranges::count_if(arguments.subspan(1), is_there));
+  }
   if (name == "del" || name == "unlink") {
     int64_t gone = 0;
     for (const std::string_view key : arguments.subspan(1)) {
@@ -391,7 +395,6 @@ std::string ScriptedServer::run_on_keys(std::string_view name, Arguments argumen
   }
   const std::string key(arguments[1]);
   const auto found = keys_.find(key);
-  if (name == "exists") return integer(found == keys_.end() ? 0 : 1);
   if (name == "type") {
     constexpr std::array kTypes = {"+string\r\n", "+list\r\n", "+hash\r\n", "+set\r\n"};
     return found == keys_.end() ? "+none\r\n" : kTypes[found->second.index()];

@@ -90,7 +90,7 @@ class World {
     bool up = true;
     uint64_t epoch = 1;
     Instant last_there{};
-    Instant last_put_there{};
+    Instant last_batched_there{};
     Instant last_back{};
     std::deque<replicate::RequestId> unanswered;
   };
