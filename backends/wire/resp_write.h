@@ -1,6 +1,7 @@
 // Writes RESP. Every function appends to a string, which the caller reuses.
 #pragma once
 
+#include <charconv>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -11,9 +12,11 @@
 namespace quorate::wire {
 
 inline void append_header(std::string& out, char type, int64_t value) {
-  out.push_back(type);
-  base::append_number(out, value);
-  out.append("\r\n");
+  char line[24] = {type};
+  char* end = std::to_chars(line + 1, line + sizeof line - 2, value).ptr;
+  *end++ = '\r';
+  *end++ = '\n';
+  out.append(line, static_cast<size_t>(end - line));
 }
 
 inline void append_integer(std::string& out, int64_t value) { append_header(out, ':', value); }
@@ -22,7 +25,9 @@ inline void append_array(std::string& out, size_t count) {
 }
 inline void append_bulk(std::string& out, std::string_view bytes) {
   append_header(out, '$', static_cast<int64_t>(bytes.size()));
-  out.append(bytes).append("\r\n");
+  out.append(bytes);
+  out.push_back('\r');
+  out.push_back('\n');
 }
 inline void append_simple(std::string& out, std::string_view text) {
   out.append(1, '+').append(text).append("\r\n");
