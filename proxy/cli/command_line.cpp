@@ -17,6 +17,7 @@
 #include "proxy/cli/health_command.h"
 #include "proxy/cli/import_command.h"
 #include "proxy/cli/manual_commands.h"
+#include "proxy/cli/moving_options.h"
 #include "proxy/cli/output_form.h"
 #include "proxy/cli/playground/playground_command.h"
 #include "proxy/cli/recover_command.h"
@@ -384,7 +385,7 @@ void add_check_command(CLI::App& app, CheckOptions& options, int& result) {
 }
 
 void add_import_command(CLI::App& app, std::string& file, int& result) {
-  auto* import = app.add_subcommand("import", "convert another program's configuration");
+  auto* import = app.add_subcommand("import", "take over another program's configuration or data");
   import->require_subcommand(1);
   auto* twemproxy = import->add_subcommand(
       "twemproxy", "print a nutcracker.yml as TOML; every key stays on its server");
@@ -462,6 +463,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
 
   std::string twemproxy_file;
   add_import_command(app, twemproxy_file, result);
+  add_moving_commands(app, result);
 
   add_health_command(app, result);
   add_manual_commands(app, result);

@@ -72,7 +72,7 @@ double MoveProgress::share() const {
 std::string MoveProgress::text(uint32_t width) const {
   const auto full = static_cast<uint32_t>(share() * width);
   std::string line = "[" + std::string(full, '#') + std::string(width - full, '.') + "]";
-  line += fmt::format(" {:3.0f} %  {} of {} slots", share() * 100, most_ - left_, most_);
+  line += fmt::format(" {:3.0f} %  {} of {} {}", share() * 100, most_ - left_, most_, unit_);
   const double passed = now_ - began_;
   const double rate = passed > 0 ? (most_ - left_) / passed : 0;
   if (rate > 0) line += fmt::format(", {:.0f}/s, {:.0f} s left", rate, (left_ - held_) / rate);

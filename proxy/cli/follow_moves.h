@@ -20,6 +20,9 @@ struct FollowOptions {
 /// Computes the progress and the rate of a move from samples. Does no I/O.
 class MoveProgress {
  public:
+  /// `unit` names what moves, and must outlive the object.
+  explicit MoveProgress(const char* unit = "slots") : unit_(unit) {}
+
   /// Records a sample: `left` slots have yet to move, and `held` of them wait for a backend.
   /// `seconds` is a monotonic time.
   void on_left(uint32_t left, uint32_t held, double seconds);
@@ -32,6 +35,7 @@ class MoveProgress {
   std::string text(uint32_t width) const;
 
  private:
+  const char* unit_;
   uint32_t most_ = 0;
   uint32_t left_ = 0;
   uint32_t held_ = 0;

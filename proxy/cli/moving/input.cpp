@@ -1,0 +1,90 @@
+#include "proxy/cli/moving/input.h"
+
+#include <algorithm>
+
+#include "consensus/base/text.h"
+#include "proxy/cli/moving/trouble.h"
+
+namespace quorate::moving {
+
+int64_t Reply::number() const {
+  const auto value = base::parse_integer<int64_t>(text);
+  if (!value) throw Trouble("a number was expected, not \"" + printable(text) + "\"");
+  return *value;
+}
+
+Reply& Reply::at(size_t index) {
+  if (index >= elements.size()) throw Trouble("a reply has too few elements");
+  return elements[index];
+}
+
+Reply* Reply::find(std::string_view name) {
+  for (size_t i = 0; i + 1 < elements.size(); i += 2) {
+    if (elements[i].text == name) return &elements[i + 1];
+  }
+  return nullptr;
+}
+
+Reply& Reply::field(std::string_view name) {
+  Reply* found = find(name);
+  if (found == nullptr) throw Trouble("a reply lacks the field " + std::string(name));
+  return *found;
+}
+
+bool Input::at_end() { return !has_bytes() && !refill(); }
+
+bool Input::refill() {
+  bytes_.erase(0, position_);
+  dropped_ += std::exchange(position_, 0);
+  return source_(bytes_);
+}
+
+void Input::require_more() {
+  if (!refill()) throw Trouble("the data ends in the middle of a command");
+}
+
+std::string Input::line() {
+  constexpr size_t kLongest = size_t{64} << 10;
+  size_t end = 0;
+  while ((end = bytes_.find('\n', position_)) == std::string::npos) {
+    if (bytes_.size() - position_ > kLongest) throw Trouble("a line is too long");
+    require_more();
+  }
+  std::string text = bytes_.substr(position_, end - position_);
+  position_ = end + 1;
+  if (text.ends_with('\r')) text.pop_back();
+  return text;
+}
+
+std::string Input::block(size_t size) {
+  constexpr size_t kLargest = size_t{4} << 30;
+  if (size > kLargest) throw Trouble("a value is too large");
+  std::string text;
+  while (text.size() < size) {
+    if (!has_bytes()) require_more();
+    const size_t count = std::min(size - text.size(), bytes_.size() - position_);
+    text.append(bytes_, position_, count);
+    position_ += count;
+  }
+  if (!line().empty()) throw Trouble("a value is longer than announced");
+  return text;
+}
+
+Reply Input::reply(int depth) {
+  constexpr int kDeepest = 10;
+  const std::string head = line();
+  const char type = head.empty() ? '\0' : head.front();
+  if (type == '+' || type == ':') return {Reply::Kind::kText, head.substr(1)};
+  if (type == '-') return {Reply::Kind::kError, head.substr(1)};
+  const bool has_size = type == '$' || (type == '*' && depth < kDeepest);
+  const int64_t size =
+      has_size ? base::parse_integer<int64_t>(std::string_view(head).substr(1)).value_or(-2) : -2;
+  if (size < -1) throw Trouble("\"" + printable(head) + "\" is not Redis' protocol");
+  if (size == -1) return {};
+  if (type == '$') return {Reply::Kind::kText, block(static_cast<size_t>(size))};
+  Reply array{Reply::Kind::kArray};
+  for (int64_t i = 0; i < size; ++i) array.elements.push_back(reply(depth + 1));
+  return array;
+}
+
+}  // namespace quorate::moving

@@ -1,0 +1,36 @@
+#include "proxy/cli/moving/patience.h"
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "proxy/cli/moving/trouble.h"
+#include "proxy/io/clock.h"
+
+namespace quorate::moving {
+
+void Patience::run(const std::function<void()>& step) {
+  constexpr std::chrono::milliseconds kPause{200};
+  std::optional<base::Instant> deadline;
+  for (int failures = 0;; ++failures) {
+    check();
+    try {
+      return step();
+    } catch (const PassingTrouble& trouble) {
+      if (deadline && io::monotonic_now() >= *deadline) {
+        throw Trouble(trouble.what(), trouble.exit_code());
+      }
+      if (!deadline) deadline = io::monotonic_now() + length_;
+      if (failures == 1) progress_.note(std::string(trouble.what()) + "; trying again");
+    }
+    has_repeated_ = true;
+    std::this_thread::sleep_for(kPause);
+  }
+}
+
+void Patience::check() const {
+  if (signals_.count() > tolerated_) throw Trouble("stopped by " + signals_.last());
+}
+
+}  // namespace quorate::moving

@@ -1,0 +1,134 @@
+#include "proxy/cli/moving/pool_access.h"
+
+#include <cstddef>
+#include <cstdlib>
+#include <sstream>
+
+#include <nlohmann/json.hpp>
+
+#include "backends/memcached/own_requests.h"
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/moving/trouble.h"
+#include "proxy/config/address.h"
+#include "proxy/config/substitution.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::moving {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+Json status_at(const std::string& admin) {
+  std::ostringstream problem;
+  const cli::AdminAnswer answer = cli::admin_get(admin, "/api/v1/status", problem);
+  const int code = cli::problem_with(answer, admin, problem);
+  if (code == kExitOk) return answer.body;
+  std::string sentence = problem.str();
+  sentence.pop_back();                                           // the line end
+  throw Trouble(sentence.substr(sentence.find(' ') + 1), code);  // without "quorate: "
+}
+
+const Json& pool_named(const Json& pools, const std::string& name) {
+  std::string names;
+  for (const Json& pool : pools) {
+    if (pool.at("name") == name || (name.empty() && pools.size() == 1)) return pool;
+    names += (names.empty() ? "" : ", ") + cli::at(pool, "name");
+  }
+  throw Trouble((name.empty() ? "name a pool with --pool" : "there is no pool " + name) +
+                    "; the proxy has: " + names,
+                kExitUsage);
+}
+
+bool has_listener(const Json& pool) { return !pool.value("listen", Json::array()).empty(); }
+
+const Json& entrance_of(const Json& pools, const Json& pool) {
+  if (has_listener(pool)) return pool;
+  const std::string name = pool.at("name");
+  const Json* found = nullptr;
+  for (const Json& other : pools) {
+    for (const Json& rule : other.value("prefixes", Json::array())) {
+      if (rule.value("pool", "") != name || !has_listener(other)) continue;
+      if (found != nullptr && found != &other) {
+        throw Trouble("several pools lead to pool " + name + "; give it a `listen` address");
+      }
+      found = &other;
+    }
+  }
+  if (found == nullptr) throw Trouble("pool " + name + " has no `listen` address at this proxy");
+  return *found;
+}
+
+config::Address listener_of(const Json& pool, const std::string& admin) {
+  const auto listener = config::parse_address(pool.at("listen").at(0).get<std::string>());
+  if (!listener) throw Trouble(listener.error());
+  config::Address address = listener.value();
+  const config::Address proxy = config::parse_address(admin).value();
+  const bool is_remote = !config::is_loopback(proxy);
+  if (is_remote && (address.host == "0.0.0.0" || address.host == "::")) address.host = proxy.host;
+  return address;
+}
+
+PoolAccess access_by(const Json& status, const Options& options) {
+  const Json& pool = pool_named(status.at("pools"), options.pool);
+  const Json& entrance = entrance_of(status.at("pools"), pool);
+  PoolAccess access{.name = pool.at("name"), .protocol = pool.at("protocol")};
+  access.endpoint = {.name = "pool " + access.name,
+                     .address = listener_of(entrance, options.admin),
+                     .user = options.login.user,
+                     .password = password_of(options.login, "QUORATE_PASSWORD"),
+                     .login_advice = "log in with --user, and --password-file or QUORATE_PASSWORD",
+                     .is_memcached = access.protocol == "memcached",
+                     .is_quorum = pool.contains("replication")};
+  access.entrance = entrance.at("name");
+  for (const Json& rule : entrance.value("prefixes", Json::array())) {
+    access.rules[rule.at("prefix")] = rule.value("pool", access.entrance);
+  }
+  access.has_single_copies =
+      !pool.contains("discovery") &&
+      pool.value("rules", Json::object()).value("consistency", "none") == "none";
+  access.probe_interval_ms = pool.value("rules", Json::object()).value("probe_interval_ms", 0u);
+  access.epoch = pool.at("epoch");
+  for (const Json& backend : pool.at("backends")) {
+    const std::string address = backend.at("address");
+    const std::string version = cli::at(backend, "version");
+    if (access.endpoint.is_memcached && version != "-" &&
+        memcached::speech_of(version) != memcached::Speech::kMeta) {
+      throw Trouble("backend " + address + " is older than memcached 1.6.10");
+    }
+    if (backend.at("state") == "ejected") access.absent_backend = address;
+    if (const std::string id = cli::at(backend, "run_id"); id != "-") access.run_ids[address] = id;
+  }
+  return access;
+}
+
+}  // namespace
+
+const std::string& PoolAccess::holder_of(std::string_view key) const {
+  const std::string* holder = &entrance;
+  for (const auto& [prefix, pool] : rules) {  // a longer prefix of the key comes later
+    if (key.starts_with(prefix)) holder = &pool;
+  }
+  return *holder;
+}
+
+PoolAccess find_pool(const Options& options) {
+  try {
+    return access_by(status_at(options.admin), options);
+  } catch (const Json::exception& error) {
+    throw Trouble(options.admin + " has an unknown form of status: " + error.what());
+  }
+}
+
+std::string password_of(const LoginOptions& login, const char* variable) {
+  constexpr size_t kLongest = size_t{64} << 10;
+  if (login.password_file.empty()) {
+    const char* value = std::getenv(variable);
+    return value == nullptr ? "" : value;
+  }
+  const auto text = config::read_file(login.password_file, kLongest);
+  if (!text) throw Trouble(login.password_file + ": " + text.error(), kExitUsage);
+  return text.value().substr(0, text.value().find_last_not_of("\r\n") + 1);
+}
+
+}  // namespace quorate::moving

@@ -1,0 +1,38 @@
+// PoolAccess: what a proxy's status says about a pool: where a client reaches it, and which keys
+// there are its own. A pool without `listen` is reached through the pool whose rules name it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "proxy/cli/moving/commands.h"
+#include "proxy/cli/moving/server.h"
+
+namespace quorate::moving {
+
+struct PoolAccess {
+  std::string name;
+  std::string protocol;
+  Endpoint endpoint;
+  std::string entrance;                      ///< the pool that listens at the endpoint
+  std::map<std::string, std::string> rules;  ///< of the entrance: the pool of each prefix
+
+  /// Each key has one server, which nothing replaces with its data.
+  bool has_single_copies = false;
+  uint64_t epoch = 0;
+  uint32_t probe_interval_ms = 0;
+  std::string absent_backend;                  ///< a backend that has failed, or ""
+  std::map<std::string, std::string> run_ids;  ///< by address, as far as they are known
+
+  /// Returns the pool that has the key, for a client of the endpoint.
+  const std::string& holder_of(std::string_view key) const;
+};
+
+PoolAccess find_pool(const Options& options);
+
+/// Returns the password in the login's file, or else in the environment's `variable`, or else "".
+std::string password_of(const LoginOptions& login, const char* variable);
+
+}  // namespace quorate::moving

@@ -1,0 +1,269 @@
+"""Tests `quorate backup` and `quorate restore` on pools of every mode."""
+
+import base64
+import glob
+import hashlib
+import os
+import signal
+import struct
+import subprocess
+import threading
+import time
+
+import harness
+from harness import QUORATE, connect, run, wait_until
+from moving import BINARY, LATER, MovingTest, fill, must, picture
+
+
+def crafted(commands, label=b"quorate-backup 1 redis p 0\n"):
+    """Returns a file with the right checksums, made as conf/backup.md describes it."""
+    def skippable(content):
+        return struct.pack("<II", 0x184D2A50, len(content)) + content
+    start = skippable(label) + subprocess.run(["zstd"], input=commands, capture_output=True, check=True).stdout
+    return start + skippable(hashlib.sha256(start).digest())
+
+
+class Backups(MovingTest):
+    def setUp(self):
+        super().setUp()
+        self.file = self.path("backup.zst")
+
+    def pipe(self, address):
+        host, port = address.rsplit(":", 1)
+        done = run("bash", "-o", "pipefail", "-c", f"zstd -dc {self.file} | redis-cli -h {host} -p {port} --pipe")
+        self.assertIn("errors: 0,", self.ok(done))
+
+
+class Redis(Backups):
+    def test_every_key_goes_through_pools_of_every_mode_and_through_redis_cli(self):
+        shard = lambda: [[server.address for server in self.shard_servers()[0]]]
+        self.other_pools = {"none": {"backends": self.addresses(2)},
+                            "async": {"consistency": "async", "backends": shard()},
+                            "all": {"consistency": "all", "backends": shard()}}
+        proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3)})[0].proxy
+        first = self.client(proxy.address("none"))
+        fill(first)
+        wanted = picture(first)
+        for source, target in ("none", "async"), ("async", "all"), ("all", "p"):
+            self.assertIn(f"saved {len(wanted)} keys", self.ok(self.cli(proxy, "backup", "-p", source, self.file)))
+            self.assertIn(f"restored {len(wanted)} keys", self.ok(self.cli(proxy, "restore", "-p", target, self.file)))
+            self.same(picture(self.client(proxy.address(target))), wanted)
+        self.ok(self.cli(proxy, "backup", "-p", "p", self.file))
+        self.assertEqual(os.stat(self.file).st_mode & 0o777, 0o600)
+        self.assertLess(os.path.getsize(self.file), 500_000)
+        first.ask("FLUSHALL")
+        for address in self.redis().address, proxy.address("none"), proxy.address("p"):
+            self.pipe(address)
+            self.same(picture(self.client(address)), wanted)
+
+    def test_databases_are_kept_and_existing_keys_stay_unless_they_are_replaced(self):
+        single = {"address": self.redis().address, "db": 3}
+        proxy = self.quorate({"p": {"backends": self.addresses(2)}, "single": {"backends": [single]}})
+        client = self.client(proxy.address())
+        must(client, [("SET", "k", "saved"), ("RPUSH", "l", "saved"), ("SET", "gone", 1),
+                      ("SELECT", 15), ("SET", "k", "of 15"), ("SELECT", 0)])
+        self.ok(self.cli(proxy, "backup", "-p", "p", self.file))
+        must(client, [("FLUSHALL",), ("RPUSH", "k", "new"), ("RPUSH", "l", "new"), ("SET", "other", 1)])
+        self.assertIn("is whole: 4 keys of pool p", self.ok(self.cli(proxy, "restore", "-p", "p", "--dry-run", self.file)))
+        self.assertEqual(client.ask("EXISTS", "gone"), 0)
+        self.assertIn("restored 2 keys into pool p\nkept 2 keys", self.ok(self.cli(proxy, "restore", "-p", "p", self.file)))
+        self.assertEqual([client.ask("LRANGE", key, 0, -1) for key in "kl"], [[b"new"]] * 2)
+        self.assertEqual(picture(client, 15), {b"k": (b"string", -1, b"of 15")})
+        self.ok(self.cli(proxy, "restore", "-p", "p", "--replace", self.file))
+        self.assertEqual({key: one[2] for key, one in picture(client).items()},
+                         {b"k": b"saved", b"l": [b"saved"], b"gone": b"1", b"other": b"1"})
+
+        client = self.client(proxy.address("single"))
+        self.refused(self.cli(proxy, "restore", "-p", "single", self.file), "database 15", "nothing was written")
+        self.assertEqual(picture(client), {})
+        self.ok(self.cli(proxy, "restore", "-p", "single", "--database", 15, self.file))
+        self.assertEqual(picture(client), {b"k": (b"string", -1, b"of 15")})
+
+    def test_strays_and_keys_of_other_pools_are_left_out_and_a_user_can_log_in(self):
+        servers = [self.redis(), self.redis()]
+        config = self.config({"p": {"backends": [server.address for server in servers],
+                                    "users": "user default off\nuser saver on >secret ~* +@read +@connection +info",
+                                    "rule": [{"prefix": "money:", "pool": "ledger"}]}})
+        ledger = self.redis()
+        with open(config, "a") as file:
+            file.write(f'[pool.ledger]\nprotocol = "redis"\nbackends = ["{ledger.address}"]\n')
+        proxy = self.quorate_with(config)
+        (own, stray), _ = self.keys_by_owner(proxy, servers, 2)
+        must(self.client(servers[0].address), [("SET", own, "own"), ("SET", "~q:d:1:x", 1), ("SET", "money:old", 1)])
+        must(self.client(servers[1].address), [("SET", stray, "stray"), ("SET", "~q:d:1:x", 1)])
+        must(self.client(ledger.address), [("SET", "money:1", "ten")])
+        self.refused(self.cli(proxy, "backup", "-p", "p", self.file), "NOAUTH", "--password-file")
+        self.refused(self.cli(proxy, "backup", "-p", "p", "--user", "saver", self.file, QUORATE_PASSWORD="no"), "WRONGPASS")
+        login = "--user", "saver", "--password-file", self.write("password", "secret\n")
+        content = lambda: run("zstd", "-dc", self.file).stdout.split()[2::2]
+        self.assertIn("left out: 1 key of pool ledger", self.ok(self.cli(proxy, "backup", "-p", "p", *login, self.file)))
+        self.assertEqual(content(), ["SET", own, "own"])
+        self.refused(self.cli(proxy, "restore", "-p", "ledger", *login, self.file), "no rule", "nothing was written")
+        self.ok(self.cli(proxy, "backup", "-p", "ledger", *login, self.file))
+        self.assertEqual(content(), ["SET", "money:1", "ten"])
+
+    def test_a_damaged_or_foreign_file_is_refused_before_anything_is_written(self):
+        proxy, _ = self.redis_pool(1)
+        client = self.client(proxy.address())
+        must(client, [("SET", i, os.urandom(300)) for i in range(1000)])
+        self.ok(self.cli(proxy, "backup", self.file))
+        client.ask("FLUSHALL")
+        with open(self.file, "rb") as file:
+            whole = file.read()
+        flipped = lambda at: whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:]
+        good = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n" * 1000
+        files = [(b"", "not a backup"), (whole + b"\0", "damaged"),
+                 *[(whole[:size], "truncated") for size in (30, len(whole) // 2, -40, -1)],
+                 *[(flipped(at), "damaged") for at in (0, 40, len(whole) - 100, len(whole) - 1)],
+                 (crafted(good + b"*2\r\n$8\r\nFLUSHALL\r\n$5\r\nASYNC\r\n"), "FLUSHALL"),
+                 (crafted(good + b"*3\r\n$4\r\nSADD\r\n$1\r\nx\r\n$1\r\nv\r\n"), "SADD x"),
+                 (crafted(good + b"*3\r\n$3\r\nSET\r\n$999999999\r\n"), "ends in the middle"),
+                 (crafted(good + b"*1\r\n" * 100), "not Redis' protocol"),
+                 (crafted(good, b"quorate-backup 2 redis p 0\n"), "newer release"),
+                 (crafted(b"", b"quorate-backup 1 memcached p 0\n"), "speaks redis")]
+        for content, reason in files:
+            with open(self.file, "wb") as file:
+                file.write(content)
+            self.refused(self.cli(proxy, "restore", self.file), reason, "nothing was written")
+        self.assertEqual(client.ask("DBSIZE"), 0)
+
+        with open(self.file, "wb") as file:
+            file.write(crafted(good[:27] + b"*5\r\n$3\r\nSET\r\n$1\r\nx\r\n$1\r\nv\r\n$4\r\nPXAT\r\n$1\r\n5\r\n"))
+        self.assertIn("restored 1 key into pool p\nleft out 1 key that had expired", self.ok(self.cli(proxy, "restore", self.file)))
+        self.client(proxy.status()["pools"][0]["backends"][0]["address"]).ask("CONFIG", "SET", "maxmemory", 1)
+        self.refused(self.cli(proxy, "restore", "--replace", self.file), 'key "k": OOM', "only a part")
+
+    def test_a_backup_that_fails_leaves_no_file_and_keeps_the_last_one(self):
+        servers = [self.redis(), self.redis(), self.redis()]
+        settings = {"backends": [server.address for server in servers[:2]], "probe_interval": "200ms"}
+        proxy = self.quorate({"keep": {**settings, "eject_after": 0}, "rehash": {**settings, "on_eject": "rehash"},
+                              "one": {"backends": [servers[2].address], "probe_interval": "200ms", "eject_after": 0}})
+        self.write("backup.zst", "the last one")
+        servers[1].kill()
+        self.refused(self.cli(proxy, "backup", "-p", "keep", "--retry-for", "0s", self.file),
+                     servers[1].address, "no backup was written")
+        wait_until(lambda: proxy.backend_state(servers[1].address, "rehash") == "ejected", "the ejection")
+        self.refused(self.cli(proxy, "backup", "-p", "rehash", self.file), "is ejected")
+
+        def run_id():
+            return next(one for one in proxy.status()["pools"] if one["name"] == "one")["backends"][0].get("run_id")
+
+        def waiting_backup(name):
+            """Returns a backup that waits for the dead server of pool "one"."""
+            servers[2].kill()
+            child = self.spawn([QUORATE, "backup", "-p", "one", "--retry-for", "10m", self.file, "--admin", proxy.admin],
+                               self.path(name))
+            wait_until(lambda: "trying again" in child.log(), "the backup to wait")
+            return child
+        first = wait_until(run_id, "the proxy to know the server")
+        child = waiting_backup("restarted.log")
+        child.freeze()
+        servers[2].start()
+        wait_until(lambda: run_id() not in (None, first), "the proxy to see the restart")
+        child.thaw()
+        self.assertEqual(child.process.wait(60), 1, child.log())
+        self.assertIn("restarted during the backup", child.log())
+        child = waiting_backup("stopped.log")
+        child.signal(signal.SIGTERM)
+        self.assertEqual(child.process.wait(60), 1)
+        self.assertEqual(glob.glob(self.file + "*"), [self.file])
+        with open(self.file) as file:
+            self.assertEqual(file.read(), "the last one")
+
+    def test_each_key_is_whole_while_clients_write_and_memory_is_bounded(self):
+        proxy, _ = self.redis_pool(2)
+        client = self.client(proxy.address())
+        must(client, [("SETRANGE", f"large:{i}", 1 << 20, "x") for i in range(150)])
+        ends = threading.Event()
+
+        def change():
+            """Each key is a list of equal elements that expires, or a string that does not."""
+            for turn in iter(lambda: None if ends.is_set() else time.monotonic_ns(), None):
+                key = f"changing:{turn % 7}"
+                commands = [("SET", key, turn)] if turn // 7 % 2 else [
+                    ("DEL", key), ("RPUSH", key, *[turn] * 2500), ("PEXPIREAT", key, LATER)]
+                must(client, [("MULTI",), *commands, ("EXEC",)])
+        must(client, [("SET", f"changing:{i}", 0) for i in range(7)])
+        writer = threading.Thread(target=change)
+        writer.start()
+        self.addCleanup(writer.join)
+        self.addCleanup(ends.set)
+        target, _ = self.redis_pool(1)
+        for verb, where in ("backup", proxy), ("restore", target):
+            child = self.spawn([QUORATE, verb, self.file, "--admin", where.admin], self.path(verb + ".log"))
+            peak = 0
+            while child.runs():
+                try:
+                    peak = child.peak()
+                except (AttributeError, OSError):  # the process has just ended
+                    pass
+                time.sleep(0.02)
+            ends.set()
+            self.assertEqual(child.process.returncode, 0, child.log())
+            if not harness.SANITIZED:
+                self.assertLess(peak, 100 << 20)
+        copy = self.client(target.address())
+        self.assertEqual(copy.ask("DBSIZE"), 157)
+        for key in (f"changing:{i}" for i in range(7)):
+            if copy.ask("TYPE", key) == b"list":
+                elements = copy.ask("LRANGE", key, 0, -1)
+                self.assertEqual(elements, elements[:1] * 2500)
+
+    def test_the_expiries_of_hash_fields_are_kept(self):
+        server = self.redis(program=harness.newer_redis("7.4"))
+        proxy = self.quorate({"p": {"backends": [server.address]}})
+        client = self.client(proxy.address())
+        must(client, [("HSET", "h", "a", 1, "b", 2), ("HPEXPIREAT", "h", LATER, "FIELDS", 1, "b")])
+        self.ok(self.cli(proxy, "backup", self.file))
+        client.ask("FLUSHALL")
+        self.ok(self.cli(proxy, "restore", self.file))
+        self.assertEqual(client.ask("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b"), [-1, LATER])
+
+
+class Memcached(Backups):
+    def meta(self, address, requests, login=b""):
+        """Returns the replies to the requests."""
+        with connect(address) as connection:
+            connection.sendall(login + requests + b"mn\r\n")
+            replies = b""
+            while not replies.endswith(b"MN\r\n"):
+                replies += connection.recv(1 << 20)
+        return replies[:-4].removeprefix(b"STORED\r\n")
+
+    def test_items_keep_their_flags_and_expiry_in_a_pool_of_another_size_and_mode(self):
+        servers = [self.memcached() for _ in range(4)]
+        self.other_pools = {"copies": {"protocol": "memcached", "consistency": "async",
+                                       "backends": [[server.address for server in servers[2:]]]}}
+        proxy = self.found("a", {"protocol": "memcached", "users": "user app on >secret",
+                                 "backends": [server.address for server in servers[:2]]})[0].proxy
+        source = lambda requests: self.meta(proxy.address(), requests, b"set a 0 0 10\r\napp secret\r\n")
+        target = lambda requests: self.meta(proxy.address("copies"), requests)
+        binary, large = base64.b64encode(BINARY), os.urandom(900_000)
+        source(b"".join(b"ms k%d 1 F%d\r\nv\r\n" % (i, i) for i in range(700))
+               + b"ms %s 4 b F4294967295\r\n\r\n\0x\r\nms a%%41\t 0\r\n\r\n" % binary
+               + b"ms large 900000\r\n%s\r\nms short 1 T1000\r\nv\r\nms long 1 T%d\r\nv\r\n" % (large, time.time() + 5_000_000))
+        stray = next(f"s{i}" for i in range(99) if self.owners(proxy, [f"s{i}"])[f"s{i}"] != servers[0].address)
+        self.meta(servers[0].address, b"ms %s 1\r\nv\r\n" % stray.encode())
+        self.refused(self.cli(proxy, "backup", "-p", "p", self.file), "--password-file")
+        login = {"QUORATE_PASSWORD": "secret"}
+        self.assertIn("saved 705 keys", self.ok(self.cli(proxy, "backup", "-p", "p", "--user", "app", self.file, **login)))
+        target(b"ms k0 3\r\nnew\r\n")
+        self.assertIn("restored 704 keys into pool copies\nkept 1 key", self.ok(self.cli(proxy, "restore", "-p", "copies", self.file)))
+        self.assertEqual(target(b"mg k0 v\r\n"), b"VA 3\r\nnew\r\n")
+        self.ok(self.cli(proxy, "restore", "-p", "copies", "--replace", self.file))
+        reads = b"".join(b"mg %s v f t\r\n" % key
+                         for key in [b"k%d" % i for i in range(700)] + [binary + b" b", b"a%41\t", b"large", stray.encode()])
+        self.assertTrue(target(reads) == source(reads))
+        for key, seconds in (b"short", 1000), (b"long", 5_000_000):
+            self.assertAlmostEqual(int(target(b"mg %s t\r\n" % key)[4:]), seconds, delta=300)
+        self.assertIn("saved 705 keys", self.ok(self.cli(proxy, "backup", "-p", "copies", self.file)))
+
+        os.remove(self.file)
+        servers[1].kill()
+        self.refused(self.cli(proxy, "backup", "-p", "p", "--user", "app", "--retry-for", "0s", self.file, **login),
+                     servers[1].address)
+        self.assertEqual(glob.glob(self.file + "*"), [])
+
+
+if __name__ == "__main__":
+    harness.main()

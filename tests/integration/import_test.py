@@ -1,0 +1,137 @@
+"""Tests `quorate import redis`: the copy, the changes that follow it, and the switch."""
+
+import signal
+import subprocess
+import threading
+
+import harness
+from harness import PATIENCE, QUORATE, wait_until
+from moving import LATER, MovingTest, fill, must, picture
+
+
+class Import(MovingTest):
+    def following(self, proxy, address, *words, stdin=subprocess.PIPE, **variables):
+        """Returns an import that has made its first copy."""
+        child = self.spawn([QUORATE, "import", "redis", address, *words, "--admin", proxy.admin],
+                           self.path(f"import-{len(self.children)}.log"), stdin=stdin, env={**self.env, **variables})
+        if child.process.stdin:
+            self.addCleanup(child.process.stdin.close)
+        self.says(child, "following the changes")
+        return child
+
+    def says(self, child, text):
+        wait_until(lambda: not child.runs() or text in child.log(), text, 60)
+        self.assertIn(text, child.log())
+
+    def ends(self, child, code, text):
+        self.assertEqual(child.process.wait(60 * PATIENCE), code, child.log())
+        self.assertIn(text, child.log())
+
+    @staticmethod
+    def press_enter(child):
+        child.process.stdin.write(b"\n")
+        child.process.stdin.flush()
+
+    def test_a_server_that_is_written_all_the_time_ends_up_equal_in_a_quorum_pool(self):
+        server = self.redis("--user", "mover", "on", ">secret", "~*", "&__redis__:invalidate", "+@read",
+                            "+@connection", "+info", "+subscribe")
+        source = self.client(server.address)
+        fill(source)
+        proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3)})[0].proxy
+        must(source, [("SELECT", 2), ("SET", "elsewhere", 1)])
+        self.refused(self.cli(proxy, "import", "redis", server.address), "database 2", "nothing was copied")
+        must(source, [("FLUSHDB",), ("SELECT", 0), ("SET", "~q:own", 1)])
+        ends = threading.Event()
+
+        def change():
+            turn = 0
+            while not ends.wait(0.002):
+                turn += 1
+                must(source, [("INCR", f"plain:{turn * 7 % 600}"), ("DEL", f"plain:{turn * 11 % 600}"),
+                              ("RPUSH", "list", turn), ("LTRIM", "list", -20, -1), ("SET", "brief", 1, "PX", 5),
+                              ("PEXPIREAT", "hash", LATER + turn), ("SET", "new", turn), ("RENAME", "new", "renamed")])
+        writer = threading.Thread(target=change)
+        writer.start()
+        self.addCleanup(writer.join)
+        self.addCleanup(ends.set)
+        child = self.following(proxy, server.address, "--source-user", "mover", QUORATE_SOURCE_PASSWORD="secret")
+        self.says(child, " s behind")
+        ends.set()
+        writer.join()
+        self.press_enter(child)
+        self.ends(child, 0, f"pool p equals {server.address}")
+        self.assertIn('"~q:" are left out', child.log())
+        source.ask("DEL", "~q:own")
+        self.same(picture(self.client(proxy.address())), picture(source))
+
+    def test_deletes_flushes_swaps_and_gaps_are_followed_in_every_database(self):
+        server = self.redis()
+        proxy, _ = self.redis_pool(2)
+        source, pool = self.client(server.address), self.client(proxy.address())
+        must(source, [("SET", "k", 0), ("SET", "gone", 0), ("SET", "lasting", 0, "EX", 1000), ("SELECT", 1), ("SET", "k", 1)])
+        child = self.following(proxy, server.address, "--backlog", "16KiB", stdin=subprocess.DEVNULL)
+
+        def follows(*commands):
+            must(source, commands)
+            wait_until(lambda: all(picture(pool, one) == picture(source, one) for one in (0, 1, 5)), commands[0])
+        follows(("DEL", "k"), ("SELECT", 0), ("DEL", "gone"), ("PERSIST", "lasting"), ("SELECT", 5), ("SADD", "k", 5))
+        follows(("MOVE", "lasting", 1), ("PEXPIRE", "k", 1))
+        self.assertNotIn("every key again", child.log())
+        follows(("SWAPDB", 1, 5))
+        self.says(child, "has swapped databases")
+        follows(("SELECT", 5), ("FLUSHDB",))
+        self.says(child, "was flushed")
+        follows(("MSET", *[word for i in range(1000) for word in (i, i)]))
+        self.says(child, "--backlog")
+        child.freeze()
+        must(source, [("CLIENT", "KILL", "TYPE", "pubsub"), ("CLIENT", "KILL", "TYPE", "normal"), ("DEL", 7), ("SET", 8, "new")])
+        child.thaw()
+        follows(("PING",))
+        self.says(child, "was lost")
+        child.freeze()
+        source.ask("SET", "last", 1)
+        child.signal(signal.SIGINT)
+        child.thaw()
+        self.ends(child, 0, "pool p equals")
+        self.assertEqual(pool.ask("GET", "last"), b"1")
+
+    def test_a_source_that_restarts_empty_does_not_empty_the_pool(self):
+        server = self.redis()
+        proxy, _ = self.redis_pool(1)
+        self.client(server.address).ask("SET", "k", "v")
+        child = self.following(proxy, server.address)
+        server.kill()
+        server.start()
+        self.ends(child, 1, "has restarted")
+        self.assertEqual(self.client(proxy.address()).ask("GET", "k"), b"v")
+
+    def test_the_comparison_names_keys_that_differ_and_replace_mends_them(self):
+        server = self.redis()
+        proxy, (backend,) = self.redis_pool(1)
+        source, pool = self.client(server.address), self.client(proxy.address())
+        must(source, [("SET", "value", 1), ("SET", "expiry", 1), ("SET", "missing", 1), ("SADD", "set", 1), ("SET", "same", 1)])
+        child = self.following(proxy, server.address)
+        must(pool, [("SET", "value", 2), ("EXPIRE", "expiry", 1000), ("DEL", "missing"), ("SADD", "set", 2), ("SET", "more", 1)])
+        self.press_enter(child)
+        self.ends(child, 1, "".join(f'  key "{key}" in database 0\n' for key in ("expiry", "missing", "more", "set", "value"))
+                  + "the copy is not confirmed")
+        self.refused(self.cli(proxy, "import", "redis", server.address), "has keys; --replace")
+        for own in backend.address, proxy.address():
+            self.refused(self.cli(proxy, "import", "redis", own, "--replace", "--once"), "nothing was copied")
+        self.ok(self.cli(proxy, "import", "redis", server.address, "--replace", "--once", "--no-compare"))
+        self.same(picture(pool), picture(source))
+
+    def test_one_database_of_a_server_with_a_password_and_without_pexpiretime_is_copied(self):
+        server = self.redis("--requirepass", "a@b", "--rename-command", "PEXPIRETIME", "")
+        proxy, _ = self.redis_pool(1)
+        must(self.client(server.address), [("AUTH", "a@b"), ("SET", "other", 1), ("SELECT", 4), ("SET", "k", "v", "PXAT", LATER)])
+        self.refused(self.cli(proxy, "import", "redis", server.address), "NOAUTH", "--source-password-file")
+        done = self.cli(proxy, "import", "redis", f"redis://:a%40b@{server.address}", "--database", 4, "--once")
+        self.assertIn("compared 1 key", self.ok(done))
+        copied = picture(self.client(proxy.address()))
+        self.assertEqual(list(copied), [b"k"])
+        self.assertAlmostEqual(copied[b"k"][1], LATER, delta=60_000)
+
+
+if __name__ == "__main__":
+    harness.main()
