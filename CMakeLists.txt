@@ -62,6 +62,7 @@ find_package(fmt REQUIRED)
 find_package(spdlog REQUIRED)
 find_package(yaml-cpp REQUIRED)
 find_library(HTTP_PARSER http_parser REQUIRED)
+find_library(MINIZIP minizip REQUIRED)
 find_library(ZSTD zstd REQUIRED)
 pkg_check_modules(LIBUV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
@@ -172,7 +173,7 @@ quorate_library(quorate_acts backends/io proxy/config proxy/admin proxy/cli prox
   proxy/process)
 target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_peer quorate_storage
   PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto fmt::fmt
-  spdlog::spdlog yaml-cpp ${HTTP_PARSER} ${ZSTD} Threads::Threads)
+  spdlog::spdlog yaml-cpp ${HTTP_PARSER} ${MINIZIP} ${ZSTD} Threads::Threads)
 
 add_executable(quorate proxy/main.cpp)
 target_link_libraries(quorate PRIVATE quorate_acts)

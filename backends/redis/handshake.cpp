@@ -132,7 +132,8 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
   const bool knows_no_hello =
       flavor == link::Flavor::kResp2 && error.starts_with("ERR unknown command");
   if (knows_no_hello || error.starts_with("LOADING")) return verdict;
-  verdict.refusal = error;
+  // A server repeats the arguments of a command that it does not know, and so the password.
+  verdict.refusal = error.substr(0, error.find(", with args beginning with"));
   return verdict;
 }
 

@@ -87,6 +87,17 @@ void timeline(const Call& call) {
 
 void top(const Call& call) { call.respond(json(200, call.pages.top(call.has_token()))); }
 
+void agreed_pools(const Call& call) {
+  auto toml = call.pages.agreed_pools(query_value(call.request.query, "pool").value_or(""));
+  call.respond(toml ? text(200, std::move(*toml)) : text(404, "the cluster has no such pool\n"));
+}
+
+template <auto page>
+void for_token_only(const Call& call) {
+  call.respond(call.has_token() ? text(200, (call.pages.*page)())
+                                : text(401, "needs the token: Authorization: Bearer …\n"));
+}
+
 void change(const Call& call) {
   call.commands.change(call.request.body, [send = call.respond](int status, std::string body) {
     send(json(status, std::move(body)));
@@ -164,6 +175,15 @@ constexpr Route kRoutes[] = {
      [](const Call& call) { call.respond(json(200, call.pages.history())); }},
     {.method = "GET", .path = "/api/v1/top", .handle = top, .takes_token = true},
     {.method = "GET", .path = "/api/v1/drill/testimony", .handle = testimony, .takes_token = true},
+    {"GET", "/api/v1/export", agreed_pools},
+    {.method = "GET",
+     .path = "/api/v1/config",
+     .handle = for_token_only<&Pages::configuration>,
+     .takes_token = true},
+    {.method = "GET",
+     .path = "/api/v1/limits",
+     .handle = for_token_only<&Pages::limits>,
+     .takes_token = true},
     {"GET", "/api/v1/drills", about_drills<kept_drills>},
     {.method = "GET", .path = "/api/v1/drills/*", .handle = report_as_json, .takes_token = true},
     {.method = "GET", .path = "/drills/*", .handle = report_as_page, .takes_token = true},

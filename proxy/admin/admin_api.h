@@ -14,6 +14,9 @@
 //   GET  /api/v1/shares    ?pool=: the share of the keys that each member of the ring holds
 //   GET  /api/v1/history   requests, errors and p99 of each pool in the last ten minutes
 //   GET  /api/v1/top       figures by backend and command; with the token also hot and large keys
+//   GET  /api/v1/export    the agreed pools as TOML; ?pool= selects one
+//   GET  /api/v1/config    the running configuration as TOML, without secrets; needs the token
+//   GET  /api/v1/limits    the limits of the process and its machine, as text; needs the token
 //   POST /api/v1/change    runs an operator's command (process/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
 //   POST /api/v1/drill     begins, feeds and ends a drill (process/desk/drill_desk.h)
@@ -63,6 +66,10 @@ class Pages {
   virtual std::optional<std::string> where(std::string_view pool, std::string_view key) = 0;
   virtual std::optional<std::string> shares(std::string_view pool) = 0;
   virtual std::string timeline(uint64_t since_ms) = 0;
+  /// Returns nullopt if the pool is unknown. An empty `pool` means all pools.
+  virtual std::optional<std::string> agreed_pools(std::string_view pool) = 0;
+  virtual std::string configuration() = 0;
+  virtual std::string limits() = 0;
 };
 
 /// The target of the POST routes. Called on the control thread.

@@ -35,6 +35,16 @@ std::string exchange(io::BlockingSocket& socket, const std::string& request, Adm
   return socket.receive(std::min(length, kLongestBody), answer.text);
 }
 
+/// Returns why the request cannot have the token, or an empty string.
+std::string add_token(const io::BlockingSocket& socket, uint16_t port, std::string& request) {
+  // The token belongs to the proxy that has this port on this host.
+  if (!socket.ends_on_this_host()) return "is on another host; run this command on that host";
+  const auto token = admin::read_token(port);
+  if (!token.ok()) return "no token (run this as the proxy's user, or as root): " + token.error();
+  request += "Authorization: Bearer " + token.value() + "\r\n";
+  return {};
+}
+
 AdminAnswer ask(const std::string& admin, const std::string& head, const std::string& body,
                 bool with_token, base::Duration patience, std::ostream& err) {
   AdminAnswer answer;
@@ -44,27 +54,20 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
     answer.exit_code = kExitUsage;
     return answer;
   }
-  std::string request = head + " HTTP/1.1\r\nHost: localhost\r\n";
   answer.exit_code = kExitUnreachable;
-  if (with_token) {
-    const auto token = admin::read_token(address.value().port);
-    if (!token.ok()) {
-      err << "quorate: no token for " << admin
-          << " (is the proxy running as this user?): " << token.error() << "\n";
-      return answer;
-    }
-    request += "Authorization: Bearer " + token.value() + "\r\n";
-  }
-  request +=
-      "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
   auto connected = io::BlockingSocket::connect(address.value(), patience);
   std::string problem = connected.ok() ? "" : connected.error();
   if (connected.ok()) {
     io::BlockingSocket socket = std::move(connected).value();
-    // The token belongs to the proxy that has this port on this host.
-    problem = with_token && !socket.ends_on_this_host()
-                  ? "is on another host; run this command on that host"
-                  : exchange(socket, request, answer);
+    std::string request = head + " HTTP/1.1\r\nHost: localhost\r\n";
+    if (with_token) problem = add_token(socket, address.value().port, request);
+    if (problem.empty()) {
+      request +=
+          "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
+      problem = exchange(socket, request, answer);
+    } else {
+      answer.exit_code = kExitFailed;
+    }
   }
   if (!problem.empty()) {
     err << "quorate: " << admin << ": " << problem << "\n";
@@ -83,8 +86,8 @@ AdminAnswer admin_get(const std::string& admin, const std::string& path, std::os
 }
 
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
-                                 std::ostream& err) {
-  return ask(admin, "GET " + path, {}, true, kAnswerPatience, err);
+                                 std::ostream& err, base::Duration patience) {
+  return ask(admin, "GET " + path, {}, true, patience, err);
 }
 
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,

@@ -15,7 +15,7 @@ namespace quorate::cli {
 inline constexpr base::Duration kAnswerPatience = std::chrono::seconds(30);
 
 struct AdminAnswer {
-  int exit_code = 0;  ///< kExitUsage or kExitUnreachable if there was no reply
+  int exit_code = 0;  ///< without a reply: kExitUsage, kExitUnreachable, or kExitFailed (no token)
   int status = 0;
   nlohmann::ordered_json body;  ///< is_discarded() if the reply was not JSON
   std::string text;             ///< the raw body
@@ -26,7 +26,7 @@ AdminAnswer admin_get(const std::string& admin, const std::string& path, std::os
                       base::Duration patience = kAnswerPatience);
 /// Like admin_get(), with the token that the proxy has stored for its user.
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
-                                 std::ostream& err);
+                                 std::ostream& err, base::Duration patience = kAnswerPatience);
 /// Sends a POST with the token that the proxy has stored for its user.
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err, base::Duration patience = kAnswerPatience);

@@ -2,18 +2,23 @@
 
 #include <istream>
 #include <ostream>
+#include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/drained.h"
 #include "proxy/cli/follow_moves.h"
 #include "proxy/cli/follow_shard.h"
 #include "proxy/cli/strays_command.h"
 #include "proxy/exit_code.h"
+#include "proxy/process/ramp_command.h"
 
 namespace quorate::cli {
 
 namespace {
 
 using Json = nlohmann::ordered_json;
+
+constexpr const char* kRampAction = "backend ramp";
 
 int exit_code_of(int status) {
   switch (status) {
@@ -123,7 +128,9 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
   const bool shows = options.dry_run || (options.dangerous && !options.yes);
   if (!shows && !options.moves_keys) return std::nullopt;
   Json plan;
-  int problem = ask(options, body_of(options, true), plan, out, err);
+  Json question = body_of(options, true);
+  if (options.over) question["do"] = kRampAction;
+  int problem = ask(options, question, plan, out, err);
   if (problem == kExitOk) problem = complete_rules_plan(options, plan, err);
   if (problem != kExitOk) return problem;
   const bool hides_keys = plan.value("hides_keys", false);
@@ -164,6 +171,29 @@ int follow_change(const ChangeOptions& options, const Json& done, std::ostream& 
                       err);
 }
 
+void write_step(const ChangeOptions& options, const Json& answered, std::ostream& out) {
+  if (options.form == OutputForm::kJson) return write_line(answered, out);
+  out << at(answered, "what");
+  if (answered.value("epoch", uint64_t{0}) != 0) out << ", epoch " << at(answered, "epoch");
+  out << "\n" << std::flush;
+}
+
+/// Returns the exit code. Sends the steps of process/ramp_command.h, evenly spread over `time`.
+int add_in_steps(const ChangeOptions& options, base::Duration time, Json body, std::ostream& out,
+                 std::ostream& err) {
+  body["do"] = kRampAction;
+  Json answered;
+  for (uint32_t step = 1; step <= process::kRampSteps; ++step) {
+    if (step > 1) std::this_thread::sleep_for(time / (process::kRampSteps - 1));
+    body["step"] = step;
+    if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
+      return problem;
+    write_step(options, answered, out);
+    if (step == 1) err << "if this command ends early, the share stays; the same command goes on\n";
+  }
+  return options.drop_strays ? drop_strays_after(options, answered, err) : kExitOk;
+}
+
 }  // namespace
 
 int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out,
@@ -174,20 +204,18 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
     if (const int problem = drop_strays_before(options, body, err); problem != kExitOk)
       return problem;
   }
+  if (options.over) return add_in_steps(options, *options.over, body, out, err);
   while (true) {
     Json answered;
     if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
       return problem;
-    if (options.form == OutputForm::kJson) {
-      write_line(answered, out);
-    } else {
-      out << at(answered, "what");
-      if (answered.value("epoch", uint64_t{0}) != 0) out << ", epoch " << at(answered, "epoch");
-      out << "\n" << std::flush;
-    }
+    write_step(options, answered, out);
     const bool goes_on = answered.contains("then");
     const int followed = options.wait ? follow_change(options, answered, err) : kExitOk;
     if (!goes_on) {
+      if (options.what == "backend drain" && options.wait && followed == kExitOk) {
+        report_drained(options.admin, options.name, answered, err);
+      }
       const bool drops = options.drop_strays && followed == kExitOk;
       return drops ? drop_strays_after(options, answered, err) : followed;
     }

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/base/time.h"
 #include "proxy/cli/output_form.h"
 
 namespace quorate::cli {
@@ -26,6 +27,7 @@ struct ChangeOptions {
   std::string new_name;
   unsigned weight = 1;
   unsigned replicas = 0;
+  std::optional<base::Duration> over;  ///< a new backend gets its keys in steps, within this time
   std::map<std::string, unsigned> figures;  ///< pool settings, by their names in the admin API
   std::string on_eject;
   std::string consistency;

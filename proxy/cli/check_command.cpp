@@ -14,9 +14,12 @@
 
 #include "proxy/cli/inspect_backend.h"
 #include "proxy/cli/shard_inspection.h"
+#include "proxy/config/dns_names.h"
 #include "proxy/config/load.h"
+#include "proxy/config/login.h"
 #include "proxy/config/print.h"
 #include "proxy/config/utf8.h"
+#include "proxy/io/lookup.h"
 
 namespace quorate::cli {
 namespace {
@@ -53,7 +56,7 @@ void note_scripts(const config::Settings& settings, const CheckOptions& options,
     const auto sharing =
         std::ranges::count(pool.ring_members(), true, &cluster::PlacementMember::on_ring);
     if (pool.protocol != config::Protocol::kRedis || pool.discovery != config::Discovery::kNone ||
-        pool.versioned() || sharing < 2) {
+        pool.versioned() || (sharing < 2 && pool.resolve != config::Resolve::kAll)) {
       continue;
     }
     to << options.file << ": note: [pool." << pool.name
@@ -72,11 +75,32 @@ struct Visit {
   Inspection found;
 };
 
+/// Adds a visit to each address of the entry, or one visit that has already failed.
+void add_addresses(const config::PoolSettings& pool, const config::BackendSettings& entry,
+                   std::vector<Visit>& visits) {
+  control::NameHistory history;
+  history.on_lookup(io::look_up(entry.address.host));
+  if (!history.problem().empty())
+    visits.push_back({&pool, entry, {}, {.problem = history.problem()}});
+  for (const std::string& ip : history.addresses()) {
+    config::BackendSettings backend = config::backend_at(entry, ip);
+    const bool is_withheld = config::login_for(pool, backend.address, backend.name).withheld;
+    visits.push_back({&pool,
+                      std::move(backend),
+                      {},
+                      {.problem = is_withheld ? "is not in password_hosts" : ""}});
+  }
+}
+
 std::vector<Visit> visits_of(const config::Settings& settings) {
   std::vector<Visit> visits;
   for (const config::PoolSettings& pool : settings.pools) {
     for (const config::BackendSettings& backend : pool.backends) {
-      visits.push_back({&pool, backend, {}, {}});
+      if (config::is_expanded(pool, backend)) {
+        add_addresses(pool, backend, visits);
+      } else {
+        visits.push_back({&pool, backend, {}, {}});
+      }
     }
   }
   return visits;
@@ -130,7 +154,7 @@ void inspect_all(std::vector<Visit>& visits) {
   std::atomic<size_t> next{0};
   const auto work = [&] {
     for (size_t i = next++; i < visits.size(); i = next++) {
-      visits[i].found = inspect(visits[i]);
+      if (visits[i].found.ok()) visits[i].found = inspect(visits[i]);
     }
   };
   std::vector<std::jthread> threads;

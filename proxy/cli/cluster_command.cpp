@@ -44,6 +44,16 @@ void write_rules_note(const Json& from_leader, std::ostream& err) {
   if (!proxies.empty()) err << "note: an old release or max_rules gives a proxy older rules\n";
 }
 
+void write_differences(const Json& status, std::ostream& err) {
+  const Json& cluster = status.at("cluster");
+  if (!cluster.contains("differences")) return;
+  for (const Json& line : cluster.at("differences")) err << "warning: " << shown(line) << "\n";
+  if (!status.contains("config_file")) return;
+  err << "note: the running pools apply, not the file; `quorate pool export` prints what to write "
+         "into "
+      << at(status, "config_file") << " on the host of this proxy\n";
+}
+
 /// Writes the proxy's memory, and the clients that hold most of it.
 void write_memory(const Json& memory, OutputForm form, std::ostream& out) {
   const auto size = [](const Json& bytes) {
@@ -94,10 +104,11 @@ int quorum_of(const Json& status, std::ostream& err) {
     err << "quorate: " << at(cluster, "outdated") << "; showing the last known state\n";
     return kExitNoQuorum;
   }
-  err << (at(cluster, "role") == "removed" ? "quorate: this member was removed from its group and "
-                                             "gets no more updates; stop this proxy\n"
-                                           : "quorate: no leader answers (quorum lost, or this "
-                                             "proxy is cut off); showing the last known state\n");
+  err << (at(cluster, "role") == "removed"
+              ? "quorate: this member was removed from its cluster and "
+                "gets no more updates; stop this proxy\n"
+              : "quorate: no leader answers (quorum lost, or this "
+                "proxy is cut off); showing the last known state\n");
   return kExitNoQuorum;
 }
 
@@ -149,9 +160,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   if (status.contains("memory")) write_memory(status.at("memory"), kForm, out);
   write_replica_warnings(status, err);
   write_rules_note(cluster, err);
-  if (cluster.contains("differences")) {
-    for (const Json& line : cluster.at("differences")) err << "warning: " << shown(line) << "\n";
-  }
+  write_differences(status, err);
   return exit_code_of(status, options.is_strict, err);
 }
 
@@ -186,7 +195,7 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
     return problem;
   }
   Table table({"POOL", "PROTOCOL", "CONSISTENCY", "REPLICAS", "UP", "MIN-UP", "ON-EJECT",
-               "PROBE-INTERVAL", "PROBE-TIMEOUT", "PROBE-FAILURES", "READMIT-AFTER", "EPOCH"});
+               "PROBE-EVERY", "TIMEOUT", "FAILURES", "READMIT", "EPOCH"});
   Json rows = Json::array();
   for (const Json& pool : answer.body.at("pools")) {
     const Json& backends = pool.at("backends");
@@ -214,6 +223,17 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
   write_prefixes(rows, options.form, out);
   for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
   return quorum_of(answer.body, err);
+}
+
+int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
+  const AdminAnswer status = admin_get(options.admin, "/api/v1/status", err);
+  if (const int problem = problem_with(status, options.admin, err); problem != kExitOk) {
+    return problem;
+  }
+  const AdminAnswer answer = admin_get(options.admin, "/api/v1/export?pool=" + options.pool, err);
+  if (answer.status != 200) return problem_with(answer, options.admin, err);
+  out << answer.text;
+  return quorum_of(status.body, err);
 }
 
 int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {

@@ -1,5 +1,5 @@
-// `quorate status`, `member list`, `backend list` and `pool list`: these commands show the
-// cluster's state through any of its proxies.
+// `quorate status`, `member list`, `backend list`, `pool list` and `pool export`: these commands
+// show the cluster's state through any of its proxies.
 #pragma once
 
 #include <iosfwd>
@@ -11,6 +11,7 @@ namespace quorate::cli {
 
 struct ClusterOptions {
   std::string admin = "127.0.0.1:9180";
+  std::string pool;  ///< `pool export` prints only this pool
   OutputForm form = OutputForm::kLines;
   bool has_colour = false;
   bool is_strict = false;  ///< `status` also fails if something is only degraded
@@ -20,6 +21,7 @@ struct ClusterOptions {
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err);
 int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostream& err);
 int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream& err);
+int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostream& err);
 int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostream& err);
 
 }  // namespace quorate::cli

@@ -13,6 +13,7 @@
 #include "proxy/cli/change_command.h"
 #include "proxy/cli/check_command.h"
 #include "proxy/cli/cluster_command.h"
+#include "proxy/cli/debug/debug_zip_command.h"
 #include "proxy/cli/drill_options.h"
 #include "proxy/cli/health_command.h"
 #include "proxy/cli/import_command.h"
@@ -40,7 +41,10 @@ namespace {
 constexpr const char* kFooter =
     "Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 no quorum,\n"
     "6 a drill's hypothesis did not hold.\n"
+    "Environment: QUORATE_ADMIN is the default of --admin.\n"
     "Configuration: conf/quorate.toml lists every key, its unit and its default.";
+
+constexpr const char* kDefaultConfigFile = "/etc/quorate/quorate.toml";
 
 bool is_terminal(int descriptor) { return ::isatty(descriptor) != 0; }
 
@@ -62,6 +66,30 @@ void add_output_option(CLI::App& command, std::string& form) {
 void add_admin_option(CLI::App& command, std::string& admin) {
   command.add_option("--admin", admin, "admin address of a proxy (on this host, for changes)")
       ->capture_default_str();
+}
+
+/// Takes the file as an argument or after --config.
+void add_config_option(CLI::App& command, std::string& file, const char* what) {
+  file = kDefaultConfigFile;
+  command.add_option("-c,--config,file", file, what)->capture_default_str();
+}
+
+template <class Time>
+CLI::Option* add_time_option(CLI::App& command, const char* name, Time& time, const char* what) {
+  const auto take = [name, &time](const std::string& text) {
+    const auto length = config::parse_duration(text);
+    if (!length.ok()) throw CLI::ValidationError(name, length.error());
+    time = length.value();
+  };
+  return command.add_option_function<std::string>(name, take, what)->type_name("TIME");
+}
+
+/// CLI11's envname() would override an --admin, because several commands share one variable.
+void set_default_admin(CLI::App& command, const std::string& address) {
+  if (CLI::Option* admin = command.get_option_no_throw("--admin")) admin->default_val(address);
+  for (CLI::App* below : command.get_subcommands([](CLI::App*) { return true; })) {
+    set_default_admin(*below, address);
+  }
 }
 
 void add_ring_commands(CLI::App& app, RingOptions& options, std::string& form, int& result) {
@@ -123,7 +151,7 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
 void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result) {
   auto* add =
       add_change(backend, "add", "add a backend; it joins the ring once it passes health checks",
-                 false, change, result);
+                 true, change, result);
   add->add_option("address", change.address, "host:port or unix:/path")->required();
   add->add_option("followers", change.followers, "further servers of the same shard");
   add->add_option("--shard", change.shard,
@@ -135,6 +163,10 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
       ->capture_default_str();
   add->add_option("--zone", change.zone, "failure zone, such as a rack or a data centre");
   add->add_flag("--spare", change.spare, "use the backend only in place of an ejected backend");
+  add_time_option(*add, "--over", change.over,
+                  "give the backend its keys in ten steps within this time,\n"
+                  "such as 10m, so that a cache warms up (pools without copies)")
+      ->excludes("--spare", "--shard", "followers");
   const auto named = [&](const char* verb, const char* what, bool dangerous, bool forcible) {
     auto* command = add_change(backend, verb, what, dangerous, change, result);
     command->add_option("name", change.name, "the backend's name or address")->required();
@@ -308,6 +340,11 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
   auto* pool = app.add_subcommand("pool", "list, change and recover pools");
   pool->require_subcommand(1);
   add_list(*pool, "list", "list the pools and their settings", run_pool_list);
+  auto* exporting =
+      pool->add_subcommand("export", "print the agreed pools as TOML, for the configuration file");
+  exporting->add_option("-p,--pool", options.pool, "only this pool");
+  add_admin_option(*exporting, options.admin);
+  exporting->callback([&] { result = run_pool_export(options, std::cout, std::cerr); });
   add_pool_commands(*pool, change, result);
 }
 
@@ -315,8 +352,7 @@ void add_recover_command(CLI::App& member, RecoverOptions& options, int& result)
   auto* recover = member.add_subcommand("recover",
                                         "rebuild the cluster from one stopped member\n"
                                         "(after quorum loss or a corrupt Raft term)");
-  recover->add_option("-c,--config", options.config_file, "the stopped member's configuration")
-      ->required();
+  add_config_option(*recover, options.config_file, "the stopped member's configuration");
   recover->add_flag("--force", options.force, "recover now; without this flag, only show the plan");
   recover->callback([&] { result = run_recover(options, std::cout, std::cerr); });
 }
@@ -345,26 +381,34 @@ void add_top_command(CLI::App& app, TopOptions& options, std::string& form, int&
   });
 }
 
+void add_debug_command(CLI::App& app, DebugZipOptions& options, int& result) {
+  auto* debug = app.add_subcommand("debug", "collect facts for a bug report");
+  debug->require_subcommand(1);
+  auto* zip = debug->add_subcommand(
+      "zip", "write a proxy's state into a zip file, without secrets and keys");
+  zip->add_option("file", options.file, "the new file (default: quorate-debug-TIME.zip)");
+  add_admin_option(*zip, options.admin);
+  options.config_file = kDefaultConfigFile;
+  zip->add_option("-c,--config", options.config_file,
+                  "the configuration, in case the proxy is down")
+      ->capture_default_str();
+  add_time_option(*zip, "--timeout", options.timeout,
+                  "how long to wait for the proxy (default: 10s)");
+  zip->footer("Exit codes: 0 the file has every part, 1 a part is missing.");
+  zip->callback([&] { result = run_debug_zip(options, std::cout, std::cerr); });
+}
+
 void add_voter_key_command(CLI::App& member, std::string& file, int& result) {
   auto* key = member.add_subcommand("voter-key",
                                     "print the public key with which observers verify the voters");
-  key->add_option("-c,--config", file, "a voter's configuration")->required();
+  add_config_option(*key, file, "a voter's configuration");
   key->callback([&] { result = run_voter_key(file, std::cout, std::cerr); });
 }
 
 void add_playground_command(CLI::App& app, PlaygroundOptions& options, int& result) {
   auto* playground = app.add_subcommand(
       "playground", "try quorate: kill local servers and proxies under a checked load");
-  playground
-      ->add_option_function<std::string>(
-          "--for",
-          [&options](const std::string& text) {
-            const auto length = config::parse_duration(text);
-            if (!length.ok()) throw CLI::ValidationError("--for", length.error());
-            options.length = length.value();
-          },
-          "end after this time, such as 30s")
-      ->type_name("TIME");
+  add_time_option(*playground, "--for", options.length, "end after this time, such as 30s");
   playground->add_flag("--tour", options.tour, "press each key in turn, and then end");
   playground->add_option("--ready-file", options.ready_file,
                          "write the pids and addresses here as JSON once everything is ready");
@@ -374,7 +418,7 @@ void add_playground_command(CLI::App& app, PlaygroundOptions& options, int& resu
 
 void add_check_command(CLI::App& app, CheckOptions& options, int& result) {
   auto* check = app.add_subcommand("check", "validate a configuration and list every error");
-  check->add_option("file", options.file, "the configuration file (TOML)")->required();
+  add_config_option(*check, options.file, "the configuration file (TOML)");
   check->add_flag("--print", options.print, "print the configuration with every default filled in");
   check->add_flag("--online", options.online, "also connect to every backend and check it");
   check->callback([&] {
@@ -425,8 +469,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
 
   process::RunOptions run_options;
   auto* run = app.add_subcommand("run", "start a proxy");
-  run->add_option("-c,--config", run_options.config_file, "the configuration file (TOML)")
-      ->required();
+  add_config_option(*run, run_options.config_file, "the configuration file (TOML)");
   run->add_option("--ready-file", run_options.ready_file,
                   "write the pid and addresses here as JSON once clients are accepted");
   run->callback([&] { result = process::Process(run_options).run(); });
@@ -446,6 +489,8 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   add_cluster_commands(app, cluster_options, change_options, form, result);
   TopOptions top_options;
   add_top_command(app, top_options, form, result);
+  DebugZipOptions debug_options;
+  add_debug_command(app, debug_options, result);
   RecoverOptions recover_options;
   add_recover_command(*app.get_subcommand("member"), recover_options, result);
   UnpauseOptions unpause_options;
@@ -470,6 +515,9 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   auto* version = app.add_subcommand("version", "print the version and the commit");
   version->callback([&] { std::cout << version_line << "\n"; });
 
+  if (const char* admin = std::getenv("QUORATE_ADMIN"); admin != nullptr && *admin != 0) {
+    set_default_admin(app, admin);
+  }
   if (answer_completion(app, argc, argv)) return kExitOk;
   try {
     app.parse(argc, argv);

@@ -27,6 +27,10 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
           << " uses discovery; to locate a key, send a running proxy: QUORATE ROUTE key\n";
       continue;
     }
+    if (pool.resolve == config::Resolve::kAll) {
+      err << "pool " << pool.name << " takes its backends from DNS; ask a running proxy: --admin\n";
+      continue;
+    }
     PoolRing ring;
     ring.name = pool.name;
     ring.rules = pool.placement_rules();

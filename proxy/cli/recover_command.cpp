@@ -57,7 +57,7 @@ int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& 
     return kExitOk;
   }
   err << "quorate: nothing was changed; --force does it\n";
-  return kExitUsage;
+  return kExitOk;
 }
 
 }  // namespace quorate::cli

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proxy/config/dns_names.h"
 #include "proxy/config/host_pattern.h"
 
 namespace quorate::config {
@@ -17,10 +18,13 @@ Login login_for(const PoolSettings& pool, const Address& address, std::string_vi
   if (listed != nullptr && !(discovers && listed->password.empty())) {
     return {listed->user, listed->password};
   }
+  const BackendSettings* origin = origin_of(pool, name);
   if (listed != nullptr || (discovers && pool.password_hosts.empty()) ||
       matches_host(pool.password_hosts, address.host)) {
-    return {pool.backends.front().user, pool.backends.front().password};
+    const BackendSettings& giver = origin != nullptr ? *origin : pool.backends.front();
+    return {giver.user, giver.password};
   }
+  if (origin != nullptr) return {.withheld = !origin->password.empty()};
   return {.withheld = std::ranges::any_of(pool.backends, [](const BackendSettings& backend) {
             return !backend.password.empty();
           })};

@@ -17,7 +17,8 @@ struct Login {
 
 /// `name` only chooses between several entries of the same address. An address that is not listed
 /// gets the first backend's login if `password_hosts` matches it. In a pool with discovery and
-/// without `password_hosts`, every server that is found matches.
+/// without `password_hosts`, every server that is found matches. An address of a DNS name
+/// (dns_names.h) must match, too, and gets the login of its own entry.
 Login login_for(const PoolSettings& pool, const Address& address, std::string_view name = {});
 
 }  // namespace quorate::config

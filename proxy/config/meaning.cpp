@@ -8,10 +8,12 @@
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/address.h"
 #include "proxy/config/cluster_checks.h"
+#include "proxy/config/dns_names.h"
 #include "proxy/config/pool_checks.h"
 #include "proxy/config/replication_checks.h"
 #include "proxy/config/rule_checks.h"
 #include "proxy/config/units.h"
+#include "proxy/config/zone_checks.h"
 
 namespace quorate::config {
 namespace {
@@ -126,6 +128,8 @@ void check_meaning(const Settings& settings, const Places& places, Findings& fin
     check_rules(settings, pool, table);
     check_pool(pool, table);
     check_replication(pool, table, is_alone);
+    check_dns_names(pool, table);
+    if (!findings.has_errors()) check_zones(pool, table);
     if (!findings.has_errors()) check_ring_builds(pool, table);
   }
   check_bounds(settings, places, findings);

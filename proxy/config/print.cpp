@@ -111,6 +111,10 @@ std::string keys_as_toml(const Owner& owner) {
 
 }  // namespace
 
+std::string to_toml(const BackendSettings& backend, Distribution distribution) {
+  return shown(backend, distribution);
+}
+
 std::string to_toml(const Settings& settings) {
   std::string text = keys_as_toml(settings);
   text += "\n[log]\n" + keys_as_toml(settings.log);

@@ -11,4 +11,7 @@ namespace quorate::config {
 
 std::string to_toml(const Settings& settings);
 
+/// Returns one entry of `backends`, with secrets redacted.
+std::string to_toml(const BackendSettings& backend, Distribution distribution);
+
 }  // namespace quorate::config

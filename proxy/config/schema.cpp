@@ -142,7 +142,7 @@ constexpr std::array<Key<C>, 21> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 49> kPoolKeys{{
+constexpr std::array<Key<P>, 51> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kRestart, .required = true}},
     {"consistency", &P::consistency, restarted()},
     {"replicas", &P::replicas, restarted({1, 5})},
@@ -153,6 +153,8 @@ constexpr std::array<Key<P>, 49> kPoolKeys{{
     {"password_hosts",
      &P::password_hosts,
      {.reload = Reload::kDrain, .rule = problem_with_host_pattern}},
+    {"resolve", &P::resolve, {.moves_keys = true}},
+    {"resolve_interval", &P::resolve_interval, live(between(100ms, 1h))},
     {"unix_mode", &P::unix_mode, restarted({0, 0777})},
     {"backlog", &P::backlog, restarted({1, 65535})},
 

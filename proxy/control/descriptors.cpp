@@ -7,6 +7,8 @@
 namespace quorate::control {
 
 DescriptorNeed descriptors_needed(const config::Settings& settings, uint32_t workers) {
+  constexpr uint64_t kUsualClients = 1024;
+  const config::PoolLimits defaults;
   DescriptorNeed need;
   need.others = 64 + limits::kAdminConnections;
   for (const config::PoolSettings& pool : settings.pools) {
@@ -16,10 +18,17 @@ DescriptorNeed descriptors_needed(const config::Settings& settings, uint32_t wor
     need.others +=
         backends * (2ull * workers * (pool.limits.connections + pool.limits.side_connections) + 1);
     need.others += pool.listen.size() * workers * 2;  // each socket, and a worker's copy of it
-    if (pool.protocol != config::Protocol::kRedis) continue;
-    need.lent += std::min<uint64_t>(pool.limits.max_clients,
-                                    backends * workers * pool.limits.pinned_connections);
+    const uint64_t lent =
+        pool.protocol != config::Protocol::kRedis
+            ? 0
+            : std::min<uint64_t>(pool.limits.max_clients,
+                                 backends * workers * pool.limits.pinned_connections);
+    need.lent += lent;
+    need.expected +=
+        pool.limits.max_clients == defaults.max_clients ? kUsualClients : pool.limits.max_clients;
+    if (pool.limits.pinned_connections != defaults.pinned_connections) need.expected += lent;
   }
+  need.expected += need.others;
   return need;
 }
 

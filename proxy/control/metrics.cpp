@@ -114,6 +114,7 @@ struct BackendSum {
   const cluster::BackendSlots* slots = nullptr;
   bool damaged = false;
   bool ejected = false;
+  bool draining = false;
   bool down = false;
   BackendCounters counters;
 };
@@ -178,7 +179,7 @@ void render_process(Page& page, const ProcessUsage& usage, std::string_view vers
 }
 
 void render_group(Page& page, const GroupReport& group) {
-  page.family("quorate_member_role", "gauge", "Always 1; the role in the group is a label.");
+  page.family("quorate_member_role", "gauge", "Always 1; the role in the cluster is a label.");
   page.sample(fmt::format("role=\"{}\"", escaped(group.role)), 1);
   const auto gauge = [&page](std::string_view name, std::string_view help, auto value) {
     page.family(name, "gauge", help);
@@ -186,18 +187,18 @@ void render_group(Page& page, const GroupReport& group) {
   };
   gauge("quorate_raft_term", "Current Raft term.", group.term);
   gauge("quorate_raft_is_leader", "1 if this member leads.", group.leads ? 1 : 0);
-  gauge("quorate_group_in_touch", "1 if the leader, or the followed voter, responds.",
+  gauge("quorate_cluster_in_touch", "1 if the leader, or the followed voter, responds.",
         group.in_touch ? 1 : 0);
   gauge("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
         group.stopped ? 1 : 0);
-  gauge("quorate_group_applied_index", "Index of the last applied log entry.", group.applied);
-  gauge("quorate_group_behind_entries", "Committed log entries that are not applied yet.",
+  gauge("quorate_cluster_applied_index", "Index of the last applied log entry.", group.applied);
+  gauge("quorate_cluster_behind_entries", "Committed log entries that are not applied yet.",
         group.behind);
-  gauge("quorate_group_epoch", "Latest epoch of any pool.", group.epoch);
-  gauge("quorate_group_rules_version", "Rules version in this proxy's map.", group.rules);
+  gauge("quorate_cluster_epoch", "Latest epoch of any pool.", group.epoch);
+  gauge("quorate_cluster_rules_version", "Rules version in this proxy's map.", group.rules);
   gauge("quorate_member_known_rules_version", "Newest rules version that this proxy knows.",
         group.known_rules);
-  gauge("quorate_group_rules_held", "1 on the leader while a proxy keeps the rules from rising.",
+  gauge("quorate_cluster_rules_held", "1 on the leader while a proxy keeps the rules from rising.",
         group.rules_held ? 1 : 0);
   gauge("quorate_member_outdated", "1 if this proxy is too old for the rules of its cluster.",
         group.outdated ? 1 : 0);
@@ -250,6 +251,7 @@ std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
     backends[id].labels =
         fmt::format("pool=\"{}\",backend=\"{}\"", escaped(pool.name), escaped(backend->label));
     backends[id].ejected = backend->state == cluster::BackendState::kEjected;
+    backends[id].draining = backend->state == cluster::BackendState::kDraining;
     backends[id].down = !reports.empty();
     const cluster::PoolMotion* motion = find_motion(motions, pool);
     if (motion == nullptr) continue;
@@ -349,6 +351,8 @@ void render_backends(Page& page, const std::vector<BackendSum>& backends) {
   for (const BackendSum& one : backends) page.sample(one.labels, one.ejected || one.down ? 0 : 1);
   page.family("quorate_backend_ejected", "gauge", "1 if the backend is ejected.");
   for (const BackendSum& one : backends) page.sample(one.labels, one.ejected ? 1 : 0);
+  page.family("quorate_backend_draining", "gauge", "1 if the backend is draining or drained.");
+  for (const BackendSum& one : backends) page.sample(one.labels, one.draining ? 1 : 0);
   render_figures<BackendCounters>(page, kBackendFigures, backends);
   page.family("quorate_backend_latency_seconds", "histogram",
               "Time from a command's arrival to its reply.");
@@ -382,7 +386,7 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
   each("quorate_replication_owned_slots", "gauge", "Slots that this proxy owns.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.owned_slots); });
   each("quorate_replication_unowned_slots", "gauge",
-       "Slots that this proxy should own and does not, or for which the group has no owner.",
+       "Slots that this proxy should own and does not, or for which the cluster has no owner.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.unowned_slots); });
   each("quorate_replication_slots_in_sync", "gauge",
        "Slots of this proxy whose replicas were all in sync at the last sweep.",

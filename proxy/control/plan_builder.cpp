@@ -4,6 +4,7 @@
 
 #include "consensus/base/assert.h"
 #include "proxy/config/address.h"
+#include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"
 
 namespace quorate::control {
@@ -65,9 +66,9 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
   }
   const auto named =
       std::ranges::find(from.backends, agreed.rules.name, &config::BackendSettings::name);
-  const config::BackendSettings& own =
-      named != from.backends.end() ? *named : from.backends.front();
-  backend.database = static_cast<uint16_t>(own.db);
+  const config::BackendSettings* own =
+      named != from.backends.end() ? &*named : config::origin_of(from, agreed.rules.name);
+  backend.database = static_cast<uint16_t>(own != nullptr ? own->db : from.backends.front().db);
   return backend;
 }
 

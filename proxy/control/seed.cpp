@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proxy/config/address.h"
+#include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"
 
 namespace quorate::control {
@@ -44,6 +45,16 @@ void add_prefix_differences(const config::Settings& settings, const config::Pool
 
 }  // namespace
 
+cluster::BackendRules rules_of(const config::BackendSettings& backend) {
+  return {.name = backend.name,
+          .address = backend.address.text(),
+          .zone = backend.zone,
+          .weight = backend.weight,
+          .spare = backend.spare,
+          .shard = backend.shard,
+          .replicate_from = backend.replicate_from ? backend.replicate_from->text() : ""};
+}
+
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster) {
   cluster::DefinePool seed;
@@ -63,14 +74,7 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   rules.detection.count = cluster.probe_failures;
   rules.detection.readmit_count = pool.readmit_after;
   for (const config::BackendSettings& backend : pool.backends) {
-    seed.backends.push_back(
-        {.name = backend.name,
-         .address = backend.address.text(),
-         .zone = backend.zone,
-         .weight = backend.weight,
-         .spare = backend.spare,
-         .shard = backend.shard,
-         .replicate_from = backend.replicate_from ? backend.replicate_from->text() : ""});
+    if (!config::is_expanded(pool, backend)) seed.backends.push_back(rules_of(backend));
   }
   return seed;
 }
@@ -83,7 +87,8 @@ std::vector<std::string> withheld_passwords(const config::Settings& settings,
                                         &config::PoolSettings::name);
     if (pool == settings.pools.end() || backend.state == cluster::BackendState::kRemoved) continue;
     const auto address = config::parse_address(backend.rules.address);
-    if (!address.ok() || !config::login_for(*pool, address.value()).withheld) continue;
+    if (!address.ok()) continue;
+    if (!config::login_for(*pool, address.value(), backend.rules.name).withheld) continue;
     warnings.push_back("pool " + pool->name + ": " + backend.rules.address +
                        " is sent no password: add it to backends or password_hosts in the file of "
                        "each proxy, and reload");
@@ -109,6 +114,7 @@ std::vector<std::string> differences(const config::Settings& settings,
     const cluster::Pool* agreed = map.find_pool(pool.name);
     if (pool.discovery != config::Discovery::kNone && agreed == nullptr)
       continue;  // a pool with discovery does not belong in the map
+    if (pool.resolve == config::Resolve::kAll && agreed == nullptr) continue;  // it waits for DNS
     if (agreed == nullptr) {
       std::string why = wait_for_rules(settings, pool.name, map);
       if (why.empty()) why = "the configuration file has this pool, but the cluster does not";
@@ -149,6 +155,7 @@ std::vector<std::string> differences(const config::Settings& settings,
       if (backend.pool != agreed->serial || backend.state == cluster::BackendState::kRemoved) {
         continue;
       }
+      if (config::origin_of(pool, backend.rules.name) != nullptr) continue;
       if (std::ranges::find(seed.backends, backend.rules.name, &cluster::BackendRules::name) ==
           seed.backends.end()) {
         found.push_back(where + "backend " + backend.rules.name +

@@ -7,7 +7,10 @@
 
 namespace quorate::control {
 
+cluster::BackendRules rules_of(const config::BackendSettings& backend);
+
 /// Returns the pool's seed. The probe rules from `cluster` apply only in a cluster (see health.h).
+/// The seed lacks the entries that stand for the addresses of a DNS name (dns/dns_changes.h).
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster);
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "proxy/config/print.h"
 #include "proxy/control/figures/top_page.h"
 #include "proxy/control/metrics.h"
 #include "proxy/control/seed.h"
@@ -11,6 +12,7 @@
 #include "proxy/member/joining.h"
 #include "proxy/process/account/cluster_time.h"
 #include "proxy/process/pages.h"
+#include "proxy/process/pool_export.h"
 #include "proxy/process/process_usage.h"
 #include "proxy/version.h"
 
@@ -160,7 +162,8 @@ void AdminPages::status(std::function<void(std::string)> answer) {
                         .motions = motions(),
                         .objections = {},
                         .listen = listen_addresses_,
-                        .differences = {}};
+                        .differences = {},
+                        .config_file = from_.accountant.config_file()};
         for (const auto& [serial, backend] : from_.topology.map().backends) {
           page.objections[serial] = from_.admission.objection_to(serial);
         }
@@ -189,6 +192,14 @@ void AdminPages::members(std::function<void(std::string)> answer) {
 std::string AdminPages::timeline(uint64_t since_ms) {
   return timeline_json(from_.accountant.timeline(), since_ms, from_.accountant.now_ms());
 }
+
+std::optional<std::string> AdminPages::agreed_pools(std::string_view pool) {
+  return export_pools(from_.topology.map(), from_.settings, pool);
+}
+
+std::string AdminPages::configuration() { return config::to_toml(from_.settings); }
+
+std::string AdminPages::limits() { return read_limits(); }
 
 std::string AdminPages::history() {
   return from_.figures.recent().history_json(io::monotonic_now(), cluster_time_ms(from_.facts));

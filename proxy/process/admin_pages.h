@@ -64,6 +64,9 @@ class AdminPages final : public admin::Pages {
   std::optional<std::string> where(std::string_view pool, std::string_view key) override;
   std::optional<std::string> shares(std::string_view pool) override;
   std::string timeline(uint64_t since_ms) override;
+  std::optional<std::string> agreed_pools(std::string_view pool) override;
+  std::string configuration() override;
+  std::string limits() override;
 
  private:
   using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;

@@ -10,6 +10,7 @@
 #include "proxy/process/consequences.h"
 #include "proxy/process/operator_plan.h"
 #include "proxy/process/prefix_commands.h"
+#include "proxy/process/ramp_command.h"
 #include "proxy/process/shard_commands.h"
 
 namespace quorate::process {
@@ -41,6 +42,7 @@ class Planner {
     const size_t space = what.find(' ');
     const std::string noun = what.substr(0, space);
     const std::string verb = space == std::string::npos ? "" : what.substr(space + 1);
+    if (what == "backend ramp") return plan_ramp_step(request_, map_);
     if (noun == "backend") {
       if (auto planned = plan_shard_command(verb, request_, map_)) return std::move(*planned);
     }

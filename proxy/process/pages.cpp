@@ -7,6 +7,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/control/account/backend_book.h"
 #include "proxy/control/metrics.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
@@ -89,6 +90,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
     json["weight"] = backend.rules.weight;
     if (!backend.rules.zone.empty()) json["zone"] = backend.rules.zone;
     if (backend.rules.spare) json["spare"] = true;
+    if (control::is_drained(page.map, backend)) json["drained"] = true;
     if (backend.by_operator) json["by_operator"] = true;
     if (const auto motion = page.motions.find(backend.pool); motion != page.motions.end()) {
       json["admitted"] = static_cast<bool>(backend.incarnation);
@@ -176,19 +178,26 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
   return json;
 }
 
-/// Returns the rules that `quorate pool set` changes. The voters' probe rules are left out for a
-/// proxy without a cluster.
 Json prefix_json(const cluster::PrefixRule& rule) {
   if (!rule.pool.empty()) return {{"prefix", rule.prefix}, {"pool", rule.pool}};
   return {{"prefix", rule.prefix}, {"consistency", to_string(rule.consistency)}};
 }
 
-Json rules_json(const cluster::PoolRules& rules, bool alone) {
+/// Returns the rules that `quorate pool set` changes. A proxy without a cluster takes the rules of
+/// its probes from its file.
+Json rules_json(const cluster::PoolRules& rules, const config::Settings& settings) {
   Json json = {{"consistency", to_string(rules.consistency)},
                {"replicas", rules.replicas},
                {"on_eject", to_string(rules.on_eject)},
                {"min_up", rules.min_up}};
-  if (alone) return json;
+  const auto own = std::ranges::find(settings.pools, rules.name, &config::PoolSettings::name);
+  if (!settings.cluster.grouped() && own != settings.pools.end()) {
+    json["probe_interval_ms"] = own->probe_interval / std::chrono::milliseconds(1);
+    json["probe_timeout_ms"] = own->probe_timeout / std::chrono::milliseconds(1);
+    json["probe_failures"] = own->eject_after;
+    json["readmit_after"] = own->readmit_after;
+    return json;
+  }
   json["probe_interval_ms"] = rules.detection.interval_ms;
   json["probe_timeout_ms"] = rules.detection.deadline_ms;
   json["probe_failures"] = rules.detection.count;
@@ -222,7 +231,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   json["figures"] = control::json_of(page.recent.of_pool(pool.name));
   for (const relay::PrefixPlan& rule : pool.prefixes) json["prefixes"].push_back(prefix_json(rule));
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
-    json["rules"] = rules_json(agreed->rules, page.standing.role == "alone");
+    json["rules"] = rules_json(agreed->rules, page.settings);
     if (page.motions.contains(agreed->serial)) {
       json["replication"] = replication_json(page, *agreed, pool.id);
     }
@@ -261,6 +270,7 @@ std::string StatusPage::json() const {
   body["account"] = account.json();
   body["version"] = facts.version;
   body["pid"] = facts.process_id;
+  body["config_file"] = config_file;
   body["workers"] = facts.workers;
   body["uptime_seconds"] = (io::wall_now() - facts.started).count() / 1'000'000;
   body["phase"] = phase;

@@ -41,6 +41,7 @@ struct StatusPage {
   std::map<cluster::BackendSerial, std::string> objections;    ///< reasons against admission
   std::map<cluster::PoolId, std::vector<std::string>> listen;
   std::vector<std::string> differences;  ///< differences between the file and the map
+  std::string config_file;
 
   std::string json() const;
 };

@@ -71,7 +71,7 @@ uint64_t max_memory_of(const config::Settings& settings) {
 void check_descriptor_limit(const config::Settings& settings, uint32_t workers) {
   const uint64_t limit = raise_descriptor_limit();
   const control::DescriptorNeed need = control::descriptors_needed(settings, workers);
-  if (need.all() <= limit) return;
+  if (need.expected <= limit) return;
   io::log_warn("fewer file descriptors than max_clients and pinned_connections need",
                {{"limit", limit},
                 {"needed", need.all()},
@@ -86,6 +86,7 @@ std::vector<cluster::DefinePool> pool_seeds(const config::Settings& settings) {
   std::vector<cluster::DefinePool> seeds;
   for (const config::PoolSettings& pool : settings.pools) {
     if (pool.discovery != config::Discovery::kNone) continue;  // each proxy runs its own discovery
+    if (pool.resolve == config::Resolve::kAll) continue;       // the Resolver defines it
     seeds.push_back(control::seed_of(pool, settings.cluster));
   }
   return seeds;
@@ -124,8 +125,8 @@ void warn_of_passwords(OperatorCommand& command, const config::Settings& setting
 Process::Process(RunOptions options)
     : options_(std::move(options)),
       discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
-      accountant_({settings_, options_.config_file, facts_, topology_, discoverer_, upkeep_,
-                   faults_.active(), timeline_},
+      accountant_({settings_, options_.config_file, facts_, topology_, discoverer_, resolver_,
+                   upkeep_, faults_.active(), timeline_},
                   [this](cluster::PoolSerial pool, uint64_t number) {
                     return shard_watch_.losses().lost_keys(pool, number);
                   }),
@@ -512,6 +513,7 @@ void Process::on_tick() {
     shard_watch_.on_tick(*membership_, accountant_.backends(), accountant_.has_caught_up());
   }
   following_->on_tick();
+  if (phase_ == Phase::kServing) resolver_.on_tick(*membership_, io::monotonic_now());
   service_.on_tick(io::monotonic_now(), workers_, accountant_);
   if (phase_ == Phase::kServing) cache_following_.step(*membership_);
 }
@@ -575,6 +577,9 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
       parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));
   if (!parsed.ok()) return answer(409, outcome_json({}, "invalid", parsed.error()));
   OperatorCommand& command = parsed.value();
+  if (const std::string why = resolver_.objection_to(command); !why.empty()) {
+    return answer(409, outcome_json({}, "invalid", why));
+  }
   warn_of_passwords(command, settings_, topology_.map());
   operator_steps_->carry_out(std::move(command), std::move(answer));
 }
@@ -693,6 +698,7 @@ void Process::stop(std::string_view why) {
   if (following_) following_->close();
   cache_following_.close();
   discoverer_.close();
+  resolver_.close();
   faults_.close();
   if (drill_office_) drill_office_->close();
   if (admin_) admin_->close();

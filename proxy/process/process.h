@@ -32,6 +32,7 @@
 #include "proxy/process/admin_pages.h"
 #include "proxy/process/desk/drill_desk.h"
 #include "proxy/process/discoverer.h"
+#include "proxy/process/dns/resolver.h"
 #include "proxy/process/drills/fault_keeper.h"
 #include "proxy/process/drills/imitations.h"
 #include "proxy/process/evidence.h"
@@ -144,6 +145,7 @@ class Process final : private admin::Commands {
   // These parts are constructed before loop_ is initialized and before settings_ is loaded.
   FaultKeeper faults_{&loop_, settings_, facts_};
   Discoverer discoverer_;
+  Resolver resolver_{&loop_, settings_, topology_};
   Accountant accountant_;
   Evidence evidence_;
   ReplicaUpkeep upkeep_;

@@ -51,6 +51,21 @@ control::Machine read_machine() {
   return machine;
 }
 
+std::string read_limits() {
+  const control::Machine machine = read_machine();
+  std::string all = "usable cores: " + std::to_string(machine.cores) +
+                    "\nusable memory: " + std::to_string(machine.memory) + " bytes\n";
+  for (const char* path :
+       {"/proc/version", "/proc/self/limits", "/proc/self/status", "/proc/loadavg", "/proc/meminfo",
+        "/proc/net/sockstat", "/proc/sys/net/core/somaxconn",
+        "/proc/sys/net/ipv4/ip_local_port_range", "/sys/fs/cgroup/cpu.stat"}) {
+    std::ostringstream text;
+    text << std::ifstream(path).rdbuf();
+    all.append("\n# ").append(path).append("\n").append(text ? text.str() : "not readable\n");
+  }
+  return all;
+}
+
 uint64_t raise_descriptor_limit() {
   rlimit limit{};
   ::getrlimit(RLIMIT_NOFILE, &limit);

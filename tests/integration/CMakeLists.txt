@@ -28,6 +28,12 @@ set_target_properties(wrong_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BI
   COMPILE_OPTIONS "" LINK_OPTIONS "")
 add_dependencies(quorate wrong_clock)
 
+# dns_test.py preloads this library into proxies.
+add_library(fake_dns MODULE fake_dns.cpp)
+set_target_properties(fake_dns PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
+  COMPILE_OPTIONS "" LINK_OPTIONS "")
+add_dependencies(quorate fake_dns)
+
 # newer_servers_test.py finds this module beside quorate and loads it into servers.
 add_library(probe_module MODULE probe_module.cpp)
 set_target_properties(probe_module PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}

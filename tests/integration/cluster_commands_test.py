@@ -65,7 +65,7 @@ class Commands(ClusterTest):
 
     def test_a_backend_is_added_drained_and_removed_through_an_observer(self):
         new = self.redis()
-        self.ok(self.observer.cli("backend", "add", new.address))
+        self.ok(self.observer.cli("backend", "add", "--yes", new.address))
         self.wait_for_state(new.address, "up")  # needs a health check by a majority
         client = Resp(self.voters[1].proxy.address())
         for i in range(100):

@@ -242,7 +242,7 @@ class Observers(ClusterTest):
         status, text = observer.get("/readyz?verbose")
         self.assertEqual(status, 200)
         self.assertIn("[!]cluster", text)
-        self.assertEqual(observer.proxy.metric("quorate_group_in_touch"), 0)
+        self.assertEqual(observer.proxy.metric("quorate_cluster_in_touch"), 0)
         leader, term, _, trails_by = \
             observer.cli("status").stdout.split("\n\n")[1].splitlines()[1].split()[3:7]
         self.assertEqual([leader, term, trails_by], ["-"] * 3)
@@ -279,7 +279,7 @@ class Observers(ClusterTest):
             status, text = one.get("/readyz?verbose")
             self.assertEqual(status, 200)
             self.assertIn("cut off; serving with the last agreed map", text)
-            self.assertEqual(one.proxy.metric("quorate_group_in_touch"), 0)
+            self.assertEqual(one.proxy.metric("quorate_cluster_in_touch"), 0)
         # When the quorum is back, the members continue from their epoch. No epoch decreases.
         epochs = []
         members[1].start()
@@ -351,7 +351,7 @@ class Alone(harness.Test):
             done = harness.run(harness.QUORATE, *words, "--admin", proxy.admin, env=self.env)
             self.assertEqual(done.returncode, 0, done.stderr)
             return done.stdout
-        cli("backend", "add", servers[2].address)
+        cli("backend", "add", "--yes", servers[2].address)
         wait_until(lambda: proxy.backend_state(servers[2].address) == "up", "it to join the ring")
         for words in (["member", "add", "x", "127.0.0.1:1"], ["pool", "set", "--min-up", "2", "--yes"]):
             refused = harness.run(harness.QUORATE, *words, "--admin", proxy.admin, env=self.env)

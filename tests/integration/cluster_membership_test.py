@@ -71,7 +71,7 @@ class Founding(ClusterTest):
         status, text = alone.get("/readyz?verbose")
         self.assertEqual(status, 200)
         self.assertIn("cut off; serving with the last agreed map", text)
-        self.assertEqual(alone.proxy.metric("quorate_group_in_touch"), 0)
+        self.assertEqual(alone.proxy.metric("quorate_cluster_in_touch"), 0)
         # Two members restore the quorum.
         members[1].start()
         self.leader(members)
@@ -244,7 +244,7 @@ class Replacing(ClusterTest):
         for one in members[1:]:
             one.lose_disk()
         planned = run(harness.QUORATE, "member", "recover", "--config", survivor.config)
-        self.assertEqual(planned.returncode, 2)
+        self.assertEqual(planned.returncode, 0)
         self.assertIn("may lose", planned.stdout)
         self.assertEqual(planned.stdout.count("remove "), 2)
         done = run(harness.QUORATE, "member", "recover", "--force", "--config", survivor.config)

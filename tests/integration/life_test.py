@@ -314,7 +314,7 @@ class Reload(Life):
         proxy, _ = self.redis_pool(1)
         elsewhere = dict(self.env, XDG_RUNTIME_DIR=self.path("elsewhere"))
         done = run(QUORATE, "reload", "--admin", proxy.admin, env=elsewhere)
-        self.assertEqual(done.returncode, 4)
+        self.assertEqual(done.returncode, 1)
 
     def test_backends_come_and_go_under_load_and_nobody_gets_an_error(self):
         servers = [self.redis() for _ in range(4)]

@@ -138,7 +138,7 @@ class Moves(MovesTest):
         record = self.record(members)
         new = self.redis()
         states = set()
-        self.ok(members[1].cli("backend", "add", new.address, "--no-wait"))
+        self.ok(members[1].cli("backend", "add", "--yes", new.address, "--no-wait"))
 
         def ready():
             replication, backends = self.replication(members[0])
@@ -331,7 +331,7 @@ class Moves(MovesTest):
         members, servers = self.quorum(backends=4)
         record = self.record(members)
         new = self.redis()
-        self.ok(members[0].cli("backend", "add", new.address, "--no-wait"))
+        self.ok(members[0].cli("backend", "add", "--yes", new.address, "--no-wait"))
         leader = self.leader(members)
         wait_until(lambda: self.replication(leader)[0]["slots"]["moving"] > 0, "slots to move")
         leader.kill()
@@ -354,7 +354,7 @@ class Links3(MovesTest):
         wait_until(lambda: all(self.serves(one) for one in members), "the pool to serve", 30)
         record = self.record(members)
         new = self.redis()
-        self.ok(members[0].cli("backend", "add", new.address, "--no-wait"))
+        self.ok(members[0].cli("backend", "add", "--yes", new.address, "--no-wait"))
         for number in range(effort(3)):
             links.isolate("abc"[number % 3], [one for one in "abc" if one != "abc"[number % 3]])
             self.go_on(record, 1.5)

@@ -161,7 +161,7 @@ class FailedCopies(VersionsTest):
         members, _ = self.quorum(proxies="a")
         self.write(members[0], *[("SET", f"key {i}", "x" * 50_000) for i in range(200)])
         small = self.redis("--maxmemory", "4mb")
-        self.ok(members[0].cli("backend", "add", small.address, "--no-wait"))
+        self.ok(members[0].cli("backend", "add", "--yes", small.address, "--no-wait"))
         self.expect_refusal(small, members, "OOM")
         self.ok(members[0].cli("backend", "remove", small.address, "--yes"))
         self.wait_until_settled(members)

@@ -123,7 +123,7 @@ class Rules(QuorumTest):
         self.restart(c, None)
         wait_until(lambda: self.leader(members).standing().get("rules_wait_for") ==
                    [f"observer o (release {release} with rules 1)"], "only the observer to be old")
-        wait_until(lambda: self.leader(members).proxy.metric("quorate_group_rules_held") == 1, "the metric")
+        wait_until(lambda: self.leader(members).proxy.metric("quorate_cluster_rules_held") == 1, "the metric")
         wait_until(lambda: {name: (row["release"], row["known_rules"])
                             for name, row in b.members().items()} ==
                    {**dict.fromkeys("abc", (release, newest)), "o": (release, 1)}, "the releases")
@@ -134,7 +134,7 @@ class Rules(QuorumTest):
         self.assertIn("cut off: observer o", self.ok(a.cli("member", "raise-rules", "--dry-run")))
         self.ok(a.cli("member", "raise-rules", "--yes"))
         for member in members:
-            wait_until(lambda member=member: member.proxy.metric("quorate_group_rules_version") ==
+            wait_until(lambda member=member: member.proxy.metric("quorate_cluster_rules_version") ==
                        newest, "the newest rules")
         self.wait_until_too_old(observer)
         with Resp(observer.proxy.address()) as client:

@@ -60,7 +60,7 @@ class Operating(ShardsTest):
             self.assertIn("2 of 2 shards have one server", plan)
             self.set_consistency(a, "async")
             for primary, follower in shards:
-                self.ok(a.cli("backend", "add", follower.address, "--shard", primary.address))
+                self.ok(a.cli("backend", "add", "--yes", follower.address, "--shard", primary.address))
             self.set_consistency(a, "all")
             self.wait_for_copies(a, shards)
             self.ok(a.cli("backend", "drain", shards[0][0].address, "--yes"))
@@ -98,7 +98,7 @@ class Operating(ShardsTest):
     def test_a_pool_with_keys_gets_or_loses_a_shard_only_with_consent(self):
         first, second, third = self.shard_servers(3)
         a, = self.found_with_shards([first], "async")
-        self.ok(a.cli("backend", "add", *(server.address for server in second)))
+        self.ok(a.cli("backend", "add", "--yes", *(server.address for server in second)))
         self.wait_for_copies(a, [first, second])
         self.fill(a)
 

@@ -37,6 +37,7 @@ std::string state_cell(const BackendRow& row) {
   if (state == "up" && !backend.value("in_use", true)) {
     state = backend.value("connected", true) ? "connected" : "failing";
   }
+  if (backend.value("drained", false)) state = "drained (safe to stop)";
   if (backend.value("spare", false)) state += " (spare)";
   if (backend.contains("damage")) state += " (damaged)";
   if (backend.contains("stands_in_for")) state += " for " + at(backend, "stands_in_for");

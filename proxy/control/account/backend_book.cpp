@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/cluster_change.h"
 #include "proxy/control/account/wording.h"
 #include "proxy/replicate/copy_problems.h"
 
@@ -101,6 +102,12 @@ void add_line(News& news, const BackendSight& sight, std::string_view event, uin
 }
 
 }  // namespace
+
+bool is_drained(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  return backend.state == cluster::BackendState::kDraining &&
+         duty_of(map, backend) == Duty::kRests &&
+         !cluster::objection_to(map, cluster::RemoveBackend{backend.serial});
+}
 
 bool is_about_login(std::string_view failure) { return failure.starts_with(kLoginRefused); }
 

@@ -73,6 +73,9 @@ struct Check {
   std::string_view run_id{};  ///< empty if unknown
 };
 
+/// Returns true if the backend was drained, and its pool needs it no more.
+bool is_drained(const cluster::ClusterMap& map, const cluster::Backend& backend);
+
 class BackendBook {
  public:
   /// Adopts a new plan. Without `is_news` the plan is history, and tells no story.

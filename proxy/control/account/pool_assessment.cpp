@@ -55,6 +55,18 @@ void PoolAssessment::run() {
 
 /// Returns false if this proxy knows no server of the pool.
 bool PoolAssessment::is_served() {
+  if (const auto dns = situation_.dns_problems.find(pool_.name);
+      dns != situation_.dns_problems.end()) {
+    const bool serves = !backends_.empty();
+    Incident& incident =
+        add(IncidentKind::kDiscovery, serves ? Severity::kDegraded : Severity::kDown,
+            serves ? "keeps its backends, and does not follow DNS" : refusal_text(kAllKeys), Ids())
+            .incident;
+    incident.why = dns->second;
+    incident.advice = "mend the DNS records; to test them";
+    incident.command = "quorate check --online " + situation_.config_file;
+    return serves;
+  }
   const auto problem = situation_.pool_problems.find(pool_.name);
   if (problem == situation_.pool_problems.end()) return true;
   const bool has_servers = !backends_.empty();

@@ -40,6 +40,7 @@ struct Situation {
   ClusterSight cluster{};
   /// By pool: why the map does not have the pool, or why its discovery fails.
   std::map<std::string, std::string> pool_problems{};
+  std::map<std::string, std::string> dns_problems{};  ///< by pool: why it does not follow DNS
   Imitated imitated{};
   std::string config_file{};
   std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"

@@ -218,6 +218,8 @@ std::string Accountant::problem_of(const relay::PoolPlan& pool,
     return agreed->rules.protocol == pool.protocol ? ""
                                                    : "the cluster has it with another protocol";
   }
+  const auto& dns_problems = from_.resolver.problems();
+  if (dns_problems.contains(pool.name)) return dns_problems.at(pool.name);
   if (!standing.in_touch) {
     return standing.outdated.empty() ? "not served until the cluster is reachable"
                                      : "not served, because this proxy is too old";
@@ -236,6 +238,7 @@ const control::Account& Accountant::fresh_account() {
                                .workers = workers_,
                                .failures = failures_,
                                .cluster = cluster_sight(standing),
+                               .dns_problems = from_.resolver.problems(),
                                .imitated = imitated_,
                                .config_file = config_file_,
                                .admin_option = admin_option_,

@@ -20,6 +20,7 @@
 #include "proxy/control/account/timeline.h"
 #include "proxy/drill/faults/active_faults.h"
 #include "proxy/process/discoverer.h"
+#include "proxy/process/dns/resolver.h"
 #include "proxy/process/prober.h"
 #include "proxy/process/replica_upkeep.h"
 #include "proxy/process/topology.h"
@@ -36,6 +37,7 @@ class Accountant {
     const relay::ProcessFacts& facts;
     const Topology& topology;
     const Discoverer& discoverer;
+    const Resolver& resolver;
     ReplicaUpkeep& upkeep;
     const drill::ActiveFaults& faults;
     control::Timeline& timeline;
@@ -51,6 +53,9 @@ class Accountant {
   void on_group_events(const std::vector<group::Event>& events);
   /// Call it after each map, and after each plan that the workers have got.
   void on_topology();
+
+  /// Returns the absolute path of the configuration file.
+  const std::string& config_file() const { return config_file_; }
   void on_probe(const ProbeResult& result);
   void on_no_connection(cluster::BackendId backend, std::string_view refusal);
   void on_reports(const std::vector<control::WorkerReport>& reports);

@@ -187,6 +187,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
     pool.sentinel_name.clear();
   }
 
+  if (pool.versioned() || pool.discovery != Discovery::kNone) pool.resolve = Resolve::kOne;
   pool.points = std::min(pool.points, 1000u);
   const auto regular = std::ranges::count(pool.backends, false, &BackendSettings::spare);
   pool.min_up = std::min(pool.min_up, static_cast<uint32_t>(regular));

@@ -27,6 +27,12 @@ TEST_CASE("pinned connections need descriptors, too, one for each client at most
   CHECK(many.others == few.others);
 }
 
+TEST_CASE("the defaults fit into 4,096 descriptors, and limits that the file sets count in full") {
+  CHECK(need_of("redis", "", 8).expected < 4096);
+  const auto set = need_of("redis", "max_clients = 20000\npinned_connections = 100\n", 4);
+  CHECK(set.expected == set.all());
+}
+
 TEST_CASE("memcached's clients are lent nothing") {
   const auto need = need_of("memcached", "max_clients = 500\n", 2);
   CHECK(need.clients == 500);

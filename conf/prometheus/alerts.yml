@@ -1,0 +1,169 @@
+# Alert rules for Prometheus. conf/runbook/README.md says how to use them.
+# The label `job` tells clusters apart, so give each cluster its own job, with "quorate" in its name.
+groups:
+  - name: quorate
+    rules:
+      # A backend with less than one request a second has no meaningful p99.
+      - record: backend:quorate_backend_latency_seconds:p99_5m
+        expr: |
+          histogram_quantile(0.99, sum by (job, pool, backend, le) (rate(quorate_backend_latency_seconds_bucket[5m])))
+            and sum by (job, pool, backend) (rate(quorate_backend_latency_seconds_bucket{le="+Inf"}[5m])) >= 1
+
+      - alert: QuoratePoolDown
+        expr: count by (job, pool) (quorate_pool_down == 1)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} refuses some or all commands (proxies that see it: {{ $value }})'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuoratePoolDown.md
+
+      - alert: QuorateCommandsFail
+        expr: |
+          sum by (job, pool) (rate(quorate_commands_failed_total{kind!~"client_.*"}[2m]))
+            / sum by (job, pool) (rate(quorate_commands_total[2m])) > 0.01
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the commands of pool {{ $labels.pool }} fail'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateCommandsFail.md
+
+      - alert: QuorateNoQuorum
+        expr: count by (job) (quorate_cluster_incidents{kind="no_quorum"} > 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'No leader answers, so nothing fails over (proxies that see it: {{ $value }})'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateNoQuorum.md
+
+      - alert: QuorateProxyDown
+        expr: up{job=~".*quorate.*"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Proxy {{ $labels.instance }} does not answer Prometheus'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateProxyDown.md
+
+      - alert: QuorateDataDamaged
+        expr: count by (job, pool, backend) (quorate_backend_damaged == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} has damaged data'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateDataDamaged.md
+
+      - alert: QuorateWritesLost
+        expr: |
+          max by (job, pool) (quorate_lost_writes_total + quorate_lost_writes_estimated)
+            - max by (job, pool) (quorate_lost_writes_total offset 15m + quorate_lost_writes_estimated offset 15m) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'A failover in pool {{ $labels.pool }} has lost about {{ $value }} writes'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateWritesLost.md
+
+      - alert: QuorateBackendDown
+        expr: count by (job, pool, backend) (quorate_backend_up == 0 unless quorate_backend_draining == 1)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} is out (proxies that see it: {{ $value }})'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateBackendDown.md
+
+      - alert: QuorateBackendErrorReplies
+        expr: |
+          sum by (job, pool, backend, code) (rate(quorate_backend_error_replies_total{code=~"OOM|READONLY|LOADING|MISCONF|BUSY|MASTERDOWN|NOREPLICAS|CLUSTERDOWN|SERVER_ERROR"}[2m]))
+            / ignoring (code) group_left sum by (job, pool, backend) (rate(quorate_backend_requests_total[2m])) > 0.01
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} answers {{ $value | humanizePercentage }} of its requests with {{ $labels.code }}'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateBackendErrorReplies.md
+
+      - alert: QuorateBackendSlow
+        expr: |
+          backend:quorate_backend_latency_seconds:p99_5m > 0.05
+            and backend:quorate_backend_latency_seconds:p99_5m
+            > on (job, pool) group_left 10 * min by (job, pool) (backend:quorate_backend_latency_seconds:p99_5m)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} has a p99 of {{ $value | humanizeDuration }}, ten times that of a neighbour'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateBackendSlow.md
+
+      - alert: QuorateCopiesMissing
+        expr: count by (job, pool) (quorate_pool_incident{kind=~"one_copy|fewer_copies"} > 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} has lacked copies for 10 minutes'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateCopiesMissing.md
+
+      - alert: QuorateFollowerLags
+        expr: max by (job, pool, backend) (quorate_follower_lag_seconds) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Follower {{ $labels.backend }} of pool {{ $labels.pool }} is {{ $value | humanizeDuration }} behind its primary'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateFollowerLags.md
+
+      - alert: QuorateDiscoveryFails
+        expr: count by (job, pool) (quorate_pool_incident{kind="discovery"} > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} cannot learn its servers from Sentinel, Redis Cluster or DNS'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateDiscoveryFails.md
+
+      - alert: QuorateMemberDown
+        expr: max by (job) (quorate_cluster_incidents{kind="member_down"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The leader does not hear all members (missing: {{ $value }})'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateMemberDown.md
+
+      - alert: QuorateMemberUnfit
+        expr: quorate_cluster_incidents{kind=~"outdated|stopped|removed"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Proxy {{ $labels.instance }} no longer follows its cluster: {{ $labels.kind }}'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateMemberUnfit.md
+
+      - alert: QuorateLeaderUnstable
+        expr: max by (job) (quorate_raft_term) - max by (job) (quorate_raft_term offset 15m) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: 'The cluster has had {{ $value }} elections in 15 minutes'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateLeaderUnstable.md
+
+      - alert: QuorateClientsRefused
+        expr: |
+          sum by (job, pool) (increase(quorate_clients_refused_total[5m]))
+            + sum by (job, pool) (increase(quorate_client_limits_reached_total[5m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'Clients of pool {{ $labels.pool }} are refused or closed at a limit'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateClientsRefused.md
+
+      - alert: QuorateMemoryHigh
+        expr: process_resident_memory_bytes / quorate_memory_limit_bytes > 0.7
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Proxy {{ $labels.instance }} uses {{ $value | humanizePercentage }} of max_memory'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateMemoryHigh.md
+
+      - alert: QuorateDescriptorsLow
+        expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) quorate_build_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Proxy {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateDescriptorsLow.md
+
+      - alert: QuorateDrillRuns
+        expr: max by (job) (quorate_drill_active) == 1
+        labels: {severity: info}
+        annotations:
+          summary: 'A drill runs, so other alerts may come from imitated failures'
+          runbook_url: file:///usr/share/doc/quorate/runbook/QuorateDrillRuns.md

@@ -1,0 +1,136 @@
+#include "proxy/cli/debug/debug_zip_command.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <ctime>
+#include <functional>
+#include <future>
+#include <ostream>
+#include <sstream>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "consensus/base/result.h"
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/debug/zip_file.h"
+#include "proxy/config/load.h"
+#include "proxy/config/print.h"
+#include "proxy/exit_code.h"
+#include "proxy/version.h"
+
+namespace quorate::cli {
+
+namespace {
+
+using DebugText = base::Result<std::string, std::string>;
+
+struct DebugPart {
+  const char* name;
+  const char* path;
+  const char* content;
+  /// Without the token no route names a key, so only the routes that need the token get it.
+  bool needs_token = false;
+};
+
+constexpr DebugPart kDebugParts[] = {
+    {"readyz.txt", "/readyz?verbose", "what is wrong, in words; read this first"},
+    {"status.json", "/api/v1/status", "incidents, pools, backends, versions of proxy and servers"},
+    {"members.json", "/api/v1/members", "the members and their releases, as the leader sees them"},
+    {"timeline.json", "/api/v1/timeline", "what has happened, in order"},
+    {"top.json", "/api/v1/top", "rates, errors and latency by backend and command"},
+    {"history.json", "/api/v1/history", "requests, errors and p99 of the last ten minutes"},
+    {"metrics.txt", "/metrics", "all metrics"},
+    {"ring.json", "/api/v1/ring", "the placement of each pool"},
+    {"pools.toml", "/api/v1/export", "the agreed pools"},
+    {"config.toml", "/api/v1/config", "the running configuration", true},
+    {"limits.txt", "/api/v1/limits", "limits and load of the process and its machine", true},
+};
+
+/// Applications choose their own names, and may put anything into them.
+void leave_clients_out(nlohmann::ordered_json& status) {
+  const nlohmann::ordered_json::json_pointer clients("/memory/largest_clients");
+  if (!status.contains(clients)) return;
+  for (auto& client : status[clients]) {
+    for (const char* key : {"address", "name", "user"}) client.erase(key);
+  }
+}
+
+DebugText fetch_debug_part(const DebugZipOptions& options, const DebugPart& part) {
+  std::ostringstream printed;
+  AdminAnswer answer =
+      part.needs_token ? admin_get_with_token(options.admin, part.path, printed, options.timeout)
+                       : admin_get(options.admin, part.path, printed, options.timeout);
+  if (answer.exit_code != kExitOk) {
+    const std::string line = printed.str();
+    const size_t begin = line.find(' ') + 1;  // after the program's name
+    return base::Failure{line.substr(begin, line.find('\n') - begin)};
+  }
+  const bool is_not_ready = answer.status == 503;
+  if (answer.status != 200 && !is_not_ready) {
+    return base::Failure{fmt::format("the proxy answered {}", answer.status)};
+  }
+  if (!answer.body.is_object()) return std::move(answer.text);
+  leave_clients_out(answer.body);
+  return answer.body.dump(1) + "\n";
+}
+
+/// Returns the file's settings, or only the places of its errors, whose texts may quote a secret.
+std::string settings_in_file(const std::string& file) {
+  const auto loaded = config::load_file(file, config::process_environment());
+  if (loaded.ok()) return config::to_toml(loaded.value().settings);
+  std::string text;
+  for (const config::Diagnostic& one : loaded.error()) {
+    if (one.severity != config::Severity::kError) continue;
+    text += one.line == 0 ? "# " + one.message + "\n"
+                          : fmt::format("# an error in line {}\n", one.line);
+  }
+  return text;
+}
+
+}  // namespace
+
+int run_debug_zip(const DebugZipOptions& options, std::ostream& out, std::ostream& err) {
+  const std::tm now = fmt::gmtime(std::time(nullptr));
+  const std::string folder = fmt::format("quorate-debug-{:%Y%m%dT%H%M%SZ}", now);
+  // The parts are asked for together, so that a frozen proxy costs one timeout.
+  std::vector<std::future<DebugText>> asked;
+  for (const DebugPart& part : kDebugParts) {
+    asked.push_back(
+        std::async(std::launch::async, fetch_debug_part, std::cref(options), std::cref(part)));
+  }
+  std::string index = fmt::format(
+      "The proxy at {} on {:%Y-%m-%d %H:%M:%S} UTC, collected by quorate {}.\n"
+      "Secrets, keys, values, the names of clients and the log are left out.\n\n",
+      options.admin, now, kVersion);
+  std::vector<ZipEntry> entries;
+  size_t missing = 0;
+  for (size_t i = 0; i < asked.size(); ++i) {
+    const DebugPart& part = kDebugParts[i];
+    DebugText text = asked[i].get();
+    if (text.ok()) {
+      index += fmt::format("{:17} {}\n", part.name, part.content);
+      entries.push_back({folder + "/" + part.name, std::move(text).value()});
+      continue;
+    }
+    ++missing;
+    index += fmt::format("{:17} MISSING: {}\n", part.name, text.error());
+    err << "warning: no " << part.name << ": " << text.error() << "\n";
+    if (std::string_view(part.name) != "config.toml") continue;
+    index += fmt::format("{:17} the settings in {} on this host\n", "config-file.toml",
+                         options.config_file);
+    entries.push_back({folder + "/config-file.toml", settings_in_file(options.config_file)});
+  }
+  entries.insert(entries.begin(), {folder + "/README.txt", std::move(index)});
+  const std::string file = options.file.empty() ? folder + ".zip" : options.file;
+  if (const std::string why = write_zip(file, entries); !why.empty()) {
+    err << "quorate: cannot write " << file << ": " << why << "\n";
+    return kExitFailed;
+  }
+  out << file << "\n";
+  err << "collected " << asked.size() - missing << " of " << asked.size() << " parts\n";
+  return missing == 0 ? kExitOk : kExitFailed;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,299 @@
+# Unit tests of the alert rules, for `promtool test rules`. Each test has a time at which its alert is silent, a time at
+# which it fires, and mostly a series that must not make it fire.
+rule_files: [../../conf/prometheus/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_pool_down{job="quorate",instance="a:9180",pool="p"}', values: 0 1x9}
+      - {series: 'quorate_pool_down{job="quorate",instance="b:9180",pool="p"}', values: 0 1x9}
+      - {series: 'quorate_pool_down{job="quorate",instance="a:9180",pool="q"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: QuoratePoolDown, eval_time: 1m, exp_alerts: []}
+      - alertname: QuoratePoolDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Pool p refuses some or all commands (proxies that see it: 2)'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuoratePoolDown.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_commands_total{job="quorate",instance="a:9180",pool="p"}', values: 0+1000x10}
+      - {series: 'quorate_commands_failed_total{job="quorate",instance="a:9180",pool="p",kind="timeout"}', values: 0+20x10}
+      - {series: 'quorate_commands_total{job="quorate",instance="a:9180",pool="q"}', values: 0+1000x10}
+      - {series: 'quorate_commands_failed_total{job="quorate",instance="a:9180",pool="q",kind="timeout"}', values: 0+5x10}
+      - {series: 'quorate_commands_failed_total{job="quorate",instance="a:9180",pool="q",kind="client_wrongtype"}', values: 0+500x10}
+    alert_rule_test:
+      - {alertname: QuorateCommandsFail, eval_time: 2m, exp_alerts: []}
+      - alertname: QuorateCommandsFail
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: '2% of the commands of pool p fail'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateCommandsFail.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="no_quorum"}', values: 0 1x9}
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="no_quorum"}', values: 0x10}
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="member_down"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: QuorateNoQuorum, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateNoQuorum
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate"}
+            exp_annotations:
+              summary: 'No leader answers, so nothing fails over (proxies that see it: 1)'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateNoQuorum.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a:9180"}', values: 1 0x9}
+      - {series: 'up{job="quorate",instance="b:9180"}', values: 1x10}
+      - {series: 'up{job="node",instance="a:9100"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: QuorateProxyDown, eval_time: 2m, exp_alerts: []}
+      - alertname: QuorateProxyDown
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", instance: "a:9180"}
+            exp_annotations:
+              summary: 'Proxy a:9180 does not answer Prometheus'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateProxyDown.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_backend_damaged{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 0 1x9}
+      - {series: 'quorate_backend_damaged{job="quorate",instance="a:9180",pool="p",backend="r2:6379"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: QuorateDataDamaged, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateDataDamaged
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", pool: "p", backend: "r1:6379"}
+            exp_annotations:
+              summary: 'Backend r1:6379 of pool p has damaged data'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateDataDamaged.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_lost_writes_total{job="quorate",instance="a:9180",pool="p"}', values: 5x40}
+      - {series: 'quorate_lost_writes_estimated{job="quorate",instance="a:9180",pool="p"}', values: 0x19 7x20}
+      - {series: 'quorate_lost_writes_total{job="quorate",instance="a:9180",pool="q"}', values: 9x40}
+      - {series: 'quorate_lost_writes_estimated{job="quorate",instance="a:9180",pool="q"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: QuorateWritesLost, eval_time: 38m, exp_alerts: []}
+      - alertname: QuorateWritesLost
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'A failover in pool p has lost about 7 writes'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateWritesLost.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_backend_up{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 1 0x9}
+      - {series: 'quorate_backend_draining{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 0x10}
+      - {series: 'quorate_backend_up{job="quorate",instance="a:9180",pool="p",backend="r2:6379"}', values: 0x10}
+      - {series: 'quorate_backend_draining{job="quorate",instance="a:9180",pool="p",backend="r2:6379"}', values: 1x10}
+      - {series: 'quorate_backend_up{job="quorate",instance="a:9180",pool="p",backend="r3:6379"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: QuorateBackendDown, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateBackendDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379"}
+            exp_annotations:
+              summary: 'Backend r1:6379 of pool p is out (proxies that see it: 1)'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateBackendDown.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_backend_requests_total{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 0+1000x10}
+      - {series: 'quorate_backend_error_replies_total{job="quorate",instance="a:9180",pool="p",backend="r1:6379",code="OOM"}', values: 0+300x10}
+      - {series: 'quorate_backend_error_replies_total{job="quorate",instance="a:9180",pool="p",backend="r1:6379",code="MISCONF"}', values: 0+5x10}
+      - {series: 'quorate_backend_error_replies_total{job="quorate",instance="a:9180",pool="p",backend="r1:6379",code="WRONGTYPE"}', values: 0+300x10}
+    alert_rule_test:
+      - {alertname: QuorateBackendErrorReplies, eval_time: 2m, exp_alerts: []}
+      - alertname: QuorateBackendErrorReplies
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379", code: "OOM"}
+            exp_annotations:
+              summary: 'Backend r1:6379 of pool p answers 30% of its requests with OOM'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateBackendErrorReplies.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="p",backend="r1:6379",le="0.001"}', values: 0+0x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="p",backend="r1:6379",le="0.1"}', values: 0+600x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="p",backend="r1:6379",le="+Inf"}', values: 0+600x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="p",backend="r2:6379",le="0.001"}', values: 0+600x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="p",backend="r2:6379",le="0.1"}', values: 0+600x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="p",backend="r2:6379",le="+Inf"}', values: 0+600x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="q",backend="r3:6379",le="0.001"}', values: 0+0x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="q",backend="r3:6379",le="0.1"}', values: 0+600x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="q",backend="r3:6379",le="+Inf"}', values: 0+600x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="q",backend="r4:6379",le="0.001"}', values: 0+0x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="q",backend="r4:6379",le="0.1"}', values: 0+600x15}
+      - {series: 'quorate_backend_latency_seconds_bucket{job="quorate",instance="a:9180",pool="q",backend="r4:6379",le="+Inf"}', values: 0+600x15}
+    alert_rule_test:
+      - {alertname: QuorateBackendSlow, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateBackendSlow
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379"}
+            exp_annotations:
+              summary: 'Backend r1:6379 of pool p has a p99 of 99.01ms, ten times that of a neighbour'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateBackendSlow.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="fewer_copies"}', values: 0 1x15}
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="one_copy"}', values: 1x5 0x10}
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="silent"}', values: 1x15}
+    alert_rule_test:
+      - {alertname: QuorateCopiesMissing, eval_time: 9m, exp_alerts: []}
+      - alertname: QuorateCopiesMissing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Pool p has lacked copies for 10 minutes'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateCopiesMissing.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_follower_lag_seconds{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 0 8x9}
+      - {series: 'quorate_follower_lag_seconds{job="quorate",instance="a:9180",pool="p",backend="r2:6379"}', values: 2x10}
+    alert_rule_test:
+      - {alertname: QuorateFollowerLags, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateFollowerLags
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379"}
+            exp_annotations:
+              summary: 'Follower r1:6379 of pool p is 8s behind its primary'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateFollowerLags.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="discovery"}', values: 0 1x9}
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="discovery"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: QuorateDiscoveryFails, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateDiscoveryFails
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Pool p cannot learn its servers from Sentinel, Redis Cluster or DNS'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateDiscoveryFails.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="member_down"}', values: 0 1x9}
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="member_down"}', values: 0 1x9}
+    alert_rule_test:
+      - {alertname: QuorateMemberDown, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateMemberDown
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate"}
+            exp_annotations:
+              summary: 'The leader does not hear all members (missing: 1)'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateMemberDown.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="stopped"}', values: 0 1x9}
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="removed"}', values: 0x10}
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="member_down"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: QuorateMemberUnfit, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateMemberUnfit
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180", kind: "stopped"}
+            exp_annotations:
+              summary: 'Proxy a:9180 no longer follows its cluster: stopped'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateMemberUnfit.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_raft_term{job="quorate",instance="a:9180"}', values: 3x19 4 5 6 7 8 9 10x5}
+      - {series: 'quorate_raft_term{job="quorate",instance="b:9180"}', values: 3x31}
+    alert_rule_test:
+      - {alertname: QuorateLeaderUnstable, eval_time: 22m, exp_alerts: []}
+      - alertname: QuorateLeaderUnstable
+        eval_time: 28m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate"}
+            exp_annotations:
+              summary: 'The cluster has had 7 elections in 15 minutes'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateLeaderUnstable.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_clients_refused_total{job="quorate",instance="a:9180",pool="p"}', values: 0x5 3x5}
+      - {series: 'quorate_client_limits_reached_total{job="quorate",instance="a:9180",pool="p",limit="max_memory"}', values: 4x11}
+    alert_rule_test:
+      - {alertname: QuorateClientsRefused, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateClientsRefused
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Clients of pool p are refused or closed at a limit'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateClientsRefused.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'process_resident_memory_bytes{job="quorate",instance="a:9180"}', values: 100 900x15}
+      - {series: 'quorate_memory_limit_bytes{job="quorate",instance="a:9180"}', values: 1000x16}
+      - {series: 'process_resident_memory_bytes{job="quorate",instance="b:9180"}', values: 600x16}
+      - {series: 'quorate_memory_limit_bytes{job="quorate",instance="b:9180"}', values: 1000x16}
+    alert_rule_test:
+      - {alertname: QuorateMemoryHigh, eval_time: 9m, exp_alerts: []}
+      - alertname: QuorateMemoryHigh
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180"}
+            exp_annotations:
+              summary: 'Proxy a:9180 uses 90% of max_memory'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateMemoryHigh.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'process_open_fds{job="quorate",instance="a:9180"}', values: 10 900x9}
+      - {series: 'process_max_fds{job="quorate",instance="a:9180"}', values: 1000x10}
+      - {series: 'quorate_build_info{job="quorate",instance="a:9180"}', values: 1x10}
+      - {series: 'process_open_fds{job="node",instance="a:9100"}', values: 900x10}
+      - {series: 'process_max_fds{job="node",instance="a:9100"}', values: 1000x10}
+    alert_rule_test:
+      - {alertname: QuorateDescriptorsLow, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateDescriptorsLow
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180"}
+            exp_annotations:
+              summary: 'Proxy a:9180 uses 90% of its file descriptors'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateDescriptorsLow.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_drill_active{job="quorate",instance="a:9180"}', values: 0 0 1x3}
+      - {series: 'quorate_drill_active{job="quorate",instance="b:9180"}', values: 0 0 1x3}
+    alert_rule_test:
+      - {alertname: QuorateDrillRuns, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateDrillRuns
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "info", job: "quorate"}
+            exp_annotations:
+              summary: 'A drill runs, so other alerts may come from imitated failures'
+              runbook_url: file:///usr/share/doc/quorate/runbook/QuorateDrillRuns.md
