@@ -116,13 +116,15 @@ void strays(const Call& call) {
 }
 
 void reload(const Call& call) {
-  const ReloadOutcome outcome = call.commands.reload();
-  nlohmann::ordered_json body;
-  body["ok"] = outcome.ok;
-  body["changes"] = outcome.changes;
-  body["diagnostics"] = outcome.diagnostics;
-  call.respond(json(outcome.ok ? 200 : 409,
-                    body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"));
+  const bool is_dry_run = call.request.path.ends_with("/check");
+  call.commands.reload(is_dry_run, [respond = call.respond](const ReloadOutcome& outcome) {
+    nlohmann::ordered_json body;
+    body["ok"] = outcome.ok;
+    body["changes"] = outcome.changes;
+    body["diagnostics"] = outcome.diagnostics;
+    respond(json(outcome.ok ? 200 : 409,
+                 body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"));
+  });
 }
 
 void unpause(const Call& call) {
@@ -192,6 +194,7 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/v1/drill", drill_order, true},
     {"POST", "/api/v1/strays", strays, true},
     {"POST", "/api/v1/reload", reload},
+    {"POST", "/api/v1/reload/check", reload},
     {"POST", "/api/v1/unpause", unpause},
 };
 
@@ -210,8 +213,8 @@ const Route* find_route(const HttpRequest& request) {
 
 }  // namespace
 
-Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, std::string token) {
-  return [&, token = std::move(token)](const HttpRequest& request, Respond respond) {
+Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, const std::string& token) {
+  return [&](const HttpRequest& request, Respond respond) {
     if (!gate.accepts_host(request)) {
       return respond(
           text(403, "unknown Host: use the IP address, or add the name to admin.hosts\n"));

@@ -22,7 +22,7 @@
 //   POST /api/v1/drill     begins, feeds and ends a drill (process/desk/drill_desk.h)
 //        /api/v1/drills    the reports of drills, and /api/v1/drill/testimony (drill_routes.h)
 //   POST /api/v1/strays    counts or deletes strays (process/stray_job.h)
-//   POST /api/v1/reload    reloads the configuration
+//   POST /api/v1/reload    reloads the configuration; /api/v1/reload/check changes nothing
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names
 #pragma once
 
@@ -83,11 +83,13 @@ class Commands {
   virtual void order_drill(const std::string& body,
                            std::function<void(int status, std::string json)> answer) = 0;
   virtual Drills& drills() = 0;
-  virtual ReloadOutcome reload() = 0;
+  /// Answers when all workers use the new configuration.
+  virtual void reload(bool is_dry_run, std::function<void(ReloadOutcome)> answer) = 0;
   /// Returns false if the pool is unknown. Ends CLIENT PAUSE; an empty `name` means all pools.
   virtual bool unpause(const std::string& name) = 0;
 };
 
-Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, std::string token);
+/// All arguments must outlive the handler. The token may change meanwhile.
+Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, const std::string& token);
 
 }  // namespace quorate::admin

@@ -128,7 +128,7 @@ HttpServer::HttpServer(uv_loop_t* loop, io::ReadBuffer& buffer, Handler handler)
 HttpServer::~HttpServer() { ASSERT(connections_.empty() && listener_ == nullptr); }
 
 int HttpServer::listen(int descriptor) {
-  uv_timer_init(loop_, &timer_);
+  if (!std::exchange(is_open_, true)) uv_timer_init(loop_, &timer_);
   timer_.data = this;
   listener_ = new uv_tcp_t;
   uv_tcp_init(loop_, listener_);
@@ -141,12 +141,15 @@ int HttpServer::listen(int descriptor) {
                    });
 }
 
+void HttpServer::stop_listening() {
+  if (listener_ == nullptr) return;
+  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(listener_, nullptr)),
+           [](uv_handle_t* handle) { delete reinterpret_cast<uv_tcp_t*>(handle); });
+}
+
 void HttpServer::close() {
-  if (listener_ != nullptr) {
-    uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
-    uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(listener_, nullptr)),
-             [](uv_handle_t* handle) { delete reinterpret_cast<uv_tcp_t*>(handle); });
-  }
+  stop_listening();
+  if (std::exchange(is_open_, false)) uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
   while (!connections_.empty()) drop(*connections_.begin()->second);
 }
 

@@ -14,7 +14,6 @@
 
 #include "backends/io/stream.h"
 #include "proxy/admin/turns.h"
-#include "proxy/io/listening_socket.h"
 
 namespace quorate::admin {
 
@@ -46,6 +45,8 @@ class HttpServer : public io::Stream::Listener {
 
   /// Returns 0 or a libuv error.
   int listen(int descriptor);
+  /// Accepts no more connections until the next listen(). Open connections stay.
+  void stop_listening();
   /// The loop must keep running until the handles are closed.
   void close();
 
@@ -71,7 +72,8 @@ class HttpServer : public io::Stream::Listener {
   io::ReadBuffer& buffer_;
   Handler handler_;
   uv_tcp_t* listener_ = nullptr;
-  uv_timer_t timer_{};  ///< open while the listener is open
+  uv_timer_t timer_{};
+  bool is_open_ = false;  ///< from the first listen() to close()
   Turns turns_;
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;

@@ -256,6 +256,10 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   recover->add_option("--without", change.without,
                       "backends that are lost permanently, with their data; a transaction that "
                       "loses a write may stay half done");
+  add_change(pool, "remove", "make the cluster forget a pool that no configuration file has", true,
+             change, result)
+      ->add_option("-p,--pool", change.pool, "the pool")
+      ->required();
   auto* set = add_change(pool, "set", "change a pool's promise, health checks and failover", true,
                          change, result);
   set->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
@@ -504,6 +508,8 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   auto* reload = app.add_subcommand("reload", "make a running proxy read its configuration again");
   reload->add_option("--admin", reload_options.admin, "the proxy's admin address")
       ->capture_default_str();
+  reload->add_flag("--dry-run", reload_options.dry_run,
+                   "show the changes and try the new addresses, but change nothing");
   reload->callback([&] { result = run_reload(reload_options, std::cout, std::cerr); });
 
   std::string twemproxy_file;

@@ -8,7 +8,9 @@
 namespace quorate::cli {
 
 int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer = admin_post(options.admin, "/api/v1/reload", {}, err);
+  // A path of its own, because an older proxy would ignore a flag and reload.
+  const char* path = options.dry_run ? "/api/v1/reload/check" : "/api/v1/reload";
+  const AdminAnswer answer = admin_post(options.admin, path, {}, err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
   const auto& body = answer.body;
   if (answer.status == 401 || body.is_discarded() || !body.contains("ok")) {
@@ -23,6 +25,7 @@ int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& er
   }
   for (const auto& change : body["changes"]) out << change.get<std::string>() << "\n";
   if (body["changes"].empty()) err << "no changes\n";
+  if (options.dry_run) err << "dry run: nothing was changed\n";
   return kExitOk;
 }
 

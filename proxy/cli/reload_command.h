@@ -9,6 +9,7 @@ namespace quorate::cli {
 
 struct ReloadOptions {
   std::string admin = "127.0.0.1:9180";
+  bool dry_run = false;
 };
 
 int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& err);

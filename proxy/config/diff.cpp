@@ -4,7 +4,6 @@
 #include <type_traits>
 #include <variant>
 
-#include "proxy/config/reload.h"
 #include "proxy/config/text_of.h"
 
 namespace quorate::config {
@@ -80,7 +79,6 @@ class Comparison {
   }
 
   std::vector<Change> changes_;
-  const Settings* running_ = nullptr;
 };
 
 template <class Owner>
@@ -89,7 +87,12 @@ void Comparison::compare(const Owner& before, const Owner& after, const std::str
     const bool secret =
         key.traits.secret || before.secrets.contains(key.name) || after.secrets.contains(key.name);
     const Line line{path + std::string(key.name), key.traits, secret};
+    const size_t first = changes_.size();
     std::visit([&](auto member) { compare_member(before, after, member, line); }, key.member);
+    for (size_t i = first; i < changes_.size(); ++i) {
+      if (changes_[i].reload == Reload::kRestart)
+        changes_[i].fixed_because = key.traits.fixed_because;
+    }
   }
 }
 
@@ -167,13 +170,12 @@ void Comparison::compare_member(const PoolSettings& before, const PoolSettings& 
 void Comparison::compare_member(const PoolSettings& before, const PoolSettings& after,
                                 std::vector<RuleSettings> PoolSettings::*, const Line& line) {
   if (before.rules == after.rules) return;
-  const Reload reload = names_new_pool(*running_, after) ? kPoolAddedOrRemoved : Reload::kLive;
   const size_t changes = changes_.size();
   const auto add_missing = [&](const char* sign, const PoolSettings& in,
                                const PoolSettings& other) {
     for (const RuleSettings& rule : in.rules) {
       if (std::ranges::count(other.rules, rule) != 0) continue;
-      add(line.path, sign + description(rule), reload, line.traits.moves_keys);
+      add(line.path, sign + description(rule), Reload::kLive, line.traits.moves_keys);
     }
   };
   add_missing("- ", before, after);
@@ -197,7 +199,7 @@ void Comparison::compare_pools(const Settings& before, const Settings& after) {
   std::vector<std::string> kept_after;
   for (const PoolSettings& old : before.pools) {
     if (find_named(after.pools, old.name) == nullptr) {
-      add("pool." + old.name, "- " + summary(old), kPoolAddedOrRemoved);
+      add("pool." + old.name, "- " + summary(old), Reload::kDrain);
     } else {
       kept_before.push_back(old.name);
     }
@@ -207,14 +209,13 @@ void Comparison::compare_pools(const Settings& before, const Settings& after) {
       kept_after.push_back(fresh.name);
       compare(*old, fresh, "pool." + fresh.name + ".");
     } else {
-      add("pool." + fresh.name, "+ " + summary(fresh), kPoolAddedOrRemoved);
+      add("pool." + fresh.name, "+ " + summary(fresh), Reload::kLive);
     }
   }
   if (kept_before != kept_after) add("pool", "order changed", Reload::kLive);
 }
 
 std::vector<Change> Comparison::run(const Settings& before, const Settings& after) {
-  running_ = &before;
   compare(before, after, "");
   compare(before.log, after.log, "log.");
   compare(before.admin, after.admin, "admin.");
@@ -231,7 +232,11 @@ std::vector<Change> diff(const Settings& before, const Settings& after) {
 
 std::string render(const Change& change) {
   std::string consequences;
-  if (change.reload == Reload::kRestart) consequences = "needs a restart";
+  if (change.reload == Reload::kRestart) {
+    consequences = "needs quorate upgrade, or a restart: " + std::string(change.fixed_because);
+  }
+  if (change.reload == Reload::kAgreed)
+    consequences = "for pools that the cluster has yet to create";
   if (change.reload == Reload::kDrain) consequences = "for new connections; old ones drain";
   if (change.moves_keys) consequences += consequences.empty() ? "moves keys" : "; moves keys";
   return consequences.empty() ? change.text() : change.text() + "  (" + consequences + ")";

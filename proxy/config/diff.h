@@ -9,6 +9,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "proxy/config/schema.h"
@@ -21,6 +22,7 @@ struct Change {
   std::string what;  ///< "2s -> 5s", "+ 10.0.0.4:6379"
   Reload reload = Reload::kLive;
   bool moves_keys = false;
+  std::string_view fixed_because{};  ///< the reason for Reload::kRestart
 
   /// Returns "path: what", without the consequences.
   std::string text() const { return path + ": " + what; }
@@ -29,7 +31,7 @@ struct Change {
 
 std::vector<Change> diff(const Settings& before, const Settings& after);
 
-/// Returns the line with its consequences: "…  (needs a restart)", "…  (moves keys)".
+/// Returns the line with its consequences: "…  (needs quorate upgrade …)", "…  (moves keys)".
 std::string render(const Change& change);
 
 }  // namespace quorate::config

@@ -75,13 +75,24 @@ std::string acl_users(std::string_view text) {
 
 constexpr KeyTraits live(Range range = {}) { return {.reload = Reload::kLive, .range = range}; }
 constexpr KeyTraits drained(Range range = {}) { return {.reload = Reload::kDrain, .range = range}; }
-constexpr KeyTraits restarted(Range range = {}) {
-  return {.reload = Reload::kRestart, .range = range};
+constexpr KeyTraits agreed(Range range = {}) { return {.reload = Reload::kAgreed, .range = range}; }
+constexpr KeyTraits restarted(std::string_view because, KeyTraits traits = {}) {
+  traits.reload = Reload::kRestart;
+  traits.fixed_because = because;
+  return traits;
 }
+
+constexpr std::string_view kWorkersOwn =
+    "each worker owns its clients and a fixed share of the slots";
+constexpr std::string_view kMembersKnow = "the other members know this proxy by it";
+constexpr std::string_view kLogIsOpen = "the log in it is open";
+constexpr std::string_view kPeersProved = "the connections between the members were proved with it";
+constexpr std::string_view kJoinedWith = "this proxy has entered its cluster with it";
+constexpr std::string_view kRaftTimes = "Raft's timers run with it";
 
 using S = Settings;
 constexpr std::array<Key<S>, 3> kTopKeys{{
-    {"workers", &S::workers, restarted({0, limits::kWorkers})},
+    {"workers", &S::workers, restarted(kWorkersOwn, live({0, limits::kWorkers}))},
     {"max_memory", &S::max_memory, live({limits::kSmallestMaxMemory, uint64_t{1} << 40, true})},
     {"drain_timeout", &S::drain_timeout, live(between(0s, 24h))},
 }};
@@ -95,7 +106,7 @@ constexpr std::array<Key<L>, 3> kLogKeys{{
 
 using A = AdminSettings;
 constexpr std::array<Key<A>, 2> kAdminKeys{{
-    {"listen", &A::listen, restarted()},
+    {"listen", &A::listen, live()},
     {"hosts", &A::hosts, {.rule = problem_with_host_pattern}},
 }};
 
@@ -116,67 +127,64 @@ std::string public_key(std::string_view text) {
 
 using C = ClusterSettings;
 constexpr std::array<Key<C>, 21> kClusterKeys{{
-    {"name", &C::name, {.reload = Reload::kRestart, .rule = cluster_name}},
-    {"member", &C::member, {.reload = Reload::kRestart, .rule = member_name}},
-    {"zone", &C::zone, {.reload = Reload::kRestart, .rule = plain_text}},
-    {"listen", &C::listen, restarted()},
-    {"advertise", &C::advertise, restarted()},
-    {"data_dir", &C::data_dir, {.reload = Reload::kRestart, .rule = folder_path}},
-    {"secret", &C::secret, {.reload = Reload::kRestart, .rule = credential, .secret = true}},
-    {"observer_secret",
-     &C::observer_secret,
-     {.reload = Reload::kRestart, .rule = credential, .secret = true}},
-    {"voter_key", &C::voter_key, {.reload = Reload::kRestart, .rule = public_key}},
-    {"bootstrap", &C::bootstrap, {.reload = Reload::kRestart, .may_be_empty = true}},
-    {"join", &C::join, {.reload = Reload::kRestart, .may_be_empty = true}},
-    {"role", &C::role, restarted()},
-    {"session", &C::session, restarted()},
-    {"session_expiry", &C::session_expiry, restarted(zero_or_between(2s, 24h))},
-    {"heartbeat_interval", &C::heartbeat_interval, restarted(between(1ms, 10s))},
-    {"election_timeout", &C::election_timeout, restarted(between(10ms, 1h))},
-    {"probe_interval", &C::probe_interval, restarted(between(10ms, 1h))},
-    {"probe_timeout", &C::probe_timeout, restarted(between(1ms, 1h))},
-    {"probe_failures", &C::probe_failures, restarted({0, 100})},
+    {"name", &C::name, restarted(kMembersKnow, {.rule = cluster_name})},
+    {"member", &C::member, restarted(kMembersKnow, {.rule = member_name})},
+    {"zone", &C::zone, restarted(kMembersKnow, {.rule = plain_text})},
+    {"listen", &C::listen, restarted(kMembersKnow)},
+    {"advertise", &C::advertise, restarted(kMembersKnow)},
+    {"data_dir", &C::data_dir, restarted(kLogIsOpen, {.rule = folder_path})},
+    {"secret", &C::secret, restarted(kPeersProved, {.rule = credential, .secret = true})},
+    {"observer_secret", &C::observer_secret,
+     restarted(kPeersProved, {.rule = credential, .secret = true})},
+    {"voter_key", &C::voter_key, restarted(kPeersProved, {.rule = public_key})},
+    {"bootstrap", &C::bootstrap, restarted(kJoinedWith, {.may_be_empty = true})},
+    {"join", &C::join, restarted(kJoinedWith, {.may_be_empty = true})},
+    {"role", &C::role, restarted(kJoinedWith)},
+    {"session", &C::session, restarted(kJoinedWith)},
+    {"session_expiry", &C::session_expiry, restarted(kJoinedWith, live(zero_or_between(2s, 24h)))},
+    {"heartbeat_interval", &C::heartbeat_interval, restarted(kRaftTimes, live(between(1ms, 10s)))},
+    {"election_timeout", &C::election_timeout, restarted(kRaftTimes, live(between(10ms, 1h)))},
+    {"probe_interval", &C::probe_interval, agreed(between(10ms, 1h))},
+    {"probe_timeout", &C::probe_timeout, agreed(between(1ms, 1h))},
+    {"probe_failures", &C::probe_failures, agreed({0, 100})},
     {"moving_slots", &C::moving_slots, live({1, 4096})},
-    {"max_rules", &C::max_rules, restarted({0, 65535})},
+    {"max_rules", &C::max_rules, restarted(kJoinedWith, live({0, 65535}))},
 }};
 
 using P = PoolSettings;
 constexpr std::array<Key<P>, 51> kPoolKeys{{
-    {"protocol", &P::protocol, {.reload = Reload::kRestart, .required = true}},
-    {"consistency", &P::consistency, restarted()},
-    {"replicas", &P::replicas, restarted({1, 5})},
-    {"bounded_loss", &P::bounded_loss, {.reload = Reload::kRestart, .only = Protocol::kRedis}},
-    {"sweep_rate", &PoolLimits::sweep_rate, restarted({1, 10'000'000})},
-    {"listen", &P::listen, restarted()},
+    {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
+    {"consistency", &P::consistency, agreed()},
+    {"replicas", &P::replicas, agreed({1, 5})},
+    {"bounded_loss", &P::bounded_loss, {.reload = Reload::kAgreed, .only = Protocol::kRedis}},
+    {"sweep_rate", &PoolLimits::sweep_rate, live({1, 10'000'000})},
+    {"listen", &P::listen, live()},
     {"backends", &P::backends, {.required = true, .moves_keys = true}},
     {"password_hosts",
      &P::password_hosts,
      {.reload = Reload::kDrain, .rule = problem_with_host_pattern}},
     {"resolve", &P::resolve, {.moves_keys = true}},
     {"resolve_interval", &P::resolve_interval, live(between(100ms, 1h))},
-    {"unix_mode", &P::unix_mode, restarted({0, 0777})},
-    {"backlog", &P::backlog, restarted({1, 65535})},
+    {"unix_mode", &P::unix_mode, live({0, 0777})},
+    {"backlog", &P::backlog, live({1, 65535})},
 
     {"hash", &P::hash, {.moves_keys = true}},
     {"distribution", &P::distribution, {.moves_keys = true}},
     {"points", &P::points, {.range = {1, cluster::kMaxPointsPerWeight}, .moves_keys = true}},
     {"hash_tag", &P::hash_tag, {.rule = hash_tag, .moves_keys = true}},
 
-    {"discovery", &P::discovery, {.reload = Reload::kRestart, .only = Protocol::kRedis}},
+    {"discovery", &P::discovery, {.reload = Reload::kDrain, .only = Protocol::kRedis}},
     {"discovery_interval",
      &P::discovery_interval,
      {.range = between(10ms, 1h), .only = Protocol::kRedis}},
-    {"reads", &P::reads, {.reload = Reload::kRestart, .only = Protocol::kRedis}},
+    {"reads", &P::reads, {.only = Protocol::kRedis}},
     {"sentinel_name",
      &P::sentinel_name,
-     {.reload = Reload::kRestart, .rule = plain_text, .only = Protocol::kRedis}},
-    {"sentinel_user",
-     &P::sentinel_user,
-     {.reload = Reload::kRestart, .rule = credential, .only = Protocol::kRedis}},
+     {.reload = Reload::kDrain, .rule = plain_text, .only = Protocol::kRedis}},
+    {"sentinel_user", &P::sentinel_user, {.rule = credential, .only = Protocol::kRedis}},
     {"sentinel_password",
      &P::sentinel_password,
-     {.reload = Reload::kRestart, .rule = credential, .secret = true, .only = Protocol::kRedis}},
+     {.rule = credential, .secret = true, .only = Protocol::kRedis}},
     {"emulate_cluster", &P::emulate_cluster, {.only = Protocol::kRedis}},
     {"close_on_failure", &P::close_on_failure, {.only = Protocol::kRedis}},
 

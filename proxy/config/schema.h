@@ -24,11 +24,9 @@ namespace quorate::config {
 enum class Reload : uint8_t {
   kLive,     ///< at once
   kDrain,    ///< for new connections; old connections finish their requests and are replaced
-  kRestart,  ///< at the next start of the process
+  kAgreed,   ///< when the cluster creates the pool; after that, only a command changes the value
+  kRestart,  ///< in the next process: after `quorate upgrade` or a restart
 };
-
-/// A pool's listening sockets are opened only at start.
-inline constexpr Reload kPoolAddedOrRemoved = Reload::kRestart;
 
 /// An inclusive range: nanoseconds for durations, bytes for sizes. `zero` also allows 0.
 struct Range {
@@ -101,9 +99,10 @@ auto& field_of(Owner& owner, T Holder::*member) {
 /// The properties of a key that do not depend on its table.
 struct KeyTraits {
   Reload reload = Reload::kLive;
-  Range range{};                  ///< for numbers, durations and sizes
-  std::string_view range_note{};  ///< appended to an out-of-range message
-  TextRule rule = nullptr;        ///< for strings
+  std::string_view fixed_because{};  ///< the reason for Reload::kRestart
+  Range range{};                     ///< for numbers, durations and sizes
+  std::string_view range_note{};     ///< appended to an out-of-range message
+  TextRule rule = nullptr;           ///< for strings
   bool required = false;
   bool may_be_empty = false;       ///< for lists
   bool secret = false;             ///< the value is never shown

@@ -31,6 +31,13 @@ void Health::set_pool(cluster::PoolId pool_id, const HealthRules& rules,
   }
 }
 
+void Health::remove_pool(cluster::PoolId pool) {
+  set_pool(pool, {}, {});
+  pools_.erase(pool);
+  std::erase_if(changes_,
+                [this](const HealthChange& one) { return !backends_.contains(one.backend); });
+}
+
 bool Health::was_probed(cluster::BackendId id) const {
   const auto backend = backends_.find(id);
   return backend != backends_.end() && backend->second.probed;

@@ -35,6 +35,7 @@ class Health {
   /// Sets the pool's rules and backends. Backends that stay keep their state.
   void set_pool(cluster::PoolId pool, const HealthRules& rules,
                 const std::vector<cluster::BackendId>& backends);
+  void remove_pool(cluster::PoolId pool);
 
   void on_probe(cluster::BackendId backend, bool answered);
   /// Records an unanswered probe that is no failure yet. `outage` is the length of the silence.

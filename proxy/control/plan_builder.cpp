@@ -101,23 +101,15 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
 
 }  // namespace
 
-cluster::PoolId PlanBuilder::pool_id(const config::PoolSettings& pool) {
-  // A changed protocol needs a new id, because the old connections cannot be reused.
-  const std::string identity =
-      pool.name + (pool.protocol == cluster::Protocol::kRedis ? "/redis" : "/memcached");
-  return pool_ids_.try_emplace(identity, static_cast<cluster::PoolId>(pool_ids_.size()))
-      .first->second;
-}
-
 cluster::BackendId PlanBuilder::backend_id(const relay::BackendPlan& backend,
                                            const std::string& name) {
   // A changed address, database or login needs new connections, and so a new id.
-  std::string identity = std::to_string(backend.pool) + '\n' + backend.label + '\n' + name + '\n' +
-                         std::to_string(backend.database) + '\n' + backend.user + '\n' +
+  std::string identity = backend.label + '\n' + name + '\n' + std::to_string(backend.database) +
+                         (backend.says_readonly ? "r\n" : "\n") + backend.user + '\n' +
                          backend.password;
-  return backend_ids_
-      .try_emplace(std::move(identity), static_cast<cluster::BackendId>(backend_ids_.size()))
-      .first->second;
+  const auto [known, is_new] = backend_ids_[backend.pool].try_emplace(std::move(identity));
+  if (is_new) known->second = free_backend_ids_.take();
+  return known->second;
 }
 
 cluster::BackendId PlanBuilder::add(relay::ServingPlan& plan, relay::BackendPlan backend,
@@ -312,9 +304,11 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
   plan->rules = map.rules;
   plan->epoch = ++version_;
   std::vector<relay::PoolPlan*> routing;
-  for (const config::PoolSettings& from : settings.pools) {
+  const std::vector<cluster::PoolId> ids = roster_.update(settings, map);
+  for (size_t i = 0; i < ids.size(); ++i) {
+    const config::PoolSettings& from = settings.pools[i];
     auto pool = local_part(from);
-    pool->id = pool_id(from);
+    pool->id = ids[i];
     const cluster::Pool* agreed = map.find_pool(from.name);
     const auto servers = found.find(from.name);
     const bool has_copies =
@@ -338,7 +332,64 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     plan->pools[pool->id] = std::move(pool);
   }
   for (relay::PoolPlan* pool : routing) find_holders(*plan, *pool);
+  auto whole = std::make_shared<relay::ServingPlan>(*plan);
+  add_others(*whole, settings, map);
+  remember(*whole);
+  for_workers_ = std::move(whole);
+  for (const cluster::PoolId gone : roster_.free_ids()) forget(gone);
   return plan;
+}
+
+void PlanBuilder::add_others(relay::ServingPlan& plan, const config::Settings& settings,
+                             const cluster::ClusterMap& map) {
+  for (const auto& [id, entry] : roster_.entries()) {
+    if (entry.presence == relay::Presence::kServed) continue;
+    for (const auto& backend : entry.backends) {
+      if (entry.presence == relay::Presence::kForPeers && !backend->is_nobody()) continue;
+      plan.backends.resize(std::max<size_t>(plan.backends.size(), backend->id + 1));
+      plan.backends[backend->id] = backend;
+    }
+    auto pool = entry.presence == relay::Presence::kForPeers
+                    ? plan_for_peers(plan, id, entry, map)
+                    : std::make_shared<relay::PoolPlan>(*entry.plan);
+    pool->presence = entry.presence;
+    pool->exit = entry.exit;
+    pool->exit_timeout = settings.drain_timeout;
+    plan.pools.resize(std::max<size_t>(plan.pools.size(), id + 1));
+    plan.pools[id] = std::move(pool);
+  }
+}
+
+std::shared_ptr<relay::PoolPlan> PlanBuilder::plan_for_peers(relay::ServingPlan& plan,
+                                                             cluster::PoolId id,
+                                                             const PoolRoster::Entry& entry,
+                                                             const cluster::ClusterMap& map) {
+  auto pool = local_part(entry.settings);
+  pool->id = id;
+  place(plan, *pool, entry.settings, map, map.pools.at(entry.serial));
+  // Only clients follow rules by prefix, and the last clients keep the rules that they had.
+  pool->prefixes = entry.plan != nullptr ? entry.plan->prefixes : std::vector<relay::PrefixPlan>();
+  pool->routes_keys = entry.plan != nullptr && entry.plan->routes_keys;
+  return pool;
+}
+
+void PlanBuilder::remember(const relay::ServingPlan& plan) {
+  auto& entries = roster_.entries();
+  for (auto& [id, entry] : entries) {
+    entry.plan = plan.pools[id];
+    entry.backends.clear();
+  }
+  for (const auto& backend : plan.backends) {
+    if (backend != nullptr) entries.at(backend->pool).backends.push_back(backend);
+  }
+}
+
+void PlanBuilder::forget(cluster::PoolId pool) {
+  for (const auto& [identity, id] : backend_ids_[pool]) free_backend_ids_.give_back(id);
+  backend_ids_.erase(pool);
+  placed_found_.erase(pool);
+  placed_.erase(pool);
+  replicas_.erase(pool);
 }
 
 }  // namespace quorate::control

@@ -1,8 +1,9 @@
 // PlanBuilder: builds the workers' ServingPlan from the group's ClusterMap and this proxy's own
 // configuration (timeouts, limits, passwords).
 //
-// The builder gives pools and backends dense ids and never reuses an id. A backend keeps its id,
-// and so its connections, from plan to plan. The builder does no I/O.
+// The builder gives pools and backends dense ids. A backend keeps its id, and so its connections,
+// from plan to plan. The ids of a pool and its backends are used again after the pool has left
+// (pool_roster.h). The builder does no I/O.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +14,8 @@
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery.h"
+#include "proxy/control/id_supply.h"
+#include "proxy/control/pool_roster.h"
 #include "proxy/relay/serving_plan.h"
 
 namespace quorate::control {
@@ -27,9 +30,20 @@ class PlanBuilder {
       const config::Settings& settings, const cluster::ClusterMap& map,
       const std::map<std::string, FoundServers>& found = {}, cluster::SessionId session = {},
       const relay::DrillPlan& drill = {});
+  /// Returns the last plan together with the pools that only the workers still know.
+  const std::shared_ptr<const relay::ServingPlan>& plan_for_workers() const { return for_workers_; }
+  PoolRoster& roster() { return roster_; }
 
  private:
-  cluster::PoolId pool_id(const config::PoolSettings& pool);
+  /// Adds the pools that the file does not have.
+  void add_others(relay::ServingPlan& plan, const config::Settings& settings,
+                  const cluster::ClusterMap& map);
+  std::shared_ptr<relay::PoolPlan> plan_for_peers(relay::ServingPlan& plan, cluster::PoolId id,
+                                                  const PoolRoster::Entry& entry,
+                                                  const cluster::ClusterMap& map);
+  /// Gives each entry of the roster its part of the plan.
+  void remember(const relay::ServingPlan& plan);
+  void forget(cluster::PoolId pool);
   cluster::BackendId backend_id(const relay::BackendPlan& backend, const std::string& name);
   cluster::BackendId add(relay::ServingPlan& plan, relay::BackendPlan backend,
                          const std::string& name);
@@ -68,8 +82,10 @@ class PlanBuilder {
   std::map<cluster::PoolId, Placed> placed_;
   /// The last table of each pool that keeps replicas.
   std::map<cluster::PoolId, std::shared_ptr<const cluster::ReplicaTable>> replicas_;
-  std::map<std::string, cluster::PoolId> pool_ids_;
-  std::map<std::string, cluster::BackendId> backend_ids_;
+  PoolRoster roster_;
+  std::map<cluster::PoolId, std::map<std::string, cluster::BackendId>> backend_ids_;
+  IdSupply free_backend_ids_;
+  std::shared_ptr<const relay::ServingPlan> for_workers_;
 };
 
 }  // namespace quorate::control

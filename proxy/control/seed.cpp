@@ -96,6 +96,26 @@ std::vector<std::string> withheld_passwords(const config::Settings& settings,
   return warnings;
 }
 
+std::string objection_to_reload(const config::Settings& running, const config::Settings& wanted,
+                                const cluster::ClusterMap& map) {
+  for (const config::PoolSettings& pool : wanted.pools) {
+    if (!running.cluster.grouped()) {
+      if (!wanted.cluster.grouped() || !(pool.versioned() || pool.has_shards())) continue;
+      return "pool " + pool.name +
+             " needs the [cluster], which needs quorate upgrade, or a restart";
+    }
+    const cluster::Pool* agreed = map.find_pool(pool.name);
+    const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
+    const bool was_so = old != running.pools.end() && old->protocol == pool.protocol;
+    if (agreed == nullptr || agreed->rules.protocol == pool.protocol || was_so) continue;
+    return "the cluster has a pool " + pool.name +
+           " with another protocol: delete the pool from each file, reload, and run quorate pool "
+           "remove -p " +
+           pool.name + " first";
+  }
+  return {};
+}
+
 std::string wait_for_rules(const config::Settings& settings, std::string_view name,
                            const cluster::ClusterMap& map) {
   const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);

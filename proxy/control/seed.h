@@ -22,6 +22,10 @@ std::string wait_for_rules(const config::Settings& settings, std::string_view na
 std::vector<std::string> differences(const config::Settings& settings,
                                      const cluster::ClusterMap& map);
 
+/// Returns why the pools of `wanted` cannot replace those of `running`, or an empty text.
+std::string objection_to_reload(const config::Settings& running, const config::Settings& wanted,
+                                const cluster::ClusterMap& map);
+
 /// Returns a warning for each backend of the map that gets none of its pool's passwords, because
 /// the file does not cover its address.
 std::vector<std::string> withheld_passwords(const config::Settings& settings,

@@ -68,8 +68,7 @@ bool is_alive(const sockaddr_un& address) {
 }  // namespace
 
 base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpec& spec,
-                                                                 uint32_t workers,
-                                                                 bool is_own_port) {
+                                                                 uint32_t workers) {
   ListeningSocket socket;
   if (!spec.path.empty()) {
     sockaddr_un address{};
@@ -107,7 +106,7 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpe
   // SO_REUSEPORT would let a second proxy take half of the clients unnoticed. So the port is first
   // bound without that option, which fails if the port is in use.
   socket.port_ = spec.port;
-  if (!is_own_port) {
+  if (!spec.is_own_port) {
     const int alone = open_socket(*found, false);
     if (alone < 0) return Failure{why(spec, errno)};
     socket.port_ = port_of(alone);

@@ -14,8 +14,10 @@ struct ListenSpec {
   uint16_t port = 0;
   std::string path;  ///< the path of a unix socket
   uint32_t mode = 0660;
-  std::string text;  ///< the address as the operator wrote it
-  std::string key;   ///< names the socket: `text`, and for port 0 also who asks for it
+  std::string text;   ///< the address as the operator wrote it
+  std::string key{};  ///< names the socket: `text`, and for port 0 also who asks for it
+  /// The socket replaces one of this process with the same port, as 0.0.0.0 replaces 127.0.0.1.
+  bool is_own_port = false;
 };
 
 /// For TCP, each worker has its own socket (SO_REUSEPORT), and the kernel spreads the connections.
@@ -23,9 +25,7 @@ struct ListenSpec {
 class ListeningSocket {
  public:
   /// Returns an error text for the operator on failure. Port 0 binds any free port; see port().
-  /// `is_own_port` says that this process has the port already, on another address.
-  static base::Result<ListeningSocket, std::string> bind(const ListenSpec& spec, uint32_t workers,
-                                                         bool is_own_port);
+  static base::Result<ListeningSocket, std::string> bind(const ListenSpec& spec, uint32_t workers);
   /// Takes over the descriptors of one address, but not its file. REQUIRES: at least one.
   static ListeningSocket adopt(std::vector<int> descriptors);
 

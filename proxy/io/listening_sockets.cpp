@@ -1,6 +1,5 @@
 #include "proxy/io/listening_sockets.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace quorate::io {
@@ -13,11 +12,11 @@ base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenS
     socket.spread_over(workers);
     return &socket;
   }
-  // A change from 127.0.0.1:6379 to 0.0.0.0:6379 binds while the old socket still has the port.
-  const auto has_port = [&spec](const auto& entry) { return entry.second.port() == spec.port; };
-  const bool is_own_port = spec.port != 0 && (std::ranges::any_of(open_, has_port) ||
-                                              std::ranges::any_of(inherited_, has_port));
-  auto bound = ListeningSocket::bind(spec, workers, is_own_port);
+  ListenSpec own = spec;
+  for (const auto& [key, socket] : inherited_) {
+    own.is_own_port = own.is_own_port || (spec.port != 0 && socket.port() == spec.port);
+  }
+  auto bound = ListeningSocket::bind(own, workers);
   if (!bound.ok()) return base::Failure{bound.error()};
   return &open_.emplace(spec.key, std::move(bound).value()).first->second;
 }

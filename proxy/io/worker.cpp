@@ -116,33 +116,10 @@ Worker::~Worker() {
   ASSERT(uv_loop_close(&loop_) == 0);
 }
 
-int Worker::listen(int descriptor, bool tcp, cluster::PoolId pool, int backlog,
-                   std::string address) {
-  addresses_.push_back(std::make_unique<const std::string>(std::move(address)));
-  auto* listener = new ListenHandle{.stream = {},
-                                    .worker = this,
-                                    .pool = pool,
-                                    .is_tcp = tcp,
-                                    .address = addresses_.back().get()};
-  int status = 0;
-  if (tcp) {
-    uv_tcp_init(&loop_, &listener->tcp);
-    status = uv_tcp_open(&listener->tcp, descriptor);
-  } else {
-    uv_pipe_init(&loop_, &listener->pipe, 0);
-    status = uv_pipe_open(&listener->pipe, descriptor);
-  }
-  listener->stream.data = listener;
-  listeners_.push_back(listener);
-  if (status != 0) return status;
-  return uv_listen(&listener->stream, backlog, [](uv_stream_t* server, int accept_status) {
-    auto& handle = *static_cast<ListenHandle*>(server->data);
-    if (accept_status == 0) handle.worker->accept(handle);
-  });
-}
-
-void Worker::start(std::shared_ptr<const relay::ServingPlan> plan) {
+void Worker::start(std::shared_ptr<const relay::ServingPlan> plan,
+                   const std::vector<ListenOrder>& orders) {
   relay_.adopt(std::move(plan), monotonic_now());
+  listeners_.set(orders);
   uv_prepare_start(&prepare_,
                    [](uv_prepare_t* handle) { static_cast<Worker*>(handle->data)->flush(); });
   thread_ = std::thread([this] {
@@ -160,10 +137,14 @@ void Worker::run() {
 
 // --- from other threads ---
 
-void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan) {
-  mailbox_.post([this, plan = std::move(plan)] {
+void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan,
+                   std::vector<ListenOrder> orders) {
+  mailbox_.post([this, plan = std::move(plan), orders = std::move(orders)] {
+    listeners_.set(orders);
+    if (stopping_) return;
     relay_.adopt(plan, now());
     faults_.on_plan();
+    flush();
   });
 }
 
@@ -183,7 +164,7 @@ void Worker::hand_over() {
 void Worker::drain() {
   mailbox_.post([this] {
     draining_ = true;
-    close_listeners();
+    listeners_.close();
     relay_.drain(now());
   });
 }
@@ -194,7 +175,7 @@ void Worker::stop() {
 
 void Worker::close_everything() {
   if (std::exchange(stopping_, true)) return;
-  close_listeners();
+  listeners_.close();
   uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
   uv_prepare_stop(&prepare_);
   uv_close(reinterpret_cast<uv_handle_t*>(&prepare_), nullptr);
@@ -279,7 +260,8 @@ void Worker::report(bool with_clients, std::function<void(control::WorkerReport)
     report.buffered_bytes = core_.chunks.bytes_in_use();
     const relay::ServingPlan& plan = core_.pools.plan();
     for (cluster::PoolId id = 0; id < plan.pools.size(); ++id) {
-      if (plan.pools[id] == nullptr) continue;
+      if (plan.pools[id] == nullptr || plan.pools[id]->presence != relay::Presence::kServed)
+        continue;
       report.pools.push_back({.id = id,
                               .counters = core_.pools[id].counters,
                               .replication = redis_.replication().pools().counters(id),
@@ -315,14 +297,6 @@ void Worker::report_witnessed(uint64_t drill, std::function<void(relay::Witnesse
 }
 
 // --- clients ---
-
-void Worker::close_listeners() {
-  for (ListenHandle* listener : listeners_) {
-    uv_close(reinterpret_cast<uv_handle_t*>(&listener->stream),
-             [](uv_handle_t* handle) { delete static_cast<ListenHandle*>(handle->data); });
-  }
-  listeners_.clear();
-}
 
 void Worker::accept(ListenHandle& listener) {
   Stream* stream = listener.is_tcp ? Stream::tcp(&loop_, client_side_, buffer_)
@@ -645,6 +619,9 @@ void Worker::arm_timer() {
         worker.relay_.on_time(worker.now());
         auto reports = std::exchange(worker.core_.turn.limit_reports, {});
         if (!reports.empty()) worker.upcalls_.on_limit_reports(std::move(reports));
+        for (const relay::FinishedExit& exit : worker.relay_.take_finished_exits()) {
+          worker.upcalls_.on_exit_finished(exit);
+        }
       },
       static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)), 0);
 }

@@ -19,9 +19,9 @@
 #include "backends/io/stream.h"
 #include "proxy/control/report.h"
 #include "proxy/io/facts_publisher.h"
-#include "proxy/io/listening_socket.h"
 #include "proxy/io/mailbox.h"
 #include "proxy/io/worker_faults.h"
+#include "proxy/io/worker_listeners.h"
 #include "proxy/memcached/binary_dialect.h"
 #include "proxy/memcached/text_dialect.h"
 #include "proxy/redis/dialect.h"
@@ -48,18 +48,18 @@ class Worker {
     std::function<void(std::vector<relay::PoolWish>)> on_wishes;
     /// Calls measure_memory() of every other worker.
     std::function<void(uint32_t worker)> on_tight_memory;
+    std::function<void(relay::FinishedExit)> on_exit_finished;
   };
 
   Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcalls upcalls);
   ~Worker();
 
-  /// Returns 0 or a libuv error. Accepts clients of `pool` on a bound descriptor, which the worker
-  /// then owns. The call must come before start().
-  int listen(int descriptor, bool tcp, cluster::PoolId pool, int backlog, std::string address);
-  void start(std::shared_ptr<const relay::ServingPlan> plan);
+  void start(std::shared_ptr<const relay::ServingPlan> plan,
+             const std::vector<ListenOrder>& orders);
 
   // --- calls from other threads ---
-  void adopt(std::shared_ptr<const relay::ServingPlan> plan);
+  /// Changes the plan and the addresses in one step, so that no client meets a pool that leaves.
+  void adopt(std::shared_ptr<const relay::ServingPlan> plan, std::vector<ListenOrder> orders);
   /// Imitates the faults of a drill from now on.
   void imitate(std::shared_ptr<const link::FaultTable> faults);
   /// Gives the worker's slots of replicated pools to other proxies, and then calls on_handed_over.
@@ -86,17 +86,6 @@ class Worker {
   void join();
 
  private:
-  struct ListenHandle {
-    union {
-      uv_stream_t stream;
-      uv_tcp_t tcp;
-      uv_pipe_t pipe;
-    };
-    Worker* worker;
-    cluster::PoolId pool;
-    bool is_tcp;
-    const std::string* address;
-  };
   class ClientSide : public Stream::Listener {
    public:
     explicit ClientSide(Worker& worker) : worker_(worker) {}
@@ -145,7 +134,6 @@ class Worker {
   void open_link(link::Link& link);
   void on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream);
   void lose_link(link::Link& link, relay::LinkLoss loss);
-  void close_listeners();
   void close_everything();
 
   const uint32_t number_;
@@ -167,8 +155,7 @@ class Worker {
   memcached::BinaryDialect memcached_binary_{core_, memcached_followers_};
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   WorkerFaults faults_{&loop_, core_};
-  std::vector<ListenHandle*> listeners_;
-  std::vector<std::unique_ptr<const std::string>> addresses_;  // sessions point to these
+  WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};
   std::vector<link::Link*> flushing_links_;
   std::thread thread_;
 

@@ -16,7 +16,7 @@ class Alone final : public Membership {
 
   /// Defines the file's pools, at the start and at each reload. A pool whose seed has changed is
   /// recreated with the next epoch and all backends up, and loses the operators' changes.
-  void define(const std::vector<cluster::DefinePool>& seeds);
+  void define(const std::vector<cluster::DefinePool>& seeds) override;
 
   void request(group::Request request, Answer answer) override;
   std::shared_ptr<const cluster::ClusterMap> map() const override { return published_; }

@@ -111,6 +111,9 @@ class Membership {
 
   virtual ~Membership() = default;
 
+  /// Names the pools of the configuration file. A member with a log proposes those that the cluster
+  /// lacks; an observer may not.
+  virtual void define(const std::vector<cluster::DefinePool>& /*seeds*/) {}
   /// Calls `answer` once, but never after close().
   virtual void request(group::Request request, Answer answer) = 0;
   virtual void on_probe(const group::ProbeResult&) {}

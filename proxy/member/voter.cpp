@@ -454,9 +454,9 @@ void Voter::propose_setup() {
 }
 
 void Voter::propose(const std::string& what, const cluster::Change& change) {
-  if (std::exchange(proposing_[what], true)) return;
+  if (!proposing_.insert(what).second) return;
   request(change, [this, what](const group::Outcome& outcome) {
-    proposing_[what] = false;
+    proposing_.erase(what);
     const auto* refused = std::get_if<group::Refused>(&outcome);
     if (refused != nullptr && refused->reason == group::Refused::Reason::kInvalid) {
       warn_once(what + ": " + refused->text);

@@ -43,6 +43,7 @@ class Voter final : public Membership {
       int descriptor, Upcalls upcalls);
   ~Voter() override;
 
+  void define(const std::vector<cluster::DefinePool>& seeds) override { seeds_ = seeds; }
   void request(group::Request request, Answer answer) override;
   void on_probe(const group::ProbeResult& result) override;
   bool orders_probes() const override { return true; }
@@ -114,7 +115,7 @@ class Voter final : public Membership {
   uv_loop_t* loop_;
   io::Mailbox& mailbox_;
   const config::ClusterSettings settings_;
-  const std::vector<cluster::DefinePool> seeds_;
+  std::vector<cluster::DefinePool> seeds_;
   Upcalls upcalls_;
   std::string own_address_;
   std::optional<PeerPort> port_;
@@ -127,7 +128,7 @@ class Voter final : public Membership {
   std::shared_ptr<const cluster::ClusterMap> map_;
   std::map<group::RequestId, Answer> requests_;
   uint64_t last_request_ = 0;
-  std::map<std::string, bool> proposing_;  ///< proposals of propose_setup() in progress
+  std::set<std::string> proposing_;  ///< proposals of propose_setup() in progress
   bool asking_ = false;
   size_t next_joined_ = 0;  ///< index of the next address in settings_.join
   std::string last_warning_;

@@ -78,6 +78,10 @@ void Followers::adopt_shards() {
       if (server.shard == gone) server.shard.reset();
     }
   }
+  // Another server may get the id of a backend whose pool is gone.
+  relay_.backends.for_each([this](const link::Backend& backend) {
+    if (relay_.pools[backend.pool()].is_gone) servers_[backend.number()] = {};
+  });
 }
 
 ShardMember Followers::member_of(cluster::BackendId id, bool counts) const {

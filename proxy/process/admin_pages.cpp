@@ -25,8 +25,9 @@ void AdminPages::set_membership(member::Membership& membership,
   is_alone_ = !from_.settings.cluster.grouped();
 }
 
-void AdminPages::add_listen_address(cluster::PoolId pool, std::string address) {
-  listen_addresses_[pool].push_back(std::move(address));
+void AdminPages::set_listen_addresses(
+    std::map<cluster::PoolId, std::vector<std::string>> addresses) {
+  listen_addresses_ = std::move(addresses);
 }
 
 void AdminPages::on_topology() {

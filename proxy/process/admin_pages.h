@@ -50,7 +50,7 @@ class AdminPages final : public admin::Pages {
 
   /// `timekeeper` is nullptr without a cluster. REQUIRES: the loop has not run yet.
   void set_membership(member::Membership& membership, const member::Timekeeper* timekeeper);
-  void add_listen_address(cluster::PoolId pool, std::string address);
+  void set_listen_addresses(std::map<cluster::PoolId, std::vector<std::string>> addresses);
   /// Called after each new map.
   void on_topology();
 

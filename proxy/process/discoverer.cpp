@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cstring>
+#include <optional>
+#include <utility>
 
 #include "backends/link/link.h"
 #include "backends/redis/handshake.h"
@@ -24,12 +26,18 @@ std::vector<control::ServerAddress> seeds_of(const config::PoolSettings& pool) {
   return seeds;
 }
 
+bool asks_the_same_way(const config::PoolSettings& a, const config::PoolSettings& b) {
+  return a.backends == b.backends && a.sentinel_user == b.sentinel_user &&
+         a.sentinel_password == b.sentinel_password;
+}
+
 }  // namespace
 
 struct Discoverer::Pool {
   Discoverer* owner;
   config::PoolSettings settings;
   control::Discovery discovery;
+  std::optional<control::FoundServers> found_before;  // serves until the new seeds or login answer
   std::map<control::ServerAddress, Asker*> askers;
   uv_timer_t* timer = new uv_timer_t{};  // freed by the close callback
 
@@ -41,6 +49,9 @@ struct Discoverer::Pool {
                    .interval = from.discovery_interval}) {
     uv_timer_init(owner->loop_, timer);
     timer->data = this;
+  }
+  const std::optional<control::FoundServers>& found() const {
+    return discovery.found() ? discovery.found() : found_before;
   }
   bool is_cluster() const { return settings.discovery == config::Discovery::kCluster; }
 };
@@ -65,16 +76,25 @@ Discoverer::Discoverer(uv_loop_t* loop, io::ReadBuffer& buffer, OnFound on_found
 Discoverer::~Discoverer() { ASSERT(askers_.empty()); }
 
 void Discoverer::set_pools(const config::Settings& settings) {
+  auto before = std::exchange(pools_, {});
   for (const config::PoolSettings& from : settings.pools) {
     if (from.discovery == config::Discovery::kNone) continue;
-    auto& pool = pools_[from.name];
-    if (pool == nullptr) {
-      pool = std::make_unique<Pool>(*this, from);
-      schedule(*pool);
+    std::unique_ptr<Pool>& pool = pools_[from.name];
+    std::unique_ptr<Pool>& old = before[from.name];
+    const bool has_same_servers = old != nullptr && old->settings.discovery == from.discovery &&
+                                  old->settings.sentinel_name == from.sentinel_name;
+    if (has_same_servers && asks_the_same_way(old->settings, from)) {
+      pool = std::move(old);
+      pool->settings = from;
+      pool->discovery.set_interval(from.discovery_interval);
       continue;
     }
-    pool->settings = from;
-    pool->discovery.set_interval(from.discovery_interval);
+    pool = std::make_unique<Pool>(*this, from);
+    if (has_same_servers) pool->found_before = old->found();
+    schedule(*pool);
+  }
+  for (const auto& [name, pool] : before) {
+    if (pool != nullptr) close(*pool);
   }
 }
 
@@ -87,8 +107,8 @@ void Discoverer::hint(const std::string& name) {
 
 const control::FoundServers* Discoverer::found(const std::string& name) const {
   const auto pool = pools_.find(name);
-  if (pool == pools_.end() || !pool->second->discovery.found()) return nullptr;
-  return &*pool->second->discovery.found();
+  if (pool == pools_.end() || !pool->second->found()) return nullptr;
+  return &*pool->second->found();
 }
 
 std::string Discoverer::problem(const std::string& name) const {
@@ -298,12 +318,14 @@ void Discoverer::on_end(io::Stream& stream, int status) {
 
 void Discoverer::close() {
   dialer_.close();
-  for (auto& [name, pool] : pools_) {
-    forget_unasked(*pool, {});
-    uv_close(reinterpret_cast<uv_handle_t*>(pool->timer),
-             [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
-  }
+  for (auto& [name, pool] : pools_) close(*pool);
   pools_.clear();
+}
+
+void Discoverer::close(Pool& pool) {
+  forget_unasked(pool, {});
+  uv_close(reinterpret_cast<uv_handle_t*>(pool.timer),
+           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
 }
 
 }  // namespace quorate::process

@@ -49,6 +49,7 @@ class Discoverer : public io::Stream::Listener {
   struct Asker;
 
   void begin_round(Pool& pool);
+  void close(Pool& pool);
   void schedule(Pool& pool);
   void ask(Pool& pool, const control::ServerAddress& address);
   void on_dialed(Asker& asker, uint64_t round, io::Stream* stream, const std::string& why);

@@ -38,6 +38,7 @@ class Evidence {
   void update_targets();
   /// Makes the map agree with Health again, after a reload has redefined pools.
   void on_reload();
+  void forget(cluster::PoolId pool) { health_.remove_pool(pool); }
   void on_probe_order(const group::ProbeOrder& order);
   void on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events);
   void close() { prober_.close(); }

@@ -1,8 +1,40 @@
 #include "proxy/process/listeners.h"
 
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <utility>
 
+#include "proxy/control/where/where.h"
+#include "proxy/io/log.h"
+
 namespace quorate::process {
+
+namespace {
+
+bool has_socket(const std::vector<Listeners::Bound>& list, const std::string& key) {
+  return std::ranges::count(list, key, &Listeners::Bound::key) != 0;
+}
+
+void close_copies(Listeners::Bound& bound) {
+  for (const std::vector<int>& copies : std::exchange(bound.copies, {})) {
+    for (const int descriptor : copies) ::close(descriptor);
+  }
+}
+
+std::string cannot_listen(const io::ListenSpec& spec, int error) {
+  return "cannot listen on " + spec.text + ": " + std::strerror(error);
+}
+
+bool listens_on(const config::Settings& settings, const std::string& text) {
+  return std::ranges::any_of(settings.pools, [&text](const config::PoolSettings& pool) {
+    return std::ranges::count(pool.listen, text, &config::Address::text) != 0;
+  });
+}
+
+}  // namespace
 
 io::ListenSpec listen_spec(const config::Address& address, std::string_view owner) {
   const bool is_any_port = !address.is_unix() && address.port == 0;
@@ -13,29 +45,105 @@ io::ListenSpec listen_spec(const config::Address& address, std::string_view owne
           .key = is_any_port ? address.text() + " of " + std::string(owner) : address.text()};
 }
 
-std::string Listeners::open(const config::Settings& settings, uint32_t workers) {
+Listeners::~Listeners() {
+  for (Bound& bound : bound_) close_copies(bound);
+  for (Bound& bound : next_) close_copies(bound);
+}
+
+std::string Listeners::prepare(const config::Settings& settings, uint32_t workers, bool is_trial) {
   for (const config::PoolSettings& pool : settings.pools) {
     std::string owner = "pool " + pool.name;
     for (const config::ListenAddress& address : pool.listen) {
       io::ListenSpec spec = listen_spec(address, owner);
       if (spec.key != spec.text) owner += "'";
       spec.mode = pool.unix_mode.bits;
-      const auto socket = sockets_.open(spec, workers);
-      if (!socket.ok()) return socket.error() + " (pool " + pool.name + ")";
-      config::ListenAddress real = address;
-      real.port = socket.value()->port();
-      bound_.push_back({.pool = pool.name,
-                        .key = std::move(spec.key),
-                        .text = real.text(),
-                        .socket = socket.value(),
-                        .backlog = static_cast<int>(pool.backlog)});
+      spec.is_own_port = spec.port != 0 && std::ranges::any_of(bound_, [&](const Bound& old) {
+                           return old.socket->port() == spec.port && !listens_on(settings, old.key);
+                         });
+      const std::string why = open(pool, address, spec, workers, is_trial);
+      if (!why.empty()) return why + " (pool " + pool.name + ")";
     }
   }
   return {};
 }
 
-void Listeners::close_all() {
-  for (const Bound& bound : std::exchange(bound_, {})) sockets_.close(bound.key);
+std::string Listeners::open(const config::PoolSettings& pool, const config::Address& address,
+                            const io::ListenSpec& spec, uint32_t workers, bool is_trial) {
+  const bool is_new = !has_socket(bound_, spec.key);
+  if (is_new && sockets_.is_open(spec.key)) return cannot_listen(spec, EADDRINUSE);
+  const auto socket = sockets_.open(spec, workers);
+  if (!socket.ok()) return socket.error();
+  config::ListenAddress real = address;
+  real.port = socket.value()->port();
+  Bound& bound = next_.emplace_back(Bound{.pool = pool.name,
+                                          .key = spec.key,
+                                          .text = real.text(),
+                                          .socket = socket.value(),
+                                          .backlog = static_cast<int>(pool.backlog),
+                                          .mode = spec.mode});
+  if (!is_new || is_trial) return {};
+  for (uint32_t worker = 0; worker < workers; ++worker) {
+    if (bound.copies.emplace_back(bound.socket->copies_for(worker, workers)).empty()) {
+      return cannot_listen(spec, EMFILE);
+    }
+  }
+  const int error = bound.socket->listen(bound.backlog);
+  return error == 0 ? std::string() : cannot_listen(spec, error);
+}
+
+void Listeners::commit() {
+  for (const Bound& old : bound_) {
+    if (has_socket(next_, old.key)) continue;
+    io::log_info("no longer listening", {{"pool", old.pool}, {"address", old.text}});
+  }
+  for (const Bound& bound : next_) {
+    int error = bound.socket->listen(bound.backlog);
+    if (error == 0) error = bound.socket->set_mode(bound.mode);
+    if (error != 0) {
+      io::log_warn("cannot set backlog or unix_mode",
+                   {{"address", bound.text}, {"why", std::strerror(error)}});
+    }
+    const auto old = std::ranges::find(bound_, bound.key, &Bound::key);
+    if (old != bound_.end() && old->pool == bound.pool) continue;
+    io::log_info("listening", {{"pool", bound.pool}, {"address", bound.text}});
+  }
+  close(bound_, next_);
+  bound_ = std::exchange(next_, {});
+}
+
+void Listeners::abandon() { close(next_, bound_); }
+
+void Listeners::close_all() { close(bound_, {}); }
+
+void Listeners::close(std::vector<Bound>& list, const std::vector<Bound>& kept) {
+  for (Bound& bound : list) {
+    close_copies(bound);
+    if (!has_socket(kept, bound.key)) sockets_.close(bound.key);
+  }
+  list.clear();
+}
+
+std::vector<io::ListenOrder> Listeners::take_orders(const relay::ServingPlan& plan,
+                                                    uint32_t worker) {
+  std::vector<io::ListenOrder> orders;
+  for (Bound& bound : bound_) {
+    orders.push_back({.key = bound.key,
+                      .address = bound.text,
+                      .pool = control::pool_named(plan, bound.pool)->id,
+                      .is_tcp = bound.socket->is_tcp(),
+                      .backlog = bound.backlog});
+    if (!bound.copies.empty()) orders.back().descriptors = std::exchange(bound.copies[worker], {});
+  }
+  return orders;
+}
+
+std::map<cluster::PoolId, std::vector<std::string>> Listeners::by_pool(
+    const relay::ServingPlan& plan) const {
+  std::map<cluster::PoolId, std::vector<std::string>> addresses;
+  for (const Bound& bound : bound_) {
+    addresses[control::pool_named(plan, bound.pool)->id].push_back(bound.text);
+  }
+  return addresses;
 }
 
 }  // namespace quorate::process

@@ -1,15 +1,22 @@
 // Listeners: connects the `listen` addresses of the pools with their sockets and with the workers.
 //
+// A change has two steps, so that it happens whole or not at all: prepare() opens the new sockets
+// and may fail; commit() closes the old ones. A socket whose address stays is never closed, even if
+// the address moves to another pool.
+//
 // Runs on the control loop. Called by Process.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "proxy/config/settings.h"
 #include "proxy/io/listening_sockets.h"
+#include "proxy/io/worker_listeners.h"
+#include "proxy/relay/serving_plan.h"
 
 namespace quorate::process {
 
@@ -24,20 +31,37 @@ class Listeners {
     std::string text;  ///< the address with the port that was actually bound
     const io::ListeningSocket* socket;
     int backlog;
+    uint32_t mode;
+    std::vector<std::vector<int>> copies{};  ///< by worker, of a new socket, until take_orders()
   };
 
   explicit Listeners(io::ListeningSockets& sockets) : sockets_(sockets) {}
+  ~Listeners();
+  Listeners(const Listeners&) = delete;
+  Listeners& operator=(const Listeners&) = delete;
 
-  /// Returns an error text for the operator, or an empty text. Opens the sockets of all pools.
-  std::string open(const config::Settings& settings, uint32_t workers);
+  /// Returns an error text for the operator, or an empty text. commit() or abandon() must follow in
+  /// both cases. With `is_trial`, no client can connect to the new sockets, and abandon() follows.
+  std::string prepare(const config::Settings& settings, uint32_t workers, bool is_trial);
+  void commit();
+  void abandon();
   /// Closes this class's descriptors. A socket is gone when the workers have closed theirs too.
   void close_all();
 
+  /// Returns all addresses for one worker, with the descriptors that the worker does not have yet.
+  std::vector<io::ListenOrder> take_orders(const relay::ServingPlan& plan, uint32_t worker);
   const std::vector<Bound>& bound() const { return bound_; }
+  std::map<cluster::PoolId, std::vector<std::string>> by_pool(const relay::ServingPlan& plan) const;
 
  private:
+  std::string open(const config::PoolSettings& pool, const config::Address& address,
+                   const io::ListenSpec& spec, uint32_t workers, bool is_trial);
+  /// Empties `list`, and closes the sockets that `kept` does not have.
+  void close(std::vector<Bound>& list, const std::vector<Bound>& kept);
+
   io::ListeningSockets& sockets_;
   std::vector<Bound> bound_;
+  std::vector<Bound> next_;  // between prepare() and commit()
 };
 
 }  // namespace quorate::process

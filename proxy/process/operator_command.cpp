@@ -54,6 +54,7 @@ class Planner {
     if (noun == "pool" && verb == "replicas") problem = set_replicas();
     if (noun == "pool" && verb == "set") problem = set_rules();
     if (noun == "pool" && verb == "recover") problem = recover();
+    if (noun == "pool" && verb == "remove") problem = remove_pool();
     if (!problem.empty()) return Failure{problem};
     return std::move(command_);
   }
@@ -159,6 +160,26 @@ class Planner {
     command_.text = fmt::format("change the weight of {}/{} from {} to {}", pool.rules.name,
                                 backend.rules.name, backend.rules.weight, rules->weight);
     return problem;
+  }
+
+  std::string remove_pool() {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    const cluster::PoolRules& rules = pool.value()->rules;
+    for (const auto& [serial, other] : map_.pools) {
+      if (std::ranges::count(other.rules.prefixes, rules.name, &cluster::PrefixRule::pool) != 0) {
+        return "a rule of pool " + other.rules.name + " sends keys to pool " + rules.name +
+               ": run quorate pool rule remove first";
+      }
+    }
+    command_.text = "remove pool " + rules.name;
+    command_.steps.emplace_back(cluster::Change(cluster::RemovePool{pool.value()->serial}));
+    command_.consequences.emplace_back(
+        "no proxy serves the pool any more; a member whose file still has it creates it anew");
+    command_.consequences.emplace_back(
+        rules.versioned() ? "the keys stay on the servers, but no new pool can use them"
+                          : "the keys stay on the servers");
+    return {};
   }
 
   std::string set_replicas() {

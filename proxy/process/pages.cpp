@@ -27,6 +27,7 @@ std::string text_of(const Json& json) {
 Json memory_json(const StatusPage& page) {
   Json clients = Json::array();
   for (const control::WorkerReport::Client& client : control::largest_clients(page.reports)) {
+    if (client.pool >= page.plan.pools.size() || page.plan.pools[client.pool] == nullptr) continue;
     Json json = {{"pool", page.plan.pools[client.pool]->name},
                  {"id", client.id},
                  {"address", client.address},

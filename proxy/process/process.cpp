@@ -12,11 +12,8 @@
 #include <nlohmann/json.hpp>
 
 #include "proxy/admin/token.h"
-#include "proxy/config/diff.h"
-#include "proxy/config/reload.h"
 #include "proxy/control/descriptors.h"
 #include "proxy/control/seed.h"
-#include "proxy/control/where/where.h"
 #include "proxy/exit_code.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/observer.h"
@@ -223,8 +220,10 @@ bool Process::load_configuration() {
 
 bool Process::bind_addresses() {
   topology_.build_plan(settings_, {}, {});
-  const std::string why = listeners_.open(settings_, worker_count_);
-  return why.empty() || cannot_start(why, {});
+  const std::string why = listeners_.prepare(settings_, worker_count_, false);
+  if (why.empty()) return true;
+  listeners_.abandon();
+  return cannot_start(why, {});
 }
 
 bool Process::bind_admin() {
@@ -236,20 +235,21 @@ bool Process::bind_admin() {
                         {{"hint", "each proxy on a host needs its own admin.listen"}});
   }
   admin_socket_ = socket.value();
-  std::string token;
-  auto created = admin::create_token(admin_socket_->port());
-  if (created.ok()) {
-    token = created.value();
-  } else {
-    // Without a token file, the admin port still serves its pages but accepts no change.
-    io::log_warn("no token for the admin port", {{"why", created.error()}});
-    token = random_hex(48);
-  }
-  admin_.emplace(&loop_, buffer_,
-                 admin::make_admin_api(pages_, *this, admin_gate_, std::move(token)));
-  const int status = admin_->listen(admin_socket_->copy());
+  const int status = serve_admin();
   if (status == 0) return true;
   return cannot_start("cannot listen", {{"address", address.text()}, {"why", uv_strerror(status)}});
+}
+
+int Process::serve_admin() {
+  auto created = admin::create_token(admin_socket_->port());
+  // Without a token file, the admin port still serves its pages but accepts no change.
+  if (!created.ok()) io::log_warn("no token for the admin port", {{"why", created.error()}});
+  admin_token_ = created.ok() ? created.value() : random_hex(48);
+  if (!admin_) {
+    admin_.emplace(&loop_, buffer_,
+                   admin::make_admin_api(pages_, *this, admin_gate_, admin_token_));
+  }
+  return admin_->listen(admin_socket_->copy());
 }
 
 bool Process::bind_peer_port() {
@@ -380,27 +380,22 @@ bool Process::start_workers() {
             for (uint32_t number = 0; number < workers_.size(); ++number) {
               if (number != caller) workers_[number]->measure_memory();
             }
+          },
+      .on_exit_finished =
+          [this](relay::FinishedExit exit) {
+            mailbox_.post([this, exit] { on_exit_finished(exit); });
           }};
   for (uint32_t number = 0; number < worker_count_; ++number) {
     workers_.push_back(
         std::make_unique<io::Worker>(number, member::random_number(), facts_, upcalls));
   }
-  for (const Listeners::Bound& bound : listeners_.bound()) {
-    const cluster::PoolId pool = control::pool_named(topology_.plan(), bound.pool)->id;
-    pages_.add_listen_address(pool, bound.text);
-    for (uint32_t number = 0; number < worker_count_; ++number) {
-      const std::vector<int> copies = bound.socket->copies_for(number, worker_count_);
-      int status = copies.empty() ? UV_EMFILE : 0;
-      for (const int copy : copies) {
-        status = std::min(status, workers_[number]->listen(copy, bound.socket->is_tcp(), pool,
-                                                           bound.backlog, bound.text));
-      }
-      if (status == 0) continue;
-      return cannot_start("cannot listen", {{"address", bound.text}, {"why", uv_strerror(status)}});
-    }
-  }
+  listeners_.commit();
+  pages_.set_listen_addresses(listeners_.by_pool(topology_.plan()));
   evidence_.update_targets();
-  for (auto& worker : workers_) worker->start(topology_.shared_plan());
+  for (uint32_t number = 0; number < worker_count_; ++number) {
+    workers_[number]->start(topology_.plan_for_workers(),
+                            listeners_.take_orders(topology_.plan(), number));
+  }
   uv_timer_start(
       &facts_timer_, [](uv_timer_t* timer) { static_cast<Process*>(timer->data)->on_tick(); }, 100,
       100);
@@ -422,23 +417,24 @@ void Process::start_signals() {
   }
 }
 
-bool Process::report_ready() {
-  if (options_.ready_file.empty()) return true;
+std::string Process::write_addresses() const {
+  if (options_.ready_file.empty()) return {};
   nlohmann::ordered_json ready;
   ready["pid"] = ::getpid();
   if (admin_socket_) ready["admin"] = admin_socket_->port();
   if (peer_socket_) ready["peer"] = peer_socket_->port();
   for (const Listeners::Bound& bound : listeners_.bound())
     ready["pools"][bound.pool].push_back(bound.text);
-  const std::string why = write_ready_file(options_.ready_file, ready.dump() + "\n");
+  return write_ready_file(options_.ready_file, ready.dump() + "\n");
+}
+
+bool Process::report_ready() {
+  const std::string why = write_addresses();
   return why.empty() ||
          cannot_start("cannot write the ready file", {{"file", options_.ready_file}, {"why", why}});
 }
 
 void Process::announce() {
-  for (const Listeners::Bound& bound : listeners_.bound()) {
-    io::log_info("listening", {{"pool", bound.pool}, {"address", bound.text}});
-  }
   io::log_info("started",
                {{"version", kVersion},
                 {"workers", worker_count_},
@@ -480,9 +476,15 @@ void Process::on_found(const std::string& name) {
 
 void Process::publish_plan() {
   const auto session = membership_ != nullptr ? membership_->session() : cluster::SessionId{};
+  const auto former = topology_.shared_plan();
   topology_.build_plan(settings_, discoverer_.all_found(), session);
+  forget_removed_pools(*former);
   stray_job_.on_plan(topology_.plan());
-  for (auto& worker : workers_) worker->adopt(topology_.shared_plan());
+  for (uint32_t number = 0; number < workers_.size(); ++number) {
+    workers_[number]->adopt(topology_.plan_for_workers(),
+                            listeners_.take_orders(topology_.plan(), number));
+  }
+  pages_.set_listen_addresses(listeners_.by_pool(topology_.plan()));
   imitations_.update();
   accountant_.on_topology();
   evidence_.update_targets();
@@ -588,31 +590,10 @@ void Process::order_drill(const std::string& body, std::function<void(int, std::
   drill_desk_->take(body, std::move(answer));
 }
 
-admin::ReloadOutcome Process::reload() {
-  const ServiceManager::Reloading reloading(service_);
-  admin::ReloadOutcome outcome;
-  auto loaded = config::load_file(options_.config_file, config::process_environment());
-  if (!loaded.ok()) {
-    outcome.diagnostics = config::render(loaded.error(), config::Colour::kNever);
-    for (const config::Diagnostic& one : loaded.error()) {
-      io::log_error("configuration", {{"line", one.line}, {"problem", one.message}});
-    }
-    io::log_error("reload refused, the old configuration stays",
-                  {{"file", options_.config_file}, {"errors", loaded.error().size()}});
-    return outcome;
-  }
-  outcome.ok = true;
-  outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
-  const config::Settings& wanted = loaded.value().settings;
-  if (alone_ == nullptr) config::adopt_promises(settings_, wanted);
-  for (const config::Change& change : config::diff(settings_, wanted)) {
-    // In a cluster the agreed backends and rules apply, not the file. A warning follows below.
-    if (change.moves_keys && alone_ == nullptr) continue;
-    outcome.changes.push_back(config::render(change));
-    io::log_info("reload", {{"change", config::render(change)}});
-  }
+void Process::apply_settings(config::Settings next) {
   const config::LogSettings old_log = settings_.log;
-  settings_ = config::live_settings(settings_, wanted);
+  settings_ = std::move(next);
+  check_descriptor_limit(settings_, worker_count_);
   if (!(settings_.log == old_log) && !io::open_log(settings_.log)) {
     io::log_error("cannot open log file", {{"file", settings_.log.file}});
     settings_.log = old_log;
@@ -620,16 +601,9 @@ admin::ReloadOutcome Process::reload() {
   memory_keeper_.set_limit(max_memory_of(settings_));
   for (auto& worker : workers_) worker->measure_memory();  // the allowances follow the limit
   discoverer_.set_pools(settings_);
-  if (alone_ != nullptr) alone_->define(pool_seeds(settings_));
-  if (alone_ != nullptr || topology_.map().cluster) {
-    for (const std::string& difference : control::differences(settings_, topology_.map())) {
-      outcome.diagnostics += "warning: " + difference + "\n";
-    }
-  }
+  membership_->define(pool_seeds(settings_));
   publish_plan();
   evidence_.on_reload();
-  io::log_info("reloaded", {{"changes", outcome.changes.size()}});
-  return outcome;
 }
 
 // ---- Shutdown.
@@ -637,7 +611,7 @@ admin::ReloadOutcome Process::reload() {
 void Process::on_signal(int number) {
   if (number == SIGHUP) {
     io::open_log(settings_.log);
-    const auto outcome = reload();
+    const auto outcome = try_reload(false);
     if (!outcome.diagnostics.empty()) std::cerr << outcome.diagnostics;
     return;
   }

@@ -73,12 +73,14 @@ class Process final : private admin::Commands {
   bool load_configuration();
   bool bind_addresses();
   bool bind_admin();
+  int serve_admin();  ///< returns 0 or a libuv error
   bool bind_peer_port();
   bool start_membership();
   void set_membership(std::unique_ptr<member::Membership> membership);
   bool start_workers();
   void start_signals();
   bool report_ready();
+  std::string write_addresses() const;  ///< into the ready file; returns why that has failed
   bool cannot_start(std::string_view event, std::initializer_list<io::LogField> fields);
   void announce();
 
@@ -86,6 +88,7 @@ class Process final : private admin::Commands {
   void on_agreed(std::shared_ptr<const cluster::ClusterMap> map);
   void on_map(std::shared_ptr<const cluster::ClusterMap> map);
   void on_found(const std::string& pool);
+  void apply_settings(config::Settings next);
   void publish_plan();
   void on_tick();
   void update_drills();
@@ -96,8 +99,17 @@ class Process final : private admin::Commands {
   void change(const std::string& body, std::function<void(int, std::string)> answer) override;
   void order_drill(const std::string& body, std::function<void(int, std::string)> answer) override;
   admin::Drills& drills() override { return *drill_office_; }
-  admin::ReloadOutcome reload() override;
+  void reload(bool is_dry_run, std::function<void(admin::ReloadOutcome)> answer) override;
   bool unpause(const std::string& name) override;
+
+  // Reload (reloading.cpp). A step that returns a text returns why the reload is refused, or "".
+  admin::ReloadOutcome try_reload(bool is_dry_run);
+  std::string open_admin(const config::AdminSettings& next, bool is_dry_run,
+                         const io::ListeningSocket*& socket);
+  void move_admin(const config::AdminSettings& former, const io::ListeningSocket* socket);
+  std::string cluster_warnings(const config::Settings& next) const;
+  void forget_removed_pools(const relay::ServingPlan& former);
+  void on_exit_finished(relay::FinishedExit exit);
 
   // Shutdown.
   void on_signal(int number);
@@ -157,6 +169,7 @@ class Process final : private admin::Commands {
   std::optional<DrillDesk> drill_desk_;
   std::unique_ptr<DrillOffice> drill_office_;
 
+  std::string admin_token_;
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;
   std::optional<OperatorSteps> operator_steps_;

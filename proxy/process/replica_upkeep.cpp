@@ -30,20 +30,19 @@ ReplicaUpkeep::ReplicaUpkeep(uv_loop_t* loop, io::ReadBuffer& buffer, const Phas
       queries_(queries),
       admission_(loop, buffer) {}
 
-void ReplicaUpkeep::set_membership(member::Membership& membership) {
-  membership_ = &membership;
-  serves_replicas_ = std::ranges::any_of(settings_.pools, &config::PoolSettings::versioned);
-}
+void ReplicaUpkeep::set_membership(member::Membership& membership) { membership_ = &membership; }
 
 void ReplicaUpkeep::on_tick() {
   if (phase_ != Phase::kStopping) wishes_.propose_due(*membership_, io::monotonic_now());
   if (phase_ != Phase::kServing) return;
   watch_copies(io::monotonic_now());
-  if (serves_replicas_) admit_and_move(io::monotonic_now());
+  const auto is_replicated = [](const auto& pool) { return pool != nullptr && pool->versioned(); };
+  if (std::ranges::any_of(topology_.plan_for_workers()->pools, is_replicated))
+    admit_and_move(io::monotonic_now());
 }
 
 void ReplicaUpkeep::admit_and_move(base::Instant now) {
-  admission_.on_tick(*membership_, topology_.shared_plan(), now);
+  admission_.on_tick(*membership_, topology_.plan_for_workers(), now);
   const auto answers = [this](cluster::BackendSerial serial) {
     const auto id = topology_.backend_of(serial);
     return !id || health_.answers(*id);

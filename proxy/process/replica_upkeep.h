@@ -47,7 +47,6 @@ class ReplicaUpkeep {
   const control::Health& health_;
   WorkerQueries& queries_;
   member::Membership* membership_ = nullptr;
-  bool serves_replicas_ = false;  ///< true if this proxy's own file has a replicated pool
   Admission admission_;
   Mover mover_;
   Wishes wishes_{topology_, mover_};

@@ -31,7 +31,12 @@ class Topology {
   /// REQUIRES: build_plan() was called.
   const relay::ServingPlan& plan() const { return *plan_; }
   const std::shared_ptr<const relay::ServingPlan>& shared_plan() const { return plan_; }
+  /// Returns the plan with the pools that the file no longer has; see control/pool_roster.h.
+  const std::shared_ptr<const relay::ServingPlan>& plan_for_workers() const {
+    return builder_.plan_for_workers();
+  }
   const control::PlanBuilder& builder() const { return builder_; }
+  control::PoolRoster& roster() { return builder_.roster(); }
 
   /// Returns true if the map has a replicated pool.
   bool has_replicas() const;

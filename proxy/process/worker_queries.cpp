@@ -63,8 +63,10 @@ void WorkerQueries::gather_witnessed(uint64_t drill,
 void WorkerQueries::ask_for_client(uint32_t asker, const relay::Gathering& gathering,
                                    const relay::ServingPlan& plan) {
   const session::ClientQuestion& question = gathering.question;
-  if (question.kind == session::ClientQuestion::Kind::kPause) {
-    io::log_warn("pool paused", {{"pool", plan.pools[question.filter.pool]->name},
+  const cluster::PoolId pool = question.filter.pool;
+  const bool is_served = pool < plan.pools.size() && plan.pools[pool] != nullptr;
+  if (question.kind == session::ClientQuestion::Kind::kPause && is_served) {
+    io::log_warn("pool paused", {{"pool", plan.pools[pool]->name},
                                  {"client_id", question.asker},
                                  {"milliseconds", static_cast<uint64_t>(question.pause_ms)},
                                  {"to_end_it", "quorate pool unpause"}});

@@ -27,7 +27,7 @@ bool Backends::adopt(const std::shared_ptr<const BackendPlan>& plan) {
   const auto before = std::exchange(plans_[plan->id], plan);
   const auto& pool_limits = pools_.plan().pools[plan->pool]->limits;
   auto& backend = table_[plan->id];
-  if (backend == nullptr) {
+  if (backend == nullptr || cleared_.erase(plan->id) != 0) {
     backend = std::make_unique<Backend>(plan->id, plan->pool, plan->label, pool_limits);
   } else {
     backend->set_limits(pool_limits);
@@ -38,6 +38,16 @@ bool Backends::adopt(const std::shared_ptr<const BackendPlan>& plan) {
   const bool was_ejected = backend->ejected();
   backend->set_ejected(plan->state == cluster::BackendState::kEjected);
   return backend->ejected() && !was_ejected;
+}
+
+void Backends::clear_pool(cluster::PoolId pool) {
+  for (auto& backend : table_) {
+    if (backend == nullptr || backend->pool() != pool) continue;
+    backend =
+        std::make_unique<Backend>(backend->number(), pool, backend->label(), backend->limits());
+    backend->set_removed();
+    cleared_.insert(backend->number());
+  }
 }
 
 void Backends::limit_queues(size_t bytes) {

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -46,6 +47,9 @@ class Backends {
   const BackendPlan& plan_of(cluster::BackendId id) const { return *plans_[id]; }
   /// Returns true if this plan ejects the backend. Adds the backend, or updates it from the plan.
   bool adopt(const std::shared_ptr<const BackendPlan>& plan);
+  /// Replaces the backends of a pool that is gone with empty ones, whose ids other backends may
+  /// take. REQUIRES: the io layer has closed their links.
+  void clear_pool(cluster::PoolId pool);
 
   /// Divides `bytes` among the backends, as the bound for the queue of each shared link.
   void limit_queues(size_t bytes);
@@ -111,6 +115,7 @@ class Backends {
   Pools& pools_;
   std::vector<std::unique_ptr<link::Backend>> table_;      // by BackendId
   std::vector<std::shared_ptr<const BackendPlan>> plans_;  // by BackendId
+  std::set<cluster::BackendId> cleared_;
   std::vector<link::Link*> resumable_;
   uint64_t openings_ = 0;
   size_t queue_bytes_ = SIZE_MAX;

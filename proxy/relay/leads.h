@@ -35,6 +35,10 @@ class Leads {
   };
   /// Adds to `changes`. `before` is nullptr for a new pool.
   void adopt(const PoolPlan* before, const PoolPlan& plan, Changes& changes);
+  /// Forgets the shard of a backend whose pool is gone.
+  void forget(const link::Backend& backend) {
+    if (backend.number() < seats_.size()) seats_[backend.number()] = {};
+  }
 
   /// Returns true if the backend is or was a server of a Redis shard.
   bool is_in_shard(const link::Backend& backend) const {

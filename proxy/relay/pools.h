@@ -21,6 +21,7 @@ struct PoolRuntime {
   wire::RequestLimits request_limits;  ///< Redis: the limits for framing, from the plan
   Sampler sampler;
   link::PoolCounters counters;
+  bool is_gone = false;  ///< the next plan with this id has another pool
 };
 
 class Pools {
@@ -30,6 +31,12 @@ class Pools {
     uint64_t commands = 0;
     uint64_t bytes_in = 0;
     uint64_t bytes_out = 0;
+
+    void add(const link::PoolCounters& counters) {
+      commands += counters.commands;
+      bytes_in += counters.bytes_in;
+      bytes_out += counters.bytes_out;
+    }
   };
 
   const ServingPlan& plan() const { return *plan_; }
@@ -46,7 +53,18 @@ class Pools {
   std::shared_ptr<const PoolPlan> update(cluster::PoolId id) {
     if (runtimes_[id] == nullptr) runtimes_[id] = std::make_unique<PoolRuntime>();
     runtimes_[id]->request_limits.bulk = static_cast<int64_t>(plan_->pools[id]->limits.max_value);
-    return std::exchange(runtimes_[id]->plan, plan_->pools[id]);
+    auto before = std::exchange(runtimes_[id]->plan, plan_->pools[id]);
+    return std::exchange(runtimes_[id]->is_gone, false) ? nullptr : before;
+  }
+  /// Prepares the id for another pool. REQUIRES: no session uses the pool.
+  void forget(cluster::PoolId id) {
+    PoolRuntime& runtime = *runtimes_[id];
+    gone_.add(std::exchange(runtime.counters, {}));
+    auto rest = std::make_shared<PoolPlan>(*runtime.plan);
+    rest->replica_table = nullptr;
+    rest->users = nullptr;
+    runtime.plan = std::move(rest);
+    runtime.is_gone = true;
   }
 
   /// Lets the pool serve the session's current command. See proxy/redis/prefixes/visits.h.
@@ -74,12 +92,9 @@ class Pools {
     });
   }
   Totals totals() const {
-    Totals sum;
+    Totals sum = gone_;
     for (const auto& runtime : runtimes_) {
-      if (runtime == nullptr) continue;
-      sum.commands += runtime->counters.commands;
-      sum.bytes_in += runtime->counters.bytes_in;
-      sum.bytes_out += runtime->counters.bytes_out;
+      if (runtime != nullptr) sum.add(runtime->counters);
     }
     return sum;
   }
@@ -87,6 +102,7 @@ class Pools {
  private:
   std::shared_ptr<const ServingPlan> plan_;
   std::vector<std::unique_ptr<PoolRuntime>> runtimes_;  // by PoolId
+  Totals gone_;                                         // of the pools that were forgotten
 };
 
 }  // namespace quorate::relay

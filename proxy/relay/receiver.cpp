@@ -37,4 +37,8 @@ void Receivers::finish_event() {
   }
 }
 
+bool Receivers::any_needs(uint32_t pool) const {
+  return std::ranges::any_of(all_, [pool](Receiver* receiver) { return receiver->needs(pool); });
+}
+
 }  // namespace quorate::relay

@@ -63,6 +63,9 @@ class Receiver {
   virtual void on_lead_moved(link::Backend& /*former*/, bool /*is_planned*/) {}
   /// The relay has adopted a new plan.
   virtual void on_plan() {}
+  /// Returns true if this receiver has work that a leaving pool must wait for. That work must end
+  /// by itself once the pool has no clients. The next on_plan() may then lack the pool.
+  virtual bool needs(uint32_t /*pool*/) { return false; }
   /// A timer event checks this backend. on_time() follows after the last backend.
   virtual void check_timeouts(link::Backend&) {}
   virtual void on_time() {}
@@ -91,6 +94,7 @@ class Receivers {
   }
   /// Returns false if no receiver takes the piece in on_push().
   bool offer_push(link::Link& link, const link::ReplyPiece& piece) const;
+  bool any_needs(uint32_t pool) const;
 
   /// Requests a call of after_event(), when the current event and its sessions are done.
   void call_after_event(Receiver& receiver);

@@ -43,6 +43,7 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
 
 void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   core_.turn.set_now(now);
+  exits_.free_links();
   const auto former = core_.pools.adopt(plan);
   std::vector<cluster::BackendId> newly_ejected;
   std::vector<link::Backend*> removed_from_shards;
@@ -71,6 +72,10 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   }
   failover_.on_leads_changed(changes);
   for (link::Backend* removed : removed_from_shards) failover_.on_removed(*removed);
+  for (cluster::PoolId id = 0; former != nullptr && id < former->pools.size(); ++id) {
+    const bool stays = id < plan->pools.size() && plan->pools[id] != nullptr;
+    if (former->pools[id] != nullptr && !stays) exits_.forget(id);
+  }
   for (const auto id : newly_ejected) failover_.close_waiting_links(core_.backends[id]);
   core_.receivers.notify(&Receiver::on_plan);
   if (!changes.moves.empty()) core_.held.sort_by_slots();
@@ -88,6 +93,13 @@ void Relay::adopt_pool(cluster::PoolId id, Leads::Changes& changes) {
       if (session.home == id) session.pacing.limit_window(plan.limits.max_pipeline);
     });
   }
+  if (before != nullptr && plan.reads_from_replicas != before->reads_from_replicas) {
+    core_.clients.for_each([&](Session& session) {
+      if (session.pool == id && plan.protocol == cluster::Protocol::kRedis)
+        core_.pools.visit(session, id);
+    });
+  }
+  exits_.adopt(plan);
   if (plan.epoch != (before != nullptr ? before->epoch : 0)) {
     if (plan.follows_servers) core_.clients.on_keys_moved(id);
     core_.receivers.notify(&Receiver::on_keys_moved, id);
@@ -203,6 +215,7 @@ void Relay::on_time(base::Instant now) {
   core_.receivers.notify(&Receiver::on_time);
   core_.held.retry(false);
   core_.leads.on_time();
+  exits_.on_time();
   run_ready_work();
 }
 

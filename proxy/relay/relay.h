@@ -13,11 +13,13 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
 #include "proxy/relay/client_reader.h"
 #include "proxy/relay/core.h"
 #include "proxy/relay/echoes.h"
 #include "proxy/relay/link_reader.h"
+#include "proxy/relay/pool_exits.h"
 #include "proxy/relay/shedding.h"
 #include "proxy/relay/timeouts.h"
 
@@ -31,7 +33,10 @@ class Relay {
   Core& core() { return core_; }
   /// Sets the dialects, which were built on core(). The call must come before the first event.
   void set_dialects(const Dialects& dialects) { core_.dialects = dialects; }
+  /// If the plan lacks a pool of the former plan, the io layer must flush before the next event.
   void adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now);
+  /// Returns the leaving pools that on_time() has found to be done.
+  std::vector<FinishedExit> take_finished_exits() { return exits_.take_finished(); }
 
   // --- clients ---
 
@@ -105,6 +110,7 @@ class Relay {
   Echoes echoes_;
   LinkReader link_reader_;
   Shedding shedding_{core_};
+  PoolExits exits_{core_, departures_};
   bool draining_ = false;
 };
 

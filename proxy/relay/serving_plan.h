@@ -3,7 +3,8 @@
 // the ClusterMap and replaces it whole; workers take the pointer and never edit it.
 //
 // Pools and backends are named by dense ids that keep their meaning from plan to plan, so
-// connections survive a new plan. A removed entry is nullptr.
+// connections survive a new plan. A removed entry is nullptr. Once a plan has lacked a pool, a
+// later plan may give the ids of that pool and of its backends to others.
 #pragma once
 
 #include <cstdint>
@@ -70,6 +71,13 @@ struct PrefixPlan : cluster::PrefixRule {
   bool operator==(const PrefixPlan&) const = default;
 };
 
+/// What a pool is to this proxy. Only the workers' plan has pools that are not kServed.
+enum class Presence : uint8_t {
+  kServed,
+  kForPeers,  ///< the file lacks the pool, but this proxy owns slots of it; its clients must go
+  kLeaving,   ///< the pool goes when its clients have finished (pool_exits.h)
+};
+
 struct PoolPlan {
   cluster::PoolId id{};
   std::string name;
@@ -112,6 +120,10 @@ struct PoolPlan {
   bool is_drilled = false;         ///< a drill is running, so the canaries' keys are reserved
   /// memcached, with `is_drilled`: a placeholder that refuses the requests for forbidden keys.
   cluster::BackendId key_refuser{};
+
+  Presence presence = Presence::kServed;
+  uint64_t exit = 0;              ///< unless kServed: a new number for each change of `presence`
+  base::Duration exit_timeout{};  ///< unless kServed: the time that the clients have to finish
 
   /// Returns true if the keys of each request of a new session must be looked at.
   bool looks_at_keys() const {

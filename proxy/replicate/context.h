@@ -38,6 +38,7 @@ class Context {
   explicit Context(const Options& options) : options_(options) {}
 
   const Options& options() const { return options_; }
+  void set_sweep_rate(uint32_t rate) { options_.sweep_rate = rate; }
   /// Returns true if the slot belongs to this worker whenever this process owns it.
   bool is_for_this_worker(uint16_t slot) const {
     return slot % options_.workers == options_.worker;
@@ -73,7 +74,7 @@ class Context {
   bool is_in_touch() const { return is_in_touch_; }
 
  private:
-  const Options options_;
+  Options options_;
   Now now_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   cluster::SessionId self_{};

@@ -99,6 +99,8 @@ class Coordinator final : private Operations::Listener,
   }
   /// Records whether this process has contact with its group. Produces no output.
   void note_in_touch(bool is_in_touch) { context_.set_in_touch(is_in_touch); }
+  /// Changes Options::sweep_rate. Produces no output.
+  void set_sweep_rate(uint32_t rate) { context_.set_sweep_rate(rate); }
 
   void on_time(Now now);
   /// Returns the time at which on_time() is due, or kNever.

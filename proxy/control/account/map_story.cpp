@@ -64,9 +64,11 @@ void MapStory::on_plan(std::shared_ptr<const cluster::ClusterMap> map,
     }
   }
   witnesses_.clear();
+  auto former_epochs = std::exchange(epochs_, {});
   for (const auto& pool : plan.pools) {
     if (pool == nullptr) continue;
-    const uint64_t was = std::exchange(epochs_[pool->id], pool->epoch);
+    epochs_[pool->id] = pool->epoch;
+    const uint64_t was = former_epochs[pool->id];
     if (!is_news || was == 0 || was == pool->epoch) continue;
     news.events.push_back(
         {.time_ms = now_ms,

@@ -34,6 +34,8 @@ class Recent {
   Figures of_backend(const relay::BackendPlan& backend) const;
   /// Returns the body of /api/v1/history. `now_ms` is `now` in ms since 1970.
   std::string history_json(base::Instant now, uint64_t now_ms) const;
+  /// Drops the figures of a pool, because a later pool with its name counts from zero.
+  void forget(const std::string& pool) { pools_.erase(pool); }
 
  private:
   /// The counters of all workers at one time.

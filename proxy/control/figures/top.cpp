@@ -95,6 +95,15 @@ double Top::seconds_from(size_t first) const {
   return std::max(std::chrono::duration<double>(end_ - periods_[first].begin).count(), 1.0);
 }
 
+void Top::forget(cluster::PoolId pool) {
+  const auto is_of_pool = [pool](const auto& entry) { return entry.first.first == pool; };
+  for (Period& period : periods_) {
+    std::erase_if(period.commands, is_of_pool);
+    std::erase_if(period.keys, is_of_pool);
+    period.key_uses.erase(pool);
+  }
+}
+
 std::vector<Top::Command> Top::commands(cluster::PoolId pool) const {
   const size_t first = periods_.size() - std::min(periods_.size(), kCommandPeriods);
   std::map<std::string_view, CommandCount> sums;

@@ -45,6 +45,7 @@ class Top {
 
   /// Adds the samples that were taken since the previous call, about a second ago.
   void on_samples(const std::vector<relay::Sample>& samples, base::Instant now);
+  void forget(cluster::PoolId pool);
 
   /// Each list begins with its highest entry.
   std::vector<Command> commands(cluster::PoolId pool) const;

@@ -44,9 +44,13 @@ std::string admin_option_of(const config::Settings& settings, uint16_t port) {
 
 uint64_t Accountant::now_ms() const { return cluster_time_ms(from_.facts); }
 
+void Accountant::set_admin_port(uint16_t admin_port) {
+  admin_option_ = admin_option_of(from_.settings, admin_port);
+}
+
 void Accountant::set_membership(member::Membership& membership, uint16_t admin_port) {
   membership_ = &membership;
-  admin_option_ = admin_option_of(from_.settings, admin_port);
+  set_admin_port(admin_port);
   std::error_code error;
   config_file_ = std::filesystem::absolute(from_.config_file, error).string();
   if (error) config_file_ = from_.config_file;

@@ -48,6 +48,7 @@ class Accountant {
 
   /// `admin_port` is the port that was bound, or 0.
   void set_membership(member::Membership& membership, uint16_t admin_port);
+  void set_admin_port(uint16_t admin_port);
 
   /// Logs the events. They come before the map that they have changed.
   void on_group_events(const std::vector<group::Event>& events);

@@ -24,6 +24,11 @@ class FigureKeeper {
   void on_tick(base::Instant now);
   /// Passes each second's reports to `listener`, too. They say nothing about single clients.
   void subscribe(Listener listener) { listeners_.push_back(std::move(listener)); }
+  /// Drops the figures of a pool that is no longer served.
+  void forget(const relay::PoolPlan& pool) {
+    recent_.forget(pool.name);
+    top_.forget(pool.id);
+  }
 
   const control::Recent& recent() const { return recent_; }
   const control::Top& top() const { return top_; }

@@ -88,8 +88,8 @@ void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::Repl
   shown.bytes += part.without;
   shown.size -= part.without;
   if (piece.view() == kUnblocked) {
-    shown.bytes = unblocked_error_.data();
-    shown.size = unblocked_error_.size();
+    shown.bytes = unblocked_error(*session).data();
+    shown.size = unblocked_error(*session).size();
   }
   relay_.delivery.to_client(link, pending, shown);
 }

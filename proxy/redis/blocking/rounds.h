@@ -45,10 +45,11 @@ class Rounds final : public Receiver {
   /// command of the session is in flight.
   void end_early(Session& session, std::string_view reply);
 
-  /// Returns the reply of a command that is unblocked with an error.
-  std::string_view unblocked_error() const { return unblocked_error_; }
-  /// Makes unblocked_error() name the shutdown.
-  void on_shutdown() { unblocked_error_ = kShuttingDown; }
+  /// Returns the reply of a command that is unblocked with an error. It names the shutdown if the
+  /// proxy has ended the session's input.
+  static std::string_view unblocked_error(const Session& session) {
+    return session.input_ended && !session.has_left ? kShuttingDown : kUnblocked;
+  }
 
   bool serves_clients() const override { return true; }
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
@@ -59,7 +60,6 @@ class Rounds final : public Receiver {
   Core& relay_;
   KeyWaiters& waiters_;
   const Judge judge_;
-  std::string_view unblocked_error_ = kUnblocked;
 };
 
 }  // namespace quorate::redis

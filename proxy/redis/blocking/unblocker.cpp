@@ -34,7 +34,7 @@ void Unblocker::unblock(Session& session, bool with_error) {
   // If the blocking command has not been sent yet, the server has nothing to unblock.
   const auto command = static_cast<RedisCommand>(session.last_command);
   const std::string_view reply =
-      with_error ? rounds_.unblocked_error() : nothing_of(command, is_resp3(session));
+      with_error ? Rounds::unblocked_error(session) : nothing_of(command, is_resp3(session));
   if (rounds_.end_unsent(session, reply)) return;
   // A polling step is answered soon, and the command ends then.
   if (!pin->pendings().back().is_blocking) return;
@@ -46,7 +46,6 @@ void Unblocker::unblock(Session& session, bool with_error) {
 }
 
 void Unblocker::unblock_for_shutdown(Session& session) {
-  rounds_.on_shutdown();
   if (session.pin != nullptr && !session.pin->pendings().empty()) {
     link::Pending& last = session.pin->pendings().back();
     if (last.is_blocking && last.shape == relay::kAsIs) {

@@ -203,4 +203,13 @@ void LearnedCommands::on_no_answer(Session& session, link::Backend& backend,
   }
 }
 
+void LearnedCommands::on_plan() {
+  for (auto entry = by_name_.begin(); entry != by_name_.end();) {
+    learned_count_ -= std::erase_if(entry->second, [this](const Learned& learned) {
+      return relay_.backends[learned.backend].removed();
+    });
+    entry = entry->second.empty() ? by_name_.erase(entry) : std::next(entry);
+  }
+}
+
 }  // namespace quorate::redis

@@ -494,6 +494,10 @@ void Subscriptions::on_plan() {
   });
 }
 
+bool Subscriptions::needs(uint32_t pool) {
+  return moves_.any_in(pool) || std::ranges::count(orphans_, pool, &Orphan::pool) != 0;
+}
+
 void Subscriptions::check_timeouts(Backend& backend) {
   if (backend.number() >= feeds_.size() || feeds_[backend.number()] == nullptr) return;
   link::Link& link = backend.feed();

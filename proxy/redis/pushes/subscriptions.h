@@ -112,6 +112,7 @@ class Subscriptions final : public Receiver {
     moves_.begin(former, is_planned);
   }
   void on_plan() override;
+  bool needs(uint32_t pool) override;
   void check_timeouts(link::Backend& backend) override;
   void on_time() override;
   void on_memory_renewed() override { fan_out_.resume(); }

@@ -198,4 +198,10 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
   if (reply_.capacity() > replicate::limits::kWarmBytes) base::release(reply_);
 }
 
+bool ClientOperations::has_any_in(cluster::PoolId pool) {
+  bool has_any = false;
+  operations_.for_each([&](const ClientOperation& one) { has_any = has_any || one.pool == pool; });
+  return has_any;
+}
+
 }  // namespace quorate::redis

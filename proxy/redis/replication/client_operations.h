@@ -83,6 +83,7 @@ class ClientOperations {
   void submit_next_steps();
   /// Resumes as many waiting sessions as there is room for.
   void wake_waiters() { room_.wake(operations_.size()); }
+  bool has_any_in(cluster::PoolId pool);
 
  private:
   /// The destination of an operation's reply.

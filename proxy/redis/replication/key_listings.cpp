@@ -118,4 +118,10 @@ void KeyListings::advance(RunningListing& listing) {
   listings_.erase(id);
 }
 
+bool KeyListings::has_any_in(cluster::PoolId pool) {
+  bool has_any = false;
+  listings_.for_each([&](const RunningListing& one) { has_any = has_any || one.pool == pool; });
+  return has_any;
+}
+
 }  // namespace quorate::redis

@@ -35,6 +35,7 @@ class KeyListings {
   void read_locked_keys();
   /// Handles the reply to one of these reads.
   void on_type(base::SlabId id, uint32_t tag, std::string_view reply);
+  bool has_any_in(cluster::PoolId pool);
 
  private:
   struct RunningListing {

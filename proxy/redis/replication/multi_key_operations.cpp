@@ -104,4 +104,8 @@ void MultiKeyOperations::wake_waiters() {
   waiters_.wake(relay_.clients, waiting_parts_.empty() ? SIZE_MAX : places);
 }
 
+bool MultiKeyOperations::has_any_in(cluster::PoolId pool) const {
+  return std::ranges::count(waiting_parts_, pool, &Parts::pool) != 0;
+}
+
 }  // namespace quorate::redis

@@ -32,6 +32,7 @@ class MultiKeyOperations {
   void submit_waiting_parts();
   /// Resumes the sessions whose long command may start now.
   void wake_waiters();
+  bool has_any_in(cluster::PoolId pool) const;
 
  private:
   /// The parts of one command that are not submitted yet.

@@ -69,6 +69,15 @@ void ReplicaRequests::adopt(const ReplicatedPool& pool) {
   });
 }
 
+void ReplicaRequests::forget(cluster::PoolId pool) {
+  batches_[pool].clear();
+  std::vector<base::SlabId> ids;
+  open_.for_each([&](const AcceptorRequest& request) {
+    if (request.pool == pool) ids.push_back(request.id);
+  });
+  for (const base::SlabId id : ids) open_.erase(id);
+}
+
 void ReplicaRequests::renew_broken_links() {
   for (const auto& [backend, opening] : std::exchange(broken_, {})) {
     renew_versioned(relay_, backend, opening);

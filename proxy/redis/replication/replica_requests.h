@@ -47,6 +47,8 @@ class ReplicaRequests final : public Receiver {
   void on_no_reply(link::Backend&, const link::Pending& pending, RequestEnd end) override {
     on_lost(pending.owner, end == RequestEnd::kNotExecuted);
   }
+  /// Drops the requests of a pool whose coordinator goes.
+  void forget(cluster::PoolId pool);
 
  private:
   /// A request that is not answered yet.

@@ -149,6 +149,7 @@ void ReplicaTracking::on_plan() {
   constexpr size_t kTrackedDivisor = 8;
   keys_.set_bound_in_sum(
       std::min(limits::kTrackedBytes / relay_.facts.workers, relay_.memory.share(kTrackedDivisor)));
+  std::erase_if(active_, [this](const auto& one) { return pools_.find(one.first) == nullptr; });
   for (auto& [id, table] : active_) {
     const auto before = std::exchange(table, pools_[id].table);
     if (!has_same_replicas(*before, *table)) invalidate_all(id);

@@ -55,7 +55,12 @@ void ReplicatedPools::adopt() {
     }
     note_ended_sessions(relay_, *replicas, *pool->replica_table);
     replicas->table = pool->replica_table;
-    coordinator.adopt(pool->replica_table, plan.session, now());
+    // An owner of slots sees a pool leave only if the cluster has removed it. It gives them up.
+    const cluster::ReplicaSession* self = pool->replica_table->find_session(plan.session);
+    const bool gives_up =
+        pool->presence == relay::Presence::kLeaving && self != nullptr && self->coordinator;
+    coordinator.set_sweep_rate(pool->limits.sweep_rate);
+    coordinator.adopt(pool->replica_table, gives_up ? cluster::SessionId{} : plan.session, now());
   }
 }
 

@@ -52,6 +52,8 @@ class ReplicatedPools {
 
   /// Creates or updates the coordinators for the relay's current plan.
   void adopt();
+  /// Frees the coordinator of a pool that is gone.
+  void forget(cluster::PoolId id) { pools_[id].reset(); }
   /// Ends the forwards to sessions that have ended. A frozen proxy keeps its connections, so its
   /// forwards would otherwise hold their keys until the request timeout.
   void give_up_ended_sessions(ReplicatedPool& pool);

@@ -20,8 +20,21 @@ Replication::Replication(Core& relay, KeyWaiters& key_waiters, InvalidationQueue
 
 void Replication::on_plan() {
   operations_.room().adopt_memory_limit();
+  pools_.for_each([this](ReplicatedPool& pool) {
+    if (!relay_.pools[pool.id].is_gone) return;
+    pools_.carry_out(pool);
+    requests_.forget(pool.id);
+    pools_.forget(pool.id);
+  });
   pools_.adopt();
   pools_.for_each([this](const ReplicatedPool& pool) { requests_.adopt(pool); });
+}
+
+bool Replication::needs(uint32_t pool) {
+  const ReplicatedPool* replicated = pools_.find(pool);
+  return replicated != nullptr &&
+         (!replicated->coordinator.is_idle() || operations_.has_any_in(pool) ||
+          multi_key_.has_any_in(pool) || listings_.has_any_in(pool));
 }
 
 void Replication::on_time() {

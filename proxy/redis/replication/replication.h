@@ -41,6 +41,7 @@ class Replication final : public Receiver {
   void pump();
 
   void on_plan() override;
+  bool needs(uint32_t pool) override;
   void on_time() override;
 
  private:

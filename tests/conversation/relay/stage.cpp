@@ -5,6 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/replication/versioned_links.h"
+#include "tests/conversation/relay/exit_words.h"
 #include "tests/conversation/relay/figure_words.h"
 
 namespace quorate::conversation {
@@ -92,6 +93,13 @@ bool Stage::understand(std::string_view line) {
   if (loop_ == nullptr) return false;
   if (who == "time") {
     let_pass(duration_of(line));
+    for (const relay::FinishedExit& exit : loop_->relay().take_finished_exits()) {
+      say("pool " + std::to_string(exit.pool) + " is done");
+    }
+  } else if (who == "leaves" || who == "goes") {
+    const auto id = static_cast<cluster::PoolId>(size_of(next_word(line)));
+    const relay::ServingPlan& plan = loop_->core().pools.plan();
+    loop_->adopt(who == "goes" ? without_pool(plan, id) : with_exit(plan, id, duration_of(line)));
   } else if (who == "together") {
     together_ = true;
   } else if (who == "apart") {

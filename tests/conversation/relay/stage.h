@@ -20,6 +20,7 @@
 //   time 500ms
 //   together … apart              the events between them happen in one turn of the loop
 //   drain
+//   leaves 0 5s · goes 0          the pool with this id leaves within 5s; a plan without the pool
 //   max_memory 1000000 · resident 900000      the limit; one measurement of the process, in bytes
 //   show                          counters that are not zero
 //   figures · samples · witness 7 · busy · 1 canary     what the meter counts (figure_words.h)

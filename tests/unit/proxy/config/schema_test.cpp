@@ -95,7 +95,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   all_differ(keys_of<BackendSettings>());
 }
 
-TEST_CASE("what cannot change without a restart is what is opened at start") {
+TEST_CASE("what cannot change in a process is its number of workers and its place in the cluster") {
   std::set<std::string_view> restarted;
   const auto note = [&](const auto& key, const auto&) {
     if (key.traits.reload == Reload::kRestart) restarted.insert(key.name);
@@ -105,14 +105,12 @@ TEST_CASE("what cannot change without a restart is what is opened at start") {
   each_key<AdminSettings>(note);
   each_key<PoolSettings>(note);
   each_key<BackendSettings>(note);
-  // A member's identity cannot change at run time, but moving_slots can.
+  CHECK(restarted == std::set<std::string_view>{"workers"});
   for (const auto& key : keys_of<ClusterSettings>()) {
-    CHECK((key.traits.reload == Reload::kRestart) == (key.name != "moving_slots"));
+    const bool may_change = key.name == "moving_slots" || key.name.starts_with("probe_");
+    CHECK((key.traits.reload == Reload::kRestart) == !may_change);
+    CHECK(key.traits.fixed_because.empty() == may_change);
   }
-  CHECK(restarted == std::set<std::string_view>{
-                         "workers", "listen", "protocol", "consistency", "replicas", "bounded_loss",
-                         "sweep_rate", "unix_mode", "backlog", "discovery", "reads",
-                         "sentinel_name", "sentinel_user", "sentinel_password"});
 }
 
 TEST_CASE("what decides placement says that a change moves keys") {

@@ -7,7 +7,6 @@
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/config/load.h"
 #include "proxy/config/print.h"
-#include "proxy/config/reload.h"
 #include "proxy/control/plan_builder.h"
 #include "proxy/control/seed.h"
 #include "proxy/process/operator_command.h"
@@ -68,11 +67,6 @@ TEST_CASE("a file may have at most 64 rules in a pool") {
   CHECK(loads());
   rules.push_back({.prefix = "more", .pool = "ledger"});
   CHECK(!loads());
-}
-
-TEST_CASE("a reload keeps the old rules while their pool waits for a restart") {
-  const config::Settings running = config::testing::settings_of(kPlainPool);
-  CHECK(config::live_settings(running, with_rules()) == running);
 }
 
 TEST_CASE("rules need version 3, and the map refuses rules that are out of order") {

@@ -1,0 +1,178 @@
+// The reload of the configuration, a part of Process. Everything that can fail comes first: the
+// file, the objections, the new sockets. After that the reload cannot be refused any more.
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <optional>
+#include <utility>
+
+#include "proxy/admin/token.h"
+#include "proxy/config/diff.h"
+#include "proxy/config/reload.h"
+#include "proxy/control/seed.h"
+#include "proxy/process/process.h"
+
+namespace quorate::process {
+
+namespace {
+
+io::ListenSpec admin_spec(const config::AdminSettings& admin) {
+  return listen_spec(admin.listen.value_or(config::Address{}), "the admin port");
+}
+
+std::vector<std::string> reload_lines(const config::Settings& running,
+                                      const config::Settings& wanted) {
+  std::vector<std::string> lines;
+  for (const config::Change& change : config::diff(running, wanted)) {
+    // In a cluster the agreed backends and rules apply, not the file. A warning names a difference.
+    const bool is_agreed = change.moves_keys || (change.reload == config::Reload::kAgreed &&
+                                                 change.path.starts_with("pool."));
+    if (!is_agreed || !running.cluster.grouped()) lines.push_back(config::render(change));
+  }
+  return lines;
+}
+
+}  // namespace
+
+void Process::reload(bool is_dry_run, std::function<void(admin::ReloadOutcome)> answer) {
+  admin::ReloadOutcome outcome = try_reload(is_dry_run);
+  if (!outcome.ok || is_dry_run) return answer(std::move(outcome));
+  queries_.gather_counters(
+      [outcome = std::move(outcome), answer = std::move(answer)](const auto&) { answer(outcome); });
+}
+
+admin::ReloadOutcome Process::try_reload(bool is_dry_run) {
+  std::optional<ServiceManager::Reloading> reloading;
+  if (!is_dry_run) reloading.emplace(service_);
+  admin::ReloadOutcome outcome;
+  auto loaded = config::load_file(options_.config_file, config::process_environment());
+  if (!loaded.ok()) {
+    outcome.diagnostics = config::render(loaded.error(), config::Colour::kNever);
+    if (is_dry_run) return outcome;
+    for (const config::Diagnostic& one : loaded.error()) {
+      io::log_error("configuration", {{"line", one.line}, {"problem", one.message}});
+    }
+    io::log_error("reload refused, the old configuration stays",
+                  {{"file", options_.config_file}, {"errors", loaded.error().size()}});
+    return outcome;
+  }
+  outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
+  const config::Settings& wanted = loaded.value().settings;
+  config::Settings next = config::live_settings(settings_, wanted);
+  const config::AdminSettings former_admin = settings_.admin;
+  const bool moves_admin = next.admin.listen != former_admin.listen;
+  const io::ListeningSocket* admin_socket = nullptr;
+
+  std::string why = control::objection_to_reload(settings_, wanted, topology_.map());
+  if (phase_ != Phase::kServing) why = "this process is stopping";
+  if (!topology_.roster().has_room_for(next)) {
+    why = "too many removed pools still have clients; try again after drain_timeout";
+  }
+  if (why.empty()) why = listeners_.prepare(next, worker_count_, is_dry_run);
+  if (why.empty() && moves_admin) why = open_admin(next.admin, is_dry_run, admin_socket);
+  outcome.ok = why.empty();
+  if (outcome.ok) outcome.changes = reload_lines(settings_, wanted);
+  if (!outcome.ok || is_dry_run) {
+    listeners_.abandon();
+    if (admin_socket != nullptr) sockets_.close(admin_spec(next.admin).key);
+    outcome.diagnostics +=
+        outcome.ok ? (alone_ == nullptr ? cluster_warnings(next) : "") : "error: " + why + "\n";
+    if (!is_dry_run) io::log_error("reload refused, the old configuration stays", {{"why", why}});
+    return outcome;
+  }
+
+  for (const std::string& line : outcome.changes) io::log_info("reload", {{"change", line}});
+  listeners_.commit();
+  apply_settings(std::move(next));
+  if (moves_admin) move_admin(former_admin, admin_socket);
+  outcome.diagnostics += cluster_warnings(settings_);
+  if (const std::string problem = write_addresses(); !problem.empty()) {
+    io::log_warn("cannot write the ready file", {{"file", options_.ready_file}, {"why", problem}});
+  }
+  io::log_info("reloaded", {{"changes", outcome.changes.size()}});
+  return outcome;
+}
+
+/// Sets `socket` if it has opened one, also if a later step fails.
+std::string Process::open_admin(const config::AdminSettings& next, bool is_dry_run,
+                                const io::ListeningSocket*& socket) {
+  if (!next.listen) return {};
+  io::ListenSpec spec = admin_spec(next);
+  spec.is_own_port = admin_socket_ != nullptr && admin_socket_->port() == spec.port;
+  int error = EADDRINUSE;
+  if (!sockets_.is_open(spec.key)) {
+    const auto opened = sockets_.open(spec, 1);
+    if (!opened.ok()) return opened.error() + " (admin.listen)";
+    socket = opened.value();
+    error = is_dry_run ? 0 : socket->listen(1);  // the server sets the real backlog
+  }
+  if (error == 0) return {};
+  return "cannot listen on " + spec.text + ": " + std::strerror(error) + " (admin.listen)";
+}
+
+/// `socket` is nullptr if the admin port is turned off. Open connections stay in any case.
+void Process::move_admin(const config::AdminSettings& former, const io::ListeningSocket* socket) {
+  if (admin_socket_ != nullptr) {
+    admin_->stop_listening();
+    admin::remove_token(admin_socket_->port());
+    sockets_.close(admin_spec(former).key);
+  }
+  admin_socket_ = socket;
+  accountant_.set_admin_port(socket != nullptr ? socket->port() : 0);
+  if (socket == nullptr) return;
+  if (const int status = serve_admin(); status != 0) {
+    io::log_error("cannot listen",
+                  {{"address", admin_spec(settings_.admin).text}, {"why", uv_strerror(status)}});
+  }
+}
+
+/// Returns a line for each difference between the file and the cluster.
+std::string Process::cluster_warnings(const config::Settings& next) const {
+  const cluster::ClusterMap& map = topology_.map();
+  if (!map.cluster) return {};
+  std::string text;
+  config::Settings known = next;
+  std::erase_if(known.pools, [&](const config::PoolSettings& pool) {
+    const bool proposes = alone_ == nullptr && next.cluster.role != config::MemberRole::kObserver &&
+                          pool.discovery == config::Discovery::kNone &&
+                          map.find_pool(pool.name) == nullptr &&
+                          control::wait_for_rules(next, pool.name, map).empty();
+    if (proposes)
+      text += "note: pool " + pool.name +
+              " serves when the cluster has created it; see quorate status\n";
+    return proposes;
+  });
+  for (const std::string& difference : control::differences(known, map)) {
+    text += "warning: " + difference + "\n";
+  }
+  for (const auto& [serial, pool] : map.pools) {
+    if (alone_ != nullptr ||
+        std::ranges::count(next.pools, pool.rules.name, &config::PoolSettings::name) != 0)
+      continue;
+    text += "note: the cluster still has pool " + pool.rules.name +
+            "; when no file has it, run quorate pool remove -p " + pool.rules.name + "\n";
+  }
+  return text;
+}
+
+void Process::forget_removed_pools(const relay::ServingPlan& former) {
+  const auto& served = topology_.plan().pools;
+  for (const auto& pool : former.pools) {
+    if (pool == nullptr || (pool->id < served.size() && served[pool->id] != nullptr)) continue;
+    evidence_.forget(pool->id);
+    figures_.forget(*pool);
+    io::log_info("pool closes",
+                 {{"pool", pool->name}, {"clients", facts_.pool_clients[pool->id].load()}});
+  }
+}
+
+void Process::on_exit_finished(relay::FinishedExit exit) {
+  if (phase_ == Phase::kStopping ||
+      !topology_.roster().on_exit_finished(exit.pool, exit.exit, worker_count_))
+    return;
+  io::log_info("pool removed", {{"pool", topology_.plan_for_workers()->pools[exit.pool]->name}});
+  facts_.scripts.flush(exit.pool);
+  publish_plan();
+}
+
+}  // namespace quorate::process
