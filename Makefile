@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test check soak format sim group-sim replicate-sim mutations suites \
   copies-sim shards-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  deps deps-test clean
+  bench-upgrade deps deps-test clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -26,6 +26,7 @@ make bench-cluster  measure a cluster: changes per second, failover times (20 mi
 make bench-quorum   measure a replicated pool: cost, failover times, lost writes (40 min)
 make bench-shards   measure pools with followers: lost writes, cost, failover times (12 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
+make bench-upgrade  compare a quiet minute with one of ten upgrades and ten reloads (2 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef
@@ -84,8 +85,8 @@ bench: deps-test
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
 bench-cluster bench-quorum bench-shards: bench-%: deps-test
 	$(RELEASE) quorate replicated_load memcached_load && $(PYTHON) bench/$* $(MEASURE)
-bench-drills: deps-test
-	$(RELEASE) quorate && $(PYTHON) bench/drills $(MEASURE)
+bench-drills bench-upgrade: bench-%: deps-test
+	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
 deps:
 	@.ci/install build
 deps-test: deps

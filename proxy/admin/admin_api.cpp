@@ -127,6 +127,12 @@ void reload(const Call& call) {
   });
 }
 
+void upgrade_route(const Call& call) {
+  call.commands.begin_upgrade(
+      call.request.body,
+      [send = call.respond](int status, std::string body) { send(json(status, std::move(body))); });
+}
+
 void unpause(const Call& call) {
   const std::string& pool = call.request.body;
   if (!call.commands.unpause(pool)) {
@@ -195,6 +201,7 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/v1/strays", strays, true},
     {"POST", "/api/v1/reload", reload},
     {"POST", "/api/v1/reload/check", reload},
+    {"POST", "/api/v1/upgrade", upgrade_route},
     {"POST", "/api/v1/unpause", unpause},
 };
 

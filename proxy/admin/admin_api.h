@@ -23,6 +23,7 @@
 //        /api/v1/drills    the reports of drills, and /api/v1/drill/testimony (drill_routes.h)
 //   POST /api/v1/strays    counts or deletes strays (process/stray_job.h)
 //   POST /api/v1/reload    reloads the configuration; /api/v1/reload/check changes nothing
+//   POST /api/v1/upgrade   starts the new program; the body is empty, or a timeout in milliseconds
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names
 #pragma once
 
@@ -85,6 +86,8 @@ class Commands {
   virtual Drills& drills() = 0;
   /// Answers when all workers use the new configuration.
   virtual void reload(bool is_dry_run, std::function<void(ReloadOutcome)> answer) = 0;
+  virtual void begin_upgrade(const std::string& body,
+                             std::function<void(int status, std::string json)> answer) = 0;
   /// Returns false if the pool is unknown. Ends CLIENT PAUSE; an empty `name` means all pools.
   virtual bool unpause(const std::string& name) = 0;
 };

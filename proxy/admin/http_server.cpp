@@ -147,6 +147,18 @@ void HttpServer::stop_listening() {
            [](uv_handle_t* handle) { delete reinterpret_cast<uv_tcp_t*>(handle); });
 }
 
+void HttpServer::wind_down() {
+  stop_listening();
+  winds_down_ = true;
+  std::vector<Connection*> idle;
+  for (const auto& [id, connection] : connections_) {
+    const bool is_between_requests = connection->received == 0 && connection->unparsed.empty() &&
+                                     !connection->stream->is_writing();
+    if (connection->keep_alive && is_between_requests) idle.push_back(connection.get());
+  }
+  for (Connection* connection : idle) drop(*connection);
+}
+
 void HttpServer::close() {
   stop_listening();
   if (std::exchange(is_open_, false)) uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
@@ -285,6 +297,7 @@ void HttpServer::respond(uint64_t connection_id, const HttpResponse& response) {
   if (found == connections_.end()) return;
   Connection& connection = *found->second;
   if (!connection.complete) return;
+  if (winds_down_) connection.keep_alive = false;
   const bool head = connection.request.method == "HEAD";
   connection.output = "HTTP/1.1 " + std::to_string(response.status) + " ";
   connection.output.append(reason(response.status)).append("\r\nContent-Type: ");

@@ -47,6 +47,9 @@ class HttpServer : public io::Stream::Listener {
   int listen(int descriptor);
   /// Accepts no more connections until the next listen(). Open connections stay.
   void stop_listening();
+  /// Stops listening, and closes each connection once it has had a response and awaits none.
+  void wind_down();
+  bool is_unused() const { return connections_.empty(); }
   /// The loop must keep running until the handles are closed.
   void close();
 
@@ -74,6 +77,7 @@ class HttpServer : public io::Stream::Listener {
   uv_tcp_t* listener_ = nullptr;
   uv_timer_t timer_{};
   bool is_open_ = false;  ///< from the first listen() to close()
+  bool winds_down_ = false;
   Turns turns_;
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;

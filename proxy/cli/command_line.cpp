@@ -27,6 +27,7 @@
 #include "proxy/cli/strays_command.h"
 #include "proxy/cli/top/top_command.h"
 #include "proxy/cli/unpause_command.h"
+#include "proxy/cli/upgrade_command.h"
 #include "proxy/cli/voter_key_command.h"
 #include "proxy/config/nearest.h"
 #include "proxy/config/units.h"
@@ -402,6 +403,19 @@ void add_debug_command(CLI::App& app, DebugZipOptions& options, int& result) {
   zip->callback([&] { result = run_debug_zip(options, std::cout, std::cerr); });
 }
 
+void add_upgrade_command(CLI::App& app, UpgradeOptions& options, std::string& form, int& result) {
+  auto* upgrade = app.add_subcommand(
+      "upgrade", "make a running proxy hand its clients to the newly installed program");
+  add_time_option(*upgrade, "--timeout", options.timeout,
+                  "kill a new program that does not serve after this time (default: 60s)");
+  add_admin_option(*upgrade, options.admin);
+  add_output_option(*upgrade, form);
+  upgrade->callback([&] {
+    options.form = output_form(form);
+    result = run_upgrade(options, std::cout, std::cerr);
+  });
+}
+
 void add_voter_key_command(CLI::App& member, std::string& file, int& result) {
   auto* key = member.add_subcommand("voter-key",
                                     "print the public key with which observers verify the voters");
@@ -476,7 +490,11 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   add_config_option(*run, run_options.config_file, "the configuration file (TOML)");
   run->add_option("--ready-file", run_options.ready_file,
                   "write the pid and addresses here as JSON once clients are accepted");
-  run->callback([&] { result = process::Process(run_options).run(); });
+  run->add_option(std::string(process::upgrade::kTakeOverOption), run_options.take_over)->group("");
+  run->callback([&] {
+    run_options.command = process::upgrade::own_command({argv, argv + argc});
+    result = process::Process(run_options).run();
+  });
 
   PlaygroundOptions playground_options;
   playground_options.program = argv[0];
@@ -511,6 +529,9 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   reload->add_flag("--dry-run", reload_options.dry_run,
                    "show the changes and try the new addresses, but change nothing");
   reload->callback([&] { result = run_reload(reload_options, std::cout, std::cerr); });
+
+  UpgradeOptions upgrade_options;
+  add_upgrade_command(app, upgrade_options, form, result);
 
   std::string twemproxy_file;
   add_import_command(app, twemproxy_file, result);

@@ -10,6 +10,11 @@ namespace quorate::control {
 class IdSupply {
  public:
   uint32_t take() { return free_.empty() ? next_++ : free_.extract(free_.begin()).value(); }
+  /// Takes this number.
+  void reserve(uint32_t id) {
+    while (next_ <= id) free_.insert(next_++);
+    free_.erase(id);
+  }
   void give_back(uint32_t id) { free_.insert(id); }
   size_t in_use() const { return next_ - free_.size(); }
 

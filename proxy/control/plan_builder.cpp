@@ -108,8 +108,26 @@ cluster::BackendId PlanBuilder::backend_id(const relay::BackendPlan& backend,
                          (backend.says_readonly ? "r\n" : "\n") + backend.user + '\n' +
                          backend.password;
   const auto [known, is_new] = backend_ids_[backend.pool].try_emplace(std::move(identity));
-  if (is_new) known->second = free_backend_ids_.take();
+  if (is_new) {
+    const std::string& pool = roster_.entries().at(backend.pool).settings.name;
+    const auto kept = kept_backend_ids_.extract(pool + '\n' + backend.label);
+    known->second = kept ? kept.mapped() : free_backend_ids_.take();
+  }
   return known->second;
+}
+
+void PlanBuilder::keep_backend_ids(std::map<std::string, cluster::BackendId> ids) {
+  kept_backend_ids_ = std::move(ids);
+  for (const auto& [name, id] : kept_backend_ids_) free_backend_ids_.reserve(id);
+}
+
+std::map<std::string, cluster::BackendId> backend_ids_of(const relay::ServingPlan& plan) {
+  std::map<std::string, cluster::BackendId> ids;
+  for (const auto& backend : plan.backends) {
+    if (backend == nullptr || backend->is_nobody()) continue;
+    ids.emplace(plan.pools[backend->pool]->name + '\n' + backend->label, backend->id);
+  }
+  return ids;
 }
 
 cluster::BackendId PlanBuilder::add(relay::ServingPlan& plan, relay::BackendPlan backend,

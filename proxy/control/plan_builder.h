@@ -20,6 +20,9 @@
 
 namespace quorate::control {
 
+/// Returns the ids of the plan's backends, under names that are the same in every process.
+std::map<std::string, cluster::BackendId> backend_ids_of(const relay::ServingPlan& plan);
+
 class PlanBuilder {
  public:
   /// Returns the next plan, which has every pool of the file. A pool that is not in the map, or has
@@ -32,6 +35,8 @@ class PlanBuilder {
       const relay::DrillPlan& drill = {});
   /// Returns the last plan together with the pools that only the workers still know.
   const std::shared_ptr<const relay::ServingPlan>& plan_for_workers() const { return for_workers_; }
+  /// Gives backends the ids that they have in another process. REQUIRES: no plan was built.
+  void keep_backend_ids(std::map<std::string, cluster::BackendId> ids);
   PoolRoster& roster() { return roster_; }
 
  private:
@@ -85,6 +90,7 @@ class PlanBuilder {
   PoolRoster roster_;
   std::map<cluster::PoolId, std::map<std::string, cluster::BackendId>> backend_ids_;
   IdSupply free_backend_ids_;
+  std::map<std::string, cluster::BackendId> kept_backend_ids_;  ///< until their backends appear
   std::shared_ptr<const relay::ServingPlan> for_workers_;
 };
 

@@ -9,11 +9,12 @@ base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenS
   if (const auto known = open_.find(spec.key); known != open_.end()) return &known->second;
   if (auto inherited = inherited_.extract(spec.key)) {
     ListeningSocket& socket = open_.insert(std::move(inherited)).position->second;
-    socket.spread_over(workers);
+    if (!lent_.contains(spec.key)) socket.spread_over(workers);
     return &socket;
   }
   ListenSpec own = spec;
   for (const auto& [key, socket] : inherited_) {
+    if (lent_.contains(key)) continue;
     own.is_own_port = own.is_own_port || (spec.port != 0 && socket.port() == spec.port);
   }
   auto bound = ListeningSocket::bind(own, workers);
@@ -21,26 +22,37 @@ base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenS
   return &open_.emplace(spec.key, std::move(bound).value()).first->second;
 }
 
+void ListeningSockets::close(const std::string& key) {
+  auto closed = open_.extract(key);
+  if (closed && lent_.contains(key)) inherited_.insert(std::move(closed));
+}
+
 std::vector<ListeningSockets::Entry> ListeningSockets::list() const {
   std::vector<Entry> entries;
+  for (const auto& [key, socket] : inherited_)
+    entries.push_back({key, socket.descriptors().front(), true});
   for (const auto& [key, socket] : open_) {
-    for (const int descriptor : socket.descriptors()) entries.push_back({key, descriptor});
+    for (const int descriptor : socket.descriptors())
+      entries.push_back({key, descriptor, lent_.contains(key)});
   }
   return entries;
 }
 
 void ListeningSockets::inherit(const std::vector<Entry>& entries) {
   std::map<std::string, std::vector<int>> by_key;
-  for (const Entry& entry : entries) by_key[entry.key].push_back(entry.descriptor);
+  for (const Entry& entry : entries) {
+    by_key[entry.key].push_back(entry.descriptor);
+    if (entry.is_lent) lent_.insert(entry.key);
+  }
   for (auto& [key, descriptors] : by_key) {
     inherited_.emplace(key, ListeningSocket::adopt(std::move(descriptors)));
   }
 }
 
 void ListeningSockets::settle() {
-  for (auto& [key, socket] : inherited_) socket.set_owns_file(true);
-  inherited_.clear();
-  for (auto& [key, socket] : open_) socket.set_owns_file(true);
+  for (auto& [key, socket] : inherited_) socket.set_owns_file(!lent_.contains(key));
+  std::erase_if(inherited_, [this](const auto& entry) { return !lent_.contains(entry.first); });
+  for (auto& [key, socket] : open_) socket.set_owns_file(!lent_.contains(key));
 }
 
 void ListeningSockets::leave_files() {

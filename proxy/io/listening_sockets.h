@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,15 +23,17 @@ class ListeningSockets {
   struct Entry {
     std::string key;
     int descriptor = -1;
+    bool is_lent = false;  ///< the service manager owns the socket, so its file is never removed
   };
 
   /// Returns the socket with the key of `spec`, or an error text for the operator. The socket is
   /// the one that is open, or an inherited one, or a new one. It lives until it is closed.
   base::Result<ListeningSocket*, std::string> open(const ListenSpec& spec, uint32_t workers);
   bool is_open(const std::string& key) const { return open_.contains(key); }
-  void close(const std::string& key) { open_.erase(key); }
+  /// A lent socket stays open in the service manager, so it is kept for a later open().
+  void close(const std::string& key);
 
-  /// Returns the descriptors of all open sockets. This class still owns them.
+  /// Returns the descriptors of all open or lent sockets. This class still owns them.
   std::vector<Entry> list() const;
   /// Takes over the descriptors that another process has listed.
   void inherit(const std::vector<Entry>& entries);
@@ -43,6 +46,7 @@ class ListeningSockets {
  private:
   std::map<std::string, ListeningSocket> open_;
   std::map<std::string, ListeningSocket> inherited_;
+  std::set<std::string> lent_;
 };
 
 }  // namespace quorate::io

@@ -314,16 +314,23 @@ void Worker::accept(ListenHandle& listener) {
     return refuse(*stream, listener.pool, "-ERR max number of clients reached\r\n",
                   "ERROR Too many open connections\r\n");
   }
-  const auto keepalive = std::chrono::duration_cast<std::chrono::seconds>(plan.limits.keepalive);
-  stream->tune(static_cast<unsigned>(keepalive.count()));
-  Session& session = relay_.open_session(
-      listener.pool, facts_.next_client_id.fetch_add(1, std::memory_order_relaxed), now());
-  session.listener = listener.address;
-  session.peer = peer_of(*stream);
-  session.io = stream;
-  stream->owner = &session;
+  const uint64_t id = facts_.next_client_id.fetch_add(1, std::memory_order_relaxed);
+  open_session(*stream, listener.pool, id, listener.address);
+}
+
+Session& Worker::open_session(Stream& stream, cluster::PoolId pool, uint64_t client_id,
+                              const std::string* address) {
+  const auto keepalive =
+      std::chrono::duration_cast<std::chrono::seconds>(core_.pools[pool].plan->limits.keepalive);
+  stream.tune(static_cast<unsigned>(keepalive.count()));
+  Session& session = relay_.open_session(pool, client_id, now());
+  session.listener = address;
+  session.peer = peer_of(stream);
+  session.io = &stream;
+  stream.owner = &session;
   faults_.on_client(session);
-  stream->want_reading(true);
+  stream.want_reading(true);
+  return session;
 }
 
 void Worker::refuse(Stream& stream, cluster::PoolId pool, std::string_view redis_error,

@@ -12,6 +12,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -20,11 +21,13 @@
 #include "proxy/control/report.h"
 #include "proxy/io/facts_publisher.h"
 #include "proxy/io/mailbox.h"
+#include "proxy/io/travellers.h"
 #include "proxy/io/worker_faults.h"
 #include "proxy/io/worker_listeners.h"
 #include "proxy/memcached/binary_dialect.h"
 #include "proxy/memcached/text_dialect.h"
 #include "proxy/redis/dialect.h"
+#include "proxy/relay/emigration.h"
 #include "proxy/relay/forward.h"
 #include "proxy/relay/notice.h"
 #include "proxy/relay/relay.h"
@@ -64,6 +67,12 @@ class Worker {
   void imitate(std::shared_ptr<const link::FaultTable> faults);
   /// Gives the worker's slots of replicated pools to other proxies, and then calls on_handed_over.
   void hand_over();
+  /// Stops accepting, and passes each client to `take` when it can move to another process. `take`
+  /// runs on the worker's thread. A client leaves only within the sum of allow_departures().
+  void give_clients(std::function<void(Travellers)> take);
+  void allow_departures(uint32_t count);
+  /// Serves a client of another process, or closes it if this process has no place for it.
+  void take_client(Traveller traveller);
   void drain();
   void stop();
   void answer(session::ClientQuestion question, std::function<void(session::ClientAnswer)> then);
@@ -86,6 +95,15 @@ class Worker {
   void join();
 
  private:
+  struct Exit {
+    Exit(relay::Core& core, std::function<void(Travellers)> taker)
+        : emigration(core), take(std::move(taker)) {}
+
+    relay::Emigration emigration;
+    std::function<void(Travellers)> take;
+    size_t allowed = 0;
+    std::optional<uint32_t> reported;  // the last Travellers::staying
+  };
   class ClientSide : public Stream::Listener {
    public:
     explicit ClientSide(Worker& worker) : worker_(worker) {}
@@ -128,6 +146,10 @@ class Worker {
   void arm_timer();
 
   void accept(ListenHandle& listener);
+  relay::Session& open_session(Stream& stream, cluster::PoolId pool, uint64_t client_id,
+                               const std::string* address);
+  void welcome(Traveller& traveller);
+  void send_off_clients();
   void refuse(Stream& stream, cluster::PoolId pool, std::string_view redis_error,
               std::string_view memcached_error);
   void close_session(relay::Session& session);
@@ -156,6 +178,7 @@ class Worker {
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   WorkerFaults faults_{&loop_, core_};
   WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};
+  std::unique_ptr<Exit> exit_;  // only after give_clients()
   std::vector<link::Link*> flushing_links_;
   std::thread thread_;
 

@@ -45,7 +45,7 @@ void WorkerListeners::open(const ListenOrder& order, int descriptor) {
                                   .key = order.key,
                                   .pool = order.pool,
                                   .is_tcp = order.is_tcp,
-                                  .address = &*addresses_.insert(order.address).first};
+                                  .address = keep_address(order.address)};
   int status = 0;
   if (order.is_tcp) {
     uv_tcp_init(loop_, &handle->tcp);

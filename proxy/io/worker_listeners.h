@@ -48,6 +48,10 @@ class WorkerListeners {
   void set(const std::vector<ListenOrder>& orders);
   /// Closes all handles. Later orders are dropped.
   void close();
+  /// Returns a copy of `address` that lives as long as a session points to it.
+  const std::string* keep_address(const std::string& address) {
+    return &*addresses_.insert(address).first;
+  }
 
  private:
   void open(const ListenOrder& order, int descriptor);

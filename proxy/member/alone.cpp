@@ -39,6 +39,12 @@ void Alone::define(const std::vector<cluster::DefinePool>& seeds) {
   publish();
 }
 
+void Alone::resume(cluster::ClusterMap map, std::vector<cluster::DefinePool> seeds) {
+  map_ = std::move(map);
+  seeds_ = std::move(seeds);
+  if (map_.rules < cluster::kNewestRules) decide(cluster::RaiseRules{cluster::kNewestRules});
+}
+
 group::Outcome Alone::decide(const cluster::Change& change) {
   const auto applied = cluster::apply(map_, map_.index + 1, change);
   if (!applied) {

@@ -1,5 +1,5 @@
 // Alone: a group with one member, in memory. The map is built from the configuration at every
-// start. Requests are decided at once, without an election or a log.
+// start, but not in an upgrade. Requests are decided at once, without an election or a log.
 #pragma once
 
 #include <vector>
@@ -17,6 +17,9 @@ class Alone final : public Membership {
   /// Defines the file's pools, at the start and at each reload. A pool whose seed has changed is
   /// recreated with the next epoch and all backends up, and loses the operators' changes.
   void define(const std::vector<cluster::DefinePool>& seeds) override;
+  const std::vector<cluster::DefinePool>& seeds() const { return seeds_; }
+  /// Continues the map of the process that this one replaces. define() must follow.
+  void resume(cluster::ClusterMap map, std::vector<cluster::DefinePool> seeds);
 
   void request(group::Request request, Answer answer) override;
   std::shared_ptr<const cluster::ClusterMap> map() const override { return published_; }

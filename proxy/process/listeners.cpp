@@ -87,7 +87,7 @@ std::string Listeners::open(const config::PoolSettings& pool, const config::Addr
       return cannot_listen(spec, EMFILE);
     }
   }
-  const int error = bound.socket->listen(bound.backlog);
+  const int error = is_held_back_ ? 0 : bound.socket->listen(bound.backlog);
   return error == 0 ? std::string() : cannot_listen(spec, error);
 }
 
@@ -97,18 +97,27 @@ void Listeners::commit() {
     io::log_info("no longer listening", {{"pool", old.pool}, {"address", old.text}});
   }
   for (const Bound& bound : next_) {
-    int error = bound.socket->listen(bound.backlog);
-    if (error == 0) error = bound.socket->set_mode(bound.mode);
-    if (error != 0) {
-      io::log_warn("cannot set backlog or unix_mode",
-                   {{"address", bound.text}, {"why", std::strerror(error)}});
-    }
+    if (!is_held_back_) configure(bound);
     const auto old = std::ranges::find(bound_, bound.key, &Bound::key);
     if (old != bound_.end() && old->pool == bound.pool) continue;
     io::log_info("listening", {{"pool", bound.pool}, {"address", bound.text}});
   }
   close(bound_, next_);
   bound_ = std::exchange(next_, {});
+}
+
+void Listeners::configure(const Bound& bound) {
+  int error = bound.socket->listen(bound.backlog);
+  if (error == 0) error = bound.socket->set_mode(bound.mode);
+  if (error != 0) {
+    io::log_warn("cannot set backlog or unix_mode",
+                 {{"address", bound.text}, {"why", std::strerror(error)}});
+  }
+}
+
+void Listeners::release() {
+  is_held_back_ = false;
+  for (const Bound& bound : bound_) configure(bound);
 }
 
 void Listeners::abandon() { close(next_, bound_); }
@@ -126,6 +135,7 @@ void Listeners::close(std::vector<Bound>& list, const std::vector<Bound>& kept) 
 std::vector<io::ListenOrder> Listeners::take_orders(const relay::ServingPlan& plan,
                                                     uint32_t worker) {
   std::vector<io::ListenOrder> orders;
+  if (is_held_back_) return orders;
   for (Bound& bound : bound_) {
     orders.push_back({.key = bound.key,
                       .address = bound.text,

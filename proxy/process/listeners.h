@@ -47,6 +47,10 @@ class Listeners {
   void abandon();
   /// Closes this class's descriptors. A socket is gone when the workers have closed theirs too.
   void close_all();
+  /// Until release(), the workers get no orders, and no socket begins to listen: the kernel would
+  /// give it a share of the connections that the old process of an upgrade still serves.
+  void hold_back() { is_held_back_ = true; }
+  void release();
 
   /// Returns all addresses for one worker, with the descriptors that the worker does not have yet.
   std::vector<io::ListenOrder> take_orders(const relay::ServingPlan& plan, uint32_t worker);
@@ -56,12 +60,14 @@ class Listeners {
  private:
   std::string open(const config::PoolSettings& pool, const config::Address& address,
                    const io::ListenSpec& spec, uint32_t workers, bool is_trial);
+  static void configure(const Bound& bound);
   /// Empties `list`, and closes the sockets that `kept` does not have.
   void close(std::vector<Bound>& list, const std::vector<Bound>& kept);
 
   io::ListeningSockets& sockets_;
   std::vector<Bound> bound_;
   std::vector<Bound> next_;  // between prepare() and commit()
+  bool is_held_back_ = false;
 };
 
 }  // namespace quorate::process

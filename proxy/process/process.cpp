@@ -47,7 +47,7 @@ std::string random_hex(size_t digits) {
 }
 
 /// By default these signals end or suspend a process. Scripts that were written for other proxies
-/// send some of them: twemproxy takes SIGTTIN, SIGTTOU, SIGUSR1 and SIGUSR2.
+/// send some of them: twemproxy takes SIGTTIN, SIGTTOU and SIGUSR1. SIGUSR2 gets its handler later.
 void ignore_unused_signals() {
   for (const int number : {SIGTTIN, SIGTTOU, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGIO, SIGPWR}) {
     std::signal(number, SIG_IGN);
@@ -160,15 +160,18 @@ int Process::run() {
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);  // a file size limit must fail the write, not end the process
   ignore_unused_signals();
-  const bool loaded = load_configuration();
+  const bool loaded = load_configuration() && inherit_sockets();
   // The handlers come first: a signal may arrive as soon as a port or the ready file exists.
   if (loaded) start_signals();
   const bool started = loaded && bind_addresses() && bind_admin() && bind_peer_port() &&
-                       start_membership() && start_workers() && report_ready();
-  if (started) {
-    announce();
-  } else {
+                       start_membership() && start_workers() &&
+                       (predecessor_.is_taking_over() || report_ready());
+  if (!started) {
     stop("could not start");
+  } else if (predecessor_.is_taking_over()) {
+    take_over();
+  } else {
+    announce();
   }
   uv_run(&loop_, UV_RUN_DEFAULT);
   return exit_code_;
@@ -220,6 +223,7 @@ bool Process::load_configuration() {
 
 bool Process::bind_addresses() {
   topology_.build_plan(settings_, {}, {});
+  if (predecessor_.is_taking_over()) listeners_.hold_back();
   const std::string why = listeners_.prepare(settings_, worker_count_, false);
   if (why.empty()) return true;
   listeners_.abandon();
@@ -235,13 +239,21 @@ bool Process::bind_admin() {
                         {{"hint", "each proxy on a host needs its own admin.listen"}});
   }
   admin_socket_ = socket.value();
-  const int status = serve_admin();
-  if (status == 0) return true;
-  return cannot_start("cannot listen", {{"address", address.text()}, {"why", uv_strerror(status)}});
+  return predecessor_.is_taking_over() || open_admin_port();
+}
+
+bool Process::open_admin_port() {
+  const int status = admin_socket_ != nullptr ? serve_admin() : 0;
+  return status == 0 ||
+         cannot_start("cannot listen on the admin port", {{"why", uv_strerror(status)}});
 }
 
 int Process::serve_admin() {
-  auto created = admin::create_token(admin_socket_->port());
+  const upgrade::Offer& offer = predecessor_.offer();
+  const bool keeps_token =
+      predecessor_.is_taking_over() && offer.admin_port == admin_socket_->port();
+  const auto created = keeps_token ? base::Result<std::string, std::string>(offer.token)
+                                   : admin::create_token(admin_socket_->port());
   // Without a token file, the admin port still serves its pages but accepts no change.
   if (!created.ok()) io::log_warn("no token for the admin port", {{"why", created.error()}});
   admin_token_ = created.ok() ? created.value() : random_hex(48);
@@ -310,6 +322,7 @@ bool Process::start_membership() {
     auto alone = std::make_unique<member::Alone>(member::random_nonce(), upcalls);
     alone_ = alone.get();
     set_membership(std::move(alone));
+    if (!inherit_map()) return false;
     alone_->define(pool_seeds(settings_));
   } else if (settings_.cluster.role == config::MemberRole::kObserver) {
     set_membership(std::make_unique<member::Observer>(&loop_, buffer_, settings_.cluster, upcalls));
@@ -403,8 +416,8 @@ bool Process::start_workers() {
 }
 
 void Process::start_signals() {
-  signals_.resize(3);
-  const int numbers[] = {SIGTERM, SIGINT, SIGHUP};
+  signals_.resize(4);
+  const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR2};
   for (size_t i = 0; i < signals_.size(); ++i) {
     uv_signal_init(&loop_, &signals_[i]);
     signals_[i].data = this;
@@ -435,6 +448,7 @@ bool Process::report_ready() {
 }
 
 void Process::announce() {
+  sockets_.settle();
   io::log_info("started",
                {{"version", kVersion},
                 {"workers", worker_count_},
@@ -518,6 +532,7 @@ void Process::on_tick() {
   if (phase_ == Phase::kServing) resolver_.on_tick(*membership_, io::monotonic_now());
   service_.on_tick(io::monotonic_now(), workers_, accountant_);
   if (phase_ == Phase::kServing) cache_following_.step(*membership_);
+  step_upgrade();
 }
 
 void Process::update_drills() {
@@ -566,6 +581,9 @@ std::pair<int, std::string> Process::strays(const std::string& body) {
 }
 
 void Process::change(const std::string& body, std::function<void(int, std::string)> answer) {
+  if (const std::string why = objection_to_changes(); !why.empty()) {
+    return answer(409, outcome_json({}, "invalid", why));
+  }
   if (alone_ != nullptr && needs_cluster(body)) {
     return answer(409,
                   outcome_json({}, "invalid",
@@ -587,6 +605,9 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
 }
 
 void Process::order_drill(const std::string& body, std::function<void(int, std::string)> answer) {
+  if (const std::string why = objection_to_changes(); !why.empty()) {
+    return answer(409, outcome_json({}, "invalid", why));
+  }
   drill_desk_->take(body, std::move(answer));
 }
 
@@ -609,19 +630,27 @@ void Process::apply_settings(config::Settings next) {
 // ---- Shutdown.
 
 void Process::on_signal(int number) {
+  if (number == SIGUSR2) return begin_upgrade({}, [](int, const std::string&) {});
   if (number == SIGHUP) {
     io::open_log(settings_.log);
+    if (successor_.is_starting()) {
+      has_postponed_reload_ = true;
+      return io::log_info("the reload waits for the upgrade");
+    }
     const auto outcome = try_reload(false);
     if (!outcome.diagnostics.empty()) std::cerr << outcome.diagnostics;
     return;
   }
   if (phase_ != Phase::kServing) return stop("second signal");
+  if (predecessor_.is_taking_over()) return stop("signal");
+  if (exodus_) return leave();
   begin_drain();
 }
 
 /// Hands the slots over before the clients leave, so that no command waits for a takeover.
 void Process::begin_drain() {
   phase_ = Phase::kDraining;
+  successor_.give_up("the proxy is shutting down");
   service_.stopping();
   io::log_info("draining", {{"clients", connected_clients(facts_)}});
   const bool others = std::ranges::any_of(topology_.map().sessions, [this](const auto& entry) {
@@ -676,7 +705,11 @@ void Process::stop(std::string_view why) {
   faults_.close();
   if (drill_office_) drill_office_->close();
   if (admin_) admin_->close();
-  if (admin_socket_) admin::remove_token(admin_socket_->port());
+  const bool is_lent_token = predecessor_.is_taking_over() && admin_socket_ &&
+                             admin_socket_->port() == predecessor_.offer().admin_port;
+  if (admin_socket_ && !is_lent_token) admin::remove_token(admin_socket_->port());
+  predecessor_.close();
+  upgrade_channel_.close();
   for (uv_signal_t& signal : signals_) uv_close(reinterpret_cast<uv_handle_t*>(&signal), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&facts_timer_), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&drain_timer_), nullptr);

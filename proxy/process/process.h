@@ -8,7 +8,8 @@
 //
 //   SIGTERM, SIGINT   drain: stop accepting, finish accepted commands, exit 0; sent twice: stop now
 //   SIGHUP            reload the configuration, all or nothing, and reopen the log file
-//   SIGUSR1, SIGUSR2, SIGTTIN, SIGTTOU and other unused signals are ignored
+//   SIGUSR2           upgrade: hand sockets and clients to the program that now lies at our path
+//   SIGUSR1, SIGTTIN, SIGTTOU and other unused signals are ignored
 #pragma once
 
 #include <uv.h>
@@ -47,6 +48,10 @@
 #include "proxy/process/shards/following.h"
 #include "proxy/process/stray_job.h"
 #include "proxy/process/topology.h"
+#include "proxy/process/upgrade/exodus.h"
+#include "proxy/process/upgrade/predecessor.h"
+#include "proxy/process/upgrade/script_copies.h"
+#include "proxy/process/upgrade/successor.h"
 #include "proxy/process/watch/shard_watch.h"
 #include "proxy/process/witness/drill_office.h"
 #include "proxy/process/worker_queries.h"
@@ -55,7 +60,9 @@ namespace quorate::process {
 
 struct RunOptions {
   std::string config_file;
-  std::string ready_file;  ///< optional; receives the addresses once clients are accepted
+  std::string ready_file;            ///< optional; receives the addresses once clients are accepted
+  std::vector<std::string> command;  ///< starts the new program of an upgrade
+  int take_over = -1;  ///< the channel to the old process, if an upgrade has started this one
 };
 
 class Process final : private admin::Commands {
@@ -73,6 +80,7 @@ class Process final : private admin::Commands {
   bool load_configuration();
   bool bind_addresses();
   bool bind_admin();
+  bool open_admin_port();
   int serve_admin();  ///< returns 0 or a libuv error
   bool bind_peer_port();
   bool start_membership();
@@ -100,6 +108,8 @@ class Process final : private admin::Commands {
   void order_drill(const std::string& body, std::function<void(int, std::string)> answer) override;
   admin::Drills& drills() override { return *drill_office_; }
   void reload(bool is_dry_run, std::function<void(admin::ReloadOutcome)> answer) override;
+  void begin_upgrade(const std::string& body,
+                     std::function<void(int, std::string)> answer) override;
   bool unpause(const std::string& name) override;
 
   // Reload (reloading.cpp). A step that returns a text returns why the reload is refused, or "".
@@ -110,6 +120,28 @@ class Process final : private admin::Commands {
   std::string cluster_warnings(const config::Settings& next) const;
   void forget_removed_pools(const relay::ServingPlan& former);
   void on_exit_finished(relay::FinishedExit exit);
+
+  // Upgrade (upgrading.cpp), as the new process.
+  upgrade::Predecessor::Upcalls predecessor_upcalls();
+  bool inherit_sockets();
+  bool inherit_map();
+  void warn_of_inherited_map();
+  void take_over();
+  bool on_commit(const upgrade::Commit& commit);
+  void on_taken_over();
+
+  // Upgrade, as the old process. A step that returns a text returns why it refuses, or "".
+  upgrade::Successor::Upcalls successor_upcalls();
+  std::string objection_to_changes() const;
+  std::string objection_to_upgrade() const;
+  std::string send_offer();
+  void on_successor_following();
+  void send_commit();
+  void on_upgrade_failed();
+  void on_replaced();
+  void answer_upgrade();
+  void step_upgrade();
+  void leave();
 
   // Shutdown.
   void on_signal(int number);
@@ -175,6 +207,16 @@ class Process final : private admin::Commands {
   std::optional<OperatorSteps> operator_steps_;
   StrayJob stray_job_;
   std::optional<admin::HttpServer> admin_;
+
+  upgrade::Predecessor predecessor_{&loop_, predecessor_upcalls()};
+  upgrade::Channel upgrade_channel_{&loop_};  ///< to the new process
+  upgrade::Successor successor_{upgrade_channel_, successor_upcalls()};
+  std::optional<upgrade::Exodus> exodus_;  ///< once the new process serves
+  upgrade::ScriptCopies script_copies_;
+  upgrade::Outcome upgrade_outcome_;
+  std::function<void(int, std::string)> upgrade_answer_;
+  base::Instant replaced_at_{};
+  bool has_postponed_reload_ = false;
 };
 
 }  // namespace quorate::process

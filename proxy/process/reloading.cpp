@@ -64,6 +64,8 @@ admin::ReloadOutcome Process::try_reload(bool is_dry_run) {
   const io::ListeningSocket* admin_socket = nullptr;
 
   std::string why = control::objection_to_reload(settings_, wanted, topology_.map());
+  if (std::string upgrading = objection_to_changes(); !upgrading.empty())
+    why = std::move(upgrading);
   if (phase_ != Phase::kServing) why = "this process is stopping";
   if (!topology_.roster().has_room_for(next)) {
     why = "too many removed pools still have clients; try again after drain_timeout";

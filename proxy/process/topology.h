@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "proxy/control/plan_builder.h"
 #include "proxy/drill/canary_pass.h"
@@ -25,6 +26,10 @@ class Topology {
   void build_plan(const config::Settings& settings,
                   const std::map<std::string, control::FoundServers>& found,
                   cluster::SessionId session);
+
+  void keep_backend_ids(std::map<std::string, cluster::BackendId> ids) {
+    builder_.keep_backend_ids(std::move(ids));
+  }
 
   const cluster::ClusterMap& map() const { return *map_; }
   const std::shared_ptr<const cluster::ClusterMap>& shared_map() const { return map_; }

@@ -1,7 +1,10 @@
 #include "proxy/process/worker_queries.h"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
+#include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 
 namespace quorate::process {
@@ -71,6 +74,7 @@ void WorkerQueries::ask_for_client(uint32_t asker, const relay::Gathering& gathe
                                  {"milliseconds", static_cast<uint64_t>(question.pause_ms)},
                                  {"to_end_it", "quorate pool unpause"}});
   }
+  note_pause(question);
   auto answers = std::make_shared<std::vector<session::ClientAnswer>>();
   for (auto& worker : workers_) {
     worker->answer(
@@ -84,7 +88,32 @@ void WorkerQueries::ask_for_client(uint32_t asker, const relay::Gathering& gathe
   }
 }
 
+void WorkerQueries::note_pause(const session::ClientQuestion& question) {
+  if (question.kind == session::ClientQuestion::Kind::kUnpause) pauses_.erase(question.filter.pool);
+  if (question.kind != session::ClientQuestion::Kind::kPause) return;
+  auto& [until, writes_only] = pauses_[question.filter.pool];
+  until = std::max(until, io::monotonic_now() + std::chrono::milliseconds(question.pause_ms));
+  writes_only = question.pause_writes_only;
+}
+
+std::optional<WorkerQueries::Pause> WorkerQueries::pause_of(cluster::PoolId pool) const {
+  const auto found = pauses_.find(pool);
+  if (found == pauses_.end()) return std::nullopt;
+  const auto left = (found->second.first - io::monotonic_now()) / std::chrono::milliseconds(1);
+  return left > 0 ? std::optional(Pause{left, found->second.second}) : std::nullopt;
+}
+
+void WorkerQueries::pause(cluster::PoolId pool, int64_t milliseconds, bool writes_only) {
+  const session::ClientQuestion question{.kind = session::ClientQuestion::Kind::kPause,
+                                         .filter = {.pool = pool},
+                                         .pause_ms = milliseconds,
+                                         .pause_writes_only = writes_only};
+  note_pause(question);
+  for (auto& worker : workers_) worker->answer(question, [](const session::ClientAnswer&) {});
+}
+
 void WorkerQueries::unpause(cluster::PoolId pool) {
+  pauses_.erase(pool);
   for (auto& worker : workers_) {
     worker->answer({.kind = session::ClientQuestion::Kind::kUnpause, .filter = {.pool = pool}},
                    [](const session::ClientAnswer&) {});

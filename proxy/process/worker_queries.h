@@ -3,8 +3,12 @@
 //   control loop ── query ──► each worker's thread ── reply ──► mailbox ──► all replies together
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
+#include <utility>
 #include <vector>
 
 #include "proxy/io/worker.h"
@@ -34,14 +38,25 @@ class WorkerQueries {
                       const relay::ServingPlan& plan);
   /// Ends CLIENT PAUSE in the pool, without waiting for the workers.
   void unpause(cluster::PoolId pool);
+  /// Begins CLIENT PAUSE in the pool, without waiting for the workers.
+  void pause(cluster::PoolId pool, int64_t milliseconds, bool writes_only);
+
+  struct Pause {
+    int64_t left_ms;
+    bool writes_only;
+  };
+  /// Returns nullopt if the pool is not paused.
+  std::optional<Pause> pause_of(cluster::PoolId pool) const;
 
  private:
   /// Calls `ask(worker, callback)` for each worker, and `answer` when all workers have replied.
   template <class Reply, class Ask>
   void gather(Ask ask, std::function<void(std::vector<Reply>)> answer);
+  void note_pause(const session::ClientQuestion& question);
 
   const Workers& workers_;
   io::Mailbox& mailbox_;
+  std::map<cluster::PoolId, std::pair<base::Instant, bool>> pauses_;  // its end, and writes_only
 };
 
 }  // namespace quorate::process

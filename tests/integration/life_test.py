@@ -278,7 +278,7 @@ class Reload(Life):
     def test_signals_without_a_meaning_are_ignored(self):
         proxy, _ = self.redis_pool(1)
         client = self.client(proxy.address())
-        for name in ("USR1", "USR2", "TTIN", "TTOU", "ALRM", "VTALRM", "IO", "PWR", "RTMIN"):
+        for name in ("USR1", "TTIN", "TTOU", "ALRM", "VTALRM", "IO", "PWR", "RTMIN"):
             proxy.signal(getattr(signal, "SIG" + name))
             self.assertEqual(client.ask("SET", "k", name), b"OK")
 

@@ -33,6 +33,8 @@ class Resolver {
   /// Returns why an operator may not do this, or "".
   std::string objection_to(const OperatorCommand& command) const;
   /// The loop must keep running until the lookups have ended.
+  /// The map of the process that this one replaces has the pool already, from the same entries.
+  void keep(const config::PoolSettings& pool) { applied_[pool.name] = pool; }
   void close();
 
  private:

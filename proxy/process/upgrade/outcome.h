@@ -1,0 +1,32 @@
+// Outcome: the answer to `quorate upgrade`.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "consensus/base/time.h"
+
+namespace quorate::process::upgrade {
+
+/// The time that a new program has until it serves.
+inline constexpr base::Duration kDefaultPatience = std::chrono::seconds(60);
+inline constexpr base::Duration kMostPatience = std::chrono::hours(1);
+
+struct Outcome {
+  std::string problem;  ///< empty if the new process serves
+  std::string output;   ///< with a problem: what the new program has printed
+  bool old_serves = false;
+  uint32_t new_pid = 0;
+  std::string new_release;
+  std::vector<std::string> warnings;
+  uint64_t clients_moved = 0;
+  uint64_t clients_staying = 0;
+  base::Duration drain_timeout{};
+};
+
+/// Returns the body of the admin port's response.
+std::string to_json(const Outcome& outcome);
+
+}  // namespace quorate::process::upgrade

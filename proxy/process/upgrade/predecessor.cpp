@@ -1,0 +1,104 @@
+#include "proxy/process/upgrade/predecessor.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cstdint>
+#include <utility>
+
+#include "proxy/io/log.h"
+#include "proxy/version.h"
+
+namespace quorate::process::upgrade {
+
+Predecessor::Predecessor(uv_loop_t* loop, Upcalls upcalls)
+    : loop_(loop), upcalls_(std::move(upcalls)), channel_(loop) {}
+
+std::string Predecessor::await_offer(io::Descriptor channel, io::ListeningSockets& sockets) {
+  stage_ = Stage::kGreeted;
+  ::fcntl(channel.number(), F_SETFD, FD_CLOEXEC);
+  if (!channel_.open(std::move(channel), *this)) return "only a running proxy may pass --take-over";
+  channel_.send(Hello{.pid = static_cast<uint32_t>(::getpid()), .release = kVersion});
+  while (stage_ == Stage::kGreeted && channel_.is_open()) uv_run(loop_, UV_RUN_ONCE);
+  sockets.inherit(std::exchange(sockets_, {}));
+  return problem_;
+}
+
+void Predecessor::warn(std::string warning) {
+  io::log_warn("upgrade", {{"warning", warning}});
+  warnings_.push_back(std::move(warning));
+}
+
+void Predecessor::say_following() { channel_.send(Following{}); }
+
+void Predecessor::say_seated() {
+  if (stage_ == Stage::kOffered) stage_ = Stage::kSeated;
+}
+
+void Predecessor::report(const std::string& obstacle) {
+  if (stage_ == Stage::kSeated && (obstacle.empty() || !offer_.is_ready)) {
+    stage_ = Stage::kReady;
+    return channel_.send(Ready{std::move(warnings_)});
+  }
+  if (stage_ != Stage::kOffered && stage_ != Stage::kSeated) return;
+  const std::string reason = obstacle.empty() ? "its place in the cluster" : obstacle;
+  if (std::exchange(obstacle_, reason) != reason) channel_.send(Waiting{reason});
+}
+
+void Predecessor::on_message(Message message, io::Descriptor descriptor) {
+  if (stage_ == Stage::kGreeted) return on_greeting_answered(message, std::move(descriptor));
+  auto* client = std::get_if<session::MovedClient>(&message);
+  if (const auto* script = std::get_if<Script>(&message)) {
+    upcalls_.on_script(*script);
+  } else if (std::holds_alternative<Commit>(message) && stage_ == Stage::kReady) {
+    commit(std::get<Commit>(message));
+  } else if (client != nullptr && stage_ == Stage::kServing) {
+    channel_.send(Received{});
+    if (descriptor.is_open())
+      return upcalls_.on_client({std::move(descriptor), std::move(*client)});
+    io::log_warn("client lost in the upgrade",
+                 {{"pool", client->pool}, {"why", "too many open files"}});
+  } else {
+    refuse("a message is out of order");
+  }
+}
+
+void Predecessor::on_greeting_answered(Message& message, io::Descriptor descriptor) {
+  if (auto* offer = std::get_if<Offer>(&message)) {
+    offer_ = std::move(*offer);
+    stage_ = Stage::kOffered;
+  } else if (!descriptor.is_open()) {
+    refuse("a descriptor did not arrive");
+  } else if (auto* socket = std::get_if<Socket>(&message)) {
+    sockets_.push_back({std::move(socket->key), descriptor.release(), socket->is_lent});
+  } else if (std::holds_alternative<ErrorOutput>(message)) {
+    error_output_ = std::move(descriptor);
+  } else {
+    refuse("a message is out of order");
+  }
+}
+
+void Predecessor::commit(const Commit& terms) {
+  if (!upcalls_.on_commit(terms)) return;
+  stage_ = Stage::kServing;
+  if (error_output_.is_open()) ::dup2(error_output_.number(), STDERR_FILENO);
+  error_output_ = {};
+  channel_.send(Serving{});
+  upcalls_.on_serving();
+}
+
+void Predecessor::refuse(const std::string& problem) {
+  channel_.close();
+  on_closed(problem);
+}
+
+void Predecessor::on_closed(const std::string& problem) {
+  if (stage_ == Stage::kGreeted) {
+    problem_ = problem.empty() ? "the old process has gone" : problem;
+    return;
+  }
+  if (!problem.empty()) io::log_error("cannot talk with the old process", {{"why", problem}});
+  if (stage_ != Stage::kServing) upcalls_.on_abandoned();
+}
+
+}  // namespace quorate::process::upgrade

@@ -1,0 +1,75 @@
+// Predecessor: the new process's side of an upgrade (protocol.h). Receives the listening sockets,
+// says when this process can serve, and receives clients until the old process ends.
+//
+// Runs on the control loop. Called by Process.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/io/listening_sockets.h"
+#include "proxy/io/travellers.h"
+#include "proxy/process/upgrade/channel.h"
+
+namespace quorate::process::upgrade {
+
+class Predecessor final : private Channel::Listener {
+ public:
+  struct Upcalls {
+    std::function<void(const Script&)> on_script;
+    /// Returns true if this process now accepts connections.
+    std::function<bool(const Commit&)> on_commit;
+    /// The old process has been told, and stops accepting.
+    std::function<void()> on_serving;
+    std::function<void(io::Traveller)> on_client;
+    /// The old process has gone before its Commit.
+    std::function<void()> on_abandoned;
+  };
+
+  Predecessor(uv_loop_t* loop, Upcalls upcalls);
+
+  /// Returns a problem, or an empty text. Runs the loop until the offer is there, and gives the
+  /// sockets to `sockets`.
+  std::string await_offer(io::Descriptor channel, io::ListeningSockets& sockets);
+  /// Returns an empty offer if no upgrade has started this process.
+  const Offer& offer() const { return offer_; }
+  /// Returns true between the offer and the commit. The old process still owns everything.
+  bool is_taking_over() const { return stage_ != Stage::kNone && stage_ != Stage::kServing; }
+  /// Returns true while clients may still come.
+  bool is_there() const { return channel_.is_open(); }
+
+  /// Adds a warning to the answer of `quorate upgrade`.
+  void warn(std::string warning);
+  void say_following();
+  /// This process has its place in the cluster, or needs none.
+  void say_seated();
+  /// Says Ready once the process is seated, and `obstacle` is empty or the old process had one too.
+  void report(const std::string& obstacle);
+  void close() { channel_.close(); }
+
+ private:
+  enum class Stage { kNone, kGreeted, kOffered, kSeated, kReady, kServing };
+
+  void on_message(Message message, io::Descriptor descriptor) override;
+  void on_closed(const std::string& problem) override;
+  void on_greeting_answered(Message& message, io::Descriptor descriptor);
+  void commit(const Commit& terms);
+  void refuse(const std::string& problem);
+
+  uv_loop_t* loop_;
+  Upcalls upcalls_;
+  Channel channel_;
+  Stage stage_ = Stage::kNone;
+  std::string problem_;
+  std::vector<io::ListeningSockets::Entry> sockets_;
+  io::Descriptor error_output_;
+  Offer offer_;
+  std::vector<std::string> warnings_;
+  std::string obstacle_;
+};
+
+}  // namespace quorate::process::upgrade

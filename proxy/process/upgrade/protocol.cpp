@@ -1,0 +1,67 @@
+#include "proxy/process/upgrade/protocol.h"
+
+#include <cstdint>
+
+#include "backends/link/selection.h"
+#include "consensus/base/fields.h"
+
+namespace quorate::process::upgrade {
+
+namespace {
+
+using base::Is;
+
+/// Tables by id grow to this size.
+constexpr uint32_t kMostBackendId = 1U << 20;
+
+struct UpgradeFormat {
+  static void fields(auto& /*io*/, Is<ErrorOutput> auto& /*m*/) {}
+  static void fields(auto& /*io*/, Is<Following> auto& /*m*/) {}
+  static void fields(auto& /*io*/, Is<Serving> auto& /*m*/) {}
+  static void fields(auto& /*io*/, Is<Received> auto& /*m*/) {}
+
+  static void fields(auto& io, Is<Hello> auto& m) {
+    io(m.oldest_format, m.newest_format, m.pid, m.release);
+    io.require(m.pid > 0 && m.pid <= INT32_MAX);
+  }
+  static void fields(auto& io, Is<Socket> auto& m) { io(m.key, m.is_lent); }
+  static void fields(auto& io, Is<Offer> auto& m) {
+    io(m.admin_port, m.token, m.is_ready, m.has_log, m.map);
+    io.list(m.seeds, sizeof(uint32_t));
+    io.list(m.dns_seeds, sizeof(uint32_t));
+    io.list(m.backends, sizeof(uint64_t));
+  }
+  static void fields(auto& io, Is<Offer::Backend> auto& m) {
+    io(m.name, m.id);
+    io.require(m.id <= kMostBackendId);
+  }
+  static void fields(auto& io, Is<Waiting> auto& m) { io(m.reason); }
+  static void fields(auto& io, Is<Ready> auto& m) { io.list(m.warnings, sizeof(uint32_t)); }
+  static void fields(auto& io, Is<Script> auto& m) { io(m.pool, m.body); }
+  static void fields(auto& io, Is<Commit::Pause> auto& m) { io(m.pool, m.left_ms, m.writes_only); }
+  static void fields(auto& io, Is<Commit> auto& m) {
+    io(m.next_client_id);
+    io.list(m.pauses, sizeof(uint64_t));
+  }
+  static void fields(auto& io, Is<session::MovedClient> auto& m) {
+    io(m.pool, m.listener, m.id, m.age_s, m.idle_s);
+    io.choice(m.flavor, link::Flavor::kMemcachedBinary);
+    io(m.selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
+       m.skip_next_reply, m.has_written, m.has_written_elsewhere, m.user, m.name, m.library_name,
+       m.library_version, m.no_evict, m.follows_redirects, m.unread);
+    io.require((link::with_database(m.selection, 0) & ~(link::kNoTouch | link::kImportSource)) ==
+               0);
+    io.require(link::database_of(m.selection) < link::kOpenDatabase);
+    io.require(m.unread.size() <= session::MovedClient::kMostBytes);
+  }
+};
+
+}  // namespace
+
+std::string encode(const Message& message) { return base::encode_fields<UpgradeFormat>(message); }
+
+base::Result<Message, base::DecodeError> decode(std::string_view bytes) {
+  return base::decode_fields<UpgradeFormat, Message>(bytes);
+}
+
+}  // namespace quorate::process::upgrade

@@ -1,0 +1,97 @@
+// The messages between the two processes of an upgrade, and their encoding. Pure.
+//
+//   old process                                   new process
+//   starts the program ─────────────────────────► reads its configuration
+//                      ◄───────── Hello ─────────
+//                      ─ Socket…, ErrorOutput, Offer ─►  starts, but accepts no connection
+//                      ◄─────── Following ───────
+//                      ◄───── Waiting…, Ready ───
+//                      ──── Script…, Commit ────► accepts connections
+//   stops accepting    ◄──────── Serving ────────
+//                      ─ Script…, MovedClient… ─►
+//                      ◄─────── Received… ───────
+//
+// Until Serving, the old process can kill the new one and go on. The encoding of Hello never
+// changes. Any other change needs a new kFormat, and a program reads the formats of older releases.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "consensus/base/decode_error.h"
+#include "consensus/base/limits.h"
+#include "consensus/base/result.h"
+#include "proxy/session/moved_client.h"
+
+namespace quorate::process::upgrade {
+
+inline constexpr uint16_t kFormat = 1;
+inline constexpr size_t kMostMessageBytes = 32 * limits::kMiB;
+
+struct Hello {
+  uint16_t oldest_format = kFormat;  ///< the formats that the new program reads
+  uint16_t newest_format = kFormat;
+  uint32_t pid = 0;
+  std::string release;
+};
+/// Comes with a listening socket; see io::ListeningSockets::Entry.
+struct Socket {
+  std::string key;
+  bool is_lent = false;  ///< the service manager owns the socket's file
+};
+/// Comes with the standard error of the old process.
+struct ErrorOutput {};
+struct Offer {
+  /// The cursors of SCAN have the ids of backends; see control::backend_ids_of().
+  struct Backend {
+    std::string name;
+    uint32_t id = 0;
+  };
+  uint16_t admin_port = 0;  ///< 0 without an admin port
+  std::string token;
+  bool is_ready = false;  ///< if so, the new process must become ready too
+  bool has_log = false;   ///< the old process has the data_dir of a member
+  /// Without a cluster: the encoded map, and the encoded DefinePool of each pool in the old file.
+  std::string map;
+  std::vector<std::string> seeds;
+  std::vector<std::string> dns_seeds;  ///< of the pools with resolve = "all", before the lookup
+  std::vector<Backend> backends;
+};
+/// The new process follows its cluster, or has none.
+struct Following {};
+/// Why the new process is not ready yet.
+struct Waiting {
+  std::string reason;
+};
+struct Ready {
+  std::vector<std::string> warnings;
+};
+struct Script {
+  std::string pool;
+  std::string body;
+};
+struct Commit {
+  /// A CLIENT PAUSE that has not ended.
+  struct Pause {
+    std::string pool;
+    uint64_t left_ms = 0;
+    bool writes_only = false;
+  };
+  uint64_t next_client_id = 0;
+  std::vector<Pause> pauses;
+};
+struct Serving {};
+/// One MovedClient has arrived.
+struct Received {};
+
+using Message = std::variant<Hello, Socket, ErrorOutput, Offer, Following, Waiting, Ready, Script,
+                             Commit, Serving, session::MovedClient, Received>;
+
+std::string encode(const Message& message);
+base::Result<Message, base::DecodeError> decode(std::string_view bytes);
+
+}  // namespace quorate::process::upgrade

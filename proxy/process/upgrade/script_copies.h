@@ -1,0 +1,25 @@
+// ScriptCopies: sends the scripts on the shelf to the new process, so that EVALSHA goes on there.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+
+#include "proxy/process/upgrade/channel.h"
+#include "proxy/relay/script_shelf.h"
+#include "proxy/relay/serving_plan.h"
+
+namespace quorate::process::upgrade {
+
+class ScriptCopies {
+ public:
+  /// Sends the scripts that were not sent yet.
+  void send_new(const relay::ScriptShelf& shelf, const relay::ServingPlan& plan, Channel& channel);
+
+ private:
+  uint64_t puts_ = 0;
+  std::map<cluster::PoolId, std::set<std::string>> sent_;  // only scripts that are on the shelf
+};
+
+}  // namespace quorate::process::upgrade

@@ -1,0 +1,108 @@
+#include "proxy/process/upgrade/successor.h"
+
+#include <sys/socket.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <iostream>
+#include <utility>
+
+#include "proxy/config/units.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::process::upgrade {
+
+Successor::Successor(Channel& channel, Upcalls upcalls)
+    : channel_(channel), upcalls_(std::move(upcalls)) {}
+
+void Successor::start(const std::vector<std::string>& command, base::Duration patience,
+                      base::Instant now) {
+  if (program_) program_->end();
+  program_.reset();
+  stage_ = Stage::kHello;
+  path_ = command.front();
+  patience_ = patience;
+  deadline_ = now + patience;
+  waits_for_.clear();
+  outcome_ = {};
+  std::array<int, 2> ends{};
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
+    return give_up("cannot start " + path_ + ": " + std::strerror(errno));
+  }
+  const io::Descriptor far_end(ends[1]);
+  if (!channel_.open(io::Descriptor(ends[0]), *this)) return give_up("cannot watch a socket");
+  auto started = NewProgram::start(command, far_end);
+  if (!started.ok()) return give_up("cannot start " + path_ + ": " + started.error());
+  program_.emplace(std::move(started).value());
+}
+
+void Successor::give_up(const std::string& problem) {
+  if (!is_starting()) return;
+  stage_ = Stage::kNone;
+  if (program_) program_->kill();
+  channel_.close();
+  upcalls_.on_end({.problem = problem, .output = program_ ? program_->output() : ""});
+}
+
+void Successor::on_tick(base::Instant now) {
+  if (!program_) return;
+  if (const auto end = program_->end()) {
+    const bool refuses_option =
+        stage_ == Stage::kHello && *end == "exited with " + std::to_string(kExitUsage);
+    give_up(path_ + " " + *end +
+            (refuses_option
+                 ? ": it seems to be a release that cannot take over, so it needs a restart"
+                 : ""));
+    program_.reset();
+  } else if (is_starting() && deadline_ <= now) {
+    give_up(path_ + " did not serve within " + config::duration_text(patience_) +
+            ", and was killed" + (waits_for_.empty() ? "" : "; it was waiting for: " + waits_for_));
+  }
+}
+
+/// A program that has closed its end is about to exit, and on_tick() will tell how.
+void Successor::on_closed(const std::string& problem) {
+  if (!problem.empty()) give_up("cannot talk with " + path_ + ": " + problem);
+}
+
+void Successor::on_message(Message message, io::Descriptor /*descriptor*/) {
+  if (const auto* hello = std::get_if<Hello>(&message);
+      hello != nullptr && stage_ == Stage::kHello) {
+    on_hello(*hello);
+  } else if (auto* waiting = std::get_if<Waiting>(&message)) {
+    waits_for_ = std::move(waiting->reason);
+  } else if (std::holds_alternative<Following>(message) && stage_ == Stage::kFollowing) {
+    stage_ = Stage::kReady;
+    upcalls_.on_following();
+  } else if (auto* ready = std::get_if<Ready>(&message);
+             ready != nullptr && stage_ == Stage::kReady) {
+    stage_ = Stage::kServing;
+    waits_for_.clear();
+    outcome_.warnings = std::move(ready->warnings);
+    upcalls_.send_commit();
+  } else if (std::holds_alternative<Serving>(message) && stage_ == Stage::kServing) {
+    stage_ = Stage::kNone;
+    std::cerr << program_->output();
+    // The child is never reaped: if it ends, the service manager must inherit its exit status.
+    program_.reset();
+    upcalls_.on_end(std::move(outcome_));
+  } else {
+    give_up(path_ + " sent a message out of order");
+  }
+}
+
+void Successor::on_hello(const Hello& hello) {
+  if (kFormat < hello.oldest_format || hello.newest_format < kFormat) {
+    return give_up("release " + hello.release + " reads the handover formats " +
+                   std::to_string(hello.oldest_format) + " to " +
+                   std::to_string(hello.newest_format) + ", but this process writes format " +
+                   std::to_string(kFormat) + ", so it needs a restart");
+  }
+  stage_ = Stage::kFollowing;
+  outcome_.new_pid = hello.pid;
+  outcome_.new_release = hello.release;
+  if (const std::string problem = upcalls_.send_offer(); !problem.empty()) give_up(problem);
+}
+
+}  // namespace quorate::process::upgrade

@@ -1,0 +1,342 @@
+// The upgrade, a part of Process (upgrade/protocol.h). A process is first the new one of an
+// upgrade, if an upgrade has started it, and later the old one of the next upgrade. It can be both
+// at once: clients that come from an older process are then passed on.
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "consensus/base/text.h"
+#include "consensus/cluster/cluster_codec.h"
+#include "proxy/admin/token.h"
+#include "proxy/control/seed.h"
+#include "proxy/control/where/where.h"
+#include "proxy/drill/running_drill.h"
+#include "proxy/io/clock.h"
+#include "proxy/member/own_program.h"
+#include "proxy/process/process.h"
+#include "proxy/process/service/activated_sockets.h"
+
+namespace quorate::process {
+
+namespace {
+
+/// The old process accepts clients for a moment after its Commit. These ids are left for them.
+constexpr uint64_t kClientIdsOfOldProcess = 100'000;
+/// The answer to the operator waits this long for clients that are finishing a command, and longer
+/// while clients are on their way.
+constexpr base::Duration kWaitForBusyClients = std::chrono::milliseconds(500);
+constexpr base::Duration kWaitForTravellers = std::chrono::seconds(10);
+/// The old process waits this long for the last requests to its admin port.
+constexpr base::Duration kWaitForAdminRequests = std::chrono::seconds(2);
+/// The time to send the last replies, once drain_timeout is over.
+constexpr uint64_t kLastRepliesMs = 1000;
+
+/// Returns the first line of /readyz?verbose that keeps the process from being ready, or "".
+std::string obstacle_in(const admin::Readiness& readiness) {
+  if (readiness.ready) return {};
+  for (const std::string& line : readiness.lines) {
+    if (line.starts_with("[-]")) return line.substr(3);
+  }
+  return "readiness";
+}
+
+std::optional<std::vector<cluster::DefinePool>> decode_seeds(
+    const std::vector<std::string>& encoded) {
+  std::vector<cluster::DefinePool> seeds;
+  for (const std::string& bytes : encoded) {
+    const auto change = cluster::decode_change(bytes);
+    const auto* seed = change.ok() ? std::get_if<cluster::DefinePool>(&change.value()) : nullptr;
+    if (seed == nullptr) return std::nullopt;
+    seeds.push_back(*seed);
+  }
+  return seeds;
+}
+
+}  // namespace
+
+// ---- The new process.
+
+upgrade::Predecessor::Upcalls Process::predecessor_upcalls() {
+  return {.on_script =
+              [this](const upgrade::Script& script) {
+                const relay::PoolPlan* pool = control::pool_named(topology_.plan(), script.pool);
+                if (pool != nullptr) facts_.scripts.put(pool->id, script.body);
+              },
+          .on_commit = [this](const upgrade::Commit& commit) { return on_commit(commit); },
+          .on_serving = [this] { on_taken_over(); },
+          .on_client =
+              [this](io::Traveller traveller) {
+                if (exodus_) return exodus_->pass_on(std::move(traveller));
+                const size_t worker = traveller.client.id % workers_.size();
+                workers_[worker]->take_client(std::move(traveller));
+              },
+          .on_abandoned =
+              [this] {
+                cannot_start("the old process has given up the upgrade", {});
+                stop("could not start");
+              }};
+}
+
+bool Process::inherit_sockets() {
+  if (options_.take_over < 0) {
+    sockets_.inherit(activated_sockets());
+    return true;
+  }
+  const std::string why = predecessor_.await_offer(io::Descriptor(options_.take_over), sockets_);
+  std::map<std::string, cluster::BackendId> ids;
+  for (const auto& backend : predecessor_.offer().backends) ids.emplace(backend.name, backend.id);
+  topology_.keep_backend_ids(std::move(ids));
+  return why.empty() || cannot_start("cannot take over", {{"why", why}});
+}
+
+/// Continues the old process's map, so that the file's pools are then defined as in a reload.
+bool Process::inherit_map() {
+  const upgrade::Offer& offer = predecessor_.offer();
+  if (offer.map.empty()) return true;
+  auto map = cluster::decode_map(offer.map);
+  auto seeds = decode_seeds(offer.seeds);
+  const auto dns_seeds = decode_seeds(offer.dns_seeds);
+  if (!map.ok() || !seeds || !dns_seeds) {
+    const auto why = cluster::too_old_for_map(offer.map, member::own_program(settings_.cluster));
+    return cannot_start("cannot read the backends of the old process",
+                        {{"why", why.value_or("the map is malformed")}});
+  }
+  for (const cluster::DefinePool& former : *dns_seeds) {
+    const auto same = std::ranges::find_if(settings_.pools, [&](const config::PoolSettings& pool) {
+      const cluster::DefinePool seed = control::seed_of(pool, settings_.cluster);
+      return pool.resolve == config::Resolve::kAll && seed.rules == former.rules &&
+             seed.backends == former.backends;
+    });
+    const cluster::Pool* agreed = map.value().find_pool(former.rules.name);
+    if (agreed == nullptr) continue;
+    if (same != settings_.pools.end()) {
+      resolver_.keep(*same);
+    } else {
+      seeds->push_back({.rules = former.rules});  // no pool of the file is like it, so it goes
+    }
+  }
+  alone_->resume(std::move(map).value(), std::move(*seeds));
+  return true;
+}
+
+void Process::warn_of_inherited_map() {
+  const upgrade::Offer& offer = predecessor_.offer();
+  if (offer.map.empty()) return;
+  if (alone_ == nullptr) {
+    return predecessor_.warn(
+        "the file now has a [cluster], so the cluster decides on the backends; changes that were "
+        "made at run time are dropped");
+  }
+  const auto before = cluster::decode_map(offer.map);
+  for (const config::PoolSettings& pool : settings_.pools) {
+    const cluster::Pool* former = before.value().find_pool(pool.name);
+    if (former == nullptr || topology_.map().pools.contains(former->serial)) continue;
+    predecessor_.warn("the file has changed the backends or rules of pool " + pool.name +
+                      "; changes that were made to this pool at run time are dropped");
+  }
+  for (std::string& difference : control::differences(settings_, topology_.map())) {
+    predecessor_.warn(std::move(difference));
+  }
+}
+
+void Process::take_over() {
+  warn_of_inherited_map();
+  predecessor_.say_following();
+  predecessor_.say_seated();
+}
+
+bool Process::on_commit(const upgrade::Commit& commit) {
+  if (!report_ready() || !open_admin_port()) {
+    stop("could not start");
+    return false;
+  }
+  facts_.next_client_id = commit.next_client_id;
+  for (const upgrade::Commit::Pause& pause : commit.pauses) {
+    const relay::PoolPlan* pool = control::pool_named(topology_.plan(), pause.pool);
+    if (pool != nullptr)
+      queries_.pause(pool->id, static_cast<int64_t>(pause.left_ms), pause.writes_only);
+  }
+  listeners_.release();
+  publish_plan();
+  return true;
+}
+
+void Process::on_taken_over() {
+  const uint16_t former_port = predecessor_.offer().admin_port;
+  if (former_port != 0 && (admin_socket_ == nullptr || admin_socket_->port() != former_port)) {
+    admin::remove_token(former_port);
+  }
+  announce();
+}
+
+// ---- The old process.
+
+void Process::begin_upgrade(const std::string& body, std::function<void(int, std::string)> answer) {
+  base::Duration patience = upgrade::kDefaultPatience;
+  if (!body.empty())
+    patience = std::chrono::milliseconds(base::parse_integer<uint32_t>(body).value_or(0));
+  if (patience == base::Duration::zero() || patience > upgrade::kMostPatience) {
+    return answer(400, upgrade::to_json({.problem = "the timeout must be from 1 ms to 1 hour"}));
+  }
+  if (const std::string why = objection_to_upgrade(); !why.empty()) {
+    io::log_warn("upgrade refused", {{"why", why}});
+    const bool serves = phase_ == Phase::kServing && !exodus_;
+    return answer(409, upgrade::to_json({.problem = why, .old_serves = serves}));
+  }
+  io::log_info("upgrading", {{"program", options_.command.front()}});
+  upgrade_answer_ = std::move(answer);
+  successor_.start(options_.command, patience, io::monotonic_now());
+}
+
+/// The new process has copied the state of this one, and would miss a later change.
+std::string Process::objection_to_changes() const {
+  if (exodus_) return "an upgrade has replaced this process";
+  const bool is_upgrading = successor_.is_starting() || predecessor_.is_taking_over();
+  return is_upgrading ? "an upgrade is running; try again when it has ended" : "";
+}
+
+std::string Process::objection_to_upgrade() const {
+  if (phase_ != Phase::kServing) return "the proxy is shutting down";
+  if (::getpid() == 1) {
+    return "this process has pid 1, so its container would end with it; replace the container";
+  }
+  if (drill::running_drill(topology_.map())) return "a drill is running; stop it first";
+  return objection_to_changes();
+}
+
+upgrade::Successor::Upcalls Process::successor_upcalls() {
+  return {.send_offer = [this] { return send_offer(); },
+          .on_following = [this] { on_successor_following(); },
+          .send_commit = [this] { send_commit(); },
+          .on_end =
+              [this](upgrade::Outcome outcome) {
+                upgrade_outcome_ = std::move(outcome);
+                upgrade_outcome_.problem.empty() ? on_replaced() : on_upgrade_failed();
+              }};
+}
+
+std::string Process::send_offer() {
+  for (const io::ListeningSockets::Entry& entry : sockets_.list()) {
+    io::Descriptor copy = io::Descriptor::copy_of(entry.descriptor);
+    if (!copy.is_open()) return "this process has too many open files";
+    upgrade_channel_.send(upgrade::Socket{entry.key, entry.is_lent}, std::move(copy));
+  }
+  upgrade_channel_.send(upgrade::ErrorOutput{}, io::Descriptor::copy_of(STDERR_FILENO));
+  upgrade::Offer offer{.admin_port = admin_socket_ != nullptr ? admin_socket_->port() : uint16_t{0},
+                       .token = admin_token_,
+                       .is_ready = pages_.readiness().ready};
+  for (const auto& [name, id] : control::backend_ids_of(topology_.plan())) {
+    offer.backends.push_back({name, id});
+  }
+  if (alone_ != nullptr) {
+    offer.map = cluster::encode(*alone_->map());
+    for (const cluster::DefinePool& seed : alone_->seeds()) {
+      offer.seeds.push_back(cluster::encode(cluster::Change(seed)));
+    }
+    for (const config::PoolSettings& pool : settings_.pools) {
+      if (pool.resolve != config::Resolve::kAll) continue;
+      offer.dns_seeds.push_back(
+          cluster::encode(cluster::Change(control::seed_of(pool, settings_.cluster))));
+    }
+  }
+  upgrade_channel_.send(offer);
+  return {};
+}
+
+void Process::on_successor_following() { io::log_debug("the new process has started"); }
+
+void Process::send_commit() {
+  script_copies_ = {};
+  script_copies_.send_new(facts_.scripts, topology_.plan(), upgrade_channel_);
+  upgrade::Commit commit{.next_client_id = facts_.next_client_id + kClientIdsOfOldProcess};
+  for (const auto& pool : topology_.plan().pools) {
+    const auto pause = pool != nullptr ? queries_.pause_of(pool->id) : std::nullopt;
+    if (!pause) continue;
+    commit.pauses.push_back(
+        {pool->name, static_cast<uint64_t>(pause->left_ms), pause->writes_only});
+  }
+  upgrade_channel_.send(commit);
+}
+
+void Process::on_upgrade_failed() {
+  io::log_error("upgrade failed",
+                {{"why", upgrade_outcome_.problem}, {"output", upgrade_outcome_.output}});
+  upgrade_outcome_.old_serves = phase_ == Phase::kServing;
+  // The new process may have put its pid there.
+  if (const std::string why = write_addresses(); !why.empty()) {
+    io::log_warn("cannot write the ready file", {{"file", options_.ready_file}, {"why", why}});
+  }
+  std::exchange(upgrade_answer_, {})(409, upgrade::to_json(upgrade_outcome_));
+  if (std::exchange(has_postponed_reload_, false)) ::kill(::getpid(), SIGHUP);
+}
+
+void Process::on_replaced() {
+  const auto successor = static_cast<pid_t>(upgrade_outcome_.new_pid);
+  service_.hand_over(successor);
+  io::log_info("upgraded",
+               {{"pid", upgrade_outcome_.new_pid}, {"version", upgrade_outcome_.new_release}});
+  if (std::exchange(has_postponed_reload_, false)) ::kill(successor, SIGHUP);
+  replaced_at_ = io::monotonic_now();
+  exodus_.emplace(upgrade_channel_, workers_, mailbox_, [this] {
+    script_copies_.send_new(facts_.scripts, topology_.plan(), upgrade_channel_);
+  });
+  sockets_.leave_files();
+  listeners_.close_all();
+  if (admin_socket_ == nullptr) return;
+  admin_->wind_down();
+  admin_socket_ = nullptr;  // so the token file stays
+  sockets_.close(
+      listen_spec(settings_.admin.listen.value_or(config::Address{}), "the admin port").key);
+}
+
+void Process::answer_upgrade() {
+  if (!exodus_ || !upgrade_answer_) return;
+  upgrade_outcome_.clients_moved = exodus_->moved();
+  upgrade_outcome_.clients_staying = exodus_->staying();
+  upgrade_outcome_.drain_timeout = settings_.drain_timeout;
+  if (!upgrade_channel_.is_open()) {
+    upgrade_outcome_.problem = "the new process has taken over, but has ended at once; see the log";
+  }
+  std::exchange(upgrade_answer_, {})(upgrade_outcome_.problem.empty() ? 200 : 409,
+                                     upgrade::to_json(upgrade_outcome_));
+}
+
+void Process::step_upgrade() {
+  const base::Instant now = io::monotonic_now();
+  if (predecessor_.is_taking_over()) predecessor_.report(obstacle_in(pages_.readiness()));
+  successor_.on_tick(now);
+  if (!exodus_ || phase_ != Phase::kServing) return;
+  const base::Duration waited = now - replaced_at_;
+  if (exodus_->is_complete() ||
+      waited >= (exodus_->has_travellers() ? kWaitForTravellers : kWaitForBusyClients)) {
+    answer_upgrade();
+  }
+  const bool is_done = exodus_->is_complete() && !predecessor_.is_there() &&
+                       (!admin_ || admin_->is_unused() || waited >= kWaitForAdminRequests);
+  // Without the new process, the service manager must soon see that the service has ended.
+  const bool is_late = waited >= settings_.drain_timeout && !upgrade_answer_;
+  if (!is_done && !is_late && upgrade_channel_.is_open()) return;
+  leave();
+  if (!is_late) return;
+  uv_timer_start(
+      &drain_timer_,
+      [](uv_timer_t* timer) { static_cast<Process*>(timer->data)->stop("drain_timeout"); },
+      kLastRepliesMs, 0);
+}
+
+/// Ends a process that an upgrade has replaced.
+void Process::leave() {
+  phase_ = Phase::kDraining;
+  answer_upgrade();
+  io::log_info("leaving", {{"pid", static_cast<uint64_t>(::getpid())},
+                           {"clients_handed_over", exodus_->moved()},
+                           {"clients_to_close", exodus_->staying()}});
+  drain_workers();
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,44 @@
+// MovedClient: what one process tells another about a client connection in an upgrade. A client
+// moves only between two commands, so this is all that it has said, and all that it has sent since.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "backends/link/link.h"
+#include "backends/link/selection.h"
+#include "consensus/base/limits.h"
+
+namespace quorate::session {
+
+struct MovedClient {
+  /// The most bytes of `unread` and of the client's names together. A client with more stays.
+  static constexpr size_t kMostBytes = limits::kMiB;
+
+  std::string pool;
+  std::string listener;
+  uint64_t id = 0;
+  uint32_t age_s = 0;
+  uint32_t idle_s = 0;
+  link::Flavor flavor{};
+  link::Selection selection = 0;
+  uint8_t failed_logins = 0;
+  bool flavor_known = false;
+  bool authenticated = false;
+  bool replies_off = false;
+  bool skip_next_reply = false;
+  bool has_written = false;
+  bool has_written_elsewhere = false;
+  std::string user;  ///< empty if the session has no ClientDetails
+  std::string name;
+  std::string library_name;
+  std::string library_version;
+  bool no_evict = false;
+  bool follows_redirects = false;
+  std::string unread;  ///< bytes that were read from the socket, but not executed
+
+  bool operator==(const MovedClient&) const = default;
+};
+
+}  // namespace quorate::session
