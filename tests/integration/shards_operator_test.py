@@ -110,7 +110,7 @@ class Operating(ShardsTest):
         self.assertEqual((status, "--moves-keys-away" in reply["text"]), (409, True))
         self.assertEqual(a.cli("backend", "weight", first[1].address, "2", "--yes").returncode, 1)
         self.assertEqual(len(self.shards(a)), 2)
-        self.ok(a.cli(*adding, "--moves-keys-away"))
+        self.ok(a.cli(*adding, "--moves-keys-away", "--yes"))
         self.assertIn(f"- {len(KEYS) - self.found_keys(a)} keys would not be found", refused.stderr)
 
         self.ok(a.cli("backend", "strays", "--drop"))

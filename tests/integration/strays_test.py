@@ -54,7 +54,7 @@ class Strays(cluster.ClusterTest):
         kind.write(proxy.address(), b"old")
         self.assertEqual(self.strays(proxy), 0)
         plan = self.backend(proxy, "add", new, "--dry-run")
-        told = self.backend(proxy, "add", new)
+        told = self.backend(proxy, "add", new, "--yes")
         wait_until(lambda: proxy.backend_state(new) == "up", "it to join")
         moved = len(KEYS) - kind.count(proxy.address(), b"old")
         for text in (plan, told):
@@ -70,14 +70,14 @@ class Strays(cluster.ClusterTest):
 
         # The removed server comes back with the values that it had.
         kind.write(proxy.address(), b"last")
-        self.backend(proxy, "add", new, "--drop-strays")
+        self.backend(proxy, "add", new, "--drop-strays", "--yes")
         self.assertEqual(kind.count(proxy.address(), b"new"), 0)
         self.assertEqual(kind.count(proxy.address(), b"last"), len(KEYS) - moved)
         self.assertEqual(self.strays(proxy), 0)
 
     def test_dropping_says_that_a_joining_backend_will_leave_more_strays(self):
         proxy, _ = self.redis_pool(1, readmit_after=100)
-        self.backend(proxy, "add", self.redis().address)
+        self.backend(proxy, "add", self.redis().address, "--yes")
         self.assertIn("still joining", self.backend(proxy, "strays", "--drop", code=1))
 
     def test_old_values_of_redis_do_not_come_back(self):
@@ -112,7 +112,7 @@ class Strays(cluster.ClusterTest):
         for address, why in [("unix:" + alias, "under another address"),
                              (other, "pool q uses this server")]:
             Redis.write(address, b"v")
-            add = ("add", address, "--pool", "p")
+            add = ("add", address, "--pool", "p", "--yes")
             wait_until(lambda: why in self.backend(proxy, *add, "--dry-run"), why)
             self.assertIn(why, self.backend(proxy, *add, "--drop-strays", code=1))
             self.assertEqual(Redis.count(address, b"v"), len(KEYS))
