@@ -43,7 +43,7 @@ void Group::State::apply(const raft::EntryRef& entry) {
   } else if (const auto* members = std::get_if<raft::Configuration>(&entry->data)) {
     cluster::apply(map_, entry->index, *members);
     map_changed_ = true;
-    note(EventKind::kMembership, "the group has " + std::to_string(members->voters.size()) +
+    note(EventKind::kMembership, "the cluster has " + std::to_string(members->voters.size()) +
                                      " voters and " + std::to_string(members->learners.size()) +
                                      " learners");
     const auto proposed = proposed_.find(entry->index);
@@ -110,7 +110,7 @@ void Group::State::watch_map() {
   }
   const bool removed = raft_.removed();
   if (removed && !removed_) {
-    note(EventKind::kMembership, "this member was removed from the group");
+    note(EventKind::kMembership, "this member was removed from the cluster");
     feed_.part(Goodbye::Reason::kRemoved);
   }
   removed_ = removed;

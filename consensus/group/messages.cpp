@@ -144,7 +144,7 @@ const char* to_string(Goodbye::Reason reason) {
   switch (reason) {
     case Goodbye::Reason::kOtherCluster: return "the voter belongs to another cluster";
     case Goodbye::Reason::kTooMany: return "the voter has too many observers";
-    case Goodbye::Reason::kRemoved: return "the voter was removed from the group";
+    case Goodbye::Reason::kRemoved: return "the voter was removed from the cluster";
     case Goodbye::Reason::kProtocol:
       return "this observer timed out at the voter, or their protocol versions differ";
     case Goodbye::Reason::kOutdated: return "the voter must be upgraded";

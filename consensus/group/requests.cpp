@@ -29,11 +29,11 @@ const char* to_text(raft::ChangeError error) {
   switch (error) {
     case raft::ChangeError::kEmpty: return "nothing would change";
     case raft::ChangeError::kJoint: return "another change of the members is under way";
-    case raft::ChangeError::kAlreadyMember: return "it belongs to the group already";
+    case raft::ChangeError::kAlreadyMember: return "it belongs to the cluster already";
     case raft::ChangeError::kNotLearner: return "only a learner can be promoted";
-    case raft::ChangeError::kNotMember: return "it does not belong to the group";
+    case raft::ChangeError::kNotMember: return "it does not belong to the cluster";
     case raft::ChangeError::kNoVoter: return "nobody would be left to vote";
-    case raft::ChangeError::kTooMany: return "the group would have too many members";
+    case raft::ChangeError::kTooMany: return "the cluster would have too many members";
     case raft::ChangeError::kBadAddress: return "invalid address";
   }
   return "invalid membership change";

@@ -243,9 +243,9 @@ class Observers(ClusterTest):
         self.assertEqual(status, 200)
         self.assertIn("[!]cluster", text)
         self.assertEqual(observer.proxy.metric("quorate_cluster_in_touch"), 0)
-        leader, term, _, trails_by = \
+        leader, term, _, lag = \
             observer.cli("status").stdout.split("\n\n")[1].splitlines()[1].split()[3:7]
-        self.assertEqual([leader, term, trails_by], ["-"] * 3)
+        self.assertEqual([leader, term, lag], ["-"] * 3)
         self.assertEqual(observer.epoch(), epoch)
         self.assertEqual(observer.cli("backend", "list").returncode, 5)
         for one in members:

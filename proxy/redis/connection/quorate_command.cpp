@@ -94,7 +94,7 @@ void QuorateCommand::append_status(const Session& session) {
   answer.add("in_touch", group->in_touch ? 1 : 0);
   answer.add("term", group->term);
   answer.add("applied", group->applied);
-  answer.add("trails_by", group->behind);
+  answer.add("lag", group->behind);
   answer.add("pool", pool.name);
   answer.add("epoch", pool.epoch);
   if (sharded != shards->pools.end()) {
