@@ -33,7 +33,13 @@ void Alone::define(const std::vector<cluster::DefinePool>& seeds) {
     if (pool != nullptr) decide(cluster::RemovePool{pool->serial});
   }
   for (const cluster::DefinePool& seed : seeds) {
-    if (!unchanged(seeds_, seed)) decide(seed);
+    if (unchanged(seeds_, seed)) continue;
+    // The Resolver may have defined a pool of this name, which it can only change in place.
+    const cluster::Pool* other = map_.find_pool(seed.rules.name);
+    if (other != nullptr && other->rules.protocol != seed.rules.protocol) {
+      decide(cluster::RemovePool{other->serial});
+    }
+    decide(seed);
   }
   seeds_ = seeds;
   publish();

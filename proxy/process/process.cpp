@@ -613,8 +613,8 @@ void Process::order_drill(const std::string& body, std::function<void(int, std::
 
 void Process::apply_settings(config::Settings next) {
   const config::LogSettings old_log = settings_.log;
+  if (next.pools.size() > settings_.pools.size()) check_descriptor_limit(next, worker_count_);
   settings_ = std::move(next);
-  check_descriptor_limit(settings_, worker_count_);
   if (!(settings_.log == old_log) && !io::open_log(settings_.log)) {
     io::log_error("cannot open log file", {{"file", settings_.log.file}});
     settings_.log = old_log;

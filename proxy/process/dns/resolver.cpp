@@ -116,8 +116,9 @@ std::optional<cluster::Change> Resolver::next_change_of_file() {
     const bool stays = pool != settings_.pools.end() && pool->protocol == it->second.protocol;
     if (stays && pool->resolve == config::Resolve::kAll) continue;
     const cluster::Pool* agreed = map.find_pool(it->first);
+    const bool is_gone = agreed == nullptr || agreed->rules.protocol != it->second.protocol;
     applied_.erase(it);
-    if (agreed == nullptr) return std::nullopt;
+    if (is_gone) return std::nullopt;
     if (!stays) return cluster::RemovePool{agreed->serial};
     cluster::DefinePool plain = control::seed_of(*pool, settings_.cluster);
     plain.only_if_absent = false;
