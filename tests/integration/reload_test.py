@@ -411,6 +411,15 @@ class InCluster(ShardsTest):
             self.ok(self.reload(others[0], r=again))
             wait_until(lambda: self.fill(others[0], "r", "again") == {b"OK"}, "another quorum pool to serve", 40)
 
+    def test_the_cluster_keeps_a_pool_that_a_rule_names(self):
+        first = self.members[0]
+        self.ok(self.reload(first, ledger={"backends": [self.redis().address]}))
+        wait_until(lambda: self.fill(first, "ledger", "v") == {b"OK"}, "the pool to serve")
+        status, reply = first.change(**{"do": "pool rule add", "pool": "p", "prefix": "money:", "to_pool": "ledger"})
+        self.assertEqual(status, 200, reply)
+        wait_until(lambda: "run quorate pool rule remove first" in first.cli("pool", "remove", "-p", "ledger", "--dry-run").stderr,
+                   "the refusal")
+
     def test_pools_with_followers_come_and_go(self):
         shards = {mode: self.shard_servers() for mode in ("all", "async")}
         caches = [self.memcached(), self.memcached()]

@@ -55,7 +55,7 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     if constexpr (std::is_same_v<T, Duration>) CHECK(range.most <= INT64_MAX);
     ++ranged;
   });
-  CHECK(ranged == 40);
+  CHECK(ranged == 41);
 }
 
 TEST_CASE("every text has a rule, and its default obeys it") {
@@ -76,7 +76,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 2);
   CHECK(keys_of<ClusterSettings>().size() == 21);
-  CHECK(keys_of<PoolSettings>().size() == 49);
+  CHECK(keys_of<PoolSettings>().size() == 51);
   CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 10);
   const auto all_differ = [](auto keys) {
@@ -119,8 +119,8 @@ TEST_CASE("what decides placement says that a change moves keys") {
     if (key.traits.moves_keys) moving.insert(key.name);
   });
   CHECK(moving == std::set<std::string_view>{"backends", "hash", "distribution", "points",
-                                             "hash_tag", "name", "weight", "spare", "shard",
-                                             "rule"});
+                                             "hash_tag", "name", "weight", "spare", "shard", "rule",
+                                             "resolve"});
 }
 
 TEST_CASE("passwords, users' hashes and the cluster's secret are secret, and only they") {

@@ -42,7 +42,7 @@ TEST_CASE("memcached's clients are lent nothing") {
 TEST_CASE("what is there without clients grows with workers and connections") {
   const auto one = need_of("redis", "connections = 1\nside_connections = 8\n", 1);
   const auto two = need_of("redis", "connections = 1\nside_connections = 8\n", 2);
-  CHECK(two.others - one.others == 2 * 2 * 9 + 1);
+  CHECK(two.others - one.others == 2 * 2 * 9 + 2);
 }
 
 }  // namespace quorate::control
