@@ -3,6 +3,7 @@
 set -euo pipefail
 umask 022
 export LC_ALL=C
+unset QUORATE_ADMIN  # the man pages would show it as the default
 SOURCE=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
 PROGRAM=$(realpath -e "${1:?usage: $0 PROGRAM [FOLDER]}")
 VERSION=$("$PROGRAM" version | cut -d ' ' -f 2)

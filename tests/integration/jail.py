@@ -26,6 +26,11 @@ def jailed(root, *command, binds=None):
     return [sys.executable, "-B", __file__, root, *pairs, "--", *command]
 
 
+def in_jail_of(child, *command):
+    """Returns the command line that does what `docker exec` does."""
+    return ["/usr/bin/nsenter", "-t", child.pid, "-m", "-r", "-S", USER, "-G", USER, *command]
+
+
 def enter(root, pairs, command):
     def mount(*words):
         subprocess.run(["/bin/mount", *words], check=True)

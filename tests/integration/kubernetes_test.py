@@ -3,12 +3,13 @@ No kubelet runs: the pods are the image's files in jails, each with its own loop
 
 import os
 import re
+import shutil
 import time
 
 import yaml
 
 from harness import HOST, QUORATE, free_port, kubernetes_program, main, run, wait_until
-from jail import USER, jailed
+from jail import USER, in_jail_of, jailed
 from packages import SOURCE, PackageTest, read
 
 FOLDER = os.path.join(SOURCE, "conf", "kubernetes")
@@ -77,7 +78,7 @@ class Manifests(PackageTest):
         text = manifest(read(FOLDER, "sidecar.yaml"), "ConfigMap")["data"]["quorate.toml"]
         self.must(QUORATE, "check", self.write("quorate.toml", text))
 
-    def test_three_pods_found_a_cluster_and_find_it_again_without_bootstrap(self):
+    def test_three_pods_found_a_cluster_and_a_pod_with_a_new_volume_joins_it(self):
         root = self.pack("container/image")[0] + "/root"
         hosts = [f"{HOST.rpartition('.')[0]}.{(int(HOST.rpartition('.')[2]) + step) % 254 + 1}" for step in range(3)]
         names = "".join(f"{host} quorate-{number}.quorate-peers\n" for number, host in enumerate(hosts))
@@ -102,15 +103,23 @@ class Manifests(PackageTest):
             return self.spawn(command, self.path(f"{number}/log"),
                               env={"POD": f"quorate-{number}", "XDG_RUNTIME_DIR": "/dev/shm"})
 
-        for manifests in (read(FOLDER, "cluster.yaml"), self.chart("--set", "bootstrap=false")):
-            pods = [pod(number, manifests) for number in range(3)]
+        def check_cluster(pods):
             for host, child in zip(hosts, pods):
                 self.check_serves(child, f"{host}:6380")
                 wait_until(lambda: run(QUORATE, "status", "--strict", "--admin", f"{host}:9180").returncode == 0,
                            "all to be well", 60)
-            self.assertEqual(self.must(QUORATE, "member", "list", "--admin", f"{hosts[0]}:9180").count("-peers:7400"), 3)
-            for child in pods:
-                child.kill()
+            wait_until(lambda: len(re.findall(r"-peers:7400.*\s(voter|leader)\s", run(
+                QUORATE, "member", "list", "--admin", f"{hosts[0]}:9180").stdout)) == 3, "three voters", 60)
+
+        pods = [pod(number, read(FOLDER, "cluster.yaml")) for number in range(3)]
+        check_cluster(pods)
+        pods[2].kill()
+        shutil.rmtree(self.path("2"))
+        remove = in_jail_of(pods[0], "/usr/bin/quorate", "member", "remove", "quorate-2", "--yes",
+                            "--admin", f"{hosts[0]}:9180")
+        wait_until(lambda: run(*remove, env={"XDG_RUNTIME_DIR": "/dev/shm"}).returncode == 0, "the removal", 60)
+        pods[2] = pod(2, self.chart("--set", "bootstrap=false"))
+        check_cluster(pods)
 
 
 if __name__ == "__main__":

@@ -6,8 +6,10 @@ import re
 import unittest
 
 from harness import HOST, QUORATE, SANITIZED, free_port, main, run, wait_until
-from jail import USER, jailed
+from jail import USER, in_jail_of, jailed
 from packages import SOURCE, PackageTest, read
+from resp import Resp
+from upgrades import UpgradeTest, upgrade
 
 
 def size_of(folder):
@@ -19,13 +21,14 @@ def is_optimized():
     return not SANITIZED and os.path.exists(cache) and "CMAKE_BUILD_TYPE:STRING=Rel" in read(cache)
 
 
-class Packages(PackageTest):
-    def on_loopback(self, text, backend):
-        """Returns a shipped configuration with addresses of this test, and the address of its pool."""
-        address = f"{HOST}:{free_port()}"
-        text = re.sub(r"[\d.]+:6380", address, text).replace("127.0.0.1:6379", backend.address)
-        return re.sub(r"[\d.]+:9180", f"{HOST}:{free_port()}", text), address
+def on_loopback(text, backend):
+    """Returns a shipped configuration with addresses of this test, and the address of its pool."""
+    address = f"{HOST}:{free_port()}"
+    text = re.sub(r"[\d.]+:6380", address, text).replace("127.0.0.1:6379", backend.address)
+    return re.sub(r"[\d.]+:9180", f"{HOST}:{free_port()}", text), address
 
+
+class Packages(PackageTest):
     def install(self, *variables):
         self.must("make", "-C", SOURCE, "install", f"PROGRAM={QUORATE}", *variables,
                   env={"PATH": os.environ["PATH"]})
@@ -54,7 +57,7 @@ class Packages(PackageTest):
                       read(prefix, "lib/systemd/system/quorate.service"))
         self.assertNotIn(".symtab", self.must("readelf", "-S", f"{prefix}/bin/quorate"))
 
-        text, address = self.on_loopback(read(self.folder, "root/etc/quorate/quorate.toml"), self.redis())
+        text, address = on_loopback(read(self.folder, "root/etc/quorate/quorate.toml"), self.redis())
         config = self.write("root/etc/quorate/quorate.toml", text)
         proxy = self.spawn([f"{prefix}/bin/quorate", "run", "--config", config], self.path("log"), env=self.env)
         self.check_serves(proxy, address)
@@ -78,19 +81,6 @@ class Packages(PackageTest):
         self.assertIn(f"usr/lib/debug/.build-id/{build_id[1]}/{build_id[2]}.debug",
                       self.must("dpkg-deb", "--contents", symbols))
 
-    def test_the_tarball_serves_in_an_empty_root(self):
-        archive, _ = self.pack("packaging/tarball")
-        root = self.path("root")
-        os.makedirs(f"{root}/any folder")
-        self.must("tar", "-C", f"{root}/any folder", "--strip-components=1", "-xf", archive)
-        os.symlink("any folder/bin/quorate", f"{root}/link")
-        text, address = self.on_loopback(read(root, "any folder/etc/quorate/quorate.toml"), self.redis())
-        self.write("root/quorate.toml", text)
-        proxy = self.spawn(jailed(root, "/link", "run", "--config", "/quorate.toml"), self.path("log"),
-                           env={"XDG_RUNTIME_DIR": "/dev/shm"})
-        self.check_serves(proxy, address)
-        self.assertEqual(read(f"/proc/{proxy.pid}/comm"), "quorate\n")
-
     def test_the_image_is_small_and_serves_without_root_on_a_read_only_root(self):
         context, = self.pack("container/image")
         jailed(self.path("probe"))
@@ -104,7 +94,7 @@ class Packages(PackageTest):
             self.assertLessEqual(size_of(root), 20_000_000)
 
         server = self.redis()
-        text, address = self.on_loopback(read(root, "etc/quorate/quorate.toml"), server)
+        text, address = on_loopback(read(root, "etc/quorate/quorate.toml"), server)
         binds = {"/etc/quorate/quorate.toml": self.write("quorate.toml", text),
                  "/etc/hosts": self.write("hosts", f"{HOST} redis\n")}
         env = dict((one.split("=", 1) for one in image["Env"]), QUORATE_BACKEND=f"redis:{server.port}")
@@ -114,8 +104,36 @@ class Packages(PackageTest):
         proxy = self.spawn(jailed(root, *image["Entrypoint"], *image["Cmd"], binds=binds), self.path("log"), env=env)
         self.check_serves(proxy, address)
         wait_until(lambda: run(*check, env=env).returncode == 0, "the health check to pass")
-        self.must("/usr/bin/nsenter", "-t", proxy.pid, "-m", "-r", "-S", USER, "-G", USER,
-                  "/usr/bin/quorate", "reload", *admin, env=env)
+        self.must(*in_jail_of(proxy, "/usr/bin/quorate", "reload", *admin), env=env)
+
+
+class Tarball(UpgradeTest, PackageTest):
+    def test_the_tarball_upgrades_through_a_link_and_starts_the_playground_and_serves_in_an_empty_root(self):
+        archive, _ = self.pack("packaging/tarball")
+        root = self.path("root")
+        for folder in ("old", "new one"):
+            os.makedirs(f"{root}/{folder}")
+            self.must("tar", "-C", f"{root}/{folder}", "--strip-components=1", "-xf", archive)
+
+        self.install(f"{root}/old/bin/quorate")
+        proxy, (server,) = self.redis_pool(1)
+        with Resp(proxy.address()) as client:
+            self.assertEqual(client.ask("SET", "k", "v"), b"OK")
+            for folder in ("new one", "old"):
+                self.install(f"{root}/{folder}/bin/quorate")
+                upgrade(self, proxy).old.wait()
+                self.assertEqual(client.ask("GET", "k"), b"v")
+                libraries = re.findall(r" (/.*\.so.*)", read(f"/proc/{proxy.pid}/maps"))
+                self.assertEqual({os.path.dirname(one) for one in libraries}, {f"{root}/{folder}/lib/quorate"})
+                self.assertEqual(read(f"/proc/{proxy.pid}/comm"), "quorate\n")
+
+        self.must(self.program, "playground", "--json", "--for", "1s", env=self.env)
+
+        text, address = on_loopback(read(root, "old/etc/quorate/quorate.toml"), server)
+        self.write("root/quorate.toml", text)
+        alone = self.spawn(jailed(root, "/old/bin/quorate", "run", "--config", "/quorate.toml"), self.path("log"),
+                           env={"XDG_RUNTIME_DIR": "/dev/shm"})
+        self.check_serves(alone, address)
 
 
 if __name__ == "__main__":

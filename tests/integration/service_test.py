@@ -7,12 +7,13 @@ import socket
 import time
 
 from harness import HOST, QUORATE, Test, free_port, main, run, wait_until
+from upgrades import UpgradeTest, try_upgrade, upgrade
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 WAIT_FOR_THREADS = 0x40000000
 
 
-class Notifications(Test):
+class Notifications(UpgradeTest):
     def setUp(self):
         super().setUp()
         self.manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
@@ -57,6 +58,18 @@ class Notifications(Test):
         config = self.config({"p": {"listen": server.address, "backends": [f"{HOST}:{free_port()}"]}})
         self.assertNotEqual(run(QUORATE, "run", "--config", config, env=self.env).returncode, 0)
         self.assertEqual(self.lines(), [])
+
+    def test_an_upgrade_names_the_new_main_process_and_never_says_that_the_service_stops(self):
+        self.listen()
+        proxy, _ = self.redis_pool(1)
+        self.install_script("exit 1")
+        self.assertNotEqual(try_upgrade(proxy).returncode, 0)
+        self.install(QUORATE)
+        self.assertEqual(upgrade(self, proxy).old.wait(), 0)
+        self.assertEqual([line for line in self.lines() if line.startswith("MAINPID")], [f"MAINPID={proxy.pid}"])
+        self.assertEqual(set(self.states()), {"READY=1"})
+        self.assertEqual(proxy.end(), 0)
+        self.assertEqual(self.states()[-1], "STOPPING=1")
 
     def test_the_status_line_names_the_worst_incident(self):
         self.listen()
