@@ -63,7 +63,8 @@ CommandTree tree_of(const CLI::App& app) {
   for (const CLI::Option* option : app.get_options()) {
     if (option->get_group().empty()) continue;
     if (option == app.get_help_ptr() && app.get_parent() != nullptr) continue;
-    (option->nonpositional() ? tree.options : tree.arguments).push_back(parameter_of(*option));
+    if (option->nonpositional()) tree.options.push_back(parameter_of(*option));
+    if (option->get_positional()) tree.arguments.push_back(parameter_of(*option));
   }
   for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
     if (!command->get_group().empty()) tree.commands.push_back(tree_of(*command));

@@ -7,9 +7,9 @@
 
 namespace quorate::cli {
 
-/// An option, or an argument without a name.
+/// An option or an argument. Some parameters can be written in both ways.
 struct Parameter {
-  std::vector<std::string> spellings;  ///< "-c" and "--config"; empty for an argument
+  std::vector<std::string> spellings;  ///< "-c" and "--config"
   std::string value;                   ///< "FILE"; empty for a flag
   std::string description;
   std::string default_value;
