@@ -3,6 +3,8 @@
 import base64
 import glob
 import hashlib
+import http.server
+import json
 import os
 import signal
 import struct
@@ -76,6 +78,7 @@ class Redis(Backups):
         client = self.client(proxy.address("single"))
         self.refused(self.cli(proxy, "restore", "-p", "single", self.file), "database 15", "nothing was written")
         self.assertEqual(picture(client), {})
+        self.refused(self.cli(proxy, "restore", "-p", "single", "--database", 14, self.file), "no keys in database 14")
         self.ok(self.cli(proxy, "restore", "-p", "single", "--database", 15, self.file))
         self.assertEqual(picture(client), {b"k": (b"string", -1, b"of 15")})
 
@@ -139,11 +142,17 @@ class Redis(Backups):
         proxy = self.quorate({"keep": {**settings, "eject_after": 0}, "rehash": {**settings, "on_eject": "rehash"},
                               "one": {"backends": [servers[2].address], "probe_interval": "200ms", "eject_after": 0}})
         self.write("backup.zst", "the last one")
+        self.client(servers[2].address).ask("SET", "k", os.urandom(100_000))
+        self.refused(run("prlimit", "--fsize=50000", QUORATE, "backup", "-p", "one", self.file, "--admin", proxy.admin),
+                     "File too large", "no backup was written")
+        self.ok(self.cli(proxy, "backup", "-p", "one", self.path("other")))
         servers[1].kill()
         self.refused(self.cli(proxy, "backup", "-p", "keep", "--retry-for", "0s", self.file),
                      servers[1].address, "no backup was written")
         wait_until(lambda: proxy.backend_state(servers[1].address, "rehash") == "ejected", "the ejection")
         self.refused(self.cli(proxy, "backup", "-p", "rehash", self.file), "is ejected")
+        self.refused(self.cli(proxy, "restore", "-p", "rehash", self.path("other")), "is ejected", "nothing was written")
+        self.refused(self.cli(proxy, "import", "redis", servers[2].address, "-p", "rehash", "--once"), "is ejected")
 
         def run_id():
             return next(one for one in proxy.status()["pools"] if one["name"] == "one")["backends"][0].get("run_id")
@@ -162,7 +171,7 @@ class Redis(Backups):
         wait_until(lambda: run_id() not in (None, first), "the proxy to see the restart")
         child.thaw()
         self.assertEqual(child.process.wait(60), 1, child.log())
-        self.assertIn("restarted during the backup", child.log())
+        self.assertIn("restarted meanwhile", child.log())
         child = waiting_backup("stopped.log")
         child.signal(signal.SIGTERM)
         self.assertEqual(child.process.wait(60), 1)
@@ -219,6 +228,64 @@ class Redis(Backups):
         self.ok(self.cli(proxy, "restore", self.file))
         self.assertEqual(client.ask("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b"), [-1, LATER])
 
+    def test_the_expiries_of_hash_fields_are_kept_beside_an_older_server(self):
+        servers = [self.redis(), self.redis(program=harness.newer_redis("7.4"))]
+        proxy = self.quorate({"p": {"backends": [server.address for server in servers]}})
+        (old,), (new,) = self.keys_by_owner(proxy, servers, 1)
+        must(self.client(servers[0].address), [("HSET", old, "a", 1), ("SELECT", 2), ("HSET", old, "a", 1)])
+        must(self.client(servers[1].address), [("SELECT", 1), ("HSET", new, "a", 1), ("HPEXPIREAT", new, LATER, "FIELDS", 1, "a")])
+        wait_until(lambda: all(one.get("version") for one in proxy.status()["pools"][0]["backends"]), "the versions")
+        self.ok(self.cli(proxy, "backup", self.file))
+        self.assertIn(str(LATER), run("zstd", "-dc", self.file).stdout)
+
+    def test_a_hash_whose_fields_come_and_go_is_whole(self):
+        server = self.redis(program=harness.newer_redis("7.4"))
+        proxy = self.quorate({"p": {"backends": [server.address]}})
+        client, ends = self.client(server.address), threading.Event()
+        must(client, [("HSET", "h", "turn:0", 1, *[word for i in range(1000) for word in (i, i)])])
+
+        def change():
+            turn = 0
+            while not ends.wait(0.0005):
+                must(client, [("MULTI",), ("HDEL", "h", f"turn:{turn}"), ("HSET", "h", f"turn:{turn + 1}", 1), ("EXEC",)])
+                turn += 1
+        writer = threading.Thread(target=change)
+        writer.start()
+        self.addCleanup(writer.join)
+        self.addCleanup(ends.set)
+        for _ in range(3):
+            self.ok(self.cli(proxy, "backup", self.file))
+            self.assertEqual(run("zstd", "-dc", self.file).stdout.count("turn:"), 1)
+
+    def test_a_trimmed_stream_of_redis_8_keeps_its_lag_and_its_released_entries(self):
+        server = self.redis(program=harness.newer_redis("8.8"))
+        proxy = self.quorate({"p": {"backends": [server.address]}})
+        client = self.client(server.address)
+        must(client, [*[("XADD", "s", i, "n", i) for i in range(1, 20)], ("XGROUP", "CREATE", "s", "g", 0),
+                      ("XREADGROUP", "GROUP", "g", "ann", "COUNT", 18, "STREAMS", "s", ">"), ("XACK", "s", "g", *range(1, 14)),
+                      ("XNACK", "s", "g", "FAIL", "IDS", 2, 14, 16), ("XNACK", "s", "g", "FATAL", "IDS", 1, 17),
+                      ("XTRIM", "s", "MAXLEN", 4)])
+        wanted = picture(client)
+        self.ok(self.cli(proxy, "backup", self.file))
+        client.ask("FLUSHALL")
+        self.ok(self.cli(proxy, "restore", self.file))
+        self.same(picture(client), wanted)
+
+    def test_a_local_server_is_not_taken_for_the_pool_of_a_proxy_behind_a_tunnel(self):
+        proxy, _ = self.redis_pool(1)
+        status = proxy.status()
+        status["pools"][0]["listen"] = [self.redis().address]
+        body = json.dumps(status).encode()
+
+        class Tunnel(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+        tunnel = http.server.HTTPServer((harness.HOST, 0), Tunnel)
+        threading.Thread(target=tunnel.serve_forever).start()
+        self.addCleanup(tunnel.server_close)
+        self.addCleanup(tunnel.shutdown)
+        self.refused(run(QUORATE, "backup", self.file, "--admin", f"{harness.HOST}:{tunnel.server_port}"), "on the proxy's machine")
+
 
 class Memcached(Backups):
     def meta(self, address, requests, login=b""):
@@ -263,6 +330,17 @@ class Memcached(Backups):
         self.refused(self.cli(proxy, "backup", "-p", "p", "--user", "app", "--retry-for", "0s", self.file, **login),
                      servers[1].address)
         self.assertEqual(glob.glob(self.file + "*"), [])
+
+    def test_the_right_to_recache_stays_with_the_clients_and_a_pool_that_cannot_be_listed_is_refused(self):
+        config = self.config({"p": {"protocol": "memcached", "backends": [self.memcached().address],
+                                    "rule": [{"prefix": "s:", "pool": "s"}]}})
+        with open(config, "a") as file:
+            file.write(f'[pool.s]\nprotocol = "memcached"\nbackends = ["{self.memcached().address}"]\n')
+        proxy = self.quorate_with(config)
+        self.meta(proxy.address(), b"ms s:1 1\r\nv\r\nms stale 1\r\nv\r\nmd stale I\r\nms fresh 1\r\nv\r\n")
+        self.refused(self.cli(proxy, "backup", "-p", "s", self.file), "`listen`")
+        self.assertIn("saved 1 key", self.ok(self.cli(proxy, "backup", "-p", "p", self.file)))
+        self.assertIn(b"W", self.meta(proxy.address(), b"mg stale\r\n").split())
 
 
 if __name__ == "__main__":

@@ -95,6 +95,37 @@ class Import(MovingTest):
         self.ends(child, 0, "pool p equals")
         self.assertEqual(pool.ask("GET", "last"), b"1")
 
+    def test_consumer_groups_are_copied_at_the_end_although_the_server_reports_no_change(self):
+        server = self.redis()
+        proxy, _ = self.redis_pool(1)
+        source = self.client(server.address)
+        for words in ["--no-compare"], ["--backlog", "1KiB"]:  # the second cannot remember the streams
+            keys = [f"s{i}" for i in range(30)]
+            must(source, [("FLUSHALL",), ("SELECT", 3), *[("XADD", key, i, "n", i) for key in keys for i in (1, 2)]])
+            child = self.following(proxy, server.address, "--replace", *words)
+            for key in keys:
+                must(source, [("XGROUP", "CREATE", key, "g", 0), ("XREADGROUP", "GROUP", "g", "ann", "STREAMS", key, ">"),
+                              ("XACK", key, "g", 1)])
+            self.press_enter(child)
+            self.ends(child, 0, "copied every change")
+            self.same(picture(self.client(proxy.address()), 3), picture(source, 3))
+
+    def test_hashes_with_large_fields_do_not_fill_the_memory_of_the_source(self):
+        server = self.redis("--client-output-buffer-limit", "normal 16mb 0 0")
+        proxy, _ = self.redis_pool(1)
+        source = self.client(server.address)
+        must(source, [("HSET", 0, "field", bytes(1 << 20)), *[("COPY", 0, i) for i in range(1, 30)]])
+        self.ok(self.cli(proxy, "import", "redis", server.address, "--once", "--no-compare"))
+        self.assertNotIn("output buffer limits", server.child.log())
+
+    def test_an_empty_pool_is_not_its_own_source_and_no_error_shows_a_password(self):
+        proxy, _ = self.redis_pool(2)
+        self.refused(self.cli(proxy, "import", "redis", proxy.address(), "--once"), "the same servers")
+        server = self.redis("--rename-command", "AUTH", "")
+        done = self.cli(proxy, "import", "redis", server.address, QUORATE_SOURCE_PASSWORD="secret")
+        self.refused(done, "unknown command")
+        self.assertNotIn("secret", done.stderr)
+
     def test_a_source_that_restarts_empty_does_not_empty_the_pool(self):
         server = self.redis()
         proxy, _ = self.redis_pool(1)

@@ -1,12 +1,11 @@
 #include <fmt/format.h>
 
-#include <chrono>
+#include <csignal>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <ostream>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -17,6 +16,7 @@
 #include "proxy/cli/moving/key_reader.h"
 #include "proxy/cli/moving/keyspace.h"
 #include "proxy/cli/moving/pool_access.h"
+#include "proxy/cli/moving/pool_guard.h"
 #include "proxy/cli/moving/trouble.h"
 #include "proxy/exit_code.h"
 
@@ -24,44 +24,20 @@ namespace quorate::moving {
 
 namespace {
 
-/// A listing passes over an ejected backend whose keys have other owners, without an error.
-void require_all_backends(const PoolAccess& pool) {
-  if (!pool.has_single_copies || pool.absent_backend.empty()) return;
-  throw Trouble(fmt::format("pool {}: backend {} is ejected, so its keys would be missing",
-                            pool.name, pool.absent_backend));
-}
-
-void require_same_backends(const PoolAccess& before, const PoolAccess& after) {
-  if (!before.has_single_copies) return;
-  bool is_same = before.epoch == after.epoch;
-  for (const auto& [address, run_id] : after.run_ids) {
-    is_same =
-        is_same && (!before.run_ids.contains(address) || before.run_ids.at(address) == run_id);
-  }
-  if (is_same) return;
-  throw Trouble("the backends of pool " + before.name +
-                " have changed or restarted during the backup, so keys may be missing");
-}
-
 class Backup {
  public:
   Backup(const Options& options, Progress& progress, Patience& patience)
       : options_(options),
         progress_(progress),
         patience_(patience),
-        pool_(find_pool(options)),
+        pool_(open_pool(options, patience)),
         archive_(options.file, {pool_.protocol, pool_.name, began_ms_}) {}
 
   /// Returns the report.
   std::string run() {
-    require_all_backends(pool_);
     pool_.endpoint.is_memcached ? save_items() : save_records();
     const int64_t ended_ms = unix_ms();
-    if (pool_.has_single_copies && patience_.has_repeated()) {
-      // A backend may just have restarted, and the proxy learns that from its next health check.
-      std::this_thread::sleep_for(2 * std::chrono::milliseconds(pool_.probe_interval_ms));
-    }
-    require_same_backends(pool_, find_pool(options_));
+    require_same_backends(pool_, options_, patience_);
     const uint64_t bytes = archive_.finish();
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
@@ -123,6 +99,9 @@ class Backup {
   void save_items() {
     constexpr size_t kKeysAtOnce = 32;  // their values fit into a pool's max_client_output
     constexpr size_t kPiece = size_t{64} << 10;
+    if (pool_.entrance != pool_.name) {  // a dump lists only the client's own pool
+      throw Trouble("pool " + pool_.name + " needs a `listen` address to list its keys");
+    }
     ItemStore store(pool_.endpoint, patience_);
     File listing(options_.file, File::Mode::kScratch);
     progress_.begin("saving", store.list(listing));
@@ -166,6 +145,7 @@ class Backup {
 int run_backup(const Options& options, std::ostream& out, std::ostream& err) {
   Progress progress(err, options.is_terminal);
   Patience patience(options.retry_for, progress);
+  std::signal(SIGXFSZ, SIG_IGN);  // so that a write fails, and the partial file is removed
   try {
     const std::string report = Backup(options, progress, patience).run();
     progress.clear();

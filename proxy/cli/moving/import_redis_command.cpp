@@ -15,6 +15,7 @@
 #include "proxy/cli/moving/commands.h"
 #include "proxy/cli/moving/mirror.h"
 #include "proxy/cli/moving/pool_access.h"
+#include "proxy/cli/moving/pool_guard.h"
 #include "proxy/cli/moving/trouble.h"
 #include "proxy/config/address.h"
 #include "proxy/exit_code.h"
@@ -147,7 +148,7 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
   std::string aftermath = "nothing was copied";
   try {
     Endpoint source = source_of(options);
-    const PoolAccess pool = find_pool(options);
+    const PoolAccess pool = open_pool(options, patience);
     if (pool.endpoint.is_memcached) throw Trouble("pool " + pool.name + " speaks memcached");
     if (pool.entrance != pool.name) {
       throw Trouble("pool " + pool.name + " has no `listen`; import into pool " + pool.entrance);
@@ -160,20 +161,22 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
           "pool " + pool.name +
           " has keys; --replace overwrites them, and deletes those that the source lacks");
     }
-    if (has_keys) require_other_data(source, pool, patience);
+    require_other_data(source, pool, patience);
 
     aftermath = "the pool has only a part of the keys; import again with --replace";
     const uint64_t count = mirror.copy(has_keys);
     report(fmt::format("copied {} from {} into pool {}", keys_text(count), source.name, pool.name));
     aftermath = "the pool may lack the last changes; import again with --replace";
     if (!options.is_once) follow_until_the_end(mirror, progress, patience);
-    mirror.follow([] {});
+    mirror.finish();
     report(fmt::format("copied every change up to {}; the import writes no more",
                        utc_text(mirror.current_as_of_ms())));
 
     aftermath = "the copy is not confirmed; import again with --replace";
     const Comparison comparison = mirror.compare(!options.skips_comparison);
     require_equal(comparison, source.name);
+    if (options.skips_comparison) require_same_backends(pool, options, patience);
+    require_all_backends(find_pool(options));
     report(options.skips_comparison
                ? "the source has not changed since; the keys were not compared"
                : fmt::format("compared {}: pool {} equals {}", keys_text(comparison.compared),

@@ -1,5 +1,7 @@
 #include "proxy/cli/moving/item_store.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <string>
@@ -36,11 +38,13 @@ uint64_t ItemStore::list(File& listing) {
 
 void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& sink) {
   size_t done = 0;
+  std::string returns;  // gives back each right to recache that a read has won
+  size_t return_count = 0;
   patience_.run([&] {
     std::string requests;
     for (size_t i = done; i < keys.size(); ++i) {
       memcached::begin_meta(requests, "mg", keys[i]);
-      requests += " v f t u\r\n";  // with u, the item keeps its place in the LRU
+      requests += " v f t c u\r\n";  // with u, the item keeps its place in the LRU
     }
     server_.send(requests, keys.size() - done);
     for (; done < keys.size(); ++done) {
@@ -60,7 +64,17 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
       }
       // A restore would make a stale item look fresh.
       if (!reply.is_stale) sink(item);
+      if (!reply.is_won) continue;
+      memcached::begin_meta(returns, "md", keys[done]);
+      returns += fmt::format(" I C{}\r\n", reply.token);
+      ++return_count;
     }
+  });
+  if (return_count == 0) return;
+  patience_.run([&] {
+    server_.send(returns, return_count);
+    // A refusal means that a client has changed the item, or that the user may not write.
+    for (size_t i = 0; i < return_count; ++i) server_.next_reply().line();
   });
 }
 

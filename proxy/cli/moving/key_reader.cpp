@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <iterator>
 #include <utility>
 
 #include "proxy/cli/moving/trouble.h"
@@ -14,6 +15,21 @@ constexpr uint64_t kBytesUnderWay = uint64_t{4} << 20;
 
 bool is_unknown_command(const Reply& reply) {
   return reply.is_error() && reply.text.starts_with("ERR unknown command");
+}
+
+/// `times` has an expiry for each field of the hash. -1 is never, and another negative one is past.
+void add_expiries_of_fields(const std::vector<int64_t>& times, Record& hash) {
+  std::vector<Words> added;
+  size_t next = 0;
+  for (const Words& words : hash.commands) {
+    for (size_t i = 2; words.front() == "HSET" && i < words.size(); i += 2) {
+      const int64_t time = times[next++];
+      if (time == -1) continue;
+      added.push_back({"HPEXPIREAT", hash.key, std::to_string(std::max<int64_t>(time, 1)), "FIELDS",
+                       "1", words[i]});
+    }
+  }
+  std::ranges::move(added, std::back_inserter(hash.commands));
 }
 
 }  // namespace
@@ -57,14 +73,24 @@ void KeyReader::describe(std::span<Wanted> keys) {
   for (Wanted& wanted : keys) {
     wanted.type = receive_about(wanted.key).text;
     wanted.expires_ms = receive_expiry(wanted.key);
-    if (wanted.type != "none") commands.push_back(command_to_measure(wanted.type, wanted.key));
+    if (wanted.type == "none") continue;
+    commands.push_back(command_to_measure(wanted.type, wanted.key));
+    if (wanted.type != "string" && has_memory_usage_) {
+      commands.push_back({"MEMORY", "USAGE", wanted.key});
+    }
   }
   server_.send(commands);
   for (Wanted& wanted : keys) {
     if (wanted.type == "none") continue;
     const Reply size = server_.receive();  // an error shows again when the value is read
     wanted.weight = size.is_error() ? 0 : static_cast<uint32_t>(size.number());
-    if (wanted.type != "string") wanted.weight *= kBytesPerElement;
+    if (wanted.type == "string") continue;
+    wanted.weight *= kBytesPerElement;
+    if (!has_memory_usage_) continue;
+    // A few elements may be large. Replies that pile up would make a server evict keys.
+    if (const Reply usage = server_.receive(); usage.kind == Reply::Kind::kText) {
+      wanted.weight = std::max<uint64_t>(wanted.weight, static_cast<uint32_t>(usage.number()));
+    }
   }
 }
 
@@ -87,7 +113,7 @@ void KeyReader::fetch(std::span<Wanted> keys, const Sink& sink) {
       owners.push_back(&wanted);
     }
     if (bytes < kBytesUnderWay && &wanted != &keys.back()) continue;
-    add_field_expiries(records);
+    add_field_expiries(records, owners);
     sink(records);
     for (Wanted* owner : owners) owner->is_done = true;
     records.clear();
@@ -144,38 +170,56 @@ Reply KeyReader::receive_about(const std::string& key) {
   return reply;
 }
 
-void KeyReader::add_field_expiries(std::vector<Record>& records) {
+void KeyReader::add_field_expiries(std::vector<Record>& records, std::vector<Wanted*>& owners) {
+  constexpr int kMostNewFields = 3;
+  constexpr int64_t kGone = -2;
   if (!has_field_expiries_) return;
-  std::vector<Words> questions;
-  std::vector<Record*> hashes;
-  for (Record& record : records) {
-    for (const Words& words : record.commands) {
-      if (words.front() != "HSET") continue;
-      Words& question = questions.emplace_back(
-          Words{"HPEXPIRETIME", record.key, "FIELDS", std::to_string(words.size() / 2 - 1)});
-      for (size_t i = 2; i < words.size(); i += 2) question.push_back(words[i]);
-      hashes.push_back(&record);
+  const auto expiries = ask_field_expiries(records);
+  for (size_t i = records.size(); i-- > 0;) {
+    const std::vector<int64_t>& times = expiries[i];
+    Wanted& wanted = *owners[i];
+    if (std::ranges::any_of(times, [](int64_t time) { return time >= 0; })) {
+      wanted.has_expiring_fields = true;
+    }
+    if (std::ranges::count(times, kGone) != 0 && ++wanted.changes < kMostNewFields) {
+      records.erase(records.begin() + static_cast<std::ptrdiff_t>(i));
+      owners.erase(owners.begin() + static_cast<std::ptrdiff_t>(i));
+    } else if (wanted.has_expiring_fields) {
+      // Only in such a hash, a field that has gone may have expired. It must not stay for ever.
+      add_expiries_of_fields(times, records[i]);
     }
   }
-  if (questions.empty()) return;
+}
+
+std::vector<std::vector<int64_t>> KeyReader::ask_field_expiries(
+    const std::vector<Record>& records) {
+  std::vector<Words> questions;
+  std::vector<size_t> hashes;
+  for (size_t i = 0; i < records.size(); ++i) {
+    for (const Words& words : records[i].commands) {
+      if (words.front() != "HSET") continue;
+      Words& question = questions.emplace_back(
+          Words{"HPEXPIRETIME", records[i].key, "FIELDS", std::to_string(words.size() / 2 - 1)});
+      for (size_t field = 2; field < words.size(); field += 2) question.push_back(words[field]);
+      hashes.push_back(i);
+    }
+  }
+  std::vector<std::vector<int64_t>> expiries(records.size());
+  if (questions.empty()) return expiries;
   side_.send(questions);
   for (size_t i = 0; i < questions.size(); ++i) {
     constexpr size_t kFirstField = 4;
     const Reply times = side_.receive();
-    const std::string& key = hashes[i]->key;
-    if (is_unknown_command(times)) has_field_expiries_ = false;
-    const bool has_none = !has_field_expiries_ || times.text.starts_with("WRONGTYPE") ||
+    if (is_unknown_command(times) && !has_mixed_versions_) has_field_expiries_ = false;
+    const bool has_none = is_unknown_command(times) || times.text.starts_with("WRONGTYPE") ||
                           times.text.find("consistency is \"quorum\"") != std::string::npos;
-    if (times.is_error() && !has_none) side_.refuse(times.text, named_key(key));
-    const size_t count = std::min(times.elements.size(), questions[i].size() - kFirstField);
-    for (size_t field = 0; field < count; ++field) {
-      // A field that has gone (-2) may have just expired, and must not stay for ever.
-      const int64_t time = times.elements[field].number();
-      if (time == -1) continue;
-      hashes[i]->commands.push_back({"HPEXPIREAT", key, std::to_string(std::max<int64_t>(time, 1)),
-                                     "FIELDS", "1", questions[i][kFirstField + field]});
+    if (times.is_error() && !has_none) side_.refuse(times.text, named_key(records[hashes[i]].key));
+    for (size_t field = 0; field < questions[i].size() - kFirstField; ++field) {
+      expiries[hashes[i]].push_back(field < times.elements.size() ? times.elements[field].number()
+                                                                  : -1);
     }
   }
+  return expiries;
 }
 
 }  // namespace quorate::moving

@@ -22,6 +22,7 @@ Mirror::Mirror(const Endpoint& source, const Endpoint& pool, const Options& opti
       source_reader_(source, patience),
       pool_reader_(pool, patience),
       feed_(source, options.backlog_bytes, patience),
+      streams_(options.backlog_bytes),
       only_database_(options.database) {
   const uint32_t at_source = source_.count_databases();
   if (only_database_) {
@@ -70,6 +71,13 @@ void Mirror::follow(const std::function<void()>& tick) {
   current_as_of_ms_ = began_ms;
 }
 
+void Mirror::finish() {
+  follow([] {});
+  visit_streams([this](uint32_t database, const Words& keys) {
+    copy_keys(database, differences(database, keys));
+  });
+}
+
 Comparison Mirror::compare(bool all) {
   constexpr size_t kMostNamed = 5;
   Comparison result;
@@ -91,6 +99,8 @@ Comparison Mirror::compare(bool all) {
       if (feed_.is_half_full()) visit_changes(check);
     });
     visit_surplus(check);
+  } else {
+    visit_streams(check);
   }
   feed_.catch_up();
   result.gap = take_gap();
@@ -145,6 +155,9 @@ uint64_t Mirror::copy_keys(uint32_t database, const Words& keys) {
   source_reader_.read(database, keys, [&](const std::vector<Record>& records) {
     pool_.write(target_of(database), records);
     count += static_cast<uint64_t>(std::ranges::count_if(records, &Record::exists));
+    for (const Record& record : records) {
+      if (record.is_stream()) streams_.add(database, record.key);
+    }
     feed_.listen();
   });
   return count;
@@ -168,6 +181,11 @@ void Mirror::visit_source(const Visit& visit) {
       return true;
     });
   }
+}
+
+void Mirror::visit_streams(const Visit& visit) {
+  if (!streams_.is_complete()) return visit_source(visit);
+  for (const auto& [database, keys] : streams_.pages()) visit(database, keys);
 }
 
 void Mirror::visit_surplus(const Visit& visit) {

@@ -2,6 +2,7 @@
 //
 // Invariant: after a round, the pool has every change that the server made before the round began.
 // The feed listens before any key is read, so a key that changes after it was read is copied again.
+// The exception is the consumer groups of streams, which only the last round is sure to have.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,7 @@
 #include "proxy/cli/moving/key_reader.h"
 #include "proxy/cli/moving/keyspace.h"
 #include "proxy/cli/moving/progress.h"
+#include "proxy/cli/moving/stream_names.h"
 
 namespace quorate::moving {
 
@@ -37,7 +39,9 @@ class Mirror {
   uint64_t copy(bool may_have_other_keys);
   /// Runs a further round. `tick` is called between its steps.
   void follow(const std::function<void()>& tick);
-  /// Compares the keys that change from now on, and with `all`, every other key. Writes nothing.
+  /// Runs the last round.
+  void finish();
+  /// Compares the streams, the keys that change from now on, and with `all`, every other key.
   Comparison compare(bool all);
 
   /// Returns when the last finished round began, in milliseconds since 1970.
@@ -56,6 +60,7 @@ class Mirror {
   uint64_t copy_keys(uint32_t database, const Words& keys);
   void copy_changes(const std::function<void()>& tick);
   void visit_source(const Visit& visit);
+  void visit_streams(const Visit& visit);
   /// Visits the keys that the pool lists and the source lacks.
   void visit_surplus(const Visit& visit);
   /// Visits the keys that have changed, in each database. Returns their number.
@@ -68,6 +73,7 @@ class Mirror {
   KeyReader source_reader_;
   KeyReader pool_reader_;
   ChangeFeed feed_;
+  StreamNames streams_;
   std::optional<uint32_t> only_database_;
   std::set<uint32_t> databases_;  // of the source, as far as the pool has them
   std::set<uint32_t> used_;       // those in which either side may have keys

@@ -1,7 +1,9 @@
 #include "proxy/cli/moving/pool_access.h"
 
+#include <chrono>
 #include <cstddef>
 #include <cstdlib>
+#include <set>
 #include <sstream>
 
 #include <nlohmann/json.hpp>
@@ -10,6 +12,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/moving/trouble.h"
 #include "proxy/config/address.h"
+#include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
 #include "proxy/exit_code.h"
 
@@ -65,7 +68,7 @@ config::Address listener_of(const Json& pool, const std::string& admin) {
   config::Address address = listener.value();
   const config::Address proxy = config::parse_address(admin).value();
   const bool is_remote = !config::is_loopback(proxy);
-  if (is_remote && (address.host == "0.0.0.0" || address.host == "::")) address.host = proxy.host;
+  if (is_remote && is_wildcard(address)) address.host = proxy.host;
   return address;
 }
 
@@ -87,8 +90,14 @@ PoolAccess access_by(const Json& status, const Options& options) {
   access.has_single_copies =
       !pool.contains("discovery") &&
       pool.value("rules", Json::object()).value("consistency", "none") == "none";
-  access.probe_interval_ms = pool.value("rules", Json::object()).value("probe_interval_ms", 0u);
+  // A proxy without a cluster does not tell its interval.
+  const auto usual_ms =
+      static_cast<uint32_t>(config::PoolSettings{}.probe_interval / std::chrono::milliseconds(1));
+  access.probe_interval_ms =
+      pool.value("rules", Json::object()).value("probe_interval_ms", usual_ms);
+  access.process_id = status.at("pid");
   access.epoch = pool.at("epoch");
+  std::set<std::string> versions;
   for (const Json& backend : pool.at("backends")) {
     const std::string address = backend.at("address");
     const std::string version = cli::at(backend, "version");
@@ -96,9 +105,11 @@ PoolAccess access_by(const Json& status, const Options& options) {
         memcached::speech_of(version) != memcached::Speech::kMeta) {
       throw Trouble("backend " + address + " is older than memcached 1.6.10");
     }
+    versions.insert(version);
     if (backend.at("state") == "ejected") access.absent_backend = address;
     if (const std::string id = cli::at(backend, "run_id"); id != "-") access.run_ids[address] = id;
   }
+  access.endpoint.has_mixed_versions = versions.size() > 1 || access.entrance != access.name;
   return access;
 }
 
@@ -118,6 +129,10 @@ PoolAccess find_pool(const Options& options) {
   } catch (const Json::exception& error) {
     throw Trouble(options.admin + " has an unknown form of status: " + error.what());
   }
+}
+
+bool is_wildcard(const config::Address& address) {
+  return address.host == "0.0.0.0" || address.host == "::";
 }
 
 std::string password_of(const LoginOptions& login, const char* variable) {

@@ -21,6 +21,7 @@ struct PoolAccess {
 
   /// Each key has one server, which nothing replaces with its data.
   bool has_single_copies = false;
+  int64_t process_id = 0;  ///< of the proxy
   uint64_t epoch = 0;
   uint32_t probe_interval_ms = 0;
   std::string absent_backend;                  ///< a backend that has failed, or ""
@@ -31,6 +32,8 @@ struct PoolAccess {
 };
 
 PoolAccess find_pool(const Options& options);
+/// Returns true if a listener on `address` takes connections to every address of its machine.
+bool is_wildcard(const config::Address& address);
 
 /// Returns the password in the login's file, or else in the environment's `variable`, or else "".
 std::string password_of(const LoginOptions& login, const char* variable);

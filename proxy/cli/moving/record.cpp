@@ -61,10 +61,10 @@ bool is_collection(std::string_view type) {
 }
 
 bool are_commands_alike(const Words& one, const Words& other) {
-  // Redis 6 does not have the last arguments of XSETID and XGROUP CREATE. Expiries have a slack.
+  // Redis 6 does not have the last arguments of XSETID. Expiries have a slack.
   const std::string& verb = one.front();
   size_t count = std::max(one.size(), other.size());
-  if (verb == "XSETID" || verb == "XGROUP") count = std::min(one.size(), other.size());
+  if (verb == "XSETID") count = std::min(one.size(), other.size());
   if (verb == "SET") count = 3;
   if (verb == "RESTORE" || verb == "PEXPIREAT") count = 2;
   return one.size() >= count && other.size() >= count &&

@@ -13,6 +13,7 @@
 #include "proxy/cli/moving/item_store.h"
 #include "proxy/cli/moving/keyspace.h"
 #include "proxy/cli/moving/pool_access.h"
+#include "proxy/cli/moving/pool_guard.h"
 #include "proxy/cli/moving/record_parser.h"
 #include "proxy/cli/moving/trouble.h"
 #include "proxy/exit_code.h"
@@ -31,7 +32,7 @@ class Restore {
         progress_(progress),
         patience_(patience),
         archive_(options.file, patience),
-        pool_(find_pool(options)),
+        pool_(open_pool(options, patience)),
         keyspace_(pool_.endpoint, patience) {}
 
   /// Returns a line about the file. Throws if the pool cannot take the file. Writes nothing.
@@ -57,6 +58,7 @@ class Restore {
     progress_.begin("restoring", total_);
     Input input = archive_.commands();
     pool_.endpoint.is_memcached ? restore_items(input) : restore_records(input);
+    require_same_backends(pool_, options_, patience_);
     std::string report = fmt::format("restored {} into pool {}\n", keys_text(written_), pool_.name);
     if (kept_ != 0) {
       report += fmt::format("kept {} that the pool already had; --replace overwrites such keys\n",
@@ -87,6 +89,10 @@ class Restore {
       if (!is_wanted(parser.database())) continue;
       count(record->key);
       highest = std::max(highest, parser.database());
+    }
+    if (options_.database && total_ == 0) {
+      throw Trouble(
+          fmt::format("{} has no keys in database {}", options_.file, *options_.database));
     }
     if (highest < keyspace_.count_databases() || options_.database) return;
     throw Trouble(fmt::format(
@@ -179,8 +185,7 @@ int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
     if (options.is_dry_run) return kExitOk;
     aftermath =
         "the pool has only a part of the backup, and the last keys may be incomplete; restore "
-        "again "
-        "with --replace";
+        "again with --replace";
     const std::string report = restore.run();
     progress.clear();
     out << report;

@@ -75,7 +75,7 @@ Reply Server::require(Reply reply, std::string_view subject) const {
 void Server::refuse(std::string_view error, std::string_view subject) const {
   std::string sentence = name() + ": ";
   if (!subject.empty()) sentence.append(subject).append(": ");
-  sentence += printable(error);
+  sentence += printable(error.substr(0, error.find(", with args")));  // these may be a password
   if (may_pass(error)) throw PassingTrouble(sentence);
   const bool needs_login = error.starts_with("NOAUTH") || error.starts_with("NOPERM") ||
                            error.starts_with("CLIENT_ERROR unauthenticated");

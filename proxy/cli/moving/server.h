@@ -25,6 +25,7 @@ struct Endpoint {
   std::string login_advice;  ///< how the operator gives a password
   bool is_memcached = false;
   bool is_quorum = false;
+  bool has_mixed_versions = false;  ///< one server may know a command that another lacks
   /// If set, a Redis with another run_id is refused: it has restarted, and may have lost its keys.
   std::string run_id;
 };

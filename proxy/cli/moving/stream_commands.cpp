@@ -28,11 +28,8 @@ EntryId entry_id(std::string_view text) {
 void add_group(Reply& group, Record& record) {
   constexpr size_t kMostClaims = 1000;
   const std::string& name = group.field("name").text;
-  Words create = {"XGROUP", "CREATE", record.key, name, group.field("last-delivered-id").text};
-  if (const Reply* read = group.find("entries-read"); read != nullptr && !read->text.empty()) {
-    create.insert(create.end(), {"ENTRIESREAD", read->text});
-  }
-  record.commands.push_back(std::move(create));
+  record.commands.push_back(
+      {"XGROUP", "CREATE", record.key, name, group.field("last-delivered-id").text});
   for (Reply& consumer : group.field("consumers").elements) {
     const std::string& owner = consumer.field("name").text;
     record.commands.push_back({"XGROUP", "CREATECONSUMER", record.key, name, owner});
@@ -49,6 +46,13 @@ void add_group(Reply& group, Record& record) {
       claim.insert(claim.end(), {"TIME", time, "RETRYCOUNT", count, "FORCE", "JUSTID"});
       record.commands.push_back(std::move(claim));
     }
+  }
+  if (group.find("nacked-count") == nullptr) return;
+  // Since Redis 8.8, a pending entry that was released has no consumer and no time.
+  for (Reply& pending : group.field("pending").elements) {
+    if (!pending.at(1).text.empty() || pending.at(2).text != "0") continue;
+    record.commands.push_back({"XNACK", record.key, name, "FAIL", "IDS", "1", pending.at(0).text,
+                               "RETRYCOUNT", pending.at(3).text, "FORCE"});
   }
 }
 
@@ -89,6 +93,13 @@ void add_stream_commands(Reply& stream, Record& record) {
                              stream.field("max-deleted-entry-id").text});
   }
   record.commands.push_back(std::move(last));
+  // This comes last, because Redis 8 limits the number to that of the entries that were added.
+  for (Reply& group : stream.field("groups").elements) {
+    const Reply* read = group.find("entries-read");
+    if (read == nullptr || read->text.empty()) continue;
+    record.commands.push_back({"XGROUP", "SETID", key, group.field("name").text,
+                               group.field("last-delivered-id").text, "ENTRIESREAD", read->text});
+  }
 }
 
 }  // namespace quorate::moving
