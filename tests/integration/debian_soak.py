@@ -71,8 +71,8 @@ class Debian(PackageTest):
         shutil.copy(package, f"{root}/root/quorate.deb")
         shutil.copy(f"{SOURCE}/conf/systemd/quorate.socket", f"{root}/root")
         self.boot(root)
-        for step in (self.install, self.reload, self.install_again_and_upgrade, self.hang, self.found_a_cluster,
-                     self.hold_the_socket, self.purge):
+        for step in (self.install, self.reload, self.install_again_and_upgrade, self.hang, self.hold_the_socket,
+                     self.found_a_cluster, self.purge):
             step()
             print("     ", step.__name__.replace("_", " "), flush=True)
 
@@ -118,14 +118,6 @@ class Debian(PackageTest):
         wait_until(lambda: self.unit("NRestarts") == "1", "the watchdog", 120)
         self.check_inside_serves()
 
-    def found_a_cluster(self):
-        self.inside("""printf '%s\\n' '[cluster]' 'member = "a"' 'listen = "127.0.0.1:7400"' \
-            'data_dir = "/var/lib/quorate"' 'bootstrap = ["a=127.0.0.1:7400"]' >> /etc/quorate/quorate.toml
-            systemctl restart quorate""")
-        self.check_inside_serves()
-        self.upgrade()
-        wait_until(lambda: self.attempt("quorate status --strict").returncode == 0, "all to be well")
-
     def hold_the_socket(self):
         self.inside("cp /root/quorate.socket /etc/systemd/system; systemctl stop quorate\n"
                     "systemctl enable --now quorate.socket")
@@ -133,6 +125,14 @@ class Debian(PackageTest):
         self.check_inside_serves()
         self.upgrade()
         self.inside("systemctl disable --now quorate.socket")
+
+    def found_a_cluster(self):
+        self.inside("""printf '%s\\n' '[cluster]' 'member = "a"' 'listen = "127.0.0.1:7400"' \
+            'data_dir = "/var/lib/quorate"' 'bootstrap = ["a=127.0.0.1:7400"]' >> /etc/quorate/quorate.toml
+            systemctl restart quorate""")
+        self.check_inside_serves()
+        self.upgrade()
+        wait_until(lambda: self.attempt("quorate status --strict").returncode == 0, "all to be well")
 
     def purge(self):
         self.inside("dpkg --purge quorate")
