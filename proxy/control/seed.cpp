@@ -134,7 +134,9 @@ std::vector<std::string> differences(const config::Settings& settings,
     const cluster::Pool* agreed = map.find_pool(pool.name);
     if (pool.discovery != config::Discovery::kNone && agreed == nullptr)
       continue;  // a pool with discovery does not belong in the map
-    if (pool.resolve == config::Resolve::kAll && agreed == nullptr) continue;  // it waits for DNS
+    // Such a pool is created after a lookup. Without a cluster, a reload also changes it only then.
+    if (pool.resolve == config::Resolve::kAll && (agreed == nullptr || !settings.cluster.grouped()))
+      continue;
     if (agreed == nullptr) {
       std::string why = wait_for_rules(settings, pool.name, map);
       if (why.empty()) why = "the configuration file has this pool, but the cluster does not";

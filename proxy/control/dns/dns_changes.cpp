@@ -52,11 +52,29 @@ bool has_left_dns(const config::PoolSettings& pool, const NameHistories& names,
          !history_of(names, *entry).addresses().empty();
 }
 
-/// Returns the additions first, so that a pool is never without backends.
+/// Returns the entry of `backend` if none of the addresses that DNS now gives is up, else nullptr.
+/// REQUIRES: has_left_dns().
+const config::BackendSettings* entry_without_successor(const config::PoolSettings& pool,
+                                                       const NameHistories& names,
+                                                       const cluster::ClusterMap& map,
+                                                       const cluster::Backend& backend) {
+  const config::BackendSettings* entry = config::origin_of(pool, backend.rules.name);
+  if (entry == nullptr) {
+    entry = &*std::ranges::find(pool.backends, backend.rules.name, &config::BackendSettings::name);
+  }
+  for (const std::string& ip : history_of(names, *entry).addresses()) {
+    const auto* other = map.find_backend(backend.pool, config::backend_at(*entry, ip).name);
+    if (other != nullptr && other->state == cluster::BackendState::kUp) return nullptr;
+  }
+  return entry;
+}
+
+/// Returns the additions first, so that a pool is never without backends. Sets `problem` if a
+/// backend stays against DNS.
 std::vector<cluster::Change> due_dns_changes(const config::PoolSettings& pool,
                                              const NameHistories& names,
                                              const cluster::ClusterMap& map,
-                                             cluster::PoolSerial agreed) {
+                                             cluster::PoolSerial agreed, std::string& problem) {
   std::vector<cluster::Change> changes;
   for (const config::BackendSettings& entry : pool.backends) {
     if (!config::is_expanded(pool, entry)) continue;
@@ -68,10 +86,12 @@ std::vector<cluster::Change> due_dns_changes(const config::PoolSettings& pool,
   }
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != agreed || !has_left_dns(pool, names, backend)) continue;
-    if (backend.state == cluster::BackendState::kUp) {
-      changes.emplace_back(cluster::DrainBackend{serial, false});
-    } else {
+    if (backend.state != cluster::BackendState::kUp) {
       changes.emplace_back(cluster::RemoveBackend{serial});
+    } else if (const auto* entry = entry_without_successor(pool, names, map, backend)) {
+      problem = "no address of " + entry->address.host + " is up, so its former addresses stay";
+    } else {
+      changes.emplace_back(cluster::DrainBackend{serial, false});
     }
   }
   return changes;
@@ -121,7 +141,7 @@ DnsStep next_dns_step(const config::PoolSettings& pool, const config::ClusterSet
   } else if (agreed->rules.versioned() || !agreed->shards.empty()) {
     step.problem = "the cluster keeps copies in this pool, so resolve = \"all\" has no effect";
   } else {
-    changes = due_dns_changes(pool, names, map, agreed->serial);
+    changes = due_dns_changes(pool, names, map, agreed->serial, step.problem);
   }
   // Trying a change copies the pool, so a step tries only a few.
   constexpr size_t kMostTries = 8;

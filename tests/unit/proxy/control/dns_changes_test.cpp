@@ -76,11 +76,11 @@ TEST_CASE("a failed, empty or huge lookup changes nothing, also for a new leader
   CHECK(world.problem.empty());
 }
 
-TEST_CASE("the last backend that is up stays until a new address has passed its health checks") {
+TEST_CASE("backends that are up stay until a new address has passed its health checks") {
   DnsWorld world;
-  world.after_answer({"10.0.0.1"});
-  CHECK(world.after_answer({"10.0.0.2"}, 5).size() == 2);
-  CHECK(world.problem.find("min_up") != std::string::npos);
+  world.after_answer({"10.0.0.1", "10.0.0.3", "10.0.0.4"});
+  CHECK(world.after_answer({"10.0.0.2"}, 5).size() == 4);
+  CHECK(world.problem == "no address of n is up, so its former addresses stay");
   world.change(
       cluster::ReadyBackend{world.map.backends.rbegin()->first, cluster::Cause::kOperator, {}});
   CHECK(world.after_answer({"10.0.0.2"}) == DnsWorld::Ips{"10.0.0.2:1"});
