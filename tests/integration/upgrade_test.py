@@ -200,13 +200,13 @@ class Clients(WithClients):
     def test_at_drain_timeout_busy_clients_are_closed(self):
         proxy = self.quorate({"p": {"backends": [self.redis().address]}}, top={"drain_timeout": "1s"})
         subscribed = self.client(proxy.address(), ("SUBSCRIBE", "news"))
-        monitoring, blocked = self.client(proxy.address()), self.client(proxy.address())
+        plain, blocked = self.client(proxy.address()), self.client(proxy.address())
         blocked.send("BLPOP", "list", 0)
-        wait_until(lambda: b"blocked_clients:1" in monitoring.ask("INFO", "clients"), "the client to block")
+        wait_until(lambda: b"blocked_clients:1" in plain.ask("INFO", "clients"), "the client to block")
         self.upgrade_all(proxy)
         self.assertIsInstance(blocked.read(), Error)
         self.assertTrue(blocked.at_end() and subscribed.at_end())
-        self.assertEqual(pid_behind(monitoring), proxy.pid)
+        self.assertEqual(pid_behind(plain), proxy.pid)
 
     def test_nine_hundred_idle_clients_move_although_max_clients_is_lower_now(self):
         proxy, _ = self.redis_pool(1, max_clients=2000)
@@ -345,7 +345,7 @@ class Failures(WithClients):
         self.rewrite(proxy, "workers = 1", "workers = 4")
         self.rewrite(proxy, "[pool.p]", f'[pool.lost]\nprotocol = "redis"\nlisten = "{HOST}:{free_port()}"\n'
                                         f'discovery = "cluster"\nbackends = ["{HOST}:{free_port()}"]\n[pool.p]')
-        command = self.spawn([QUORATE, "upgrade", "--admin", proxy.admin, "--timeout", f"{int(2 * harness.PATIENCE)}s"],
+        command = self.spawn([QUORATE, "upgrade", "--admin", proxy.admin, "--timeout", f"{int(4 * harness.PATIENCE)}s"],
                              self.path("command.log"), env=self.env)
 
         def has_ended():

@@ -67,6 +67,10 @@ uint64_t Exodus::staying() const {
   return sum;
 }
 
+bool Exodus::has_travellers() const {
+  return !senders_.empty() || std::ranges::any_of(staying_, [](auto count) { return !count; });
+}
+
 bool Exodus::is_complete() const {
   return senders_.empty() && std::ranges::all_of(staying_, [](auto count) { return count == 0U; });
 }

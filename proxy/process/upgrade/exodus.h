@@ -31,7 +31,8 @@ class Exodus final : private Channel::Listener {
 
   uint64_t moved() const { return moved_; }
   uint64_t staying() const;
-  bool has_travellers() const { return !senders_.empty(); }
+  /// Returns true while clients are on their way, or a worker has not reported yet.
+  bool has_travellers() const;
   /// Returns true if every client has arrived or ended.
   bool is_complete() const;
 
