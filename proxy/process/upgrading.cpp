@@ -57,6 +57,15 @@ std::optional<std::vector<cluster::DefinePool>> decode_seeds(
   return seeds;
 }
 
+/// Returns a pool with resolve = "all" as its file has it: with names, not with their addresses.
+cluster::DefinePool seed_with_names(const config::PoolSettings& pool) {
+  cluster::DefinePool seed{.rules = control::seed_of(pool, {}).rules};
+  for (const config::BackendSettings& entry : pool.backends) {
+    seed.backends.push_back(control::rules_of(entry));
+  }
+  return seed;
+}
+
 }  // namespace
 
 // ---- The new process.
@@ -108,7 +117,7 @@ bool Process::inherit_map() {
   }
   for (const cluster::DefinePool& former : *dns_seeds) {
     const auto same = std::ranges::find_if(settings_.pools, [&](const config::PoolSettings& pool) {
-      const cluster::DefinePool seed = control::seed_of(pool, settings_.cluster);
+      const cluster::DefinePool seed = seed_with_names(pool);
       return pool.resolve == config::Resolve::kAll && seed.rules == former.rules &&
              seed.backends == former.backends;
     });
@@ -240,8 +249,7 @@ std::string Process::send_offer() {
     }
     for (const config::PoolSettings& pool : settings_.pools) {
       if (pool.resolve != config::Resolve::kAll) continue;
-      offer.dns_seeds.push_back(
-          cluster::encode(cluster::Change(control::seed_of(pool, settings_.cluster))));
+      offer.dns_seeds.push_back(cluster::encode(cluster::Change(seed_with_names(pool))));
     }
   }
   upgrade_channel_.send(offer);
