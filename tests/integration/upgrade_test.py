@@ -198,12 +198,15 @@ class Clients(WithClients):
         self.assertEqual({pid_behind(one) for one in (blocked, subscribed, watching, tracking, plain)}, {proxy.pid})
 
     def test_at_drain_timeout_busy_clients_are_closed(self):
-        proxy = self.quorate({"p": {"backends": [self.redis().address]}}, top={"drain_timeout": "1s"})
+        proxy = self.quorate({"p": {"backends": [self.redis().address], "users": "user default on nopass ~* &* +@all"}},
+                             top={"drain_timeout": "1s"})
         subscribed = self.client(proxy.address(), ("SUBSCRIBE", "news"))
         plain, blocked = self.client(proxy.address()), self.client(proxy.address())
         blocked.send("BLPOP", "list", 0)
         wait_until(lambda: b"blocked_clients:1" in plain.ask("INFO", "clients"), "the client to block")
+        monitoring = self.client(proxy.address(), ("MONITOR",))
         self.upgrade_all(proxy)
+        self.assertRaises(EOFError, lambda: [monitoring.read() for _ in range(1000)])
         self.assertIsInstance(blocked.read(), Error)
         self.assertTrue(blocked.at_end() and subscribed.at_end())
         self.assertEqual(pid_behind(plain), proxy.pid)
