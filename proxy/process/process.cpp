@@ -575,6 +575,9 @@ bool Process::unpause(const std::string& name) {
 }
 
 std::pair<int, std::string> Process::strays(const std::string& body) {
+  if (const std::string why = objection_to_changes(); !why.empty()) {
+    return {409, outcome_json({}, "busy", why)};
+  }
   return stray_job_.answer(
       body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(),
              topology_.standing(*membership_).in_touch});

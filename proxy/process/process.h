@@ -127,6 +127,7 @@ class Process final : private admin::Commands {
   bool inherit_map();
   void warn_of_inherited_map();
   void take_over();
+  std::string obstacle_to_taking_over();
   bool on_commit(const upgrade::Commit& commit);
   void on_taken_over();
 

@@ -36,6 +36,7 @@ class StrayJob {
   Answer answer(const std::string& text, const Context& context);
   /// Ends the sweep if its pool's ring has changed. REQUIRES: no worker has `plan` yet.
   void on_plan(const relay::ServingPlan& plan);
+  bool is_sweeping() const { return !is_done_; }
 
  private:
   void begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finders, bool is_for_plan);

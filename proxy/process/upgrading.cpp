@@ -36,13 +36,25 @@ constexpr base::Duration kWaitForAdminRequests = std::chrono::seconds(2);
 /// The time to send the last replies, once drain_timeout is over.
 constexpr uint64_t kLastRepliesMs = 1000;
 
-/// Returns the first line of /readyz?verbose that keeps the process from being ready, or "".
-std::string obstacle_in(const admin::Readiness& readiness) {
-  if (readiness.ready) return {};
+/// Returns the lines of /readyz?verbose that keep the process from being ready, by their subjects.
+std::map<std::string, std::string> obstacles_in(const admin::Readiness& readiness) {
+  std::map<std::string, std::string> obstacles;
+  if (readiness.ready) return obstacles;
   for (const std::string& line : readiness.lines) {
-    if (line.starts_with("[-]")) return line.substr(3);
+    if (!line.starts_with("[-]")) continue;
+    const std::string text = line.substr(3);
+    obstacles.emplace(text.substr(0, text.find(':')), text);
   }
-  return "readiness";
+  if (obstacles.empty()) obstacles.emplace("readiness", "readiness");
+  return obstacles;
+}
+
+bool has_answering_backend(const relay::ServingPlan& plan, const control::Health& health,
+                           cluster::PoolId pool) {
+  return std::ranges::any_of(plan.backends, [&](const auto& backend) {
+    return backend != nullptr && backend->pool == pool && !backend->is_nobody() &&
+           health.answers(backend->id);
+  });
 }
 
 std::optional<std::vector<cluster::DefinePool>> decode_seeds(
@@ -159,6 +171,20 @@ void Process::take_over() {
   predecessor_.say_seated();
 }
 
+/// Returns what works in the old process, but not yet in this one, or "".
+std::string Process::obstacle_to_taking_over() {
+  auto obstacles = obstacles_in(pages_.readiness());
+  for (const std::string& subject : predecessor_.offer().unready) obstacles.erase(subject);
+  if (!obstacles.empty()) return obstacles.begin()->second;
+  for (const std::string& name : predecessor_.offer().answering) {
+    const relay::PoolPlan* pool = control::pool_named(topology_.plan(), name);
+    if (pool != nullptr && !has_answering_backend(topology_.plan(), evidence_.health(), pool->id)) {
+      return "pool " + pool->name + ": no backend answers";
+    }
+  }
+  return {};
+}
+
 bool Process::on_commit(const upgrade::Commit& commit) {
   if (!report_ready() || !open_admin_port()) {
     stop("could not start");
@@ -215,6 +241,8 @@ std::string Process::objection_to_upgrade() const {
     return "this process has pid 1, so its container would end with it; replace the container";
   }
   if (drill::running_drill(topology_.map())) return "a drill is running; stop it first";
+  // A sweep would go on deleting by the ring of this process.
+  if (stray_job_.is_sweeping()) return "a sweep for strays is running; wait for its end";
   return objection_to_changes();
 }
 
@@ -237,8 +265,14 @@ std::string Process::send_offer() {
   }
   upgrade_channel_.send(upgrade::ErrorOutput{}, io::Descriptor::copy_of(STDERR_FILENO));
   upgrade::Offer offer{.admin_port = admin_socket_ != nullptr ? admin_socket_->port() : uint16_t{0},
-                       .token = admin_token_,
-                       .is_ready = pages_.readiness().ready};
+                       .token = admin_token_};
+  for (const auto& [subject, line] : obstacles_in(pages_.readiness()))
+    offer.unready.push_back(subject);
+  for (const auto& pool : topology_.plan().pools) {
+    if (pool != nullptr && has_answering_backend(topology_.plan(), evidence_.health(), pool->id)) {
+      offer.answering.push_back(pool->name);
+    }
+  }
   for (const auto& [name, id] : control::backend_ids_of(topology_.plan())) {
     offer.backends.push_back({name, id});
   }
@@ -316,7 +350,7 @@ void Process::answer_upgrade() {
 
 void Process::step_upgrade() {
   const base::Instant now = io::monotonic_now();
-  if (predecessor_.is_taking_over()) predecessor_.report(obstacle_in(pages_.readiness()));
+  if (predecessor_.is_taking_over()) predecessor_.report(obstacle_to_taking_over());
   successor_.on_tick(now);
   if (!exodus_ || phase_ != Phase::kServing) return;
   const base::Duration waited = now - replaced_at_;
@@ -326,8 +360,10 @@ void Process::step_upgrade() {
   }
   const bool is_done = exodus_->is_complete() && !predecessor_.is_there() &&
                        (!admin_ || admin_->is_unused() || waited >= kWaitForAdminRequests);
+  // An older process needs this one to pass its clients on, until its own drain_timeout.
+  const bool is_late =
+      waited >= settings_.drain_timeout && !upgrade_answer_ && !predecessor_.is_there();
   // Without the new process, the service manager must soon see that the service has ended.
-  const bool is_late = waited >= settings_.drain_timeout && !upgrade_answer_;
   if (!is_done && !is_late && upgrade_channel_.is_open()) return;
   leave();
   if (!is_late) return;

@@ -344,7 +344,9 @@ class Failures(WithClients):
 
     def test_a_new_process_takes_no_client_until_it_is_ready(self):
         server = self.redis()
-        proxy = self.quorate({"p": {"backends": [server.address]}}, workers=1)
+        never_ready = {"discovery": "cluster", "backends": [f"{HOST}:{free_port()}"]}
+        proxy = self.quorate({"a": never_ready, "p": {"backends": [server.address]}}, workers=1, ready=False)
+        self.upgrade_all(proxy)
         self.rewrite(proxy, "workers = 1", "workers = 4")
         self.rewrite(proxy, "[pool.p]", f'[pool.lost]\nprotocol = "redis"\nlisten = "{HOST}:{free_port()}"\n'
                                         f'discovery = "cluster"\nbackends = ["{HOST}:{free_port()}"]\n[pool.p]')
@@ -358,6 +360,32 @@ class Failures(WithClients):
 
         wait_until(has_ended, "the upgrade to fail")
         self.assertIn("and was killed; it was waiting for: pool lost", command.log())
+
+    def test_a_new_process_that_reaches_no_backend_does_not_take_over(self):
+        self.rewrite(self.proxy, self.proxy.status()["pools"][0]["backends"][0]["address"], f"{HOST}:{free_port()}")
+        self.assertIn("was killed", self.refused("--timeout", f"{int(2 * harness.PATIENCE)}s"))
+
+    def test_a_new_process_ends_if_the_old_one_has_gone_after_its_offer(self):
+        offer = b"\4" + bytes(2 + 3 * 4 + 1 + 4 * 4)
+        old, new = socket.socketpair()
+        with old, new:
+            old.sendall(struct.pack("<IB", len(offer), 0) + offer)
+            old.shutdown(socket.SHUT_WR)
+            config = self.config({"p": {"backends": [f"{HOST}:1"]}}, "other.toml")
+            command = self.spawn(["sh", "-c", f"exec {QUORATE} run -c {config} --take-over 3 3<&0 </dev/null"],
+                                 self.path("new.log"), stdin=new, env=self.env)
+            wait_until(lambda: not command.runs(), "the new process to end")
+        self.assertEqual(command.process.returncode, 1)
+        self.assertIn("the old process has gone", command.log())
+
+    def test_a_sweep_for_strays_must_end_first(self):
+        proxy, servers = self.redis_pool(2, request_timeout="30s")
+        servers[0].freeze()
+        request = urllib.request.Request(f"http://{proxy.admin}/api/v1/strays", b'{"drop":true}',
+                                         {"Authorization": f"Bearer {proxy.token()}"})
+        urllib.request.urlopen(request).close()
+        self.assertIn("a sweep for strays is running", try_upgrade(proxy).stderr)
+        servers[0].thaw()
 
     def test_the_request_needs_the_token_and_names_no_program(self):
         def status(body, token):

@@ -26,7 +26,8 @@ class Exodus final : private Channel::Listener {
   Exodus(Channel& channel, const Workers& workers, io::Mailbox& mailbox,
          std::function<void()> before_clients);
 
-  /// Passes on a client that has just come from an even older process.
+  /// Passes on a client that has just come from an even older process. That process has had the
+  /// client's memory and descriptor, so its clients bound these.
   void pass_on(io::Traveller traveller);
 
   uint64_t moved() const { return moved_; }

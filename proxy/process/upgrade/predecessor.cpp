@@ -19,7 +19,8 @@ std::string Predecessor::await_offer(io::Descriptor channel, io::ListeningSocket
   ::fcntl(channel.number(), F_SETFD, FD_CLOEXEC);
   if (!channel_.open(std::move(channel), *this)) return "only a running proxy may pass --take-over";
   channel_.send(Hello{.pid = static_cast<uint32_t>(::getpid()), .release = kVersion});
-  while (stage_ == Stage::kGreeted && channel_.is_open()) uv_run(loop_, UV_RUN_ONCE);
+  while (!has_offer_ && channel_.is_open()) uv_run(loop_, UV_RUN_ONCE);
+  stage_ = Stage::kOffered;
   sockets.inherit(std::exchange(sockets_, {}));
   return problem_;
 }
@@ -36,7 +37,7 @@ void Predecessor::say_seated() {
 }
 
 void Predecessor::report(const std::string& obstacle) {
-  if (stage_ == Stage::kSeated && (obstacle.empty() || !offer_.is_ready)) {
+  if (stage_ == Stage::kSeated && obstacle.empty()) {
     stage_ = Stage::kReady;
     return channel_.send(Ready{std::move(warnings_)});
   }
@@ -66,7 +67,7 @@ void Predecessor::on_message(Message message, io::Descriptor descriptor) {
 void Predecessor::on_greeting_answered(Message& message, io::Descriptor descriptor) {
   if (auto* offer = std::get_if<Offer>(&message)) {
     offer_ = std::move(*offer);
-    stage_ = Stage::kOffered;
+    has_offer_ = true;
   } else if (!descriptor.is_open()) {
     refuse("a descriptor did not arrive");
   } else if (auto* socket = std::get_if<Socket>(&message)) {

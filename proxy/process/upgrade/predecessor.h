@@ -47,7 +47,7 @@ class Predecessor final : private Channel::Listener {
   void say_following();
   /// This process has its place in the cluster, or needs none.
   void say_seated();
-  /// Says Ready once the process is seated, and `obstacle` is empty or the old process had one too.
+  /// Says Ready once the process is seated and `obstacle` is empty.
   void report(const std::string& obstacle);
   void close() { channel_.close(); }
 
@@ -68,6 +68,7 @@ class Predecessor final : private Channel::Listener {
   std::vector<io::ListeningSockets::Entry> sockets_;
   io::Descriptor error_output_;
   Offer offer_;
+  bool has_offer_ = false;
   std::vector<std::string> warnings_;
   std::string obstacle_;
 };

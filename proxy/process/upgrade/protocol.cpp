@@ -26,7 +26,10 @@ struct UpgradeFormat {
   }
   static void fields(auto& io, Is<Socket> auto& m) { io(m.key, m.is_lent); }
   static void fields(auto& io, Is<Offer> auto& m) {
-    io(m.admin_port, m.token, m.is_ready, m.has_log, m.map);
+    io(m.admin_port, m.token);
+    io.list(m.unready, sizeof(uint32_t));
+    io.list(m.answering, sizeof(uint32_t));
+    io(m.has_log, m.map);
     io.list(m.seeds, sizeof(uint32_t));
     io.list(m.dns_seeds, sizeof(uint32_t));
     io.list(m.backends, sizeof(uint64_t));

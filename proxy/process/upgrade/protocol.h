@@ -53,8 +53,10 @@ struct Offer {
   };
   uint16_t admin_port = 0;  ///< 0 without an admin port
   std::string token;
-  bool is_ready = false;  ///< if so, the new process must become ready too
-  bool has_log = false;   ///< the old process has the data_dir of a member
+  /// What is not ready in the old process, such as "pool cache". All else must become ready.
+  std::vector<std::string> unready;
+  std::vector<std::string> answering;  ///< the pools in which a backend answers the old process
+  bool has_log = false;                ///< the old process has the data_dir of a member
   /// Without a cluster: the encoded map, and the encoded DefinePool of each pool in the old file.
   std::string map;
   std::vector<std::string> seeds;

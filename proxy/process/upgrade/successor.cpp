@@ -2,16 +2,26 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
 #include <iostream>
 #include <utility>
 
 #include "proxy/config/units.h"
 #include "proxy/exit_code.h"
+#include "proxy/io/clock.h"
 
 namespace quorate::process::upgrade {
+
+namespace {
+
+/// After the Commit, the new process may have clients, so it gets at least this time to say so.
+constexpr base::Duration kTimeToCommit = std::chrono::seconds(10);
+
+}  // namespace
 
 Successor::Successor(Channel& channel, Upcalls upcalls)
     : channel_(channel), upcalls_(std::move(upcalls)) {}
@@ -79,6 +89,7 @@ void Successor::on_message(Message message, io::Descriptor /*descriptor*/) {
              ready != nullptr && stage_ == Stage::kReady) {
     stage_ = Stage::kServing;
     waits_for_.clear();
+    deadline_ = std::max(deadline_, io::monotonic_now() + kTimeToCommit);
     outcome_.warnings = std::move(ready->warnings);
     upcalls_.send_commit();
   } else if (std::holds_alternative<Serving>(message) && stage_ == Stage::kServing) {

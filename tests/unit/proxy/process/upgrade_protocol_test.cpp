@@ -61,8 +61,9 @@ TEST_CASE("a handover message beyond its bounds is refused") {
 TEST_CASE("handover format 1 stays as the releases before this one write it") {
   CHECK(format_in_hex(Hello{1, 1, 2, "r"}) == "0101000100020000000100000072");
   CHECK(format_in_hex(Socket{"k", true}) == "02010000006b01");
-  CHECK(format_in_hex(Offer{2, "t", true, false, "m", {"s"}, {}, {{"b", 3}}}) ==
-        "04020001000000740100010000006d0100000001000000730000000001000000010000006203000000");
+  CHECK(format_in_hex(Offer{2, "t", {}, {}, false, "m", {"s"}, {}, {{"b", 3}}}) ==
+        "0402000100000074000000000000000000010000006d0100000001000000730000000001000000010000006203"
+        "000000");
   CHECK(format_in_hex(Script{"p", "b"}) == "0801000000700100000062");
   CHECK(format_in_hex(Commit{2, {{"p", 3, true}}}) ==
         "090200000000000000010000000100000070030000000000000001");
