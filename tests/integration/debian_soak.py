@@ -124,7 +124,8 @@ class Debian(PackageTest):
         self.assertEqual(self.unit("SubState"), "dead")
         self.check_inside_serves()
         self.upgrade()
-        self.inside("systemctl disable --now quorate.socket")
+        self.inside("systemctl disable --now quorate.socket; systemctl stop quorate")
+        self.assertEqual((self.unit("SubState"), self.unit("Result")), ("dead", "success"))
 
     def found_a_cluster(self):
         self.inside("""printf '%s\\n' '[cluster]' 'member = "a"' 'listen = "127.0.0.1:7400"' \
