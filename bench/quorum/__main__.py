@@ -26,6 +26,7 @@ def main():
     import pauses
     import repair
     import report
+    import restarts
     import transactions
     import waited
 
@@ -38,6 +39,7 @@ def main():
         "counted": lambda: counted.measure(5 if full else 2),
         "memory": lambda: memory.measure(100_000 if full else 10_000),
         "coordinators": lambda: pauses.coordinators(24 if full else 2),
+        "restarts": lambda: restarts.measure(8 if full else 2),
         "backends": lambda: pauses.backends(10 if full else 1),
         "cluster": lambda: beside_cluster.measure(300 if full else 20),
         "repair": lambda: repair.measure(*(1_000_000, (30_000, 300_000)) if full else (20_000, (5_000,))),

@@ -185,6 +185,20 @@ def _coordinators(folder, it):
     return lines
 
 
+def _restarts(_folder, it):
+    lines = ["Six clients use all three proxies, write to keys of all slots, and move to the next "
+             "proxy when theirs closes. Half of the restarts hit the leader. Each pause is the "
+             "longest of any client, from the signal until the proxy has had its slots for a second "
+             "again. Error replies include `-INDETERMINATE`.", "",
+             "| signal, and the start | restarts | p50 ms | worst ms | error replies |",
+             "|---|---|---|---|---|"]
+    for how, runs in it.restarts.items():
+        pauses = [pause for pause, _ in runs]
+        lines.append(f"| {how} | {len(runs)} | {middle(pauses) * 1000:.0f} | "
+                     f"{max(pauses) * 1000:.0f} | {sum(errors for _, errors in runs)} |")
+    return [*lines, ""]
+
+
 def _backends(folder, it):
     pauses = [value for values in it.backends["pauses"] for value in values]
     lines = ["| kills | clients | p50 ms | p99 ms | worst ms |", "|---|---|---|---|---|",
@@ -266,6 +280,7 @@ SECTIONS = {
     "counted": ("Keys in no transaction", _counted),
     "memory": ("Memory of a server for a key of 16 bytes with a value of 100", _memory),
     "coordinators": ("After kill -9 of a proxy that owns slots, until writes resume", _coordinators),
+    "restarts": ("A restart of one of three proxies: the longest pause of a client", _restarts),
     "backends": ("After kill -9 of one of three servers: the longest pause of a client", _backends),
     "cluster": ("The load under which Redis Cluster loses writes", _cluster),
     "repair": ("Resync time", _repair),

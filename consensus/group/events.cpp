@@ -32,6 +32,10 @@ Event event_of_change(EventKind kind, std::string text, const cluster::Change& c
     event.ejected = ejection->backend;
     event.witnesses = ejection->witnesses;
   }
+  const auto* end = std::get_if<cluster::EndSession>(&change);
+  if (end != nullptr && kind == EventKind::kApplied && end->cause == cluster::SessionEnd::kLeft) {
+    event.left = end->session;
+  }
   return event;
 }
 

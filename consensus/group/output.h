@@ -115,6 +115,7 @@ struct Event {
   /// For an applied ejection: the backend, and the voters that have seen it fail.
   BackendSerial ejected{};
   std::vector<MemberId> witnesses{};
+  SessionId left{};  ///< the session that its own, living process has ended
 };
 
 /// Returns the event for a change that was applied, or rejected.

@@ -16,6 +16,7 @@ int64_t stamp_of(Instant when) { return when.time_since_epoch().count(); }
 
 void Group::State::begin_to_lead() {
   began_to_lead_ = now_;
+  inherited_ = raft_.log().last_index();
   next_pulse_ = now_;
   jury_.begin(map_, now_);
   census_.begin();

@@ -91,6 +91,9 @@ void Group::State::carry_out(uint64_t id, Pending& pending) {
 
 void Group::State::carry_out(uint64_t id, Pending& pending, const cluster::Change& change) {
   if (const auto refusal = cluster::objection_to(map_, change)) {
+    // The map of a new leader may still lack committed changes, most of all after a restart.
+    if (map_.index < inherited_)
+      return refuse(id, pending, {raft::RefusalReason::kNotReady, self_, {}});
     return finish(id, Refused{Reason::kInvalid, refusal->text});
   }
   if (const auto* raise = std::get_if<cluster::RaiseRules>(&change)) {

@@ -185,6 +185,7 @@ class Group::State {
   raft::Term term_ = 0;
   bool leads_ = false;
   Instant began_to_lead_{};
+  Index inherited_ = 0;  ///< the end of the log when this member began to lead
   Instant next_pulse_ = base::kNever;
   std::optional<LastPulse> last_pulse_;
   bool report_wanted_ = false;

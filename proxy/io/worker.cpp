@@ -154,10 +154,14 @@ void Worker::imitate(std::shared_ptr<const link::FaultTable> faults) {
   });
 }
 
-void Worker::hand_over() {
-  mailbox_.post([this] {
-    handing_over_ = true;
-    relay_.handle(now(), [this] { redis_.replication().pools().hand_over(); });
+void Worker::set_duty(replicate::Duty duty) {
+  mailbox_.post(
+      [this, duty] { relay_.handle(now(), [&] { redis_.replication().pools().set_duty(duty); }); });
+}
+
+void Worker::report_rest(replicate::Work work, std::function<void(bool)> answer) {
+  mailbox_.post([this, work, answer = std::move(answer)] {
+    answer(redis_.replication().pools().is_at_rest(work));
   });
 }
 
@@ -243,6 +247,10 @@ void Worker::avoid_peer(cluster::SessionId session) {
   mailbox_.post([this, session] {
     relay_.handle(now(), [&] { redis_.replication().forwards().on_peer_absent(session); });
   });
+}
+
+void Worker::note_leaver(cluster::SessionId session) {
+  mailbox_.post([this, session] { redis_.replication().pools().note_leaver(session); });
 }
 
 void Worker::take_backend_news(cluster::BackendId backend, relay::BackendNews news) {
@@ -478,10 +486,6 @@ void Worker::flush() {
   publisher_.publish();
   arm_timer();
   now_is_known_ = false;
-  if (handing_over_ && !redis_.replication().pools().owns_slots()) [[unlikely]] {
-    handing_over_ = false;
-    upcalls_.on_handed_over(number_);
-  }
   if (draining_ && !told_drained_ && core_.clients.count() == 0) [[unlikely]] {
     told_drained_ = true;
     upcalls_.on_drained(number_);

@@ -31,6 +31,7 @@
 #include "proxy/relay/forward.h"
 #include "proxy/relay/notice.h"
 #include "proxy/relay/relay.h"
+#include "proxy/replicate/duty.h"
 
 namespace quorate::io {
 
@@ -41,7 +42,6 @@ class Worker {
     std::function<void(uint32_t worker, std::vector<relay::LinkEvent>)> on_link_events;
     std::function<void(std::vector<relay::LimitReport>)> on_limit_reports;
     std::function<void(uint32_t worker)> on_drained;
-    std::function<void(uint32_t worker)> on_handed_over;
     /// Sends the question to all workers, including this worker. The answers go to gathered().
     std::function<void(uint32_t worker, relay::Gathering)> on_gathering;
     /// Delivers messages to other workers and proxies.
@@ -65,8 +65,9 @@ class Worker {
   void adopt(std::shared_ptr<const relay::ServingPlan> plan, std::vector<ListenOrder> orders);
   /// Imitates the faults of a drill from now on.
   void imitate(std::shared_ptr<const link::FaultTable> faults);
-  /// Gives the worker's slots of replicated pools to other proxies, and then calls on_handed_over.
-  void hand_over();
+  void set_duty(replicate::Duty duty);
+  /// Calls `answer` on the worker's thread, with Coordinator::is_at_rest() of all replicated pools.
+  void report_rest(replicate::Work work, std::function<void(bool)> answer);
   /// Stops accepting, and passes each client to `take` when it can move to another process. `take`
   /// runs on the worker's thread. A client leaves only within the sum of allow_departures().
   void give_clients(std::function<void(Travellers)> take);
@@ -89,6 +90,8 @@ class Worker {
   void lose_peer(cluster::SessionId session);
   /// Stops forwarding to this proxy, because it is not connected.
   void avoid_peer(cluster::SessionId session);
+  /// See ReplicatedPools::note_leaver().
+  void note_leaver(cluster::SessionId session);
   void take_backend_news(cluster::BackendId backend, relay::BackendNews news);
   /// Makes the worker compare the process with max_memory, and shed its clients if necessary.
   void measure_memory();
@@ -186,7 +189,6 @@ class Worker {
   bool now_is_known_ = false;
   base::Instant timer_due_ = base::kNever;
   base::Instant next_trim_{};
-  bool handing_over_ = false;
   bool draining_ = false;
   bool told_drained_ = false;
   bool stopping_ = false;

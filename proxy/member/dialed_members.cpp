@@ -11,6 +11,20 @@ bool DialedMembers::add(raft::MemberId member, const std::string& address) {
   return fresh;
 }
 
+bool DialedMembers::expect(raft::MemberId member, base::Instant now) {
+  const auto found = members_.find(member);
+  if (found == members_.end()) return false;
+  found->second.expected_until = now + kExpectation;
+  if (!found->second.is_established) found->second.older_link = found->second.link;
+  found->second.backoff = kBackoff;
+  return found->second.link == 0;
+}
+
+bool DialedMembers::is_expected(raft::MemberId member, base::Instant now) const {
+  const auto found = members_.find(member);
+  return found != members_.end() && now < found->second.expected_until;
+}
+
 std::vector<uint64_t> DialedMembers::keep_only(
     const std::map<raft::MemberId, std::string>& addresses) {
   std::vector<uint64_t> links;
@@ -42,6 +56,8 @@ bool DialedMembers::on_established(raft::MemberId member) {
   const auto found = members_.find(member);
   if (found == members_.end()) return false;
   found->second.tried = true;
+  found->second.is_established = true;
+  found->second.older_link = 0;
   found->second.backoff = kBackoff;
   found->second.problem.clear();
   return true;
@@ -49,7 +65,9 @@ bool DialedMembers::on_established(raft::MemberId member) {
 
 bool DialedMembers::on_lost(raft::MemberId member, const std::string& why, base::Instant now) {
   Dialed& dialed = members_.at(member);
+  if (dialed.link != dialed.older_link) dialed.expected_until = {};
   dialed.link = 0;
+  dialed.is_established = false;
   dialed.tried = true;
   const int64_t pause = dialed.backoff.count();
   dialed.next_try = now + base::Duration{random_.between(pause / 2, pause)};

@@ -18,6 +18,11 @@ class DialedMembers {
 
   /// Returns false if the member is already known.
   bool add(raft::MemberId member, const std::string& address);
+  /// Returns true if the member is known and has no link: the caller dials it now. Notes a reason
+  /// to believe that the member is alive.
+  bool expect(raft::MemberId member, base::Instant now);
+  /// Returns true for a moment after expect(), unless a later connection attempt has failed.
+  bool is_expected(raft::MemberId member, base::Instant now) const;
   /// Returns the link ids of the removed members. Removes each member that is not in `addresses`
   /// or has another address there.
   std::vector<uint64_t> keep_only(const std::map<raft::MemberId, std::string>& addresses);
@@ -45,11 +50,15 @@ class DialedMembers {
  private:
   static constexpr base::Duration kBackoff = std::chrono::milliseconds(50);
   static constexpr base::Duration kBackoffMax = std::chrono::seconds(1);
+  static constexpr base::Duration kExpectation = std::chrono::seconds(2);
 
   struct Dialed {
     std::string address;
     uint64_t link = 0;  ///< 0 while there is no link
     base::Instant next_try{};
+    base::Instant expected_until{};
+    uint64_t older_link = 0;  ///< an attempt from before expect(); its failure proves nothing
+    bool is_established = false;
     base::Duration backoff = kBackoff;
     bool tried = false;   ///< true once a connection attempt has succeeded or failed
     std::string problem;  ///< why there is no connection, or empty

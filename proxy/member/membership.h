@@ -102,6 +102,7 @@ struct MemberTable {
 enum class Delivery : uint8_t {
   kOnItsWay,
   kNobody,  ///< there is no connection
+  kNotYet,  ///< the member is alive, and its connection is about to open
   kNoRoom,  ///< the connection's queue is full, or the forward is too long
 };
 

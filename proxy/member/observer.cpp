@@ -113,11 +113,12 @@ void Observer::pump() {
     for (const group::Bytes& bytes : output.send) port_->outbox().send_to_voter(*bytes);
     if (upcalls_.on_events && !output.events.empty()) upcalls_.on_events(output.events);
     if (output.map != nullptr) {
-      map_ = output.map;
+      const auto before = std::exchange(map_, output.map);
       refused_.clear();
       // The handshake refuses peers of another cluster from now on.
       port_->local().hello.cluster_id = wire(map_->cluster);
       connect_to_owners();
+      port_->expect_new_sessions(*before, *map_);
       if (upcalls_.on_map) upcalls_.on_map(map_);
     }
     for (const group::RequestEnd& end : output.ended) {

@@ -28,7 +28,9 @@ void PeerOutbox::send_to_member(raft::MemberId to, std::string_view bytes) {
 
 Delivery PeerOutbox::forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) {
   PeerLink* link = links_.find(members_.link_of(to));
-  if (link == nullptr || !link->established()) return Delivery::kNobody;
+  if (link == nullptr || !link->established()) {
+    return members_.is_expected(to, io::monotonic_now()) ? Delivery::kNotYet : Delivery::kNobody;
+  }
   peer::Connection& connection = *link->connection();
   const bool has_room = more.empty() ? connection.has_room(bytes.size())
                                      : connection.waiting_bytes() < limits::kForwardsWaiting;
@@ -66,12 +68,6 @@ void PeerOutbox::answer(uint64_t id, const std::string& text) {
   if (link == nullptr || !link->established()) return;
   link->send(peer::FrameKind::kResponse, text);
   link->write();
-}
-
-void PeerOutbox::report_undelivered() {
-  for (const raft::MemberId member : std::exchange(undelivered_, {})) {
-    if (on_member_lost_) on_member_lost_(member);
-  }
 }
 
 }  // namespace quorate::member

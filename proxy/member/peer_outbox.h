@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "proxy/member/dialed_members.h"
 #include "proxy/member/membership.h"
@@ -21,7 +22,7 @@ class PeerOutbox {
   PeerOutbox(PeerLinks& links, const DialedMembers& members, const OnMemberLost& on_member_lost)
       : links_(links), members_(members), on_member_lost_(on_member_lost) {}
 
-  /// The message may be lost; on_member_lost reports a loss.
+  /// The message may be lost; on_member_lost or take_undelivered() reports a loss.
   void send_to_member(raft::MemberId to, std::string_view bytes);
   /// Returns kOnItsWay if the forward is queued; any other result means "certainly not sent". A
   /// queued forward arrives whole, possibly out of order, and ends in a reply or in on_member_lost.
@@ -37,8 +38,8 @@ class PeerOutbox {
   /// Sends the response to a request at once, unless the link is gone.
   void answer(uint64_t id, const std::string& text);
 
-  /// Calls on_member_lost for each member whose message was dropped because there was no link.
-  void report_undelivered();
+  /// Returns the members whose messages were dropped since the last call, as there was no link.
+  std::set<raft::MemberId> take_undelivered() { return std::exchange(undelivered_, {}); }
 
  private:
   PeerLink* link_to(raft::MemberId member) const;

@@ -117,8 +117,21 @@ void PeerPort::set_members(const std::map<raft::MemberId, std::string>& addresse
     if (PeerLink* link = links_.find(id)) lose(*link, "not a member any more");
   }
   for (const auto& [member, address] : addresses) {
-    if (members_.add(member, address)) dial_member(member);
+    if (members_.add(member, address)) expect(member);
   }
+}
+
+void PeerPort::expect_new_sessions(const cluster::ClusterMap& before,
+                                   const cluster::ClusterMap& map) {
+  for (const auto& [id, session] : map.sessions) {
+    if (session.coordinator && !before.sessions.contains(id)) expect(session.member);
+  }
+}
+
+/// A member that has restarted must not wait for the backoff: a forward that finds no connection
+/// makes the workers avoid the member for a second, while the other proxies refuse its slots.
+void PeerPort::expect(raft::MemberId member) {
+  if (members_.expect(member, io::monotonic_now())) dial_member(member);
 }
 
 void PeerPort::dial_member(raft::MemberId member) {
@@ -234,7 +247,7 @@ void PeerPort::on_established(PeerLink& link) {
       if (upcalls_.on_voter_connected) upcalls_.on_voter_connected(remote.program);
       return;
     case Purpose::kQuestion: link.send_question(); return;
-    case Purpose::kIncoming:
+    case Purpose::kIncoming: return expect(remote.member);
     case Purpose::kDrill: return;
   }
 }
@@ -403,7 +416,9 @@ void PeerPort::tick() {
   links_.on_time(now);
   flush();
   // Lost messages are reported on the tick, not during the send, because the callback may resend.
-  outbox_.report_undelivered();
+  for (const raft::MemberId member : outbox_.take_undelivered()) {
+    if (upcalls_.on_undelivered) upcalls_.on_undelivered(member);
+  }
   for (const raft::MemberId member : members_.due(now)) dial_member(member);
   finish_event();
 }

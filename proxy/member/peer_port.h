@@ -42,6 +42,9 @@ class PeerPort final : private io::Stream::Listener {
   struct Upcalls {
     std::function<bool(const peer::Hello& from, std::string_view bytes)> on_member_message;
     std::function<void(raft::MemberId member)> on_member_lost;
+    /// Called when messages to a member found no connection. Forwards are not affected, and the
+    /// member may be connected again by now.
+    std::function<void(raft::MemberId member)> on_undelivered;
     /// Called when a dialed connection ends before its handshake is complete.
     std::function<void(raft::MemberId member, const std::string& why)> on_member_failed;
     std::function<void(group::ConnectionId, const cluster::Program&)> on_observer_connected;
@@ -91,6 +94,8 @@ class PeerPort final : private io::Stream::Listener {
 
   /// Sets the members to dial. Closes dialed connections to all other members.
   void set_members(const std::map<raft::MemberId, std::string>& addresses);
+  /// Dials at once each unconnected member that has a new session in `map`, because it owns slots.
+  void expect_new_sessions(const cluster::ClusterMap& before, const cluster::ClusterMap& map);
   /// Returns true if a connection attempt to every member has succeeded or failed.
   bool has_tried_all() const { return members_.has_tried_all(); }
   /// Returns why the dialed members without a connection have none.
@@ -118,6 +123,7 @@ class PeerPort final : private io::Stream::Listener {
  private:
   using Purpose = PeerLink::Purpose;
 
+  void expect(raft::MemberId member);
   void dial_member(raft::MemberId member);
   void dial(const PeerLink& link);
   void on_dialed(uint64_t id, io::Stream* stream, const std::string& why);

@@ -25,6 +25,7 @@
 #include "consensus/group/group.h"
 #include "proxy/config/settings.h"
 #include "proxy/io/mailbox.h"
+#include "proxy/member/data_dir.h"
 #include "proxy/member/disk_thread.h"
 #include "proxy/member/identity_file.h"
 #include "proxy/member/joining.h"
@@ -35,18 +36,18 @@ namespace quorate::member {
 
 class Voter final : public Membership {
  public:
-  /// Returns the running member, or an error message for the operator. Opens the data directory.
-  /// `descriptor` must be bound to the peer port.
+  /// Returns the running member, or an error message for the operator. `descriptor` must be bound
+  /// to the peer port.
   static base::Result<std::unique_ptr<Voter>, std::string> open(
       uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
       const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
-      int descriptor, Upcalls upcalls);
+      DataDir found, int descriptor, Upcalls upcalls);
   ~Voter() override;
 
   void define(const std::vector<cluster::DefinePool>& seeds) override { seeds_ = seeds; }
   void request(group::Request request, Answer answer) override;
   void on_probe(const group::ProbeResult& result) override;
-  bool orders_probes() const override { return true; }
+  bool orders_probes() const override;
   void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;
   cluster::SessionId session() const override;
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
@@ -68,30 +69,25 @@ class Voter final : public Membership {
   void list_members(std::function<void(MemberTable)> answer) override;
   void close() override;
 
- private:
-  struct Found {  // the contents of the data directory
-    std::unique_ptr<storage::Directory> directory;
-    std::unique_ptr<storage::Storage> storage;
-    raft::Durable durable;
-    std::optional<Identity> identity;
-  };
+  /// Returns the voter that can take the lead soonest, or nullopt unless this member leads.
+  std::optional<raft::MemberId> heir() const;
+  /// Returns true if all observers that follow this member have applied the entry at `index`.
+  bool has_told_observers(raft::Index index) const;
 
+ private:
   Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
         const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
         Upcalls upcalls);
-  static base::Result<Found, std::string> open_data_dir(const config::ClusterSettings& settings);
-  static std::optional<std::string> bootstrap(const config::ClusterSettings& settings,
-                                              Found& found);
 
   PeerPort::Upcalls port_upcalls();
-  void begin(Found found);
+  void begin(DataDir found);
   void start_group(const raft::Durable& durable);
   void pump();
   bool carry_out(group::Output& output);
   void arm_timer();
   void stop_member(const std::string& why);
 
-  // Founding and joining.
+  // Founding and joining (voter_setup.cpp).
   void tick();
   void propose_setup();
   bool adopt_cluster();
@@ -108,6 +104,8 @@ class Voter final : public Membership {
   std::string objection_to(const peer::Hello& remote) const;
   std::string objection_to_release(const peer::Hello& remote) const;
   void on_refused(raft::MemberId by, const std::string& why);
+
+  // Status (voter_status.cpp).
   std::string member_name(raft::MemberId id) const;
   MemberTable table() const;
   MemberTable with_programs(MemberTable table) const;
@@ -119,7 +117,7 @@ class Voter final : public Membership {
   Upcalls upcalls_;
   std::string own_address_;
   std::optional<PeerPort> port_;
-  std::optional<Found> waiting_;  ///< held until the member number is known
+  std::optional<DataDir> waiting_;  ///< held until the member number is known
   storage::Directory* directory_ = nullptr;
   std::optional<DiskThread> disk_;
   std::optional<group::Group> group_;

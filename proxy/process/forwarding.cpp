@@ -73,6 +73,8 @@ void Forwarding::send(std::vector<relay::Forward>& forwards) {
     if (sent == member::Delivery::kNobody) {
       absent.insert(forward.header.to);
       give_back(forward, redis::Forwards::not_delivered());
+    } else if (sent == member::Delivery::kNotYet) {
+      give_back(forward, redis::Forwards::not_yet());
     } else if (sent == member::Delivery::kNoRoom) {
       give_back(forward, redis::Forwards::no_room());
     }
@@ -110,6 +112,11 @@ bool Forwarding::on_request(uint64_t way_back, std::string_view bytes, member::P
   forward->is_restricted = membership_ == nullptr || membership_->is_restricted(way_back);
   // A forged term would depose the slot's owner. The owner learns a real term from the servers.
   if (forward->is_restricted) forward->header.seen = {};
+  if (forward->header.pool == cluster::PoolSerial{} && !forward->is_restricted &&
+      calls_.on_question) {
+    calls_.on_question(way_back, forward->header);
+    return true;
+  }
   if (workers_.empty()) {  // the request was meant for this proxy before its restart
     reply(forward->header, way_back, redis::Forwards::not_delivered());
     return true;
@@ -122,9 +129,13 @@ bool Forwarding::on_request(uint64_t way_back, std::string_view bytes, member::P
   return put(relay::worker_of(forward->header.slot, workers), std::move(*forward));
 }
 
-bool Forwarding::on_reply(std::string_view bytes, member::Pieces more) {
+bool Forwarding::on_reply(raft::MemberId from, std::string_view bytes, member::Pieces more) {
   auto forward = relay::decode_forward(bytes);
   if (!forward) return false;
+  if (forward->header.pool == cluster::PoolSerial{} && calls_.on_answer) {
+    calls_.on_answer(from, forward->header);
+    return true;
+  }
   forward->more = std::move(more);
   forward->is_reply = true;
   admit_reply(*forward);
@@ -158,6 +169,13 @@ bool Forwarding::put(uint32_t worker, relay::Forward forward) {
 void Forwarding::deliver_incoming() {
   for (size_t i = 0; i < incoming_.size(); ++i) {
     if (!incoming_[i].empty()) workers_[i]->take_forwards(std::exchange(incoming_[i], {}));
+  }
+}
+
+void Forwarding::on_group_events(const std::vector<group::Event>& events) {
+  for (const group::Event& event : events) {
+    if (event.left == cluster::SessionId{}) continue;
+    for (const auto& worker : workers_) worker->note_leaver(event.left);
   }
 }
 

@@ -7,9 +7,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "proxy/io/mailbox.h"
@@ -28,6 +30,13 @@ class Forwarding {
   /// The membership is used on the control loop only.
   void set_membership(member::Membership* membership) { membership_ = membership; }
 
+  /// A forward for no pool is a call between the members themselves (changeover/rest_calls.h).
+  struct Calls {
+    std::function<void(uint64_t way_back, const relay::ForwardHeader&)> on_question;
+    std::function<void(raft::MemberId from, const relay::ForwardHeader&)> on_answer;
+  };
+  void set_calls(Calls calls) { calls_ = std::move(calls); }
+
   /// Workers call these two methods on their own threads.
   void deliver(std::vector<relay::Forward> forwards);
   void deliver_notices(std::vector<relay::Notice> notices);
@@ -35,9 +44,10 @@ class Forwarding {
   // Input from other members, on the control loop. on_request() and on_reply() return false for an
   // invalid message. Messages wait for deliver_incoming(), so that a batch wakes a worker once.
   bool on_request(uint64_t way_back, std::string_view bytes, member::Pieces more);
-  bool on_reply(std::string_view bytes, member::Pieces more);
+  bool on_reply(raft::MemberId from, std::string_view bytes, member::Pieces more);
   void deliver_incoming();
   void on_member_lost(raft::MemberId member);
+  void on_group_events(const std::vector<group::Event>& events);
 
  private:
   void send(std::vector<relay::Forward>& forwards);
@@ -51,6 +61,7 @@ class Forwarding {
   io::Mailbox& mailbox_;
   relay::MemoryBudget& budget_;
   member::Membership* membership_ = nullptr;
+  Calls calls_;
   std::vector<std::vector<relay::Forward>> incoming_;  ///< by worker
   std::string encoded_;                                ///< scratch buffer
 };

@@ -18,7 +18,6 @@
 #include "proxy/io/clock.h"
 #include "proxy/member/observer.h"
 #include "proxy/member/random.h"
-#include "proxy/member/voter.h"
 #include "proxy/process/pages.h"
 #include "proxy/process/process_usage.h"
 #include "proxy/process/ready_file.h"
@@ -27,12 +26,6 @@
 namespace quorate::process {
 
 namespace {
-
-/// Time limit for handing slots over. Other proxies then take the rest as if this process had died.
-constexpr uint64_t kHandOverMs = 2000;
-/// The process stays reachable this long after giving slots away: proxies with an old map still
-/// forward commands here and must learn the new owner.
-constexpr uint64_t kLingerMs = 300;
 
 std::string random_hex(size_t digits) {
   std::string text;
@@ -284,7 +277,11 @@ bool Process::start_membership() {
   const member::Upcalls upcalls{
       .on_map =
           [this](std::shared_ptr<const cluster::ClusterMap> map) { on_agreed(std::move(map)); },
-      .on_events = [this](const auto& events) { accountant_.on_group_events(events); },
+      .on_events =
+          [this](const auto& events) {
+            accountant_.on_group_events(events);
+            forwarding_.on_group_events(events);
+          },
       .on_probe_order = [this](const group::ProbeOrder& order) { evidence_.on_probe_order(order); },
       .on_forward =
           [this](uint64_t way_back, std::string_view bytes, member::Pieces more) {
@@ -293,11 +290,15 @@ bool Process::start_membership() {
             return forwarding_.on_request(way_back, bytes, std::move(more));
           },
       .on_forward_reply =
-          [this](raft::MemberId, std::string_view bytes, member::Pieces more) {
-            return forwarding_.on_reply(bytes, std::move(more));
+          [this](raft::MemberId from, std::string_view bytes, member::Pieces more) {
+            return forwarding_.on_reply(from, bytes, std::move(more));
           },
       .after_forwards = [this] { forwarding_.deliver_incoming(); },
-      .on_member_lost = [this](raft::MemberId member) { forwarding_.on_member_lost(member); },
+      .on_member_lost =
+          [this](raft::MemberId member) {
+            forwarding_.on_member_lost(member);
+            changeover_->on_member_lost(member);
+          },
       .on_stopped = [this](const std::string&) { publish_facts(); },
       .on_drill_note =
           [this](const member::DrillNote& note) {
@@ -327,12 +328,14 @@ bool Process::start_membership() {
   } else if (settings_.cluster.role == config::MemberRole::kObserver) {
     set_membership(std::make_unique<member::Observer>(&loop_, buffer_, settings_.cluster, upcalls));
   } else {
-    auto voter = member::Voter::open(&loop_, buffer_, mailbox_, settings_.cluster,
-                                     pool_seeds(settings_), peer_socket_->copy(), upcalls);
-    if (!voter.ok()) {
-      return cannot_start("cannot take part in the cluster", {{"why", voter.error()}});
+    auto seat = std::make_unique<member::Seat>(
+        &loop_, buffer_, mailbox_, settings_.cluster, [this] { return peer_socket_->copy(); },
+        upcalls);
+    seat->define(pool_seeds(settings_));
+    if (const std::string why = seat->start(predecessor_.offer().has_log); !why.empty()) {
+      return cannot_start("cannot take part in the cluster", {{"why", why}});
     }
-    set_membership(std::move(voter).value());
+    set_membership(std::move(seat));
   }
   publish_facts();
   return true;
@@ -340,7 +343,10 @@ bool Process::start_membership() {
 
 void Process::set_membership(std::unique_ptr<member::Membership> membership) {
   membership_ = std::move(membership);
+  changeover_.emplace(&loop_, *membership_, topology_, workers_, settings_.cluster.election_timeout,
+                      [this] { publish_plan(); });
   forwarding_.set_membership(membership_.get());
+  forwarding_.set_calls(changeover_->calls());
   evidence_.set_membership(*membership_);
   upkeep_.set_membership(*membership_);
   accountant_.set_membership(*membership_, admin_socket_ ? admin_socket_->port() : 0);
@@ -367,7 +373,6 @@ bool Process::start_workers() {
             mailbox_.post([all = std::move(reports)] { log_limits_reached(all); });
           },
       .on_drained = [this](uint32_t) { mailbox_.post([this] { on_worker_drained(); }); },
-      .on_handed_over = [this](uint32_t) { mailbox_.post([this] { on_handed_over(); }); },
       .on_gathering =
           [this](uint32_t worker, relay::Gathering gathering) {
             mailbox_.post([this, worker, gathering = std::move(gathering)] {
@@ -462,8 +467,9 @@ void Process::announce() {
 void Process::on_agreed(std::shared_ptr<const cluster::ClusterMap> map) {
   if (following_) following_->wake();
   if (last_map_ && !last_map_->is_news(*map)) return;
-  if (last_map_) last_map_->keep(map);
+  if (last_map_ && (!changeover_ || changeover_->owns_data_dir())) last_map_->keep(map);
   on_map(std::move(map));
+  if (changeover_) changeover_->on_map();
 }
 
 void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
@@ -489,7 +495,7 @@ void Process::on_found(const std::string& name) {
 }
 
 void Process::publish_plan() {
-  const auto session = membership_ != nullptr ? membership_->session() : cluster::SessionId{};
+  const auto session = changeover_ ? changeover_->session() : cluster::SessionId{};
   const auto former = topology_.shared_plan();
   topology_.build_plan(settings_, discoverer_.all_found(), session);
   forget_removed_pools(*former);
@@ -650,27 +656,14 @@ void Process::on_signal(int number) {
   begin_drain();
 }
 
-/// Hands the slots over before the clients leave, so that no command waits for a takeover.
+/// Hands the lead and the slots over before the clients leave, so that no command waits for a
+/// takeover.
 void Process::begin_drain() {
   phase_ = Phase::kDraining;
   successor_.give_up("the proxy is shutting down");
   service_.stopping();
   io::log_info("draining", {{"clients", connected_clients(facts_)}});
-  const bool others = std::ranges::any_of(topology_.map().sessions, [this](const auto& entry) {
-    return entry.second.coordinator && entry.first != topology_.plan().session;
-  });
-  if (!topology_.has_replicas() || !others) return drain_workers();
-  for (auto& worker : workers_) worker->hand_over();
-  uv_timer_start(
-      &drain_timer_, [](uv_timer_t* timer) { static_cast<Process*>(timer->data)->drain_workers(); },
-      kHandOverMs, 0);
-}
-
-void Process::on_handed_over() {
-  if (++handed_over_ != workers_.size() || workers_drain_) return;
-  uv_timer_start(
-      &drain_timer_, [](uv_timer_t* timer) { static_cast<Process*>(timer->data)->drain_workers(); },
-      kLingerMs, 0);
+  changeover_->leave([this] { drain_workers(); });
 }
 
 void Process::drain_workers() {
@@ -696,6 +689,7 @@ void Process::stop(std::string_view why) {
     io::log_info("stopping", {{"why", why}, {"clients_cut_off", connected_clients(facts_)}});
   for (auto& worker : workers_) worker->stop();
   for (auto& worker : workers_) worker->join();
+  if (changeover_) changeover_->close();
   if (membership_) membership_->close();
   if (last_map_) last_map_->close();
   evidence_.close();

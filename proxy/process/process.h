@@ -31,6 +31,7 @@
 #include "proxy/member/timekeeper.h"
 #include "proxy/process/account/accountant.h"
 #include "proxy/process/admin_pages.h"
+#include "proxy/process/changeover/changeover.h"
 #include "proxy/process/desk/drill_desk.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/dns/resolver.h"
@@ -136,7 +137,6 @@ class Process final : private admin::Commands {
   std::string objection_to_changes() const;
   std::string objection_to_upgrade() const;
   std::string send_offer();
-  void on_successor_following();
   void send_commit();
   void on_upgrade_failed();
   void on_replaced();
@@ -147,7 +147,6 @@ class Process final : private admin::Commands {
   // Shutdown.
   void on_signal(int number);
   void begin_drain();
-  void on_handed_over();
   void drain_workers();
   void stop(std::string_view why);
   void on_worker_drained();
@@ -181,11 +180,11 @@ class Process final : private admin::Commands {
   Listeners listeners_{sockets_};
   Workers workers_;
   uint32_t drained_workers_ = 0;
-  uint32_t handed_over_ = 0;
   bool workers_drain_ = false;
 
   WorkerQueries queries_{workers_, mailbox_};
   FigureKeeper figures_{topology_, queries_};
+  std::optional<Changeover> changeover_;  ///< set with membership_
   Forwarding forwarding_{workers_, mailbox_, facts_.memory};
   // These parts are constructed before loop_ is initialized and before settings_ is loaded.
   FaultKeeper faults_{&loop_, settings_, facts_};

@@ -167,8 +167,16 @@ void Process::warn_of_inherited_map() {
 
 void Process::take_over() {
   warn_of_inherited_map();
-  predecessor_.say_following();
-  predecessor_.say_seated();
+  if (predecessor_.offer().has_log && peer_socket_ == nullptr) {
+    cannot_start("the old process has a vote or a log; it can give them up only by a restart", {});
+    return stop("could not start");
+  }
+  changeover_->when_following([this] { predecessor_.say_following(); });
+  changeover_->when_seated([this](const std::string& problem) {
+    if (problem.empty()) return predecessor_.say_seated();
+    cannot_start("cannot take part in the cluster", {{"why", problem}});
+    stop("could not start");
+  });
 }
 
 /// Returns what works in the old process, but not yet in this one, or "".
@@ -243,12 +251,13 @@ std::string Process::objection_to_upgrade() const {
   if (drill::running_drill(topology_.map())) return "a drill is running; stop it first";
   // A sweep would go on deleting by the ring of this process.
   if (stray_job_.is_sweeping()) return "a sweep for strays is running; wait for its end";
-  return objection_to_changes();
+  const std::string why = objection_to_changes();
+  return why.empty() ? changeover_->objection_to_upgrade() : why;
 }
 
 upgrade::Successor::Upcalls Process::successor_upcalls() {
   return {.send_offer = [this] { return send_offer(); },
-          .on_following = [this] { on_successor_following(); },
+          .on_following = [this] { changeover_->give_up(); },
           .send_commit = [this] { send_commit(); },
           .on_end =
               [this](upgrade::Outcome outcome) {
@@ -265,7 +274,8 @@ std::string Process::send_offer() {
   }
   upgrade_channel_.send(upgrade::ErrorOutput{}, io::Descriptor::copy_of(STDERR_FILENO));
   upgrade::Offer offer{.admin_port = admin_socket_ != nullptr ? admin_socket_->port() : uint16_t{0},
-                       .token = admin_token_};
+                       .token = admin_token_,
+                       .has_log = changeover_->has_log()};
   for (const auto& [subject, line] : obstacles_in(pages_.readiness()))
     offer.unready.push_back(subject);
   for (const auto& pool : topology_.plan().pools) {
@@ -290,8 +300,6 @@ std::string Process::send_offer() {
   return {};
 }
 
-void Process::on_successor_following() { io::log_debug("the new process has started"); }
-
 void Process::send_commit() {
   script_copies_ = {};
   script_copies_.send_new(facts_.scripts, topology_.plan(), upgrade_channel_);
@@ -306,6 +314,7 @@ void Process::send_commit() {
 }
 
 void Process::on_upgrade_failed() {
+  changeover_->take_back();
   io::log_error("upgrade failed",
                 {{"why", upgrade_outcome_.problem}, {"output", upgrade_outcome_.output}});
   upgrade_outcome_.old_serves = phase_ == Phase::kServing;

@@ -14,9 +14,7 @@ constexpr size_t kWishesPerTick = 16;
 void Wishes::add(const std::vector<relay::PoolWish>& wishes, base::Instant now) {
   using Kind = replicate::Output::Wish::Kind;
   for (const relay::PoolWish& one : wishes) {
-    if (one.wish.kind == Kind::kGiveAway) {
-      ends_session_ = true;
-    } else if (one.wish.kind == Kind::kEndMove) {
+    if (one.wish.kind == Kind::kEndMove) {
       mover_.end_move(one.pool, one.wish.slot, one.wish.configuration);
     } else {
       const auto [known, is_new] =
@@ -32,11 +30,6 @@ void Wishes::add(const std::vector<relay::PoolWish>& wishes, base::Instant now) 
 
 void Wishes::propose_due(member::Membership& membership, base::Instant now) {
   using Kind = replicate::Output::Wish::Kind;
-  if (std::exchange(ends_session_, false)) {
-    membership.request(
-        cluster::Change(cluster::EndSession{topology_.plan().session, cluster::SessionEnd::kLeft}),
-        [](const group::Outcome&) {});
-  }
   size_t proposed = 0;
   for (auto it = waiting_.begin(); it != waiting_.end() && proposed < kWishesPerTick;) {
     const auto& [where, entry] = *it;

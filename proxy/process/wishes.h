@@ -1,5 +1,5 @@
 // Wishes: turns the coordinators' wishes (another owner or configuration for a slot, the end of a
-// move, the end of this session) into requests to the group.
+// move) into requests to the group.
 //
 // A wish about a slot's owner or configuration waits for a second first. Most such wishes follow
 // the death of a proxy, and the end of its session fulfils them all with one change.
@@ -34,7 +34,6 @@ class Wishes {
   const Topology& topology_;
   Mover& mover_;
   std::map<std::pair<cluster::PoolSerial, uint16_t>, Waiting> waiting_;  ///< by pool and slot
-  bool ends_session_ = false;  ///< true if a coordinator wants to give all slots away
 };
 
 }  // namespace quorate::process

@@ -8,6 +8,7 @@
 
 #include "consensus/base/time.h"
 #include "consensus/cluster/replica_table.h"
+#include "proxy/replicate/duty.h"
 #include "proxy/replicate/limits.h"
 
 namespace quorate::replicate {
@@ -67,8 +68,9 @@ class Context {
   cluster::SessionId self() const { return self_; }
   bool has_session() const { return self_ != cluster::SessionId{}; }
 
-  void begin_leaving() { is_leaving_ = true; }
-  bool is_leaving() const { return is_leaving_; }
+  void set_duty(Duty duty) { duty_ = duty; }
+  bool is_leaving() const { return duty_ == Duty::kNone; }
+  bool may_be_home() const { return duty_ == Duty::kFull; }
   void set_in_touch(bool is_in_touch) { is_in_touch_ = is_in_touch; }
   /// Returns true if this process has contact with its group, so that the table is current.
   bool is_in_touch() const { return is_in_touch_; }
@@ -78,7 +80,7 @@ class Context {
   Now now_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   cluster::SessionId self_{};
-  bool is_leaving_ = false;
+  Duty duty_ = Duty::kFull;
   bool is_in_touch_ = true;
 };
 

@@ -15,7 +15,7 @@ Coordinator::Coordinator(const Options& options)
       servers_(context_),
       peers_(context_),
       slots_(context_, output_, counters_, requests_, *this),
-      handover_(context_, output_, operations_, servers_, peers_, slots_),
+      handover_(context_, output_, operations_, servers_, peers_, slots_, transactions_),
       router_(context_, output_, counters_, operations_, timers_, peers_, slots_, handover_, *this),
       transactions_(context_, output_, counters_, operations_, timers_, servers_, slots_, router_),
       schedule_(context_),
@@ -122,12 +122,10 @@ base::Instant Coordinator::next_deadline() const {
                    schedule_.next_deadline(), transactions_.next_deadline()});
 }
 
-void Coordinator::hand_over(Now now) {
+void Coordinator::set_duty(Duty duty, Now now) {
   begin_event(now);
-  if (!context_.is_leaving()) {
-    context_.begin_leaving();
-    handover_.give_all_away();
-  }
+  context_.set_duty(duty);
+  handover_.on_duty();
   finish_event();
 }
 
@@ -152,6 +150,10 @@ void Coordinator::begin_event(Now now) {
 
 void Coordinator::finish_event() {
   if (copier_.has_waiting()) copier_.begin_next();
+  scheduler_.run_queues();
+  if (slots_.released().empty()) [[likely]]
+    return;
+  handover_.give_up_released();
   scheduler_.run_queues();
 }
 

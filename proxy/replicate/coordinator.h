@@ -30,6 +30,7 @@
 #include "proxy/replicate/copy_watch.h"
 #include "proxy/replicate/direct_reader.h"
 #include "proxy/replicate/dispatcher.h"
+#include "proxy/replicate/duty.h"
 #include "proxy/replicate/executor.h"
 #include "proxy/replicate/handover.h"
 #include "proxy/replicate/key_checker.h"
@@ -106,8 +107,10 @@ class Coordinator final : private Operations::Listener,
   /// Returns the time at which on_time() is due, or kNever.
   base::Instant next_deadline() const;
 
-  /// Prepares for shutdown: finishes the open proposals, then gives the slots to other proxies.
-  void hand_over(Now now);
+  void set_duty(Duty duty, Now now);
+  /// Returns true if this work has ended wherever this worker gives it up: in the released slots
+  /// (Slot::is_released), and as far as the duty demands. The next owner may then begin.
+  bool is_at_rest(Work work) const { return handover_.is_at_rest(work); }
   /// Returns true if this worker owns no slot and has no operation in progress.
   bool is_idle() const;
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/record_keys.h"
 #include "consensus/cluster/replica_table.h"
 #include "proxy/replicate/limits.h"
 #include "proxy/replicate/operations.h"
@@ -9,17 +10,20 @@
 #include "proxy/replicate/replica_set.h"
 #include "proxy/replicate/servers.h"
 #include "proxy/replicate/slots.h"
+#include "proxy/replicate/transactions/transactions.h"
 
 namespace quorate::replicate {
 
 Handover::Handover(const Context& context, Output& output, const Operations& operations,
-                   const Servers& servers, Peers& peers, Slots& slots)
+                   const Servers& servers, Peers& peers, Slots& slots,
+                   const Transactions& transactions)
     : context_(context),
       output_(output),
       operations_(operations),
       servers_(servers),
       peers_(peers),
       slots_(slots),
+      transactions_(transactions),
       backoffs_(cluster::kSlots) {}
 
 void Handover::on_slot_owned(uint16_t slot) {
@@ -29,21 +33,40 @@ void Handover::on_slot_owned(uint16_t slot) {
   if (context_.table().slot(slot).owner != context_.self()) claim(slot);
 }
 
-void Handover::give_all_away() {
-  wishes_at_ = base::kNever;
+void Handover::on_duty() {
+  if (!context_.has_table()) return;
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-    const Slot& state = slots_[slot];
-    if (state.stage == Slot::Stage::kInstalling) slots_.lose(slot);
-    if (state.stage != Slot::Stage::kOwned) continue;
-    wishes_at_ = context_.now() + limits::kRetryDelay;
-    if (operations_.is_any_executing(slot)) continue;
-    const cluster::SessionId next = peers_.candidate_of(slot, context_.self());
-    if (next == cluster::SessionId{} || next == context_.self()) {  // no other proxy is available
-      slots_.lose(slot);
-      continue;
+    if (context_.is_leaving() && slots_[slot].stage == Slot::Stage::kInstalling) slots_.lose(slot);
+    if (slots_.is_left_to_us(slot) && ReplicaSet(context_.table(), slot).count > 0) {
+      slots_.install_soon(slot);
     }
-    output_.wishes.push_back({Output::Wish::Kind::kGiveAway, slot, next});
   }
+}
+
+void Handover::give_up_released() {
+  release_ends_at_ = std::min(release_ends_at_, context_.now() + limits::kReleaseTime);
+  const bool is_late = context_.now() >= release_ends_at_;
+  for (const uint16_t slot : std::vector(slots_.released())) {
+    if (is_late || !is_busy(slot)) slots_.lose(slot);
+  }
+  if (slots_.released().empty()) release_ends_at_ = base::kNever;
+}
+
+bool Handover::is_at_rest(Work work) const {
+  if (work == Work::kHome) {
+    const bool is_given_up = slots_[cluster::kHomeSlot].is_released || !context_.may_be_home();
+    return !is_given_up || !is_busy(cluster::kHomeSlot);
+  }
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    const bool is_released = slots_[slot].is_released && slot != cluster::kHomeSlot;
+    if ((is_released || context_.is_leaving()) && operations_.is_any_executing(slot)) return false;
+  }
+  return true;
+}
+
+bool Handover::is_busy(uint16_t slot) const {
+  return operations_.is_any_executing(slot) ||
+         (slot == cluster::kHomeSlot && transactions_.is_committing());
 }
 
 void Handover::offer_if_stuck(uint16_t slot) {
@@ -66,11 +89,12 @@ void Handover::offer_if_stuck(uint16_t slot) {
 }
 
 void Handover::on_time() {
+  if (slots_.released().empty()) release_ends_at_ = base::kNever;
   if (wishes_at_ > context_.now()) return;
   wishes_at_ = base::kNever;
-  if (context_.is_leaving()) return give_all_away();
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-    if (slots_.is_owned(slot) && context_.table().slot(slot).owner != context_.self()) claim(slot);
+    const bool is_kept = slots_.is_owned(slot) && !slots_[slot].is_released;
+    if (is_kept && context_.table().slot(slot).owner != context_.self()) claim(slot);
   }
 }
 

@@ -1,13 +1,15 @@
-// Handover: asks the group to change the recorded owner of a slot (Output::Wish). This happens
-// after an emergency takeover, before the process stops, and when this worker cannot reach a quorum
-// of the slot's servers.
+// Handover: the changes of a slot's owner that this worker causes or prepares. It asks the group
+// to record another owner (Output::Wish) after an emergency takeover, and when this worker cannot
+// reach a quorum of the slot's servers. Before a planned change it lets the running work end.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
 #include "consensus/base/time.h"
 #include "proxy/replicate/context.h"
+#include "proxy/replicate/duty.h"
 #include "proxy/replicate/output.h"
 
 namespace quorate::replicate {
@@ -16,22 +18,27 @@ class Operations;
 class Peers;
 class Servers;
 class Slots;
+class Transactions;
 
 class Handover {
  public:
   Handover(const Context& context, Output& output, const Operations& operations,
-           const Servers& servers, Peers& peers, Slots& slots);
+           const Servers& servers, Peers& peers, Slots& slots, const Transactions& transactions);
 
   void on_slot_owned(uint16_t slot);
-  /// Gives each slot to another proxy as soon as no operation executes in it.
-  void give_all_away();
+  /// Ends the installs that the new duty forbids, and begins those that the former duty held back.
+  void on_duty();
+  /// Gives up each released slot in which nothing runs any more, or whose time is over.
+  void give_up_released();
+  /// See Coordinator::is_at_rest().
+  bool is_at_rest(Work work) const;
   /// Offers the slot to the next proxy if this worker reaches no quorum. The pause between offers
   /// grows, because the other proxies may reach no quorum either.
   void offer_if_stuck(uint16_t slot);
 
   /// Repeats the wishes that are still open: the group may have been down.
   void on_time();
-  base::Instant next_deadline() const { return wishes_at_; }
+  base::Instant next_deadline() const { return std::min(wishes_at_, release_ends_at_); }
 
  private:
   struct Backoff {
@@ -40,6 +47,7 @@ class Handover {
   };
 
   void claim(uint16_t slot);
+  bool is_busy(uint16_t slot) const;
 
   const Context& context_;
   Output& output_;
@@ -47,9 +55,11 @@ class Handover {
   const Servers& servers_;
   Peers& peers_;
   Slots& slots_;
+  const Transactions& transactions_;
 
   std::vector<Backoff> backoffs_;  // by slot
   base::Instant wishes_at_ = base::kNever;
+  base::Instant release_ends_at_ = base::kNever;
 };
 
 }  // namespace quorate::replicate

@@ -26,6 +26,11 @@ inline constexpr size_t kSmallValueBytes = size_t{8} * 1024;
 inline constexpr uint32_t kDirectAttempts = 3;
 /// The pause between installs of a slot doubles at most this many times.
 inline constexpr uint32_t kLargestBackoffShift = 5;
+/// An owner that gets many slots installs this many at a time, unless a command needs a slot. The
+/// clients' commands would otherwise wait behind thousands of installs, on every server.
+inline constexpr size_t kInstallsAtOnce = 32;
+/// After this time the next installs begin, even if the running ones are stuck.
+inline constexpr base::Duration kInstallPatience = std::chrono::milliseconds(100);
 /// From this bump on, the owner asks for a new configuration, so that bumps never overflow.
 inline constexpr uint16_t kBumpsUsedUp = 65'000;
 
@@ -44,6 +49,8 @@ inline constexpr base::Duration kWishAgain = std::chrono::seconds(2);
 /// after each failed offer, at most kLargestWishShift times.
 inline constexpr base::Duration kWishAwayPause = std::chrono::seconds(30);
 inline constexpr uint32_t kLargestWishShift = 2;
+/// The longest time for which an owner keeps a released slot, to finish its operations there.
+inline constexpr base::Duration kReleaseTime = std::chrono::seconds(2);
 /// A replica that lost a request is asked last for this time.
 inline constexpr base::Duration kAvoidDelay = std::chrono::milliseconds(500);
 /// An unreachable proxy receives no forwards for this time, unless no other proxy is available.

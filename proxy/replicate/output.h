@@ -75,7 +75,6 @@ struct Output {
   struct Wish {
     enum class Kind : uint8_t {
       kRecordOwner,         ///< `owner` has taken the slot or should take it: SetSlotOwner
-      kGiveAway,            ///< this session stops, and `owner` takes over: SetSlotOwner
       kRaiseConfiguration,  ///< bumps are used up: RaiseSlotConfiguration
       kEndMove,             ///< the slot's new replicas have all its keys: EndMove
     };

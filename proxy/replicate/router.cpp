@@ -73,10 +73,10 @@ void Router::run_here(Operation& operation) {
   const uint16_t slot = operation.key->slot;
   const Slot& state = slots_[slot];
   if (state.stage == Slot::Stage::kOwned) {
-    // The slot's next owner executes the command. But the hand-over may be waiting for a step.
-    if (context_.is_leaving() && !operation.command.step().ends_lock()) {
+    if (context_.is_leaving()) {  // the slot's next owner executes the command
       operations_.set_executing(operation, false);
-      return route_later(operation);
+      const bool is_guest = operation.caller.origin == Origin::kGuest;
+      return is_guest ? end_as_not_owner(operation) : route_later(operation);
     }
     operations_.set_executing(operation, true);
     return listener_.execute(operation);
@@ -167,8 +167,9 @@ void Router::on_forward_reply(ForwardId id, End end, std::string_view reply) {
       if (const auto seen = base::parse_term(reply)) slots_.note_seen_by_peer(slot, *seen);
       if (slots_[slot].owner == to) slots_.presume_owner(slot, {});
       // Each proxy takes the other for the owner, because the group's record and a fence crossed.
+      // With a group, the recorded owner ends that. It may be just about to take the slot.
       if (cluster::SessionId{slots_[slot].seen.session} == context_.self() &&
-          context_.is_for_this_worker(slot) && !context_.is_leaving()) {
+          !context_.is_in_touch() && context_.is_for_this_worker(slot) && !context_.is_leaving()) {
         slots_.presume_owner(slot, context_.self());
       }
       return route_later(operation);

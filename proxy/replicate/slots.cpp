@@ -1,5 +1,7 @@
 #include "proxy/replicate/slots.h"
 
+#include <utility>
+
 #include "backends/wire/resp_cursor.h"
 #include "consensus/cluster/record_keys.h"
 #include "proxy/replicate/key_table.h"
@@ -56,15 +58,23 @@ void Slots::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
     Slot& state = slots_[slot];
     const cluster::SlotView& view = context_.table().slot(slot);
     if (same_backends && !is_new_session && is_same_view(before->slot(slot), view)) continue;
+    if (state.is_released) lose(slot);
     if (is_new_session && state.stage != Slot::Stage::kNotOurs) {
       state.owner = {};
       lose(slot);
     }
+    // A process may learn its session after its slots, and has then met the former owners' fences.
+    if (is_new_session && view.owner == context_.self()) state.owner = view.owner;
     bool is_late = false;
     if (before == nullptr || before->slot(slot).owner != view.owner) {
       patrol_.hurry(context_.now());
       state.owner = view.owner;
       const bool keeps = view.owner == context_.self() && context_.has_session();
+      if (state.stage == Slot::Stage::kOwned && same_backends && goes_to_newcomer(slot, *before)) {
+        state.is_released = true;
+        released_.push_back(slot);
+        continue;
+      }
       if (!keeps && state.stage != Slot::Stage::kNotOurs) lose(slot);
       // This worker took the slot before the group recorded it. Another proxy may have owned the
       // slot in between, so a new term is needed.
@@ -83,10 +93,16 @@ void Slots::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
                         context_.is_for_this_worker(slot);
     if (wanted && state.stage == Slot::Stage::kNotOurs && new_set.count > 0 &&
         !context_.is_leaving()) {
-      begin_install(slot);
+      install_soon(slot);
     }
     if (new_set.count > 0 && is_vacant(slot)) patrol_.add_vacancy(slot, context_.now());
   }
+}
+
+bool Slots::goes_to_newcomer(uint16_t slot, const cluster::ReplicaTable& before) const {
+  const cluster::SlotView& view = context_.table().slot(slot);
+  return view.configuration == before.slot(slot).configuration && view.owner != context_.self() &&
+         view.owner != cluster::SessionId{} && before.find_session(view.owner) == nullptr;
 }
 
 cluster::SessionId Slots::owner_of(uint16_t slot) const {
@@ -126,7 +142,11 @@ uint32_t Slots::count_unowned() const {
 
 bool Slots::begin_install(uint16_t slot) {
   Slot& state = slots_[slot];
-  if (!context_.has_session()) return false;
+  if (!context_.has_session() || state.is_released) return false;
+  if (slot == cluster::kHomeSlot && state.stage == Slot::Stage::kNotOurs &&
+      !context_.may_be_home()) {
+    return false;
+  }
   const uint32_t configuration = context_.table().slot(slot).configuration;
   const base::Term highest = std::max(state.seen, state.term);
   if (highest.configuration() > configuration) return false;  // the table is old
@@ -150,6 +170,26 @@ bool Slots::begin_install(uint16_t slot) {
   state.installed = state.asked = 0;
   send_installs(slot);
   return true;
+}
+
+void Slots::install_soon(uint16_t slot) {
+  // Every transaction needs the home.
+  if (installing_.size() < limits::kInstallsAtOnce || slot == cluster::kHomeSlot) {
+    begin_install(slot);
+  } else if (!std::exchange(slots_[slot].is_due, true)) {
+    due_.push_back(slot);
+    due_at_ = std::min(due_at_, context_.now() + limits::kInstallPatience);
+  }
+}
+
+void Slots::install_due() {
+  for (size_t begun = 0; begun < limits::kInstallsAtOnce && !due_.empty(); due_.pop_back()) {
+    const uint16_t slot = due_.back();
+    slots_[slot].is_due = false;
+    const bool is_wanted = is_left_to_us(slot) && ReplicaSet(context_.table(), slot).count > 0;
+    if (is_wanted && begin_install(slot)) ++begun;
+  }
+  due_at_ = due_.empty() ? base::kNever : context_.now() + limits::kInstallPatience;
 }
 
 void Slots::on_install_answer(const AcceptorRequest& request, const acceptor::Answer* answer) {
@@ -197,6 +237,7 @@ void Slots::lose(uint16_t slot) {
   const bool was_owned = state.stage == Slot::Stage::kOwned;
   if (was_owned) ++counters_.depositions;
   if (state.stage == Slot::Stage::kInstalling) std::erase(installing_, slot);
+  if (std::exchange(state.is_released, false)) std::erase(released_, slot);
   state.stage = Slot::Stage::kNotOurs;
   locked_keys_.forget_slot(slot);
   state.attempts = 0;
@@ -226,7 +267,9 @@ void Slots::note_seen(uint16_t slot, base::Term term) {
   }
   if (state.stage == Slot::Stage::kNotOurs) {
     // The group's record is newer than a fence of a session that has ended.
-    if (is_news && context_.table().find_session(session) != nullptr) state.owner = session;
+    // The fence of a slot that is due belongs to the former owner.
+    const bool is_alive = context_.table().find_session(session) != nullptr;
+    if (is_news && is_alive && !state.is_due) state.owner = session;
   } else if (term > state.term && state.stage == Slot::Stage::kOwned) {
     lose(slot);  // even if the term was already seen during the install
   }
@@ -271,6 +314,7 @@ bool Slots::on_stale(Operation& operation, uint8_t place, base::Term floor) {
 }
 
 void Slots::on_time() {
+  if (due_at_ <= context_.now()) install_due();
   retry_installs();
   patrol();
 }
@@ -329,6 +373,7 @@ void Slots::activate(uint16_t slot) {
   state.owner = context_.self();
   ++counters_.takeovers;
   std::erase(installing_, slot);
+  if (!due_.empty() && installing_.size() <= limits::kInstallsAtOnce / 2) install_due();
   listener_.on_slot_owned(slot);
 }
 

@@ -33,6 +33,10 @@ namespace quorate::replicate {
 struct Slot {
   enum class Stage : uint8_t { kNotOurs, kInstalling, kOwned };
   Stage stage = Stage::kNotOurs;
+  /// The group has given this owned slot to a proxy that has just started. New commands go there,
+  /// while the running ones end under this worker's term. Handover then gives the slot up.
+  bool is_released = false;
+  bool is_due = false;         ///< the slot waits for its turn to be installed
   uint8_t attempts = 0;        ///< failed installs in a row
   PlaceMask installed = 0;     ///< replicas whose fence holds `term`
   PlaceMask asked = 0;         ///< replicas with an install in flight
@@ -69,6 +73,8 @@ class Slots {
   bool is_left_to_us(uint16_t slot) const;
   /// Returns true if this worker no longer owns the slot under the operation's term.
   bool is_term_over(const Operation& operation) const;
+  /// Returns the slots with Slot::is_released.
+  const std::vector<uint16_t>& released() const { return released_; }
   uint32_t count_owned() const;
   /// Returns the value for Alarms::unowned_slots.
   uint32_t count_unowned() const;
@@ -81,6 +87,8 @@ class Slots {
 
   /// Returns false if no new term is available. Otherwise begins to install the next term.
   bool begin_install(uint16_t slot);
+  /// Begins to install the slot in its turn (limits::kInstallsAtOnce), if it is still left to us.
+  void install_soon(uint16_t slot);
   void on_install_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
   /// Ends the current term by installing a higher term.
   void self_bump(uint16_t slot);
@@ -100,11 +108,16 @@ class Slots {
 
   void hurry_patrol() { patrol_.hurry(context_.now()); }
   void on_time();
-  base::Instant next_deadline() const { return std::min(installs_at_, patrol_.next_deadline()); }
+  base::Instant next_deadline() const {
+    return std::min({installs_at_, due_at_, patrol_.next_deadline()});
+  }
 
  private:
+  /// Returns true if the slot's only change is its new owner, whose session has just begun.
+  bool goes_to_newcomer(uint16_t slot, const cluster::ReplicaTable& before) const;
   void send_install(uint16_t slot, const ReplicaSet::Place& place);
   void send_installs(uint16_t slot);
+  void install_due();
   void retry_installs();
   void note_locked_keys(uint16_t slot, const acceptor::Answer& installed);
   void activate(uint16_t slot);
@@ -122,6 +135,9 @@ class Slots {
 
   std::vector<Slot> slots_;
   std::vector<uint16_t> installing_;
+  std::vector<uint16_t> released_;
+  std::vector<uint16_t> due_;  // the slots with Slot::is_due
+  base::Instant due_at_ = base::kNever;
   base::Instant installs_at_ = base::kNever;
   uint64_t counter_ = 0;
   base::Random random_;

@@ -24,6 +24,8 @@ std::string encode_outcome(End end, std::string_view reply) {
 
 std::string Forwards::not_delivered() { return encode_outcome(End::kNotDelivered, {}); }
 
+std::string Forwards::not_yet() { return encode_outcome(End::kNotOwner, "0:0"); }
+
 std::string Forwards::no_room() { return encode_outcome(End::kNotDelivered, kNoRoom); }
 
 std::string Forwards::too_long() {

@@ -31,6 +31,8 @@ class Forwards {
 
   /// Returns the encoded outcome of a forward that could not be delivered.
   static std::string not_delivered();
+  /// The same, but the owner counts as reachable: the sender tries again in a moment.
+  static std::string not_yet();
   /// Returns the encoded outcome of a forward whose owner is reachable but has no room now.
   static std::string no_room();
   /// Returns the encoded outcome of a command that ran, but whose reply is too long to send back.

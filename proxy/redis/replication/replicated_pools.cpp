@@ -16,13 +16,18 @@ constexpr size_t kCacheDivisor = 64;
 constexpr size_t kValuesDivisor = 16;
 /// The last replies of a proxy that stops may arrive after the news that its session has ended.
 constexpr base::Duration kLastRepliesTime = std::chrono::milliseconds(250);
+/// A proxy that has ended its own session is alive, and answers every forward.
+constexpr base::Duration kLastRepliesTimeOfLeaver = std::chrono::seconds(3);
 
-void note_ended_sessions(Core& relay, ReplicatedPool& pool, const cluster::ReplicaTable& next) {
+void note_ended_sessions(Core& relay, ReplicatedPool& pool, const cluster::ReplicaTable& next,
+                         cluster::SessionId leaver) {
   if (pool.table == nullptr) return;
   for (const cluster::ReplicaSession& session : pool.table->sessions()) {
     if (!session.coordinator || next.find_session(session.id) != nullptr) continue;
-    pool.ended_sessions.emplace_back(relay.turn.now() + kLastRepliesTime, session.id);
-    relay.turn.wake_in(kLastRepliesTime);
+    const base::Duration wait = session.id == leaver ? kLastRepliesTimeOfLeaver : kLastRepliesTime;
+    pool.ended_sessions.emplace_back(relay.turn.now() + wait, session.id);
+    std::ranges::sort(pool.ended_sessions);
+    relay.turn.wake_in(wait);
   }
 }
 
@@ -45,6 +50,7 @@ void ReplicatedPools::adopt() {
                              .sweep_rate = pool->limits.sweep_rate,
                              .cache_bytes = relay_.memory.share(kCacheDivisor),
                              .value_bytes = relay_.memory.share(kValuesDivisor)});
+      replicas->coordinator.set_duty(duty_, now());
     }
     replicate::Coordinator& coordinator = coordinator_of(*replicas);
     replicas->backends.clear();
@@ -53,7 +59,7 @@ void ReplicatedPools::adopt() {
         replicas->backends[backend->serial] = backend->id;
       }
     }
-    note_ended_sessions(relay_, *replicas, *pool->replica_table);
+    note_ended_sessions(relay_, *replicas, *pool->replica_table, leaver_);
     replicas->table = pool->replica_table;
     // An owner of slots sees a pool leave only if the cluster has removed it. It gives them up.
     const cluster::ReplicaSession* self = pool->replica_table->find_session(plan.session);
@@ -103,16 +109,14 @@ link::GreetingVerdict ReplicatedPools::judge_greeting(const relay::BackendPlan& 
   return verdict;
 }
 
-void ReplicatedPools::hand_over() {
-  for (const auto& pool : pools_) {
-    if (pool == nullptr) continue;
-    coordinator_of(*pool).hand_over(now());
-  }
+void ReplicatedPools::set_duty(replicate::Duty duty) {
+  duty_ = duty;
+  for_each([&](ReplicatedPool& pool) { coordinator_of(pool).set_duty(duty, now()); });
 }
 
-bool ReplicatedPools::owns_slots() const {
-  return std::ranges::any_of(pools_, [](const auto& pool) {
-    return pool != nullptr && pool->coordinator.owned_slots() > 0;
+bool ReplicatedPools::is_at_rest(replicate::Work work) const {
+  return std::ranges::all_of(pools_, [work](const auto& pool) {
+    return pool == nullptr || pool->coordinator.is_at_rest(work);
   });
 }
 

@@ -100,9 +100,11 @@ class ReplicatedPools {
   /// not the process that the cluster admitted.
   link::GreetingVerdict judge_greeting(const relay::BackendPlan& backend, const link::Link& link,
                                        std::string_view reply);
-  /// Starts giving this worker's slots to other proxies, before the process stops.
-  void hand_over();
-  bool owns_slots() const;
+  /// Notes that the next plan lacks this session because its process has ended it.
+  void note_leaver(cluster::SessionId session) { leaver_ = session; }
+  // See the methods of Coordinator with these names. They apply to all pools.
+  void set_duty(replicate::Duty duty);
+  bool is_at_rest(replicate::Work work) const;
 
   // These functions return zeros for a pool that is not replicated.
   replicate::Counters counters(cluster::PoolId pool) const;
@@ -115,6 +117,8 @@ class ReplicatedPools {
   const CarryOut carry_out_;
   std::vector<std::unique_ptr<ReplicatedPool>> pools_;  // by PoolId
   bool is_any_touched_ = false;
+  cluster::SessionId leaver_{};
+  replicate::Duty duty_ = replicate::Duty::kFull;
 };
 
 }  // namespace quorate::redis

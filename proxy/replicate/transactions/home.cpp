@@ -62,7 +62,8 @@ void Home::on_deadline(Operation& command) {
 void Home::begin_attempts() {
   while (!first_in_lines_.empty()) {
     Command* command = find(first_in_lines_.front());
-    const bool is_home = slots_.is_owned(cluster::kHomeSlot) && !context_.is_leaving();
+    const bool is_home = slots_.is_owned(cluster::kHomeSlot) &&
+                         !slots_[cluster::kHomeSlot].is_released && context_.may_be_home();
     if (command != nullptr && is_home) {
       const auto id = lanes_.take(command->plan->weight());
       if (!id) return;

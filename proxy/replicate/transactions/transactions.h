@@ -44,6 +44,8 @@ class Transactions {
   /// is_coordinated(), and this worker owns its slot.
   bool execute(Operation& operation);
   bool has_work() const { return operations_.has_step_results() || !home_.is_idle(); }
+  /// Returns true until every committed transaction has been confirmed and released.
+  bool is_committing() const { return !committer_.is_idle(); }
   /// Passes on the results of steps, and begins attempts. This may start further steps.
   void advance();
 

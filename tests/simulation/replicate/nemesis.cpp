@@ -71,6 +71,12 @@ void World::kill_proxy(uint32_t index) {
   after(std::chrono::microseconds(random_.between(10'000, 900'000)), [this, index] {
     if (proxies_[index].coordinator != nullptr) return;
     start_proxy(index);
+    // As in a real group, the new session gets slots of living owners. It does not wait for them.
+    for (cluster::SlotRun& run : pool().slots) {
+      const bool is_share =
+          run.owner != cluster::SessionId{} && run.first % proxies_.size() == index;
+      if (is_share && !group_down_) run.owner = proxies_[index].session;
+    }
     publish();
   });
 }
@@ -238,9 +244,28 @@ void World::hand_over(uint32_t proxy) {
   ++counts_[Count::kHandOvers];
   note("proxy " + std::to_string(proxy) + " hands over");
   it.is_leaving = true;
-  on_proxy(proxy, [this](Proxy& one) { one.coordinator->hand_over(now_of(one)); });
+  give_up(proxy, replicate::Work::kHome);
   after(600ms, [this, proxy, life = it.life] {
     if (proxies_[proxy].life == life) kill_proxy(proxy);
+  });
+}
+
+void World::give_up(uint32_t proxy, replicate::Work work) {
+  on_proxy(proxy, [this, proxy, work](Proxy& one) {
+    const bool is_home = work == replicate::Work::kHome;
+    one.coordinator->set_duty(is_home ? replicate::Duty::kWithoutHome : replicate::Duty::kNone,
+                              now_of(one));
+    wait_for_rest(proxy, work);
+  });
+}
+
+void World::wait_for_rest(uint32_t proxy, replicate::Work work) {
+  on_proxy_later(proxy, proxies_[proxy].life, now_ + 5ms, [this, proxy, work](Proxy& one) {
+    if (!one.coordinator->is_at_rest(work)) return wait_for_rest(proxy, work);
+    after(delay(), [this, proxy, work, life = one.life, session = one.session] {
+      if (work == replicate::Work::kSlots) return end_session(session);
+      if (proxies_[proxy].life == life) give_up(proxy, replicate::Work::kSlots);
+    });
   });
 }
 

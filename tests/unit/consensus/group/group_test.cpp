@@ -264,6 +264,28 @@ TEST_CASE("a restarted member has the same map, and a new session") {
   CHECK(second.group.session() == first.group.session());  // the nonce is the same here
 }
 
+TEST_CASE(
+    "a leader that has just restarted does not refuse a change for what its map still lacks") {
+  Alone first;
+  first.define_pool();
+  const Instant start{};
+  Group group(kSelf, Self{.name = "one", .address = "one:1"}, {}, first.durable, 2, start);
+  bool has_asked = false;
+  std::vector<RequestEnd> ended;
+  for (Instant now = start; now < start + 1s && ended.empty(); now += 1ms) {
+    group.on_time(now);
+    if (group.status().leads && !std::exchange(has_asked, true)) {
+      REQUIRE(group.map().pools.empty());
+      group.request(RequestId{1}, cluster::RemovePool{cluster::PoolSerial{1}}, now);
+    }
+    const Output output = group.take_output();
+    if (output.persist) group.on_persisted(output.persist->sequence, now);
+    ended = output.ended;
+  }
+  REQUIRE(ended.size() == 1);
+  CHECK(std::holds_alternative<Done>(ended.front().outcome));
+}
+
 TEST_CASE("snapshots are taken as the log grows, and a member starts from one") {
   Options options;
   options.snapshot_every = 3;

@@ -46,7 +46,8 @@ TEST_CASE("what is forwarded to a process without workers is told to be certainl
   REQUIRE(reply);
   CHECK(reply->header == forward.header);
   CHECK(reply->bytes == redis::Forwards::not_delivered());
-  CHECK_FALSE(forwarding.on_reply(bytes, {}));  // no worker can have sent the request
+  CHECK_FALSE(
+      forwarding.on_reply(raft::MemberId{1}, bytes, {}));  // no worker can have sent the request
 }
 
 }  // namespace

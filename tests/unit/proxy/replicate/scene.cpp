@@ -365,6 +365,20 @@ void Scene::give_to(uint32_t proxy) {
   publish();
 }
 
+void Scene::give_to_new_session(uint32_t proxy) {
+  const cluster::SessionId id{cluster::number(map_.sessions.rbegin()->first) + 1};
+  auto session = map_.sessions.extract(proxies_[proxy].session);
+  proxies_[proxy].session = session.key() = session.mapped().id = id;
+  map_.sessions.insert(std::move(session));
+  give_to(proxy);
+}
+
+void Scene::set_duty(uint32_t proxy, replicate::Duty duty) {
+  proxies_[proxy].coordinator->set_duty(duty, now());
+  carry_out(proxy);
+  deliver_all();
+}
+
 void Scene::raise_configuration() {
   ++run().configuration;
   publish();

@@ -91,6 +91,8 @@ class Scene {
   // ---- The group. Proxies learn of a decision only through tell().
 
   void give_to(uint32_t proxy);
+  /// Replaces the proxy's session by a new one, which gets the slot.
+  void give_to_new_session(uint32_t proxy);
   void raise_configuration();
   /// Starts moving the slot to these backends.
   void begin_move(const std::vector<uint32_t>& backends);
@@ -102,9 +104,13 @@ class Scene {
   void tell(uint32_t proxy);
   void tell_all();
   void set_in_touch(uint32_t proxy, bool is) { proxies_[proxy].coordinator->note_in_touch(is); }
+  void set_duty(uint32_t proxy, replicate::Duty duty);
 
   // ---- Inspection.
 
+  bool is_at_rest(uint32_t proxy) const {
+    return proxies_[proxy].coordinator->is_at_rest(replicate::Work::kSlots);
+  }
   AcceptorModel& backend(uint32_t index) { return backends_[index].model; }
   const replicate::Counters& counters(uint32_t proxy) const {
     return proxies_[proxy].coordinator->counters();

@@ -1,0 +1,266 @@
+#include "proxy/member/seat.h"
+
+#include <tuple>
+#include <utility>
+
+#include "consensus/storage/posix_directory.h"
+#include "proxy/member/data_dir.h"
+#include "proxy/member/observer.h"
+#include "proxy/member/voter.h"
+
+namespace quorate::member {
+
+namespace {
+
+constexpr int kLinkBits = 48;
+
+/// The group refuses a session to an observer with a member's name.
+config::ClusterSettings as_observer(config::ClusterSettings settings) {
+  settings.join.push_back(*settings.own_address());
+  for (const config::Founder& founder : settings.bootstrap)
+    settings.join.push_back(founder.address);
+  settings.role = config::MemberRole::kObserver;
+  settings.session = false;
+  settings.observer_secret.clear();
+  return settings;
+}
+
+}  // namespace
+
+Seat::Seat(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
+           config::ClusterSettings settings, std::function<int()> peer_socket, Upcalls upcalls)
+    : loop_(loop),
+      buffer_(buffer),
+      mailbox_(mailbox),
+      settings_(std::move(settings)),
+      peer_socket_(std::move(peer_socket)),
+      upcalls_(std::move(upcalls)),
+      map_(std::make_shared<const cluster::ClusterMap>()) {}
+
+Seat::~Seat() = default;
+
+// ---- The two parts.
+
+std::string Seat::start(bool succeeds) {
+  if (!succeeds) {
+    const auto opened = open_log();
+    return opened ? std::string() : opened.error();
+  }
+  // With another directory, two processes would vote as this member.
+  const auto directory = storage::open_directory(settings_.data_dir);
+  if (directory || directory.error().kind != storage::ErrorKind::kLocked) {
+    return settings_.data_dir + " is not the old process's data_dir; a change needs a restart";
+  }
+  follow();
+  return {};
+}
+
+base::Result<bool, std::string> Seat::open_log() {
+  auto directory = storage::open_directory(settings_.data_dir);
+  if (!directory) {
+    if (directory.error().kind == storage::ErrorKind::kLocked && observer_.runs()) return false;
+    return base::Failure{storage::to_string(directory.error())};
+  }
+  auto found = read_data_dir(std::move(directory).value(), settings_);
+  if (!found) return base::Failure{found.error()};
+  voter_ = {};
+  ++voters_started_;
+  guests_ = 0;
+  has_caught_up_ = !observer_.runs();
+  auto voter = Voter::open(loop_, buffer_, mailbox_, settings_, seeds_, std::move(found).value(),
+                           peer_socket_(), upcalls_for(voter_));
+  if (!voter) return base::Failure{voter.error()};
+  voter_.membership = std::move(voter).value();
+  if (faults_) voter_.membership->imitate(faults_);
+  return true;
+}
+
+void Seat::close_log() {
+  forwards_as_observer_ = false;
+  end(voter_);
+}
+
+void Seat::follow() {
+  if (observer_.runs()) return;
+  observer_ = {};
+  observer_.membership =
+      std::make_unique<Observer>(loop_, buffer_, as_observer(settings_), upcalls_for(observer_));
+  if (faults_) observer_.membership->imitate(faults_);
+}
+
+void Seat::stop_following() {
+  has_caught_up_ = true;
+  forwards_as_observer_ = false;
+  end(observer_);
+}
+
+void Seat::end(Part& part) {
+  if (!part.runs()) return;
+  part.is_closed = true;
+  part.membership->close();
+  for (const auto& [number, give_up] : std::exchange(part.open, {})) give_up();
+}
+
+void Seat::close() {
+  for (Part* part : {&voter_, &observer_}) {
+    part->open.clear();
+    end(*part);
+  }
+}
+
+bool Seat::votes() const {
+  return !observer_.runs() ? voter_.membership != nullptr : voter_.runs() && has_caught_up_;
+}
+
+const Voter& Seat::voter() const { return static_cast<const Voter&>(*voter_.membership); }
+
+bool Seat::follows() const { return observer_.runs() && observer_.membership->standing().in_touch; }
+
+std::optional<raft::MemberId> Seat::heir() const {
+  return voter_.runs() ? voter().heir() : std::nullopt;
+}
+
+bool Seat::has_told_observers(raft::Index index) const {
+  return !voter_.runs() || voter().has_told_observers(index);
+}
+
+Upcalls Seat::upcalls_for(Part& part) {
+  Upcalls upcalls = upcalls_;
+  upcalls.on_map = [this](std::shared_ptr<const cluster::ClusterMap> map) {
+    on_map(std::move(map));
+  };
+  upcalls.on_events = [this, &part](const std::vector<group::Event>& events) {
+    // Both parts apply the same changes, and a new Voter first repeats its whole log.
+    if (!observer_.runs() || &part == &front()) upcalls_.on_events(events);
+  };
+  upcalls.on_forward = [this](uint64_t link, std::string_view bytes, Pieces more) {
+    ++guests_;
+    return upcalls_.on_forward(uint64_t{voters_started_} << kLinkBits | link, bytes,
+                               std::move(more));
+  };
+  upcalls.on_forward_reply = [this, &part](raft::MemberId from, std::string_view bytes,
+                                           Pieces more) {
+    --part.forwards;
+    return upcalls_.on_forward_reply(from, bytes, std::move(more));
+  };
+  return upcalls;
+}
+
+void Seat::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
+  const bool has_session = voter_.runs() && voter().session() != cluster::SessionId{};
+  has_caught_up_ = has_caught_up_ || has_session;
+  if (std::tie(map->generation, map->index) >= std::tie(map_->generation, map_->index)) {
+    map_ = std::move(map);
+  } else if (!has_session) {
+    return;
+  }
+  upcalls_.on_map(map_);
+}
+
+// ---- Requests.
+
+void Seat::define(const std::vector<cluster::DefinePool>& seeds) {
+  seeds_ = seeds;
+  if (voter_.runs()) voter_.membership->define(seeds);
+}
+
+void Seat::request(group::Request request, Answer answer) {
+  Part& part = front();
+  const uint64_t number = ++last_request_;
+  part.open[number] = [answer] { answer(group::Unknown{}); };
+  part.membership->request(std::move(request), [&part, number, answer = std::move(answer)](
+                                                   const group::Outcome& outcome) {
+    part.open.erase(number);
+    answer(outcome);
+  });
+}
+
+void Seat::list_members(std::function<void(MemberTable)> answer) {
+  Part& part = front();
+  const uint64_t number = ++last_request_;
+  part.open[number] = [answer] { answer({}); };
+  part.membership->list_members([&part, number, answer = std::move(answer)](MemberTable table) {
+    part.open.erase(number);
+    answer(std::move(table));
+  });
+}
+
+void Seat::on_probe(const group::ProbeResult& result) {
+  if (voter_.runs()) voter_.membership->on_probe(result);
+}
+
+void Seat::on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) {
+  front().membership->on_traffic(backend, failures_in_a_row);
+}
+
+// ---- Forwards.
+
+Delivery Seat::forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) {
+  Part& part = forwards_as_observer_ ? observer_ : front();
+  const Delivery delivery = part.membership->forward_to_member(to, bytes, std::move(more));
+  if (delivery == Delivery::kOnItsWay) ++part.forwards;
+  return delivery;
+}
+
+uint64_t Seat::link_of(uint64_t way_back) const {
+  const bool is_current = voter_.runs() && way_back >> kLinkBits == voters_started_;
+  return is_current ? way_back & ((uint64_t{1} << kLinkBits) - 1) : 0;
+}
+
+bool Seat::reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) {
+  const uint64_t link = link_of(way_back);
+  if (link == 0) return false;
+  --guests_;
+  return voter_.membership->reply_forward(link, bytes, std::move(more));
+}
+
+bool Seat::takes_replies(uint64_t way_back) const {
+  const uint64_t link = link_of(way_back);
+  return link == 0 || voter().takes_replies(link);
+}
+
+bool Seat::is_restricted(uint64_t way_back) const {
+  const uint64_t link = link_of(way_back);
+  return link == 0 || voter().is_restricted(link);
+}
+
+void Seat::flush_forwards() {
+  for (const Part* part : {&voter_, &observer_}) {
+    if (part->runs()) part->membership->flush_forwards();
+  }
+}
+
+// ---- Drills.
+
+void Seat::keep_drill_lines(std::set<std::string> addresses) {
+  front().membership->keep_drill_lines(std::move(addresses));
+}
+
+void Seat::send_drill_note(DrillNote note) { front().membership->send_drill_note(std::move(note)); }
+
+void Seat::imitate(PeerFaults faults) {
+  faults_ = std::move(faults);
+  for (const Part* part : {&voter_, &observer_}) {
+    if (part->runs()) part->membership->imitate(faults_);
+  }
+}
+
+// ---- Status.
+
+cluster::SessionId Seat::session() const {
+  const cluster::SessionId session = voter_.runs() ? voter().session() : cluster::SessionId{};
+  // The Observer may have learned first that the session has ended.
+  return !observer_.runs() || map_->sessions.contains(session) ? session : cluster::SessionId{};
+}
+
+Standing Seat::standing() const { return front().membership->standing(); }
+
+std::map<std::string_view, uint64_t> Seat::refusals() const {
+  return front().membership->refusals();
+}
+
+std::map<std::string, std::string> Seat::unreached_members() const {
+  return front().membership->unreached_members();
+}
+
+}  // namespace quorate::member

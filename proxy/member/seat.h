@@ -1,0 +1,132 @@
+// Seat: the membership of a proxy that has a Raft log. Nearly always the seat is just its Voter.
+// During an upgrade two processes bear the member's name, and only the process that has locked the
+// data directory is the Voter. The other one follows the cluster as an Observer without a session.
+//
+//   old process   Voter ─follow()─► both ─close_log()─► Observer
+//   new process   follow(): Observer ─open_log()─► both ─stop_following()─► Voter
+//
+// With both parts the newer map counts, and each forward gets its reply from the part that sent it.
+// The seat decides nothing about the order of these steps: process::Changeover does.
+#pragma once
+
+#include <uv.h>
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backends/io/stream.h"
+#include "consensus/base/result.h"
+#include "proxy/config/settings.h"
+#include "proxy/io/mailbox.h"
+#include "proxy/member/membership.h"
+
+namespace quorate::member {
+
+class Voter;
+
+class Seat final : public Membership {
+ public:
+  /// `peer_socket` returns a new descriptor of the bound peer port, for each new Voter.
+  Seat(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
+       config::ClusterSettings settings, std::function<int()> peer_socket, Upcalls upcalls);
+  ~Seat() override;
+
+  /// Returns an error message for the operator, or an empty text. Starts as the Voter, or as the
+  /// Observer if this process `succeeds` another one that has the log.
+  std::string start(bool succeeds);
+  /// Returns true if the Voter has started, false if another process has locked the data directory,
+  /// or an error message for the operator. The Voter takes over as soon as it has a session.
+  base::Result<bool, std::string> open_log();
+  /// Ends the Voter and frees the data directory. REQUIRES: follow() has been called.
+  void close_log();
+  /// Starts the Observer, unless it runs.
+  void follow();
+  /// Sends all later forwards through the Observer.
+  void forward_as_observer() { forwards_as_observer_ = true; }
+  /// REQUIRES: the Voter runs.
+  void stop_following();
+
+  bool has_log() const { return voter_.runs(); }
+  /// Returns why the Voter has stopped, or an empty text. REQUIRES: has_log().
+  std::string voter_problem() const { return voter_.membership->standing().stopped; }
+  /// Returns true if the Observer has the cluster's current map.
+  bool follows() const;
+  /// Returns true if the Voter has answered every forward, and awaits no reply.
+  bool is_voter_idle() const { return voter_.forwards <= 0 && guests_ <= 0; }
+  bool is_observer_idle() const { return observer_.forwards <= 0; }
+  // See the methods of Voter with these names.
+  std::optional<raft::MemberId> heir() const;
+  bool has_told_observers(raft::Index index) const;
+
+  void define(const std::vector<cluster::DefinePool>& seeds) override;
+  void request(group::Request request, Answer answer) override;
+  void on_probe(const group::ProbeResult& result) override;
+  bool orders_probes() const override {
+    return voter_.runs() && voter_.membership->orders_probes();
+  }
+  void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;
+  cluster::SessionId session() const override;
+  Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
+  bool reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) override;
+  bool takes_replies(uint64_t way_back) const override;
+  bool is_restricted(uint64_t way_back) const override;
+  void flush_forwards() override;
+  std::map<std::string_view, uint64_t> refusals() const override;
+  void keep_drill_lines(std::set<std::string> addresses) override;
+  void send_drill_note(DrillNote note) override;
+  void imitate(PeerFaults faults) override;
+  std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
+  Standing standing() const override;
+  std::map<std::string, std::string> unreached_members() const override;
+  void list_members(std::function<void(MemberTable)> answer) override;
+  void close() override;
+
+ private:
+  struct Part {
+    /// A closed membership stays until the next one starts, because its handles close later.
+    std::unique_ptr<Membership> membership;
+    bool is_closed = false;
+    int64_t forwards = 0;  ///< forwards without a reply; too high after a lost connection
+    /// For each open request, the call that ends it if the part closes first.
+    std::map<uint64_t, std::function<void()>> open;
+
+    bool runs() const { return membership != nullptr && !is_closed; }
+  };
+
+  /// Returns true if the Voter speaks for this process.
+  bool votes() const;
+  Part& front() { return votes() ? voter_ : observer_; }
+  const Part& front() const { return votes() ? voter_ : observer_; }
+  const Voter& voter() const;
+  Upcalls upcalls_for(Part& part);
+  void on_map(std::shared_ptr<const cluster::ClusterMap> map);
+  /// Returns the Voter's id of the connection, or 0 if an earlier Voter had the connection.
+  uint64_t link_of(uint64_t way_back) const;
+  static void end(Part& part);
+
+  uv_loop_t* loop_;
+  io::ReadBuffer& buffer_;
+  io::Mailbox& mailbox_;
+  const config::ClusterSettings settings_;
+  const std::function<int()> peer_socket_;
+  const Upcalls upcalls_;
+  std::vector<cluster::DefinePool> seeds_;
+  Part voter_;
+  Part observer_;
+  std::shared_ptr<const cluster::ClusterMap> map_;
+  PeerFaults faults_;
+  uint16_t voters_started_ = 0;  ///< the high bits of each `way_back`
+  bool has_caught_up_ = false;   ///< the Voter has been alone, or has had a session
+  bool forwards_as_observer_ = false;
+  int64_t guests_ = 0;  ///< received forwards without a reply
+  uint64_t last_request_ = 0;
+};
+
+}  // namespace quorate::member

@@ -1,0 +1,203 @@
+// Voter: founding and joining a cluster, and the answers to the peers that do so.
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "consensus/group/observer_rights.h"
+#include "proxy/io/log.h"
+#include "proxy/member/group_log.h"
+#include "proxy/member/own_program.h"
+#include "proxy/member/random.h"
+#include "proxy/member/voter.h"
+
+namespace quorate::member {
+
+namespace {
+
+/// Part of the peer protocol: a refusal with these words means that the peer was a member before.
+constexpr std::string_view kLostItsDisk = " has lost its disk: ";
+
+}  // namespace
+
+// ---- Founding and joining.
+
+void Voter::tick() {
+  if (!stopped_.empty()) return;
+  if (!group_ || !group_->configuration().contains(identity_.id)) join();
+  if (group_) propose_setup();
+}
+
+/// Returns false if the member had to stop. Stores the cluster's id before a handshake shows it.
+bool Voter::adopt_cluster() {
+  if (!map_->cluster || map_->cluster == identity_.cluster) return true;
+  if (identity_.cluster) {
+    stop_member("the data directory belongs to cluster " + hex(identity_.cluster) +
+                ", the group is " + hex(map_->cluster));
+    return false;
+  }
+  identity_.cluster = map_->cluster;
+  if (const storage::Status done = write_identity(*directory_, identity_); !done) {
+    stop_member("the disk failed: " + storage::to_string(done.error()));
+    return false;
+  }
+  port_->local().hello.cluster_id = wire(identity_.cluster);
+  return true;
+}
+
+void Voter::propose_setup() {
+  if (!group_->leader() || group_->outdated()) return;
+  const bool leads = group_->leader() == identity_.id;
+  if (!map_->cluster) {
+    // The leader first tries all founders, because a founder may know an existing cluster.
+    if (leads && port_->has_tried_all()) propose("cluster", cluster::FoundCluster{random_nonce()});
+    return;
+  }
+  const auto own = map_->members.find(identity_.id);
+  if (own != map_->members.end() &&
+      (own->second.name != settings_.member || own->second.address != own_address_)) {
+    propose("name", cluster::DescribeMember{identity_.id, settings_.member, own_address_});
+  }
+  for (const cluster::DefinePool& seed : seeds_) {
+    if (map_->find_pool(seed.rules.name) == nullptr) propose("pool " + seed.rules.name, seed);
+  }
+}
+
+void Voter::propose(const std::string& what, const cluster::Change& change) {
+  if (!proposing_.insert(what).second) return;
+  request(change, [this, what](const group::Outcome& outcome) {
+    proposing_.erase(what);
+    const auto* refused = std::get_if<group::Refused>(&outcome);
+    if (refused != nullptr && refused->reason == group::Refused::Reason::kInvalid) {
+      warn_once(what + ": " + refused->text);
+    }
+  });
+}
+
+void Voter::warn_once(const std::string& why) {
+  if (std::exchange(last_warning_, why) != why)
+    io::log_warn("cluster request failed", {{"why", why}});
+}
+
+void Voter::join() {
+  if (asking_ || settings_.join.empty()) return;
+  if (!group_) {
+    return ask_next(Register{settings_.member, own_address_},
+                    [this](const std::string& text, const std::string& problem) {
+                      if (!problem.empty()) return warn_once(problem);
+                      auto registered = decode_registered(text);
+                      if (!registered) return warn_once(registered.error());
+                      identity_ = registered.value();
+                      const auto done = write_identity(*directory_, identity_);
+                      if (!done)
+                        return stop_member("the disk failed: " + storage::to_string(done.error()));
+                      start_group(raft::Durable(waiting_->durable));
+                    });
+  }
+  ask_next(Admit{identity_.id, own_address_, settings_.role == config::MemberRole::kVoter},
+           [this](const std::string& text, const std::string& problem) {
+             if (!problem.empty()) return warn_once(problem);
+             if (const auto why = decode_admitted(text)) warn_once(*why);
+           });
+}
+
+void Voter::ask_next(const Question& question, std::function<void(std::string, std::string)> done) {
+  asking_ = true;
+  const std::string address = settings_.join[next_joined_++ % settings_.join.size()].text();
+  port_->ask(
+      address, encode(question),
+      [this, address, done = std::move(done)](const std::string& text, const std::string& problem) {
+        asking_ = false;
+        if (std::string refusal = refused_as_too_old(problem); !refusal.empty()) refused_ = refusal;
+        done(text, problem.empty() ? problem : address + ": " + problem);
+      });
+}
+
+// ---- Requests from peers.
+
+std::string Voter::objection_to_release(const peer::Hello& remote) const {
+  const auto why = group_ ? group_->objection_to(remote.member, remote.program) : std::nullopt;
+  return why ? remote.name + ": " + *why : std::string();
+}
+
+std::string Voter::objection_to(const peer::Hello& remote) const {
+  if (std::string why = objection_to_release(remote); !why.empty()) return why;
+  if (raft::number(remote.member) == 0 || remote.cluster_id != peer::ClusterId{}) return {};
+  std::string name;
+  if (const auto now = map_->members.find(remote.member); now != map_->members.end()) {
+    name = now->second.name;
+  }
+  if (const auto before = named_.find(remote.member); name.empty() && before != named_.end()) {
+    name = before->second;
+  }
+  if (name.empty()) return {};
+  return "member " + name + std::string(kLostItsDisk) +
+         "remove it from the cluster (quorate member remove), then let it join";
+}
+
+/// Notes why a member has refused this proxy. Stops a founder that has lost its disk, so that it
+/// cannot found a second cluster.
+void Voter::on_refused(raft::MemberId by, const std::string& why) {
+  if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
+  if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
+  stop_member("member " + member_name(by) + ": " + why +
+              ". This proxy will not create a new cluster: empty data_dir, and put `join` in place "
+              "of `bootstrap`");
+}
+
+void Voter::answer_question(uint64_t link, const std::string& text,
+                            std::function<void(std::string)> answer) {
+  const auto question = decode_question(text);
+  if (!question) return answer(encode_error(question.error()));
+  if (port_->is_restricted(link) && !std::holds_alternative<ListMembers>(question.value())) {
+    port_->note_refused_order(link);
+    return answer(encode_error(group::kObserverRefusal));
+  }
+  if (!group_) return answer(encode_error("this member has not joined its cluster yet"));
+  if (const auto* one = std::get_if<Register>(&question.value())) {
+    return answer_register(*one, std::move(answer));
+  }
+  if (const auto* two = std::get_if<Admit>(&question.value())) {
+    return answer_admit(*two, std::move(answer));
+  }
+  if (!group_->status().leads) return answer(encode_error("this member is not the leader"));
+  answer(encode_table(table()));
+}
+
+void Voter::answer_register(const Register& question, std::function<void(std::string)> answer) {
+  if (!map_->cluster) return answer(encode_error("the cluster has not been created yet"));
+  const cluster::Member* known = map_->find_member(question.name);
+  if (known != nullptr && known->role != cluster::MemberRole::kObserver) {
+    return answer(encode_error("a member named " + question.name +
+                               " is in the cluster: if its disk is gone, remove it first "
+                               "(quorate member remove)"));
+  }
+  const Identity identity{known != nullptr ? known->id : raft::MemberId{}, map_->cluster,
+                          question.name};
+  cluster::Change change = cluster::AddMember{question.name, question.address};
+  if (known != nullptr) {
+    if (known->address == question.address) return answer(encode_registered(identity));
+    change = cluster::DescribeMember{known->id, question.name, question.address};
+  }
+  request(change, [identity, answer = std::move(answer)](const group::Outcome& outcome) {
+    const auto* done = std::get_if<group::Done>(&outcome);
+    if (done == nullptr) return answer(encode_error(text_of(outcome)));
+    Identity given = identity;
+    given.id = raft::MemberId{done->id};
+    answer(encode_registered(given));
+  });
+}
+
+void Voter::answer_admit(const Admit& question, std::function<void(std::string)> answer) {
+  if (group_->configuration().contains(question.id)) return answer(encode_admitted());
+  if (!map_->members.contains(question.id)) {
+    return answer(encode_error("there is no member " + std::to_string(raft::number(question.id)) +
+                               ": it was removed; empty its data_dir to join again"));
+  }
+  const raft::Change change{raft::AddLearner{question.id, question.address, question.joining}};
+  request(change, [answer = std::move(answer)](const group::Outcome& outcome) {
+    const bool done = std::holds_alternative<group::Done>(outcome);
+    answer(done ? encode_admitted() : encode_error(text_of(outcome)));
+  });
+}
+
+}  // namespace quorate::member
