@@ -91,7 +91,6 @@ function(quorate_by_folder target)
     if(QUORATE_LARGE_UNITS)
       string(REGEX REPLACE "^(backends/io|proxy/(admin|io|member|process))$" server folder ${folder})
       string(REGEX REPLACE "^proxy/(session|relay|redis|memcached.*)$" data_path folder ${folder})
-      string(REGEX REPLACE "^proxy/(cli|config)$" command_line folder ${folder})
       string(REGEX REPLACE "^(consensus|backends)/.*" "\\1" folder ${folder})
     endif()
     string(MAKE_C_IDENTIFIER ${folder} group)
@@ -169,16 +168,24 @@ quorate_optimize_under_asan(quorate_storage)
 target_link_libraries(quorate_storage PUBLIC quorate_consensus)
 
 # The I/O layer.
-quorate_library(quorate_acts backends/io proxy/config proxy/admin proxy/cli proxy/io proxy/member
+quorate_library(quorate_acts backends/io proxy/config proxy/admin proxy/io proxy/member
   proxy/process)
 target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_peer quorate_storage
   PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto fmt::fmt
-  spdlog::spdlog yaml-cpp ${HTTP_PARSER} ${MINIZIP} ${ZSTD} Threads::Threads)
+  spdlog::spdlog yaml-cpp ${HTTP_PARSER} Threads::Threads)
+quorate_library(quorate_cli proxy/cli)
+target_link_libraries(quorate_cli PUBLIC quorate_acts ${MINIZIP} ${ZSTD})
+if(QUORATE_LTO)
+  # These parts serve no request. They are built for a small program and a short link.
+  foreach(library quorate_cli quorate_drill)
+    target_compile_options(${library} PRIVATE -Os -fno-lto -ffunction-sections)
+  endforeach()
+endif()
 
 add_executable(quorate proxy/main.cpp)
-target_link_libraries(quorate PRIVATE quorate_acts)
+target_link_libraries(quorate PRIVATE quorate_cli)
 if(QUORATE_LTO)
-  target_link_options(quorate PRIVATE -flto=auto)
+  target_link_options(quorate PRIVATE -flto=auto LINKER:--gc-sections)
 endif()
 
 set(WRITE_COMMIT ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR}
@@ -193,7 +200,7 @@ install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND ${CMAKE_COMMAND
 if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
   set(DATA_PATH quorate_consensus quorate_backends quorate_replicate quorate_decides)
   set(OTHER_PARTS quorate_control quorate_canary quorate_drill quorate_peer quorate_storage
-      quorate_acts quorate)
+      quorate_acts quorate_cli quorate)
   foreach(part ${DATA_PATH} ${OTHER_PARTS})
     target_compile_options(${part} PRIVATE -fPIE -fstack-protector-strong -fstack-clash-protection
                            -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)

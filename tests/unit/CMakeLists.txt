@@ -34,6 +34,6 @@ quorate_unit_tests(backends backends quorate_backends)
 quorate_unit_tests(relay "proxy/(relay|session|redis|memcached)" quorate_decides)
 quorate_unit_tests(replicate "proxy/replicate|simulation" quorate_replicate serial_history)
 quorate_unit_tests(canary "proxy/drill/canary" quorate_canary)
-quorate_unit_tests(control ".*" quorate_acts simulated_disk)
+quorate_unit_tests(control ".*" quorate_cli simulated_disk)
 # The configuration tests read conf/.
 target_compile_definitions(control_unit_tests PRIVATE QUORATE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
