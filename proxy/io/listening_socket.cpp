@@ -39,12 +39,37 @@ int open_socket(const addrinfo& address, bool shared) {
   return -1;
 }
 
-uint16_t port_of(int fd) {
+/// A TCP address in a form that can be compared. For a unix socket, `host` is empty.
+struct TcpPlace {
+  std::string host;  ///< 4 or 16 bytes
+  uint16_t port = 0;
+  uint32_t scope = 0;
+
+  bool operator==(const TcpPlace&) const = default;
+  bool is_wildcard() const { return host.find_first_not_of('\0') == std::string::npos; }
+  bool overlaps(const TcpPlace& other) const {
+    if (host.empty() || host.size() != other.host.size() || port != other.port) return false;
+    return *this == other || is_wildcard() || other.is_wildcard();
+  }
+};
+
+TcpPlace tcp_place_of(const sockaddr* address) {
+  if (address->sa_family == AF_INET6) {
+    const auto* six = reinterpret_cast<const sockaddr_in6*>(address);
+    return {std::string(reinterpret_cast<const char*>(&six->sin6_addr), sizeof six->sin6_addr),
+            ntohs(six->sin6_port), six->sin6_scope_id};
+  }
+  if (address->sa_family != AF_INET) return {};
+  const auto* four = reinterpret_cast<const sockaddr_in*>(address);
+  return {std::string(reinterpret_cast<const char*>(&four->sin_addr), sizeof four->sin_addr),
+          ntohs(four->sin_port), 0};
+}
+
+TcpPlace tcp_place_of(int fd) {
   sockaddr_storage bound{};
   socklen_t size = sizeof bound;
   ::getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &size);
-  return ntohs(bound.ss_family == AF_INET6 ? reinterpret_cast<sockaddr_in6*>(&bound)->sin6_port
-                                           : reinterpret_cast<sockaddr_in*>(&bound)->sin_port);
+  return tcp_place_of(reinterpret_cast<const sockaddr*>(&bound));
 }
 
 void set_port(addrinfo& address, uint16_t port) {
@@ -67,8 +92,8 @@ bool is_alive(const sockaddr_un& address) {
 
 }  // namespace
 
-base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpec& spec,
-                                                                 uint32_t workers) {
+base::Result<ListeningSocket, std::string> ListeningSocket::bind(
+    const ListenSpec& spec, uint32_t workers, const std::vector<const ListeningSocket*>& leaving) {
   ListeningSocket socket;
   if (!spec.path.empty()) {
     sockaddr_un address{};
@@ -103,13 +128,27 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(const ListenSpe
   if (status != 0) return Failure{"cannot listen on " + spec.text + ": " + ::gai_strerror(status)};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owned(found, &::freeaddrinfo);
 
+  socket.port_ = spec.port;
+  const TcpPlace wanted = tcp_place_of(found->ai_addr);
+  for (const ListeningSocket* old : leaving) {
+    const TcpPlace place = tcp_place_of(old->descriptors_.front());
+    if (place.overlaps(wanted)) socket.is_replacement_ = true;
+    if (place != wanted) continue;
+    for (const int descriptor : old->descriptors_) {
+      const int fd = ::fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
+      if (fd < 0) return Failure{why(spec, errno)};
+      socket.descriptors_.push_back(fd);
+    }
+    socket.spread_over(workers);
+    return socket;
+  }
+
   // SO_REUSEPORT would let a second proxy take half of the clients unnoticed. So the port is first
   // bound without that option, which fails if the port is in use.
-  socket.port_ = spec.port;
-  if (!spec.is_own_port) {
+  if (!socket.is_replacement_) {
     const int alone = open_socket(*found, false);
     if (alone < 0) return Failure{why(spec, errno)};
-    socket.port_ = port_of(alone);
+    socket.port_ = tcp_place_of(alone).port;
     ::close(alone);
     set_port(*found, socket.port_);
   }
@@ -130,7 +169,7 @@ ListeningSocket ListeningSocket::adopt(std::vector<int> descriptors) {
   if (address.sun_family == AF_UNIX) {
     socket.path_.assign(address.sun_path, ::strnlen(address.sun_path, sizeof address.sun_path));
   } else {
-    socket.port_ = port_of(socket.descriptors_.front());
+    socket.port_ = tcp_place_of(socket.descriptors_.front()).port;
   }
   return socket;
 }
@@ -139,11 +178,17 @@ ListeningSocket::ListeningSocket(ListeningSocket&& other) noexcept
     : descriptors_(std::exchange(other.descriptors_, {})),
       port_(other.port_),
       path_(std::exchange(other.path_, {})),
-      owns_file_(other.owns_file_) {}
+      owns_file_(other.owns_file_),
+      is_replacement_(other.is_replacement_) {}
 
 ListeningSocket::~ListeningSocket() {
   for (const int fd : descriptors_) ::close(fd);
   if (owns_file_ && !path_.empty()) ::unlink(path_.c_str());
+}
+
+bool ListeningSocket::overlaps(const ListeningSocket& other) const {
+  return port_ == other.port_ &&
+         tcp_place_of(descriptors_.front()).overlaps(tcp_place_of(other.descriptors_.front()));
 }
 
 int ListeningSocket::listen(int backlog) const {

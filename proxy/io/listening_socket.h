@@ -16,8 +16,9 @@ struct ListenSpec {
   uint32_t mode = 0660;
   std::string text;   ///< the address as the operator wrote it
   std::string key{};  ///< names the socket: `text`, and for port 0 also who asks for it
-  /// The socket replaces one of this process with the same port, as 0.0.0.0 replaces 127.0.0.1.
-  bool is_own_port = false;
+  /// The keys of the open sockets that close if this one is kept. It may take their place, as
+  /// 0.0.0.0 takes the place of 127.0.0.1.
+  std::vector<std::string> leaving{};
 };
 
 /// For TCP, each worker has its own socket (SO_REUSEPORT), and the kernel spreads the connections.
@@ -25,7 +26,10 @@ struct ListenSpec {
 class ListeningSocket {
  public:
   /// Returns an error text for the operator on failure. Port 0 binds any free port; see port().
-  static base::Result<ListeningSocket, std::string> bind(const ListenSpec& spec, uint32_t workers);
+  /// The address must be free, or in use by one of `leaving`. If one of them has exactly this
+  /// address, the result shares its descriptors, so no waiting connection is lost.
+  static base::Result<ListeningSocket, std::string> bind(
+      const ListenSpec& spec, uint32_t workers, const std::vector<const ListeningSocket*>& leaving);
   /// Takes over the descriptors of one address, but not its file. REQUIRES: at least one.
   static ListeningSocket adopt(std::vector<int> descriptors);
 
@@ -35,6 +39,10 @@ class ListeningSocket {
 
   bool is_tcp() const { return path_.empty(); }
   uint16_t port() const { return port_; }
+  /// Returns true if both are TCP sockets, and one connection could reach either of them.
+  bool overlaps(const ListeningSocket& other) const;
+  /// Returns true if listen() would take connections from a socket that this one is to replace.
+  bool is_replacement() const { return is_replacement_; }
   const std::vector<int>& descriptors() const { return descriptors_; }
   /// Returns 0 or an errno. Lets clients connect; a later call changes the length of their queue.
   int listen(int backlog) const;
@@ -57,6 +65,7 @@ class ListeningSocket {
   uint16_t port_ = 0;
   std::string path_;
   bool owns_file_ = false;
+  bool is_replacement_ = false;
 };
 
 }  // namespace quorate::io

@@ -1,5 +1,8 @@
 #include "proxy/io/listening_sockets.h"
 
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <utility>
 
 namespace quorate::io {
@@ -7,18 +10,32 @@ namespace quorate::io {
 base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenSpec& spec,
                                                                    uint32_t workers) {
   if (const auto known = open_.find(spec.key); known != open_.end()) return &known->second;
+  // The kernel allows an overlap with a socket that does not listen yet, and for a replacement.
+  const auto is_taken = [&](const ListeningSocket& socket) {
+    return std::ranges::any_of(open_, [&](const auto& entry) {
+      return socket.overlaps(entry.second) && std::ranges::count(spec.leaving, entry.first) == 0;
+    });
+  };
+  const auto in_use = [&spec] {
+    return base::Failure{"cannot listen on " + spec.text + ": " + std::strerror(EADDRINUSE)};
+  };
   if (auto inherited = inherited_.extract(spec.key)) {
+    if (!lent_.contains(spec.key) && is_taken(inherited.mapped())) return in_use();
     ListeningSocket& socket = open_.insert(std::move(inherited)).position->second;
     if (!lent_.contains(spec.key)) socket.spread_over(workers);
     return &socket;
   }
-  ListenSpec own = spec;
-  for (const auto& [key, socket] : inherited_) {
-    if (lent_.contains(key)) continue;
-    own.is_own_port = own.is_own_port || (spec.port != 0 && socket.port() == spec.port);
+  std::vector<const ListeningSocket*> leaving;
+  const auto add = [&](const std::string& key, const ListeningSocket& socket) {
+    if (socket.port() == spec.port && !lent_.contains(key)) leaving.push_back(&socket);
+  };
+  for (const auto& [key, socket] : inherited_) add(key, socket);
+  for (const std::string& key : spec.leaving) {
+    if (const auto old = open_.find(key); old != open_.end()) add(key, old->second);
   }
-  auto bound = ListeningSocket::bind(own, workers);
+  auto bound = ListeningSocket::bind(spec, workers, leaving);
   if (!bound.ok()) return base::Failure{bound.error()};
+  if (is_taken(bound.value())) return in_use();
   return &open_.emplace(spec.key, std::move(bound).value()).first->second;
 }
 

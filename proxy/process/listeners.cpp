@@ -28,10 +28,24 @@ std::string cannot_listen(const io::ListenSpec& spec, int error) {
   return "cannot listen on " + spec.text + ": " + std::strerror(error);
 }
 
-bool listens_on(const config::Settings& settings, const std::string& text) {
-  return std::ranges::any_of(settings.pools, [&text](const config::PoolSettings& pool) {
-    return std::ranges::count(pool.listen, text, &config::Address::text) != 0;
-  });
+struct WantedSocket {
+  const config::PoolSettings* pool;
+  const config::Address* address;
+  io::ListenSpec spec;
+};
+
+std::vector<WantedSocket> sockets_wanted_by(const config::Settings& settings) {
+  std::vector<WantedSocket> wanted;
+  for (const config::PoolSettings& pool : settings.pools) {
+    std::string owner = "pool " + pool.name;
+    for (const config::ListenAddress& address : pool.listen) {
+      io::ListenSpec spec = listen_spec(address, owner);
+      if (spec.key != spec.text) owner += "'";
+      spec.mode = pool.unix_mode.bits;
+      wanted.push_back({&pool, &address, std::move(spec)});
+    }
+  }
+  return wanted;
 }
 
 }  // namespace
@@ -51,18 +65,16 @@ Listeners::~Listeners() {
 }
 
 std::string Listeners::prepare(const config::Settings& settings, uint32_t workers, bool is_trial) {
-  for (const config::PoolSettings& pool : settings.pools) {
-    std::string owner = "pool " + pool.name;
-    for (const config::ListenAddress& address : pool.listen) {
-      io::ListenSpec spec = listen_spec(address, owner);
-      if (spec.key != spec.text) owner += "'";
-      spec.mode = pool.unix_mode.bits;
-      spec.is_own_port = spec.port != 0 && std::ranges::any_of(bound_, [&](const Bound& old) {
-                           return old.socket->port() == spec.port && !listens_on(settings, old.key);
-                         });
-      const std::string why = open(pool, address, spec, workers, is_trial);
-      if (!why.empty()) return why + " (pool " + pool.name + ")";
-    }
+  std::vector<WantedSocket> wanted = sockets_wanted_by(settings);
+  std::vector<std::string> leaving;
+  for (const Bound& old : bound_) {
+    const auto keeps = [&old](const WantedSocket& one) { return one.spec.key == old.key; };
+    if (std::ranges::none_of(wanted, keeps)) leaving.push_back(old.key);
+  }
+  for (WantedSocket& one : wanted) {
+    if (!has_socket(bound_, one.spec.key)) one.spec.leaving = leaving;
+    const std::string why = open(*one.pool, *one.address, one.spec, workers, is_trial);
+    if (!why.empty()) return why + " (pool " + one.pool->name + ")";
   }
   return {};
 }
@@ -87,7 +99,9 @@ std::string Listeners::open(const config::PoolSettings& pool, const config::Addr
       return cannot_listen(spec, EMFILE);
     }
   }
-  const int error = is_held_back_ ? 0 : bound.socket->listen(bound.backlog);
+  // abandon() would reset the clients that a replacement has taken, so it listens in commit().
+  if (is_held_back_ || bound.socket->is_replacement()) return {};
+  const int error = bound.socket->listen(bound.backlog);
   return error == 0 ? std::string() : cannot_listen(spec, error);
 }
 

@@ -173,6 +173,7 @@ class Planner {
       }
     }
     command_.text = "remove pool " + rules.name;
+    command_.removed_pool = rules.name;
     command_.steps.emplace_back(cluster::Change(cluster::RemovePool{pool.value()->serial}));
     command_.consequences.emplace_back(
         "no proxy serves the pool any more; a member whose file still has it creates it anew");

@@ -34,6 +34,7 @@ struct OperatorCommand {
   bool hides_keys = false;
   std::string then;  ///< JSON of the command to send after the wait for slots or servers, or empty
   std::string pool;  ///< the backend's pool; empty if the command names no backend
+  std::string removed_pool;  ///< the pool that the command removes, or empty
 };
 
 /// Returns the plan, or an error message for the operator. `returned` is Admission::returned().

@@ -606,8 +606,8 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
       parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));
   if (!parsed.ok()) return answer(409, outcome_json({}, "invalid", parsed.error()));
   OperatorCommand& command = parsed.value();
-  if (const std::string why = resolver_.objection_to(command); !why.empty()) {
-    return answer(409, outcome_json({}, "invalid", why));
+  for (const std::string& why : {resolver_.objection_to(command), objection_to_removal(command)}) {
+    if (!why.empty()) return answer(409, outcome_json({}, "invalid", why));
   }
   warn_of_passwords(command, settings_, topology_.map());
   operator_steps_->carry_out(std::move(command), std::move(answer));

@@ -42,6 +42,7 @@
 #include "proxy/process/forwarding.h"
 #include "proxy/process/listeners.h"
 #include "proxy/process/memory_keeper.h"
+#include "proxy/process/operator_command.h"
 #include "proxy/process/operator_steps.h"
 #include "proxy/process/replica_upkeep.h"
 #include "proxy/process/service/service_manager.h"
@@ -117,6 +118,7 @@ class Process final : private admin::Commands {
   admin::ReloadOutcome try_reload(bool is_dry_run);
   std::string open_admin(const config::AdminSettings& next, bool is_dry_run,
                          const io::ListeningSocket*& socket);
+  std::string objection_to_removal(const OperatorCommand& command) const;
   void move_admin(const config::AdminSettings& former, const io::ListeningSocket* socket);
   std::string cluster_warnings(const config::Settings& next) const;
   void forget_removed_pools(const relay::ServingPlan& former);

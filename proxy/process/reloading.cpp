@@ -1,15 +1,22 @@
 // The reload of the configuration, a part of Process. Everything that can fail comes first: the
 // file, the objections, the new sockets. After that the reload cannot be refused any more.
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <optional>
+#include <system_error>
 #include <utility>
 
 #include "proxy/admin/token.h"
 #include "proxy/config/diff.h"
 #include "proxy/config/reload.h"
 #include "proxy/control/seed.h"
+#include "proxy/io/log.h"
 #include "proxy/process/process.h"
 
 namespace quorate::process {
@@ -18,6 +25,27 @@ namespace {
 
 io::ListenSpec admin_spec(const config::AdminSettings& admin) {
   return listen_spec(admin.listen.value_or(config::Address{}), "the admin port");
+}
+
+/// Returns an error text, or an empty text. The log creates its file and the folders above it, so
+/// this function creates the first entry that is missing, and removes it again.
+std::string problem_with_log_file(const std::string& file) {
+  if (file.empty()) return {};
+  const auto is_missing = [](const std::filesystem::path& path) {
+    std::error_code ignored;
+    return !std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
+  };
+  std::filesystem::path entry = file;
+  bool works = false;
+  if (is_missing(entry)) {
+    while (entry.has_parent_path() && is_missing(entry.parent_path())) entry = entry.parent_path();
+    works = ::mkdir(entry.c_str(), 0700) == 0 && ::rmdir(entry.c_str()) == 0;
+  } else {
+    const int fd =
+        ::open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666);
+    works = fd >= 0 && ::close(fd) == 0;
+  }
+  return works ? "" : "cannot open " + file + ": " + std::strerror(errno) + " (log.file)";
 }
 
 std::vector<std::string> reload_lines(const config::Settings& running,
@@ -70,6 +98,7 @@ admin::ReloadOutcome Process::try_reload(bool is_dry_run) {
   if (!topology_.roster().has_room_for(next)) {
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
+  if (why.empty() && !(next.log == settings_.log)) why = problem_with_log_file(next.log.file);
   if (why.empty()) why = listeners_.prepare(next, worker_count_, is_dry_run);
   if (why.empty() && moves_admin) why = open_admin(next.admin, is_dry_run, admin_socket);
   outcome.ok = why.empty();
@@ -100,13 +129,14 @@ std::string Process::open_admin(const config::AdminSettings& next, bool is_dry_r
                                 const io::ListeningSocket*& socket) {
   if (!next.listen) return {};
   io::ListenSpec spec = admin_spec(next);
-  spec.is_own_port = admin_socket_ != nullptr && admin_socket_->port() == spec.port;
+  if (admin_socket_ != nullptr) spec.leaving = {admin_spec(settings_.admin).key};
   int error = EADDRINUSE;
   if (!sockets_.is_open(spec.key)) {
     const auto opened = sockets_.open(spec, 1);
     if (!opened.ok()) return opened.error() + " (admin.listen)";
     socket = opened.value();
-    error = is_dry_run ? 0 : socket->listen(1);  // the server sets the real backlog
+    // The server sets the real backlog.
+    error = is_dry_run || socket->is_replacement() ? 0 : socket->listen(1);
   }
   if (error == 0) return {};
   return "cannot listen on " + spec.text + ": " + std::strerror(error) + " (admin.listen)";
@@ -157,6 +187,24 @@ std::string Process::cluster_warnings(const config::Settings& next) const {
   return text;
 }
 
+/// Returns why `command` must not remove a pool, or an empty text. A pool that is created anew
+/// cannot use the keys of its servers if they have versions.
+std::string Process::objection_to_removal(const OperatorCommand& command) const {
+  const std::string& name = command.removed_pool;
+  if (name.empty()) return {};
+  if (std::ranges::count(settings_.pools, name, &config::PoolSettings::name) != 0) {
+    return "this proxy still serves pool " + name +
+           ": delete the pool from the file of each proxy, and run quorate reload first";
+  }
+  if (!topology_.map().find_pool(name)->rules.versioned()) return {};
+  const auto plan = topology_.plan_for_workers();
+  const bool has_clients = std::ranges::any_of(plan->pools, [&](const auto& pool) {
+    return pool != nullptr && pool->name == name && facts_.pool_clients[pool->id].load() != 0;
+  });
+  if (!has_clients) return {};
+  return "pool " + name + " still has clients at this proxy; try again after drain_timeout";
+}
+
 void Process::forget_removed_pools(const relay::ServingPlan& former) {
   const auto& served = topology_.plan().pools;
   for (const auto& pool : former.pools) {
@@ -174,6 +222,7 @@ void Process::on_exit_finished(relay::FinishedExit exit) {
     return;
   io::log_info("pool removed", {{"pool", topology_.plan_for_workers()->pools[exit.pool]->name}});
   facts_.scripts.flush(exit.pool);
+  queries_.forget_pause(exit.pool);
   publish_plan();
 }
 

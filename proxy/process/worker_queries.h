@@ -40,6 +40,8 @@ class WorkerQueries {
   void unpause(cluster::PoolId pool);
   /// Begins CLIENT PAUSE in the pool, without waiting for the workers.
   void pause(cluster::PoolId pool, int64_t milliseconds, bool writes_only);
+  /// For a pool that no worker has any more: a later pool may get its id.
+  void forget_pause(cluster::PoolId pool) { pauses_.erase(pool); }
 
   struct Pause {
     int64_t left_ms;

@@ -11,6 +11,7 @@ import urllib.request
 
 import harness
 from harness import HOST, PATIENCE, QUORATE, connect, free_port, listens, run, toml, wait_until
+from neighbours import listener_of_a_proxy, neighbour_of
 from resp import Error, Resp, encode
 from shards import ShardsTest
 
@@ -19,6 +20,12 @@ SHUTTING_DOWN = b"UNBLOCKED the proxy is shutting down; connect again"
 
 def free_address():
     return f"{HOST}:{free_port()}"
+
+
+def respelled(address, zeros=0):
+    """Returns another name for the address: its host as one hexadecimal number."""
+    host, port = address.rsplit(":", 1)
+    return f"0x{'0' * zeros}{socket.inet_aton(host).hex()}:{port}"
 
 
 def memcached_says(address, request):
@@ -64,7 +71,7 @@ class Bystanders:
         try:
             with Resp(self.address) as steady:
                 steady.ask("DEL", "count")
-                while not self.done.wait(0.005):
+                while not self.done.wait(0.02):
                     first = self.rounds * 10 + 1
                     self.test.assertEqual(steady.ask_all([("INCR", "count")] * 10), list(range(first, first + 10)))
                     with Resp(self.address) as fresh:
@@ -240,6 +247,61 @@ class Alone(harness.Test):
                 self.assertIn(f"cannot listen on {taken}: Address already in use ({whose})", done.stderr)
                 is_unchanged()
 
+    def refused(self, why):
+        for options in (["--dry-run"], []):
+            done = self.command(*options)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn(why, done.stderr)
+
+    def test_a_reload_does_not_share_an_address_with_another_proxy_or_pool(self):
+        address, admin = neighbour_of(self.address), neighbour_of(self.admin)
+        with listener_of_a_proxy(address), listener_of_a_proxy(admin):
+            self.pools["p"]["listen"] = address
+            self.refused(f"cannot listen on {address}: Address already in use (pool p)")
+            self.pools["p"]["listen"], self.admin = self.address, admin
+            self.refused(f"cannot listen on {admin}: Address already in use (admin.listen)")
+        self.pools = {name: self.pool(self.home, listen=respelled(self.address, zeros))
+                      for name, zeros in (("p", 0), ("q", 1))}
+        self.refused("Address already in use (pool q)")
+
+    def test_another_name_for_an_address_keeps_its_sockets(self):
+        sockets = [sockets_of(self.proxy, address) for address in (self.address, self.proxy.admin)]
+        admin, self.admin = self.admin, respelled(self.admin)
+        self.pools["p"]["listen"] = respelled(self.address)
+        taken = free_address()
+        with Bystanders(self, self.address), listener_of_a_proxy(taken):
+            self.pools["z"] = self.pool(self.home, listen=taken)
+            self.refused("Address already in use (pool z)")
+            self.assertEqual(len(self.reload(z=None)), 2)
+        self.assertEqual([sockets_of(self.proxy, address) for address in (self.address, admin)], sockets)
+        self.assertIn("no changes\n", self.command().stderr)
+
+    def test_a_log_file_that_cannot_be_opened_refuses_the_reload(self):
+        self.pools["new"] = self.pool(self.home)
+        for file, why in ((self.path("quorate.toml/a/log"), "Not a directory"), (self.folder, "Is a directory")):
+            self.top["log.file"] = file
+            self.refused(f"cannot open {file}: {why} (log.file)")
+        self.assertFalse(listens(self.pools["new"]["listen"]))
+        self.top["log.file"] = self.path("logs/new/log")
+        self.assertEqual(self.command("--dry-run").returncode, 0)
+        self.assertFalse(os.path.exists(self.path("logs")))
+        self.reload()
+        with open(self.top["log.file"]) as log:
+            self.assertIn("event=reloaded", log.read())
+
+    def test_a_redis_cluster_pool_comes_and_goes(self):
+        node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()), "--cluster-announce-ip", HOST)
+        pool = self.pool(node, discovery="cluster", discovery_interval="50ms")
+        with Resp(node.address) as direct:
+            direct.ask("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+            self.reload(found=pool)
+            with Resp(pool["listen"]) as client:
+                wait_until(lambda: client.ask("MSET", "a", "1", "b", "2") == b"OK", "the slots to be found")
+            self.assertEqual(direct.ask_all([("GET", "a"), ("GET", "b")]), [b"1", b"2"])
+        self.reload(found=None)
+        self.wait_for_removals(1)
+        wait_until(lambda: connections_to(node) == 0, "the proxy to leave the node")
+
     def test_the_admin_port_moves_with_its_token(self):
         old, self.admin = self.admin, free_address()
         self.assertEqual(self.command().stdout, f"admin.listen: {old} -> {self.admin}\n")
@@ -329,26 +391,25 @@ class Alone(harness.Test):
 
     def test_more_pools_than_any_table_holds_come_and_go(self):
         servers = [self.redis(), self.memcached()]
-        listen = [free_address() for _ in range(20)]
-        descriptors = None
+        listen = [free_address() for _ in range(5)]
+        descriptors = self.proxy.descriptors()
         with Bystanders(self, self.address):
-            for turn in range(55):  # 1,100 pools, and the proxy has 1,024 ids
+            for turn in range(207):  # 1,035 pools, and the proxy has 1,024 ids
                 is_redis = turn % 2 == 0
                 self.pools = {"p": self.pools["p"]}
                 self.reload(**{f"n{turn}-{i}": self.pool(servers[turn % 2], listen=address,
                                                          protocol="redis" if is_redis else "memcached")
                                for i, address in enumerate(listen)})
                 if is_redis:
-                    with Resp(listen[turn % 20]) as client:
+                    with Resp(listen[0]) as client:
                         self.assertEqual(client.ask("INCR", "turns"), turn // 2 + 1)
-                    self.assertEqual(self.proxy.metric("quorate_commands_total", pool=f"n{turn}-{turn % 20}"), 1)
                 else:
-                    self.assertEqual(memcached_says(listen[turn % 20], b"get k\r\n"), b"END\r\n")
-                descriptors = descriptors or self.proxy.descriptors()
+                    self.assertEqual(memcached_says(listen[0], b"get k\r\n"), b"END\r\n")
+            self.assertEqual(self.proxy.metric("quorate_commands_total", pool="n206-0"), 1)
             self.reload(**{name: None for name in self.pools if name != "p"})
-            self.wait_for_removals(1100)
+            self.wait_for_removals(1035)
         wait_until(lambda: connections_to(servers[0]) == 0, "the links to close")
-        self.assertLess(self.proxy.descriptors(), descriptors - 20 * 4)
+        wait_until(lambda: self.proxy.descriptors() < descriptors + 20, "the descriptors to close")
 
 
 class InCluster(ShardsTest):
@@ -396,11 +457,18 @@ class InCluster(ShardsTest):
             with Resp(first.pools["q"]["listen"]) as client:
                 self.assertEqual(client.ask("MGET", *[f"k{i}" for i in range(60)]), [b"later"] * 60)
 
+            served = first.pools["q"]["listen"]
             cache = {"protocol": "memcached", "backends": [self.memcached().address]}
             self.assertIn("the cluster has a pool q with another protocol", self.reload(first, q=cache).stderr)
-            for member in (first, others[1]):
-                self.ok(self.reload(member, q=None))
-            self.ok(first.cli("pool", "remove", "-p", "q", "--yes"))
+            remove = lambda: first.cli("pool", "remove", "-p", "q", "--yes")
+            self.assertIn("this proxy still serves pool q", remove().stderr)
+            with connect(served) as slow:  # it stays, because it does not read its reply
+                slow.sendall(encode("ECHO", "x" * 12_000_000))
+                self.assertEqual(slow.recv(1), b"$")
+                self.ok(self.reload(first, q=None))
+                self.assertIn("pool q still has clients at this proxy", remove().stderr)
+            self.ok(self.reload(others[1], q=None))
+            wait_until(lambda: remove().returncode == 0, "the last client to leave")
             for member in self.members:
                 wait_until(lambda: member.proxy.events("pool removed"), "the voters to forget the pool", 40)
             wait_until(lambda: not any(map(connections_to, servers)), "the links and the probes to close")

@@ -15,6 +15,7 @@ import urllib.request
 
 import harness
 from harness import HOST, QUORATE, connect, free_port, listens, run, wait_until
+from neighbours import listener_of_a_proxy, neighbour_of
 from resp import Error, Resp, encode
 from upgrade_load import Load
 from upgrades import UpgradeTest, follow, try_upgrade, upgrade
@@ -228,6 +229,31 @@ class Clients(WithClients):
         wait_until(lambda: b"blocked_clients:1" in other.ask("INFO", "clients"), "the write to wait")
         self.assertEqual(other.ask_all([("GET", "k"), ("CLIENT", "UNPAUSE")]), [None, b"OK"])
         self.assertEqual((client.read(), self.client(server.address).ask("GET", "k")), (b"OK", b"v"))
+
+    def test_the_pause_of_a_removed_pool_does_not_pass_to_a_later_pool(self):
+        pool = {"backends": [self.redis().address], "users": USERS}
+        proxy = self.quorate({"p": pool, "old": pool})
+        self.client(proxy.address("old"), ("AUTH", "app", "secret"), ("CLIENT", "PAUSE", 600_000, "WRITE"))
+        with open(proxy.config) as file:
+            text = file.read()
+        self.write(proxy.config, text[:text.index("[pool.old]")])
+        self.assertEqual(proxy.reload().returncode, 0)
+        wait_until(lambda: proxy.events("pool removed"), "the pool to be removed")
+        self.write(proxy.config, text.replace("[pool.old]", "[pool.new]"))
+        self.assertEqual(proxy.reload().returncode, 0)
+        self.upgrade_all(proxy)
+        self.assertEqual(self.client(proxy.address("new"), ("AUTH", "app", "secret")).ask("SET", "k", "v"), b"OK")
+
+    def test_an_upgrade_does_not_share_the_address_of_another_proxy(self):
+        address = f"{HOST}:{free_port()}"
+        proxy, _ = self.redis_pool(1, listen=address)
+        with listener_of_a_proxy(neighbour_of(address)):
+            self.rewrite(proxy, address, neighbour_of(address))
+            done = try_upgrade(proxy)
+        if done.returncode == 0:
+            follow(self, proxy)  # so that the test ends the new process
+        self.assertIn("Address already in use", done.stdout + done.stderr)
+        self.assertEqual(self.client(address).ask("PING"), b"PONG")
 
 
 class Settings(WithClients):
