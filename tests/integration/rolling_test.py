@@ -142,9 +142,15 @@ class Upgrades(RollingTest):
             wait_until(lambda: "log closed" in proxy.log(), "the old process to close its log", 40)
             self.assertEqual(client.ask("INCR", "n"), 2)  # only the new process can own the slot
             self.assertEqual(member.standing()["role"], "observer")
+            # The old process cannot open the data_dir at first.
+            os.rename(member.data_dir, self.path("away"))
+            os.symlink("/dev/null", member.data_dir)
             with open(f"/proc/{proxy.pid}/task/{proxy.pid}/children") as children:
                 os.kill(int(children.read()), signal.SIGKILL)
             self.assertIn("goes on serving", running.result().stderr)
+            wait_until(lambda: "cannot open the log" in proxy.log(), "the old process to try its log")
+            os.symlink(self.path("away"), self.path("link"))
+            os.replace(self.path("link"), member.data_dir)
             self.wait_for_shares([member])
             self.assertEqual(member.standing()["role"], "voter")
             self.assertEqual(client.ask("INCR", "n"), 3)

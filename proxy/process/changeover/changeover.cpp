@@ -14,6 +14,7 @@ namespace {
 constexpr uint64_t kChangeoverStepMs = 1;
 /// A forward may wait for a lock or for a slow server. No command waits for this time.
 constexpr base::Duration kLastForwardsTime = std::chrono::seconds(10);
+constexpr base::Duration kLogRetry = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -95,7 +96,7 @@ void Changeover::when_seated(std::function<void(std::string)> done) {
 
 std::string Changeover::objection_to_upgrade() const {
   if (has_given_up_ || is_giving_up() || stage_ == Stage::kCatchingUp ||
-      (stage_ == Stage::kFollowing && wants_seat_)) {
+      (stage_ == Stage::kFollowing && wants_seat_ && !retry_at_)) {
     return "this process is still taking back its place in the cluster; try again";
   }
   const member::Standing now = membership_.standing();
@@ -178,12 +179,16 @@ void Changeover::step_seat(base::Instant now) {
       member_->arrival.on_map(now);
       return member_->parts.publish_plan();
     case Stage::kFollowing:
-      if (wants_seat_) open_log();
+      if (wants_seat_ && now >= retry_at_.value_or(now)) open_log(now);
       return;
     case Stage::kCatchingUp:
       if (const std::string why = seat.voter_problem(); !why.empty()) {
         seat.close_log();
         return end_seating(why);
+      }
+      // An outdated Voter never gets a session, but it votes.
+      if (!on_seated_ && !membership_.standing().outdated.empty()) {
+        return enter(Stage::kLastForwards, {});
       }
       if (session() == cluster::SessionId{} || member_->arrival.is_under_way()) return;
       return enter(Stage::kLastForwards, kLastForwardsTime);
@@ -195,9 +200,15 @@ void Changeover::step_seat(base::Instant now) {
   }
 }
 
-void Changeover::open_log() {
+void Changeover::open_log(base::Instant now) {
   const auto opened = member_->parts.seat.open_log();
-  if (!opened) return end_seating(opened.error());
+  if (!opened && on_seated_) return end_seating(opened.error());
+  if (!opened) {
+    if (std::exchange(retry_at_, now + kLogRetry)) return;
+    return io::log_error("cannot open the log; this process follows as an observer and tries again",
+                         {{"why", opened.error()}});
+  }
+  retry_at_.reset();
   if (!opened.value()) return;
   stage_ = Stage::kCatchingUp;
   member_->parts.publish_plan();

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "consensus/base/time.h"
@@ -99,7 +100,7 @@ class Changeover {
     return stage_ >= Stage::kFindingVoter && stage_ <= Stage::kLastReplies;
   }
   void step_seat(base::Instant now);
-  void open_log();
+  void open_log(base::Instant now);
   void end_seating(const std::string& problem);
   void step_leaving(base::Instant now);
 
@@ -107,6 +108,7 @@ class Changeover {
   std::unique_ptr<Member> member_;  ///< only with a seat
   Stage stage_ = Stage::kSeated;
   base::Instant deadline_{};
+  std::optional<base::Instant> retry_at_;  ///< set while the old process fails to open its log
   bool has_given_up_ = false;
   bool wants_seat_ = true;
   bool has_departed_ = false;  ///< leave() has begun its Departure
