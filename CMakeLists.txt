@@ -156,8 +156,7 @@ target_link_libraries(quorate_peer PUBLIC quorate_consensus OpenSSL::Crypto)
 
 if(NOT QUORATE_SANITIZE)
   # The data path needs the inlining of -O3: a call can cost a tenth of a request.
-  foreach(library quorate_consensus quorate_backends quorate_replicate quorate_decides
-          quorate_control)
+  foreach(library quorate_consensus quorate_backends quorate_replicate quorate_decides)
     target_compile_options(${library} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O3>)
   endforeach()
 endif()
@@ -168,16 +167,18 @@ quorate_optimize_under_asan(quorate_storage)
 target_link_libraries(quorate_storage PUBLIC quorate_consensus)
 
 # The I/O layer.
-quorate_library(quorate_acts backends/io proxy/config proxy/admin proxy/io proxy/member
-  proxy/process)
-target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_peer quorate_storage
+quorate_library(quorate_config proxy/config)
+target_link_libraries(quorate_config PUBLIC quorate_backends fmt::fmt yaml-cpp)
+quorate_library(quorate_acts backends/io proxy/admin proxy/io proxy/member proxy/process)
+target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_control quorate_config quorate_peer
+  quorate_storage
   PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto fmt::fmt
-  spdlog::spdlog yaml-cpp ${HTTP_PARSER} Threads::Threads)
+  spdlog::spdlog ${HTTP_PARSER} Threads::Threads)
 quorate_library(quorate_cli proxy/cli)
 target_link_libraries(quorate_cli PUBLIC quorate_acts ${MINIZIP} ${ZSTD})
 if(QUORATE_LTO)
   # These parts serve no request. They are built for a small program and a short link.
-  foreach(library quorate_cli quorate_drill)
+  foreach(library quorate_cli quorate_config quorate_control quorate_drill)
     target_compile_options(${library} PRIVATE -Os -fno-lto -ffunction-sections)
   endforeach()
 endif()
@@ -185,7 +186,7 @@ endif()
 add_executable(quorate proxy/main.cpp)
 target_link_libraries(quorate PRIVATE quorate_cli)
 if(QUORATE_LTO)
-  target_link_options(quorate PRIVATE -flto=auto LINKER:--gc-sections)
+  target_link_options(quorate PRIVATE -flto=auto LINKER:--gc-sections,-z,pack-relative-relocs)
 endif()
 
 set(WRITE_COMMIT ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR}
@@ -200,7 +201,7 @@ install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND ${CMAKE_COMMAND
 if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
   set(DATA_PATH quorate_consensus quorate_backends quorate_replicate quorate_decides)
   set(OTHER_PARTS quorate_control quorate_canary quorate_drill quorate_peer quorate_storage
-      quorate_acts quorate_cli quorate)
+      quorate_config quorate_acts quorate_cli quorate)
   foreach(part ${DATA_PATH} ${OTHER_PARTS})
     target_compile_options(${part} PRIVATE -fPIE -fstack-protector-strong -fstack-clash-protection
                            -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
