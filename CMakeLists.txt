@@ -171,9 +171,8 @@ quorate_library(quorate_config proxy/config)
 target_link_libraries(quorate_config PUBLIC quorate_backends fmt::fmt yaml-cpp)
 quorate_library(quorate_acts backends/io proxy/admin proxy/io proxy/member proxy/process)
 target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_control quorate_config quorate_peer
-  quorate_storage
-  PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto fmt::fmt
-  spdlog::spdlog ${HTTP_PARSER} Threads::Threads)
+  quorate_storage PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto
+  fmt::fmt spdlog::spdlog ${HTTP_PARSER} Threads::Threads)
 quorate_library(quorate_cli proxy/cli)
 target_link_libraries(quorate_cli PUBLIC quorate_acts ${MINIZIP} ${ZSTD})
 if(QUORATE_LTO)

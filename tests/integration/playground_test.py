@@ -110,7 +110,8 @@ class Playground(harness.Test):
 
         def press_until(key, pattern):
             """On a slow machine a server may be out for a moment, and then a key is refused."""
-            if not shows(pattern):
+            is_unread = any(fcntl.ioctl(its, termios.FIONREAD, bytes(4)))
+            if not shows(pattern) and not is_unread:
                 os.write(ours, key)
             return shows(pattern)
 
