@@ -26,7 +26,7 @@ inline constexpr size_t kMemcachedOpaqueBytes = 32;
 inline constexpr size_t kMemcachedLineBytes = 2048;  ///< a line that is not a multi-get
 
 // --- the process ---
-/// Pools in the lifetime of a process, including pools that a reload has removed.
+/// Pools at one time, including removed pools that still have clients.
 inline constexpr size_t kPools = 1024;
 inline constexpr size_t kWorkers = 1024;
 /// The program itself, with one worker and a few thousand idle clients, needs most of this.
