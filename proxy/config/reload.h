@@ -1,4 +1,4 @@
-// Merges a reloaded configuration into the running one. A key that needs a restart keeps its old
+// Merges a reloaded configuration into the running one. A key that cannot change keeps its old
 // value.
 #pragma once
 
