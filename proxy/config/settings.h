@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "backends/link/pool_limits.h"
+#include "backends/tls/choice.h"
 #include "consensus/base/time.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/placement.h"
@@ -59,6 +60,7 @@ struct Address {
   std::string host{};  ///< a name, IPv4, or IPv6 without its brackets; empty for a unix socket
   uint16_t port = 0;
   std::string path{};  ///< absolute, at most 107 bytes; empty for TCP
+  tls::Choice tls{};   ///< load() copies it here from the key that applies to the address
 
   bool is_unix() const { return !path.empty(); }
   /// Returns "host:port", "[v6]:port" or "unix:/path", as in the file.
@@ -95,6 +97,7 @@ struct BackendSettings {
   std::string shard{};  ///< the name of the server's shard; empty if that is `name`
   /// The address at which the other servers of the shard reach this one; empty if at `address`.
   std::optional<Address> replicate_from{};
+  std::string tls{};  ///< the name of a profile, or "none"; empty for the pool's `backend_tls`
 
   SecretKeys secrets{};
   bool operator==(const BackendSettings&) const = default;
@@ -123,6 +126,8 @@ struct PoolSettings {
   std::vector<ListenAddress> listen{};  ///< may be empty if a rule names this pool
   /// At least one. The first server of each shard leads at the beginning.
   std::vector<BackendSettings> backends{};
+  /// For the servers without a `tls` of their own, also those that the file does not list.
+  tls::Choice backend_tls{};
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
   std::vector<std::string> password_hosts{};
   Resolve resolve = Resolve::kOne;
@@ -183,6 +188,7 @@ struct LogSettings {
 struct AdminSettings {
   std::optional<ListenAddress> listen = ListenAddress{"127.0.0.1", 9180, ""};  ///< TCP only
   std::vector<std::string> hosts{};  ///< allowed Host headers, as patterns (host_pattern.h)
+  tls::Choice tls{};
 
   SecretKeys secrets{};
   bool operator==(const AdminSettings&) const = default;
@@ -211,6 +217,7 @@ struct ClusterSettings {
   std::string secret{};           ///< may be empty only if `listen` is loopback
   std::string observer_secret{};  ///< optional; allows following the cluster, but no changes
   std::string voter_key{};        ///< hex (peer/voter_key.h); if empty, the first voter is trusted
+  tls::Choice tls{};
   std::vector<Founder> bootstrap{};
   std::vector<Address> join{};
   MemberRole role = MemberRole::kVoter;
@@ -233,10 +240,32 @@ struct ClusterSettings {
   std::optional<Address> own_address() const;
 };
 
+/// One [tls.NAME]. See tls::Material.
+struct TlsSettings {
+  std::string name{};
+  std::string certificate{};  ///< the path of a file, as are `key` and `ca`
+  std::string key{};
+  std::string key_password{};
+  std::string ca{};
+  tls::Clients clients = tls::Clients::kNone;
+  tls::UserFrom user_from = tls::UserFrom::kNone;
+  tls::Version min_version = tls::Version::k12;
+  std::string ciphers{};
+  std::string server_name{};
+  tls::Verify verify = tls::Verify::kFull;
+
+  tls::Choice loaded{};  ///< load() makes it from the keys and the files
+  SecretKeys secrets{};
+  bool operator==(const TlsSettings&) const = default;
+};
+
 struct Settings {
   uint32_t workers = 0;     ///< zero starts one worker for each usable core
   uint64_t max_memory = 0;  ///< bytes; zero takes a part of the machine (control/machine.h)
   Duration drain_timeout = 30s;
+  uint32_t max_handshakes = 10'000;  ///< clients of all pools whose TLS handshake has not ended
+  Duration handshake_timeout = 10s;
+  std::vector<TlsSettings> tls{};
   LogSettings log{};
   AdminSettings admin{};
   ClusterSettings cluster{};

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "backends/link/pool_limits.h"
+#include "backends/tls/choice.h"
 #include "backends/wire/acl.h"
 #include "consensus/base/time.h"
 #include "consensus/cluster/consistency.h"
@@ -37,6 +38,7 @@ struct BackendPlan {
   std::string host;                 ///< a name or an IP address; empty for a unix socket
   uint16_t port{};
   std::string path;  ///< the unix socket; empty for TCP
+  tls::Choice tls{};
   std::string user;
   std::string password;
   uint16_t database{};
