@@ -69,11 +69,12 @@ def free_port():
             return port
 
 
-def connect(address, timeout=30):
-    """Returns a socket connected to "host:port" or "unix:/path"."""
+def connect(address, timeout=30, tls=None):
+    """Returns a socket connected to "host:port" or "unix:/path". With `tls`, an ssl context, the
+    server's certificate must name the host, or localhost for a unix socket."""
     if address.startswith("unix:"):
         connection = socket.socket(socket.AF_UNIX)
-        target = address[5:]
+        host, target = "localhost", address[5:]
     else:
         host, port = address.rsplit(":", 1)
         connection = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
@@ -83,6 +84,8 @@ def connect(address, timeout=30):
         connection.connect(target)
         if not address.startswith("unix:"):
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            connection = tls.wrap_socket(connection, server_hostname=host.strip("[]"))
     except OSError:
         connection.close()
         raise
@@ -388,33 +391,40 @@ class Test(unittest.TestCase):
 
     # -- servers ---------------------------------------------------------------------------------
 
-    def redis(self, *options, address=None, program="redis-server"):
-        """Returns a running redis-server. The optional `address` is "host:port" or "unix:/path"."""
+    def redis(self, *options, address=None, program="redis-server", tls=None):
+        """Returns a running redis-server. The optional `address` is "host:port" or "unix:/path". With
+        `tls`, a Certificate, the server speaks only TLS."""
         address = address or f"{HOST}:{free_port()}"
         if address.startswith("unix:"):
             where = ["--port", "0", "--unixsocket", address[5:]]
+        elif tls:
+            where = ["--bind", HOST, "--port", "0", "--tls-port", address.rsplit(":", 1)[1], *tls.redis_options()]
         else:
             where = ["--bind", HOST, "--port", address.rsplit(":", 1)[1]]
         return Server(self, [program, *where, "--save", "", "--appendonly", "no", "--dir",
                              self.folder, *options], address).start()
 
-    def memcached(self, *options, address=None):
+    def memcached(self, *options, address=None, tls=None):
         address = address or f"{HOST}:{free_port()}"
         if address.startswith("unix:"):
             where = ["-s", address[5:], "-a", "0700"]
         else:
             where = ["-l", HOST, "-p", address.rsplit(":", 1)[1]]
+        where += tls.memcached_options() if tls else []
         user = ["-u", "root"] if os.geteuid() == 0 else []
         return Server(self, ["memcached", *where, "-U", "0", *user, "-m", "64", "-t", "1", *options],
                       address).start()
 
     # -- quorate ---------------------------------------------------------------------------------
 
-    def config(self, pools, name="quorate.toml", top=None, log=None):
-        """Writes a configuration file. `pools` is {name: {key: value}}."""
+    def config(self, pools, name="quorate.toml", top=None, log=None, tls=None, admin=None):
+        """Writes a configuration file. `pools` and `tls` are {name: {key: value}}."""
         text = "".join(f"{key} = {toml(value)}\n" for key, value in (top or {}).items())
         text += "[log]\n" + "".join(f"{k} = {toml(v)}\n" for k, v in (log or {}).items())
         text += f"[admin]\nlisten = \"{HOST}:{free_port()}\"\n"
+        text += "".join(f"{key} = {toml(value)}\n" for key, value in (admin or {}).items())
+        for profile, settings in (tls or {}).items():
+            text += f"[tls.{profile}]\n" + "".join(f"{k} = {toml(v)}\n" for k, v in settings.items())
         for pool, settings in pools.items():
             text += f"[pool.{pool}]\n"
             settings = {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
@@ -471,6 +481,11 @@ class Test(unittest.TestCase):
             for key, address in self.owners(proxy, keys, pool).items():
                 by_address[address].append(key)
         return [by_address[server.address][:count] for server in servers]
+
+
+def tls_listener(profile):
+    """Returns an entry of `listen` that speaks TLS on a free port."""
+    return {"address": f"{HOST}:{free_port()}", "tls": profile}
 
 
 def sentence(test):

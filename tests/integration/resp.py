@@ -28,8 +28,8 @@ class Resp:
     """One client connection. Reads have a timeout, and raise EOFError if the connection ends.
     `seen` is the first line of the latest reply, even if that reply is incomplete."""
 
-    def __init__(self, address, timeout=30):
-        self.socket = connect(address, timeout)
+    def __init__(self, address, timeout=30, tls=None):
+        self.socket = connect(address, timeout, tls)
         self.file = self.socket.makefile("rb", buffering=65536)
 
     def __enter__(self):
