@@ -171,6 +171,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.password = value;
   else if (name == "follows")
     settings_.follows_servers = settings_.by_slot = value == "yes";
+  else if (name == "sentinel")
+    settings_.follows_servers = value == "yes";
   else if (name == "quorum" && value == "yes")
     replicas_ = std::make_unique<Replicas>(3);
   else if (name == "consistency")
