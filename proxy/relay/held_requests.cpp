@@ -208,7 +208,12 @@ bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
   held.bytes.copy_out(0, text.size(), text.data());
   const auto key = dialects_.of(session).first_key_of(text);
   Backend& from = backends_[held.backend];
-  Backend& home = key ? backends_.for_key(pools_[from.pool()], *key) : leads_.lead_of(from);
+  PoolRuntime& pool = pools_[from.pool()];
+  // Sentinels name one primary, which also takes the requests without a key.
+  const bool has_one_primary = pool.plan->follows_servers && !pool.plan->by_slot;
+  Backend& home = has_one_primary ? backends_[pool.plan->members.front()]
+                  : key           ? backends_.for_key(pool, *key)
+                                  : leads_.lead_of(from);
   if (!leads_.is_in_shard(home)) return send_again(session, home, held.pending, held.bytes, false);
   if (leads_.holds_commands(home)) return false;
   if (home.available()) return send_again(session, home, held.pending, held.bytes, false);

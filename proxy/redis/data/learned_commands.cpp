@@ -204,11 +204,11 @@ void LearnedCommands::on_no_answer(Session& session, link::Backend& backend,
 }
 
 void LearnedCommands::on_plan() {
-  for (auto entry = by_name_.begin(); entry != by_name_.end();) {
-    learned_count_ -= std::erase_if(entry->second, [this](const Learned& learned) {
-      return relay_.backends[learned.backend].removed();
-    });
-    entry = entry->second.empty() ? by_name_.erase(entry) : std::next(entry);
+  for (auto& [name, entries] : by_name_) {
+    for (Learned& learned : entries) {
+      // The entry stays for recall(): a held request needs its key just when its server goes.
+      if (relay_.backends[learned.backend].removed()) learned.until = {};
+    }
   }
 }
 

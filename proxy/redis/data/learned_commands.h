@@ -40,7 +40,7 @@ class LearnedCommands final : public QuestionReceiver {
                                           Arguments arguments) const;
 
   void end_command(const Session& session) { inquiries_.erase(session); }
-  /// Forgets the answers of removed backends, because other backends may get their ids.
+  /// Expires the answers of removed backends, because other backends may get their ids.
   void on_plan() override;
 
  private:
