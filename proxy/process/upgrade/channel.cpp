@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "consensus/base/bytes.h"
+#include "proxy/io/log.h"
 
 namespace quorate::process::upgrade {
 
@@ -18,6 +19,7 @@ namespace {
 constexpr size_t kFrameHeadBytes = sizeof(uint32_t) + sizeof(uint8_t);
 /// The loop's other work gets its turn after this many reads.
 constexpr int kReadsInOneTurn = 64;
+constexpr uint64_t kPauseAfterErrorMs = 10;
 
 /// The arguments of sendmsg() and recvmsg(), with room for one descriptor.
 struct Parcel {
@@ -53,6 +55,8 @@ void Channel::close() {
   if (!is_open()) return;
   uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(poll_, nullptr)),
            [](uv_handle_t* handle) { delete reinterpret_cast<uv_poll_t*>(handle); });
+  end_pause();
+  logged_error_ = 0;
   watched_ = 0;
   socket_ = {};
   outgoing_.clear();
@@ -66,7 +70,7 @@ void Channel::end(const std::string& problem) {
 }
 
 void Channel::watch() {
-  const int wanted = UV_READABLE | (outgoing_.empty() ? 0 : UV_WRITABLE);
+  const int wanted = UV_READABLE | (outgoing_.empty() || pause_ != nullptr ? 0 : UV_WRITABLE);
   if (std::exchange(watched_, wanted) == wanted) return;
   uv_poll_start(poll_, wanted, [](uv_poll_t* handle, int status, int /*events*/) {
     auto& channel = *static_cast<Channel*>(handle->data);
@@ -87,7 +91,7 @@ void Channel::send(const Message& message, io::Descriptor descriptor) {
 }
 
 void Channel::write() {
-  while (!outgoing_.empty()) {
+  while (!outgoing_.empty() && pause_ == nullptr) {
     Outgoing& next = outgoing_.front();
     Parcel parcel(next.bytes.data() + next.sent, next.bytes.size() - next.sent);
     if (next.descriptor.is_open()) {
@@ -101,12 +105,37 @@ void Channel::write() {
       parcel.header.msg_controllen = 0;
     }
     const ssize_t sent = ::sendmsg(socket_.number(), &parcel.header, MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (sent < 0) break;  // the socket is full; or it is broken, which read() reports
+    if (sent < 0) {
+      if (errno != EAGAIN && errno != EINTR) pause(errno);
+      break;
+    }
     next.descriptor = {};
     next.sent += static_cast<size_t>(sent);
     if (next.sent == next.bytes.size()) outgoing_.pop_front();
   }
   watch();
+}
+
+void Channel::pause(int error) {
+  // read() reports that the other process has gone.
+  if (error != EPIPE && std::exchange(logged_error_, error) != error) {
+    io::log_warn("cannot send to the other process; trying again", {{"why", std::strerror(error)}});
+  }
+  pause_ = new uv_timer_t;
+  uv_timer_init(loop_, pause_);
+  pause_->data = this;
+  const auto resume = [](uv_timer_t* timer) {
+    auto& channel = *static_cast<Channel*>(timer->data);
+    channel.end_pause();
+    channel.write();
+  };
+  uv_timer_start(pause_, resume, kPauseAfterErrorMs, 0);
+}
+
+void Channel::end_pause() {
+  if (pause_ == nullptr) return;
+  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(pause_, nullptr)),
+           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
 }
 
 void Channel::read() {

@@ -4,6 +4,8 @@
 //   frame: the size of the message (u32), 1 if a descriptor comes with it (u8), the message
 //
 // The channel never blocks, and queues what the socket does not take. Its users bound that queue.
+// A send that the kernel refuses is repeated after a pause, until a user's deadline closes the
+// channel.
 #pragma once
 
 #include <uv.h>
@@ -51,6 +53,9 @@ class Channel {
 
   void watch();
   void write();
+  /// Stops write() for a while. The socket stays writable after errors such as ETOOMANYREFS.
+  void pause(int error);
+  void end_pause();
   void read();
   void deliver();
   void end(const std::string& problem);
@@ -58,6 +63,8 @@ class Channel {
   uv_loop_t* loop_;
   Listener* listener_ = nullptr;
   uv_poll_t* poll_ = nullptr;
+  uv_timer_t* pause_ = nullptr;  // set during a pause
+  int logged_error_ = 0;
   int watched_ = 0;
   io::Descriptor socket_;
   std::deque<Outgoing> outgoing_;
