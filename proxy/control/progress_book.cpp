@@ -107,7 +107,7 @@ base::Duration ProgressBook::Track::pause() const {
 }
 
 void ProgressBook::estimate_tail(const cluster::ShardServer& former,
-                                 cluster::LossFindings& findings) const {
+                                 cluster::LossFindings& findings, bool has_seen_end) const {
   const Track* track = track_of(former);
   if (track == nullptr || track->newest.stream != findings.stream) return;
   const Sample& last = track->samples.back();
@@ -117,8 +117,9 @@ void ProgressBook::estimate_tail(const cluster::ShardServer& former,
   // before the next look.
   const bool is_end_known = track->missed < last.asked + 2 * track->pause();
   const base::Duration unseen = is_end_known ? track->missed - last.asked : track->pause() / 2;
-  const double share =
-      first->asked < last.asked ? seconds_in(unseen) / seconds_in(last.asked - first->asked) : 0;
+  const double share = !has_seen_end && first->asked < last.asked
+                           ? seconds_in(unseen) / seconds_in(last.asked - first->asked)
+                           : 0;
   const double unseen_bytes = share * real(last.offset - first->offset);
   const double unseen_writes = share * real(last.writes - first->writes);
   const double shipped = real(findings.offset) - 1;

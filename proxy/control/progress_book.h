@@ -37,7 +37,9 @@ class ProgressBook {
 
   /// Estimates the part of the former primary's stream from `findings.offset` on. Leaves the
   /// findings as they are if the former primary was not seen with `findings.stream`.
-  void estimate_tail(const cluster::ShardServer& former, cluster::LossFindings& findings) const;
+  /// `has_seen_end` is true if no write can have followed the last look.
+  void estimate_tail(const cluster::ShardServer& former, cluster::LossFindings& findings,
+                     bool has_seen_end = false) const;
   /// Estimates by the number of keys, for a successor that has not copied the former primary.
   void estimate_keys(const cluster::ShardServer& former, uint64_t successor_keys,
                      cluster::LossFindings& findings) const;

@@ -161,7 +161,7 @@ cluster::LossFindings LossKeeper::conclude(const cluster::Pool& pool, const clus
   cluster::LossFindings findings = estimate_stands(loss.findings, result.problem);
   if (result.end != ReadBack::End::kRead) {
     // The server has answered looks again, so they now show the end of its stream.
-    progress_.estimate_tail(loss.former, findings);
+    progress_.estimate_tail(loss.former, findings, /*has_seen_end=*/true);
     return findings;
   }
   findings.stage = LossStage::kCounted;

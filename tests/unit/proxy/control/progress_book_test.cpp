@@ -69,6 +69,15 @@ TEST_CASE("a primary that fell silent has worked for half of the time between tw
   CHECK(BusyShard().loss_after(1'005'000).writes == 0);
 }
 
+TEST_CASE("a former primary that answers again after a long silence has written nothing unseen") {
+  BusyShard shard;
+  shard.saw(shard.primary, 9000, 1'050'000);
+  cluster::LossFindings findings{.stream = "s", .offset = 1'000'001};
+  shard.book.estimate_tail(shard.primary, findings, /*has_seen_end=*/true);
+  CHECK(findings.writes == 500);
+  CHECK(findings.bytes == 50'000);
+}
+
 TEST_CASE("the estimate survives a restart of the primary, and many later looks") {
   BusyShard shard;
   for (uint64_t ms = 1100; ms <= 100'000; ms += 100) shard.saw(shard.primary, ms, ms * 1000);
