@@ -11,6 +11,7 @@ import discovery_test
 import harness
 from harness import HERE, HOST, QUORATE, Server, free_port, run, wait_until
 from moving import MovingTest, must, picture
+from shard_faults import ask
 
 PAGES = os.path.join(HERE, "..", "..", "conf", "coming-from")
 KEYS = [f"key:{number}" for number in range(100)]
@@ -102,7 +103,7 @@ class ComingFrom(MovingTest):
         wait_until(lambda: "counts" in self.cli(proxy, "backend", "list").stdout, "the follower to count")
         self.assertEqual(self.client(proxy.address("main")).ask("APPEND", "k", "w"), 2)
         self.ok(self.cli(proxy, "pool", "set", "--consistency", "none", "--yes"))
-        wait_until(lambda: self.client(replica.address).ask("ROLE")[0] == b"master", "the follower to leave")
+        wait_until(lambda: ask(replica, "ROLE")[0] == b"master", "the follower to leave")
         follower = self.client(replica.address)
         must(follower, [("REPLICAOF", HOST, primary.port)])
         self.client(primary.address).ask("APPEND", "k", "x")

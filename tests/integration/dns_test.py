@@ -66,7 +66,7 @@ class Dns(ClusterTest):
 
         self.publish(self.ips[1:])
         self.wait_for([proxy], self.ips[1:])
-        self.assertEqual(self.incidents(proxy), 0)
+        wait_until(lambda: self.incidents(proxy) == 0, "the incident to end")
         self.assertNotIn("differences", proxy.status()["cluster"])
         self.assertEqual(self.placement(self.quorate({"p": self.pool})), self.placement(proxy))
 

@@ -8,7 +8,6 @@ import json
 import os
 import shutil
 import stat
-import time
 
 import harness
 from harness import wait_until
@@ -77,11 +76,14 @@ class LossesTest(FaultsTest):
                          [1] * len(numbers))
 
     def wait_for_lag(self, least):
-        """Returns the follower's entry of the last member, once each member shows this lag."""
-        def follower(member):
+        """Returns the follower's entry of the last member, once each member has seen this lag for more
+        than half a second. An estimate assumes that the writes of the last half second have gone on."""
+        def follower(member, after_ms):
             one, = self.shards(member)[0]["followers"]
-            return one if one.get("lag_bytes", 0) >= least and one["lag_ms"] > 0 else None
-        return [wait_until(lambda: follower(member), "the lag") for member in self.members][-1]
+            return one if one.get("lag_bytes", 0) >= least and one["lag_ms"] > after_ms else None
+        first = [wait_until(lambda: follower(member, -1), "the lag") for member in self.members]
+        return [wait_until(lambda: follower(member, seen["lag_ms"] + 500), "a later look")
+                for member, seen in zip(self.members, first)][-1]
 
     def fail_over(self, fault):
         fault()
@@ -218,8 +220,6 @@ class Estimates(LossesTest):
         size = 1000 * len(encode("SADD", "added", 1000))
         self.assertLess(self.wait_for_lag(size)["lag_bytes"], size * 1.1)
         self.assertGreaterEqual(self.members[1].proxy.metric("quorate_follower_lag_bytes"), size)
-        # The estimate assumes that the writes of the last half second went on until the kill.
-        time.sleep(1.5)
         loss = self.fail_over(self.primary.kill)
         self.assertRegex(loss["lost"], r"^about \d+ writes \(\d+ bytes\)")
         self.assertAlmostEqual(loss["writes"], 1000, delta=100)
