@@ -166,9 +166,13 @@ quorate_library(quorate_storage consensus/storage)
 quorate_optimize_under_asan(quorate_storage)
 target_link_libraries(quorate_storage PUBLIC quorate_consensus)
 
+# TLS without sockets. Only OpenSSL and the tickets read a clock.
+quorate_library(quorate_tls backends/tls)
+target_link_libraries(quorate_tls PUBLIC quorate_consensus OpenSSL::SSL)
+
 # The I/O layer.
 quorate_library(quorate_config proxy/config)
-target_link_libraries(quorate_config PUBLIC quorate_backends fmt::fmt yaml-cpp)
+target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fmt yaml-cpp)
 quorate_library(quorate_acts backends/io proxy/admin proxy/io proxy/member proxy/process)
 target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_control quorate_config quorate_peer
   quorate_storage PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto
@@ -200,7 +204,7 @@ install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND ${CMAKE_COMMAND
 if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
   set(DATA_PATH quorate_consensus quorate_backends quorate_replicate quorate_decides)
   set(OTHER_PARTS quorate_control quorate_canary quorate_drill quorate_peer quorate_storage
-      quorate_config quorate_acts quorate_cli quorate)
+      quorate_tls quorate_config quorate_acts quorate_cli quorate)
   foreach(part ${DATA_PATH} ${OTHER_PARTS})
     target_compile_options(${part} PRIVATE -fPIE -fstack-protector-strong -fstack-clash-protection
                            -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)

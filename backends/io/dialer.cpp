@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <cstring>
+#include <memory>
 #include <utility>
 #include <vector>
 
+#include "backends/io/handshaker.h"
 #include "backends/io/imitator.h"
 
 namespace quorate::io {
@@ -12,10 +14,11 @@ namespace quorate::io {
 // An attempt frees itself once neither its timer nor its DNS request can call back.
 class Dialer::Attempt final : public Stream::Listener {
  public:
-  Attempt(Dialer& dialer, Endpoint endpoint, Imitator* imitator, Done done)
+  Attempt(Dialer& dialer, Endpoint endpoint, tls::Party party, DoneWithPeer done)
       : dialer_(dialer),
         endpoint_(std::move(endpoint)),
-        imitator_(imitator),
+        party_(party),
+        imitator_(party == tls::Party::kBackend ? Imitator::of(dialer.loop_) : nullptr),
         done_(std::move(done)) {}
 
   void start(base::Duration timeout) {
@@ -24,12 +27,7 @@ class Dialer::Attempt final : public Stream::Listener {
     const auto ms = std::chrono::ceil<std::chrono::milliseconds>(timeout).count();
     uv_update_time(dialer_.loop_);
     uv_timer_start(
-        &timer_,
-        [](uv_timer_t* timer) {
-          of(timer).why_ = of(timer).resolving_ ? "the DNS lookup timed out"
-                                                : "cannot connect: no answer in time";
-          of(timer).finish(nullptr);
-        },
+        &timer_, [](uv_timer_t* timer) { of(timer).time_out(); },
         static_cast<uint64_t>(std::max<int64_t>(ms, 1)), 0);
     if (const int refusal = imitated_refusal(); refusal != 0) {
       cannot_connect(refusal);
@@ -61,7 +59,10 @@ class Dialer::Attempt final : public Stream::Listener {
       stream_ = nullptr;
       stream.set_listener(dialer_.listener_);
       if (imitator_ != nullptr) imitator_->add(stream, fault_address());
-      return finish(&stream);
+      if (!endpoint_.tls) return finish(&stream);
+      shaker_ = std::make_unique<Handshaker>(
+          stream, [this] { shake_hands(*shaker_); }, endpoint_.tls, party_, endpoint_.host);
+      return shake_hands(*shaker_);
     }
     stream.close();
     stream_ = nullptr;
@@ -84,6 +85,34 @@ class Dialer::Attempt final : public Stream::Listener {
     const link::ImitatedFault fault = imitator_->fault_at(fault_address());
     if (!fault.resets()) return 0;
     return fault.kind == link::ImitatedFault::Kind::kDead ? UV_ECONNREFUSED : UV_ENETUNREACH;
+  }
+
+  void time_out() {
+    why_ = resolving_ ? "the DNS lookup timed out" : "cannot connect: no answer in time";
+    if (shaker_) {
+      shaker_->give_up({tls::Reason::kTimeout,
+                        shaker_->has_heard()
+                            ? "the handshake did not end in time"
+                            : "no answer to the handshake in time: the other end is frozen, or "
+                              "does not speak TLS"});
+      why_ = "TLS: " + shaker_->failure().why;
+    }
+    finish(nullptr);
+  }
+
+  void shake_hands(Handshaker& shaker) {
+    while (shaker.can_step()) {
+      const Handshaker::Outcome outcome = shaker.step();
+      if (outcome == Handshaker::Outcome::kFailed) {
+        why_ = "TLS: " + shaker.failure().why;
+        return finish(nullptr);
+      }
+      if (outcome == Handshaker::Outcome::kDone) {
+        const Handshaker::Secured secured = shaker.finish();
+        finish(&secured.stream, secured.peer);
+        return secured.stream.deliver(secured.early);
+      }
+    }
   }
 
   void resolve() {
@@ -138,20 +167,21 @@ class Dialer::Attempt final : public Stream::Listener {
         &timer_, [](uv_timer_t* timer) { of(timer).finish(nullptr); }, 0, 0);
   }
 
-  void finish(Stream* stream) {
+  void finish(Stream* stream, const tls::Peer& peer = {}) {
     if (std::exchange(finished_, true)) return;
     dialer_.attempts_.erase(this);
     if (stream_ != nullptr) stream_->close();
     stream_ = nullptr;
+    shaker_.reset();
     if (resolving_) uv_cancel(reinterpret_cast<uv_req_t*>(&request_));
-    const Done done = std::move(done_);
+    const DoneWithPeer done = std::move(done_);
     std::string why = stream == nullptr ? std::move(why_) : std::string();
     uv_close(reinterpret_cast<uv_handle_t*>(&timer_), [](uv_handle_t* handle) {
       auto& attempt = *static_cast<Attempt*>(handle->data);
       attempt.timer_closed_ = true;
       attempt.free_if_done();
     });
-    if (done) done(stream, std::move(why));
+    if (done) done(stream, std::move(why), peer);
   }
 
   void free_if_done() {
@@ -160,29 +190,34 @@ class Dialer::Attempt final : public Stream::Listener {
 
   Dialer& dialer_;
   const Endpoint endpoint_;
+  const tls::Party party_;
   Imitator* const imitator_;  // nullptr if no fault applies
-  Done done_;
+  DoneWithPeer done_;
   std::string why_;  // the error for the last address tried
   uv_timer_t timer_{};
   uv_getaddrinfo_t request_{};
   std::vector<sockaddr_storage> untried_;  // the next address is at the back
-  Stream* stream_ = nullptr;
+  Stream* stream_ = nullptr;               // while it connects
+  std::unique_ptr<Handshaker> shaker_;     // has the stream after that
   bool resolving_ = false;
   bool finished_ = false;
   bool timer_closed_ = false;
 };
 
-void Dialer::dial(const Endpoint& endpoint, base::Duration timeout, Done done) {
-  start(endpoint, timeout, nullptr, std::move(done));
+void Dialer::dial_member(const Endpoint& endpoint, base::Duration timeout, DoneWithPeer done) {
+  start(endpoint, timeout, tls::Party::kMember, std::move(done));
 }
 
 void Dialer::dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done) {
-  start(endpoint, timeout, Imitator::of(loop_), std::move(done));
+  start(endpoint, timeout, tls::Party::kBackend,
+        [done = std::move(done)](Stream* stream, std::string why, const tls::Peer&) {
+          done(stream, std::move(why));
+        });
 }
 
-void Dialer::start(const Endpoint& endpoint, base::Duration timeout, Imitator* imitator,
-                   Done done) {
-  auto* attempt = new Attempt(*this, endpoint, imitator, std::move(done));
+void Dialer::start(const Endpoint& endpoint, base::Duration timeout, tls::Party party,
+                   DoneWithPeer done) {
+  auto* attempt = new Attempt(*this, endpoint, party, std::move(done));
   attempts_.insert(attempt);
   attempt->start(timeout);
 }

@@ -1,6 +1,7 @@
 // Dialer: connects a stream to an endpoint. Every attempt resolves the name again, on libuv's
 // thread pool. The addresses of a name (localhost has two) are tried in turn until a connection
-// succeeds or the timeout ends. The caller then owns the connection.
+// succeeds or the timeout ends. With TLS, the timeout also covers the handshake. The caller then
+// owns the connection.
 #pragma once
 
 #include <uv.h>
@@ -11,32 +12,37 @@
 #include <unordered_set>
 
 #include "backends/io/stream.h"
+#include "backends/tls/choice.h"
+#include "backends/tls/peer.h"
 #include "consensus/base/time.h"
 
 namespace quorate::io {
-
-class Imitator;
 
 struct Endpoint {
   std::string host;  ///< a name, or a numeric address without brackets; empty if `path` is used
   uint16_t port = 0;
   std::string path;  ///< the path of a unix socket
+  tls::Choice tls{};
 };
 
 class Dialer {
  public:
   /// Receives a connected stream that reports to `listener`, or nullptr and the reason for the
-  /// failure.
+  /// failure. With TLS, the function must start the stream's reading, or close the stream. The
+  /// reason for a failed handshake begins with "TLS: ".
   using Done = std::function<void(Stream*, std::string why)>;
+  /// `peer` is empty unless a TLS handshake has succeeded.
+  using DoneWithPeer = std::function<void(Stream*, std::string why, const tls::Peer& peer)>;
 
   Dialer(uv_loop_t* loop, Stream::Listener& listener, ReadBuffer& buffer)
       : loop_(loop), listener_(listener), buffer_(buffer) {}
   Dialer(const Dialer&) = delete;
   Dialer& operator=(const Dialer&) = delete;
 
-  /// `done` is called once, later, never from within dial().
-  void dial(const Endpoint& endpoint, base::Duration timeout, Done done);
-  /// Like dial(), for a connection that shows the faults of a drill (imitator.h).
+  /// Connects to another proxy (tls::Party::kMember). `done` is called once, later, never from
+  /// within this call.
+  void dial_member(const Endpoint& endpoint, base::Duration timeout, DoneWithPeer done);
+  /// The same for a server. The connection shows the faults of a drill (imitator.h).
   void dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done);
   /// Abandons all attempts without calling their Done. The loop must run until the handles are
   /// closed.
@@ -45,7 +51,7 @@ class Dialer {
  private:
   class Attempt;
 
-  void start(const Endpoint& endpoint, base::Duration timeout, Imitator* imitator, Done done);
+  void start(const Endpoint& endpoint, base::Duration timeout, tls::Party party, DoneWithPeer done);
 
   uv_loop_t* loop_;
   Stream::Listener& listener_;

@@ -144,8 +144,8 @@ void Imitation::deliver_first() {
     stream.want_reading(false);
     return stream.listener_->on_end(stream, arrival.end);
   }
-  std::memcpy(stream.buffer_.read_begin(), arrival.bytes.data(), arrival.bytes.size());
-  stream.listener_->on_read(stream, stream.buffer_.read_begin(), arrival.bytes.size());
+  std::memcpy(stream.buffer_->read_begin(), arrival.bytes.data(), arrival.bytes.size());
+  stream.listener_->on_read(stream, stream.buffer_->read_begin(), arrival.bytes.size());
 }
 
 // --- time ---
@@ -176,7 +176,7 @@ void Imitation::adjust() {
         stream_->handle(),
         [](uv_handle_t* handle, size_t, uv_buf_t* buffer) {
           const Stream& stream = Stream::of(handle);
-          buffer->base = stream.buffer_.read_begin();
+          buffer->base = stream.buffer_->read_begin();
           buffer->len = std::clamp(room_beside(stream.imitation_->arrived_bytes_), kAlwaysHeld,
                                    limits::kReadBytes);
         },

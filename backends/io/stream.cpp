@@ -10,6 +10,7 @@
 
 #include "backends/io/imitation.h"
 #include "backends/io/imitator.h"
+#include "backends/io/tls_layer.h"
 #include "consensus/base/assert.h"
 
 namespace quorate::io {
@@ -37,6 +38,10 @@ namespace {
 
 }  // namespace
 
+Stream::Stream(Listener& listener, ReadBuffer& buffer) : listener_(&listener), buffer_(&buffer) {}
+
+Stream::~Stream() = default;
+
 Stream* Stream::tcp(uv_loop_t* loop, Listener& listener, ReadBuffer& buffer) {
   auto* stream = new Stream(listener, buffer);
   ASSERT(uv_tcp_init(loop, &stream->handle_.tcp) == 0);
@@ -49,6 +54,11 @@ Stream* Stream::pipe(uv_loop_t* loop, Listener& listener, ReadBuffer& buffer) {
   ASSERT(uv_pipe_init(loop, &stream->handle_.pipe, 0) == 0);
   stream->handle_.pipe.data = stream;
   return stream;
+}
+
+void Stream::set_listener(Listener& listener) {
+  if (tls_ != nullptr) return tls_->set_user(listener);
+  listener_ = &listener;
 }
 
 int Stream::connect_tcp(const sockaddr* address) {
@@ -80,6 +90,11 @@ std::string Stream::peer_ip() const {
   return uv_ip_name(address, text, sizeof text) == 0 ? text : "";
 }
 
+std::string Stream::why_ended(int status) const {
+  const tls::Failure* failure = tls_ != nullptr ? tls_->records().failure() : nullptr;
+  return failure != nullptr ? "TLS: " + failure->why : uv_strerror(status);
+}
+
 void Stream::tune(unsigned keepalive_seconds) {
   if (!is_tcp()) return;
   uv_tcp_nodelay(&handle_.tcp, 1);
@@ -102,7 +117,7 @@ void Stream::want_reading(bool wanted) {
 [[gnu::noinline]] void Stream::apply_reading() {
   if (imitation_ != nullptr) return imitation_->on_reading_changed();
   if (reading_) {
-    uv_read_start(&handle_.stream, &on_alloc, &on_read);
+    uv_read_start(&handle_.stream, reads_little_ ? &on_small_alloc : &on_alloc, &on_read);
   } else {
     uv_read_stop(&handle_.stream);
   }
@@ -110,8 +125,13 @@ void Stream::want_reading(bool wanted) {
 
 void Stream::on_alloc(uv_handle_t* handle, size_t, uv_buf_t* buffer) {
   const Stream& stream = of(handle);
-  buffer->base = stream.buffer_.read_begin();
+  buffer->base = stream.buffer_->read_begin();
   buffer->len = stream.reads_in_bulk_ ? limits::kBulkReadBytes : limits::kReadBytes;
+}
+
+void Stream::on_small_alloc(uv_handle_t* handle, size_t, uv_buf_t* buffer) {
+  buffer->base = of(handle).buffer_->read_begin();
+  buffer->len = 4 * limits::kKiB;
 }
 
 void Stream::on_read(uv_stream_t* handle, ssize_t count, const uv_buf_t* buffer) {
@@ -134,19 +154,31 @@ ssize_t Stream::send(int socket, const uv_buf_t* buffers, unsigned count) {
 }
 
 ssize_t Stream::try_write(const uv_buf_t* buffers, unsigned count) {
-  ASSERT(write_ == nullptr);
   if (descriptor_ < 0) [[unlikely]]
     return try_write_with_care(buffers, count);
+  ASSERT(write_ == nullptr);
   return send_now(descriptor_, buffers, count);
 }
 
 [[gnu::noinline]] ssize_t Stream::try_write_with_care(const uv_buf_t* buffers, unsigned count) {
+  if (tls_ != nullptr) return tls_->try_write(buffers, count);
+  if (imitation_ == nullptr) descriptor_ = descriptor();
+  return try_write_below(buffers, count);
+}
+
+ssize_t Stream::try_write_below(const uv_buf_t* buffers, unsigned count) {
+  ASSERT(write_ == nullptr);
   if (imitation_ != nullptr) return imitation_->try_write(buffers, count);
-  descriptor_ = descriptor();
-  return descriptor_ < 0 ? ssize_t{UV_EBADF} : send(descriptor_, buffers, count);
+  const int socket = descriptor();
+  return socket < 0 ? ssize_t{UV_EBADF} : send(socket, buffers, count);
 }
 
 int Stream::start_write(const uv_buf_t* buffers, unsigned count, bool copy) {
+  if (tls_ != nullptr) return tls_->start_write(buffers, count, copy);
+  return start_write_below(buffers, count, copy);
+}
+
+int Stream::start_write_below(const uv_buf_t* buffers, unsigned count, bool copy) {
   ASSERT(write_ == nullptr);
   auto* write = new Write{.request = {}, .stream = this, .size = 0, .copied = nullptr};
   write->request.data = write;
@@ -186,6 +218,24 @@ void Stream::on_write(uv_write_t* request, int status) {
   }
 }
 
+void Stream::secure(std::unique_ptr<tls::Records> records, tls::Party party) {
+  ASSERT(tls_ == nullptr && !reading_);
+  tls_ = std::make_unique<TlsLayer>(*this, std::move(records), party);
+  descriptor_ = -1;
+}
+
+void Stream::deliver(std::string_view bytes) {
+  if (listener_ == nullptr || bytes.empty()) return;
+  ASSERT(bytes.size() <= ReadBuffer::kRead);
+  std::memcpy(buffer_->read_begin(), bytes.data(), bytes.size());
+  listener_->on_read(*this, buffer_->read_begin(), bytes.size());
+}
+
+std::string Stream::hand_over() {
+  ASSERT(!is_writing());
+  return tls_ != nullptr ? tls_->hand_over() : std::string();
+}
+
 void Stream::imitate(const link::ImitatedFault& fault) {
   if (imitation_ == nullptr) {
     if (!fault || listener_ == nullptr) return;
@@ -197,6 +247,7 @@ void Stream::imitate(const link::ImitatedFault& fault) {
 
 void Stream::close() {
   if (listener_ == nullptr) return;
+  if (tls_ != nullptr && imitation_ == nullptr) tls_->say_goodbye();
   if (imitation_ != nullptr) imitation_->leave();
   if (is_watched_) Imitator::of(handle_.stream.loop)->forget(*this);
   listener_ = nullptr;

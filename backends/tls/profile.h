@@ -64,6 +64,8 @@ class Profile {
   const std::string& fingerprint() const { return fingerprint_; }
   /// The Material, without the content of the files and without the password.
   const Material& options() const { return options_; }
+  /// Differs between profiles whose tickets must not be mixed: 31 bytes.
+  const std::string& ticket_scope() const { return ticket_scope_; }
   SSL_CTX* context() const { return context_; }
 
  private:
@@ -76,6 +78,7 @@ class Profile {
   std::vector<Certificate> chain_;
   std::vector<Certificate> authorities_;
   std::string fingerprint_;
+  std::string ticket_scope_;
 };
 
 }  // namespace quorate::tls

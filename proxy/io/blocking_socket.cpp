@@ -1,6 +1,8 @@
 #include "proxy/io/blocking_socket.h"
 
 #include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -11,9 +13,12 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <functional>
 #include <memory>
 #include <system_error>
 #include <utility>
+
+#include "proxy/io/blocking_tls.h"
 
 namespace quorate::io {
 
@@ -78,7 +83,8 @@ std::string no_answer_within(base::Duration timeout) {
 }
 
 base::Result<BlockingSocket, std::string> BlockingSocket::connect(const config::Address& address,
-                                                                  base::Duration timeout) {
+                                                                  base::Duration timeout,
+                                                                  tls::Party party) {
   int descriptor = -1;
   if (address.is_unix()) {
     descriptor = connect_unix(address.path, timeout);
@@ -88,15 +94,39 @@ base::Result<BlockingSocket, std::string> BlockingSocket::connect(const config::
     descriptor = connected.value();
   }
   if (descriptor < 0) return Failure{reason(-descriptor, timeout)};
-  return BlockingSocket(descriptor, timeout);
+  BlockingSocket socket(descriptor, timeout);
+  if (!address.tls) return socket;
+  // The first request follows the last bytes of the handshake, and must not wait for their ACK.
+  const int on = 1;
+  ::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  auto secured = std::make_unique<BlockingTls>();
+  std::string problem = secured->shake_hands(
+      address.tls, party, address.host, std::bind_front(&BlockingSocket::send_below, &socket),
+      std::bind_front(&BlockingSocket::receive_below, &socket));
+  if (!problem.empty()) return Failure{std::move(problem)};
+  socket.tls_ = std::move(secured);
+  return socket;
 }
+
+BlockingSocket::BlockingSocket(int descriptor, base::Duration timeout)
+    : descriptor_(descriptor), timeout_(timeout) {}
 
 BlockingSocket::BlockingSocket(BlockingSocket&& other) noexcept
-    : descriptor_(std::exchange(other.descriptor_, -1)), timeout_(other.timeout_) {}
+    : descriptor_(std::exchange(other.descriptor_, -1)),
+      timeout_(other.timeout_),
+      tls_(std::move(other.tls_)) {}
 
 BlockingSocket::~BlockingSocket() {
+  if (tls_ != nullptr) {
+    tls_->say_goodbye([this](std::string_view alert) {
+      ::send(descriptor_, alert.data(), alert.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+      return std::string();
+    });
+  }
   if (descriptor_ >= 0) ::close(descriptor_);
 }
+
+const tls::Peer* BlockingSocket::peer() const { return tls_ != nullptr ? &tls_->peer() : nullptr; }
 
 bool BlockingSocket::ends_on_this_host() const {
   const auto host_by = [this](auto get_name) {
@@ -114,11 +144,27 @@ bool BlockingSocket::ends_on_this_host() const {
 }
 
 bool BlockingSocket::has_input() const {
+  if (tls_ == nullptr) return has_input_below();
+  while (tls_->plain().empty() && tls_->end().empty()) {
+    if (!has_input_below()) return false;
+    if (!receive_records().empty()) break;
+  }
+  return true;
+}
+
+bool BlockingSocket::has_input_below() const {
   pollfd wanted{descriptor_, POLLIN, 0};
   return ::poll(&wanted, 1, 0) != 0;
 }
 
 std::string BlockingSocket::send(std::string_view bytes) {
+  if (tls_ == nullptr) return send_below(bytes);
+  const std::string problem = tls_->seal(bytes, std::bind_front(&BlockingSocket::send_below, this));
+  // A server that refuses our certificate sends an alert, and closes.
+  return !problem.empty() && has_input() && !tls_->end().empty() ? tls_->end() : problem;
+}
+
+std::string BlockingSocket::send_below(std::string_view bytes) const {
   while (!bytes.empty()) {
     const ssize_t count = ::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (count < 0 && errno == EINTR) continue;
@@ -128,7 +174,29 @@ std::string BlockingSocket::send(std::string_view bytes) {
   return {};
 }
 
+std::string BlockingSocket::receive_records() const {
+  std::string bytes;
+  std::string problem = receive_below(bytes);
+  tls_->open(bytes);
+  return problem;
+}
+
+std::string BlockingSocket::await_plain(size_t size) {
+  while (tls_->plain().size() < size) {
+    std::string problem = tls_->end();
+    if (problem.empty()) problem = receive_records();
+    if (!problem.empty()) return problem;
+  }
+  return {};
+}
+
 std::string BlockingSocket::receive(size_t size, std::string& bytes) {
+  if (tls_ != nullptr) {
+    std::string problem = await_plain(size);
+    bytes.assign(tls_->plain(), 0, size);
+    tls_->plain().erase(0, size);
+    return problem;
+  }
   bytes.resize(size);
   size_t filled = 0;
   while (filled < size) {
@@ -142,6 +210,14 @@ std::string BlockingSocket::receive(size_t size, std::string& bytes) {
 }
 
 std::string BlockingSocket::receive_more(std::string& bytes) {
+  if (tls_ == nullptr) return receive_below(bytes);
+  std::string problem = await_plain(1);
+  bytes += tls_->plain();
+  tls_->plain().clear();
+  return problem;
+}
+
+std::string BlockingSocket::receive_below(std::string& bytes) const {
   std::array<char, 16384> buffer;
   while (true) {
     const ssize_t count = ::recv(descriptor_, buffer.data(), buffer.size(), 0);

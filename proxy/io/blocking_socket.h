@@ -5,14 +5,18 @@
 #include <sys/time.h>
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 
+#include "backends/tls/peer.h"
 #include "consensus/base/result.h"
 #include "consensus/base/time.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::io {
+
+class BlockingTls;
 
 timeval timeval_of(base::Duration duration);
 /// Returns a message such as "no answer within 500ms".
@@ -20,13 +24,17 @@ std::string no_answer_within(base::Duration timeout);
 
 class BlockingSocket {
  public:
-  /// Tries each address that a name resolves to. Errors are sentences for the operator.
+  /// Tries each address that a name resolves to, and shakes hands if the address has TLS. Errors
+  /// are sentences for the operator; those of TLS begin with "TLS: ".
   static base::Result<BlockingSocket, std::string> connect(const config::Address& address,
-                                                           base::Duration timeout);
+                                                           base::Duration timeout,
+                                                           tls::Party party = tls::Party::kBackend);
   BlockingSocket(BlockingSocket&& other) noexcept;
   BlockingSocket& operator=(BlockingSocket&& other) = delete;
   ~BlockingSocket();
 
+  /// Returns nullptr for a plain connection.
+  const tls::Peer* peer() const;
   /// Returns false if the other end is on another host, or has gone.
   bool ends_on_this_host() const;
 
@@ -43,11 +51,19 @@ class BlockingSocket {
   std::string receive_line(size_t most, std::string& line);
 
  private:
-  BlockingSocket(int descriptor, base::Duration timeout)
-      : descriptor_(descriptor), timeout_(timeout) {}
+  BlockingSocket(int descriptor, base::Duration timeout);
+  /// These three work below TLS.
+  std::string send_below(std::string_view bytes) const;
+  std::string receive_below(std::string& bytes) const;
+  bool has_input_below() const;
+  /// Reads from the socket once, and opens the records.
+  std::string receive_records() const;
+  /// Waits until `size` plain bytes of TLS have arrived.
+  std::string await_plain(size_t size);
 
   int descriptor_;
   base::Duration timeout_;
+  std::unique_ptr<BlockingTls> tls_;
 };
 
 }  // namespace quorate::io

@@ -169,6 +169,7 @@ void Worker::drain() {
   mailbox_.post([this] {
     draining_ = true;
     listeners_.close();
+    handshakes_.close();
     relay_.drain(now());
   });
 }
@@ -185,6 +186,7 @@ void Worker::close_everything() {
   uv_close(reinterpret_cast<uv_handle_t*>(&prepare_), nullptr);
   mailbox_.close();
   dialer_.close();
+  handshakes_.close();
   // Only streams are left, and a stream frees itself when it is closed.
   uv_walk(
       &loop_,
@@ -311,19 +313,26 @@ void Worker::accept(ListenHandle& listener) {
                                    : Stream::pipe(&loop_, client_side_, buffer_);
   if (uv_accept(&listener.stream, stream->handle()) != 0) return stream->close();
   facts_.connections_received.fetch_add(1, std::memory_order_relaxed);
-  const relay::PoolPlan& plan = *core_.pools[listener.pool].plan;
+  if (listener.tls) return shake_hands(*stream, listener);
+  admit(*stream, listener.pool, listener.address);
+}
+
+Session* Worker::admit(Stream& stream, cluster::PoolId pool, const std::string* address) {
+  const relay::PoolPlan& plan = *core_.pools[pool].plan;
   if (facts_.memory.is_exhausted()) {
-    return refuse(*stream, listener.pool, "-OOM the proxy is at max_memory\r\n",
-                  "SERVER_ERROR out of memory: the proxy is at max_memory\r\n");
+    refuse(stream, pool, "-OOM the proxy is at max_memory\r\n",
+           "SERVER_ERROR out of memory: the proxy is at max_memory\r\n");
+    return nullptr;
   }
-  auto& clients = facts_.pool_clients[listener.pool];
+  auto& clients = facts_.pool_clients[pool];
   if (clients.fetch_add(1, std::memory_order_relaxed) >= plan.limits.max_clients) {
     clients.fetch_sub(1, std::memory_order_relaxed);
-    return refuse(*stream, listener.pool, "-ERR max number of clients reached\r\n",
-                  "ERROR Too many open connections\r\n");
+    refuse(stream, pool, "-ERR max number of clients reached\r\n",
+           "ERROR Too many open connections\r\n");
+    return nullptr;
   }
   const uint64_t id = facts_.next_client_id.fetch_add(1, std::memory_order_relaxed);
-  open_session(*stream, listener.pool, id, listener.address);
+  return &open_session(stream, pool, id, address);
 }
 
 Session& Worker::open_session(Stream& stream, cluster::PoolId pool, uint64_t client_id,
@@ -560,7 +569,7 @@ void Worker::flush_session(Session& session) {
       relay_.on_client_sent(session, static_cast<size_t>(written), now());
     }
   }
-  if (session.must_close_now()) return close_session(session);
+  if (session.must_close_now() && !stream.is_writing()) return close_session(session);
   stream.want_reading(session.wants_reading && !session.input_ended);
 }
 

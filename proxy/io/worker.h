@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "backends/io/dialer.h"
+#include "backends/io/handshakes.h"
 #include "backends/io/stream.h"
 #include "proxy/control/report.h"
 #include "proxy/io/facts_publisher.h"
@@ -149,6 +150,9 @@ class Worker {
   void arm_timer();
 
   void accept(ListenHandle& listener);
+  void shake_hands(Stream& stream, const ListenHandle& listener);
+  /// Opens a session, or refuses the client and returns nullptr.
+  relay::Session* admit(Stream& stream, cluster::PoolId pool, const std::string* address);
   relay::Session& open_session(Stream& stream, cluster::PoolId pool, uint64_t client_id,
                                const std::string* address);
   void welcome(Traveller& traveller);
@@ -181,6 +185,7 @@ class Worker {
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   WorkerFaults faults_{&loop_, core_};
   WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};
+  Handshakes handshakes_{&loop_, tls::Party::kClient, {}};
   std::unique_ptr<Exit> exit_;  // only after give_clients()
   std::vector<link::Link*> flushing_links_;
   std::thread thread_;

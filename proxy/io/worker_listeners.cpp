@@ -18,6 +18,8 @@ void WorkerListeners::set(const std::vector<ListenOrder>& orders) {
     const auto order = std::ranges::find(orders, handle->key, &ListenOrder::key);
     if (order != orders.end()) {
       handle->pool = order->pool;
+      handle->tls = order->tls;
+      handle->handshakes = order->handshakes;
       return false;
     }
     uv_close(reinterpret_cast<uv_handle_t*>(&handle->stream),
@@ -45,7 +47,9 @@ void WorkerListeners::open(const ListenOrder& order, int descriptor) {
                                   .key = order.key,
                                   .pool = order.pool,
                                   .is_tcp = order.is_tcp,
-                                  .address = keep_address(order.address)};
+                                  .address = keep_address(order.address),
+                                  .tls = order.tls,
+                                  .handshakes = order.handshakes};
   int status = 0;
   if (order.is_tcp) {
     uv_tcp_init(loop_, &handle->tcp);

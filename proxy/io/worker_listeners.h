@@ -11,6 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "backends/io/handshakes.h"
+#include "backends/tls/choice.h"
 #include "consensus/cluster/topology.h"
 #include "proxy/relay/clients.h"
 
@@ -23,6 +25,8 @@ struct ListenOrder {
   cluster::PoolId pool{};
   bool is_tcp = true;
   int backlog = 0;
+  tls::Choice tls{};
+  HandshakeLimits handshakes{};
   std::vector<int> descriptors{};  ///< only in the first order for a key; the worker owns them
 };
 
@@ -37,6 +41,8 @@ struct ListenHandle {
   cluster::PoolId pool;
   bool is_tcp;
   const std::string* address;  ///< lives as long as a session points to it
+  tls::Choice tls;
+  HandshakeLimits handshakes;
 };
 
 class WorkerListeners {

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "backends/tls/records.h"
 #include "proxy/control/where/where.h"
 #include "proxy/io/worker.h"
 
@@ -47,17 +48,20 @@ void Worker::send_off_clients() {
   std::vector<relay::Session*> sent;
   relay_.handle(now(), [&] {
     for (relay::Session* session : exit_->emigration.ready(exit_->allowed)) {
+      auto& stream = *static_cast<Stream*>(session->io);
+      if (stream.is_writing()) continue;
       uv_os_fd_t own = -1;
-      uv_fileno(reinterpret_cast<uv_handle_t*>(static_cast<Stream*>(session->io)->handle()), &own);
+      uv_fileno(reinterpret_cast<uv_handle_t*>(stream.handle()), &own);
       Descriptor socket = Descriptor::copy_of(own);
       if (!socket.is_open()) break;  // a later turn tries again
       travellers.leaving.push_back({std::move(socket), exit_->emigration.send_off(*session)});
+      travellers.leaving.back().client.tls = stream.hand_over();
       sent.push_back(session);
     }
   });
   for (relay::Session* session : sent) close_session(*session);
   exit_->allowed -= sent.size();
-  travellers.staying = core_.clients.count();
+  travellers.staying = core_.clients.count() + handshakes_.count();
   const bool has_changed = std::exchange(exit_->reported, travellers.staying) != travellers.staying;
   if (has_changed || !sent.empty()) exit_->take(std::move(travellers));
 }
@@ -73,6 +77,8 @@ void Worker::welcome(Traveller& traveller) {
   const session::MovedClient& client = traveller.client;
   const relay::PoolPlan* pool = control::pool_named(core_.pools.plan(), client.pool);
   if (pool == nullptr || pool->presence != relay::Presence::kServed) return;
+  auto records = tls::Records::restore(client.tls);
+  if (records == nullptr && !client.tls.empty()) return;
   const int socket = traveller.socket.number();
   const bool is_unix = is_unix_socket(socket);
   Stream* stream = is_unix ? Stream::pipe(&loop_, client_side_, buffer_)
@@ -81,6 +87,7 @@ void Worker::welcome(Traveller& traveller) {
                              : uv_tcp_open(reinterpret_cast<uv_tcp_t*>(stream->handle()), socket);
   if (status != 0) return stream->close();
   traveller.socket.release();
+  if (records != nullptr) stream->secure(std::move(records), tls::Party::kClient);
   facts_.pool_clients[pool->id].fetch_add(1, std::memory_order_relaxed);
   relay::Session& session =
       open_session(*stream, pool->id, client.id, listeners_.keep_address(client.listener));

@@ -92,10 +92,9 @@ void PeerPort::dial(const PeerLink& link) {
   const auto parsed = config::parse_address(link.address());
   io::Endpoint endpoint{.host = "127.0.0.1", .port = 0, .path = {}};
   if (parsed.ok()) endpoint = {parsed.value().host, parsed.value().port, {}};
-  dialer_.dial(endpoint, kDialTimeout,
-               [this, id = link.id()](io::Stream* stream, const std::string& why) {
-                 on_dialed(id, stream, why);
-               });
+  dialer_.dial_member(endpoint, kDialTimeout,
+                      [this, id = link.id()](io::Stream* stream, const std::string& why,
+                                             const tls::Peer&) { on_dialed(id, stream, why); });
 }
 
 void PeerPort::on_dialed(uint64_t id, io::Stream* stream, const std::string& why) {

@@ -1,5 +1,6 @@
 #include "proxy/process/listeners.h"
 
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,6 +27,14 @@ void close_copies(Listeners::Bound& bound) {
 
 std::string cannot_listen(const io::ListenSpec& spec, int error) {
   return "cannot listen on " + spec.text + ": " + std::strerror(error);
+}
+
+/// Strangers may take at most half of the descriptors.
+io::HandshakeLimits handshake_limits(const config::Settings& settings) {
+  rlimit files{.rlim_cur = RLIM_INFINITY, .rlim_max = RLIM_INFINITY};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  return {static_cast<uint32_t>(std::min<rlim_t>(settings.max_handshakes, files.rlim_cur / 2)),
+          settings.handshake_timeout};
 }
 
 struct WantedSocket {
@@ -75,6 +84,7 @@ std::string Listeners::prepare(const config::Settings& settings, uint32_t worker
     if (!has_socket(bound_, one.spec.key)) one.spec.leaving = leaving;
     const std::string why = open(*one.pool, *one.address, one.spec, workers, is_trial);
     if (!why.empty()) return why + " (pool " + one.pool->name + ")";
+    next_.back().handshakes = handshake_limits(settings);
   }
   return {};
 }
@@ -92,7 +102,8 @@ std::string Listeners::open(const config::PoolSettings& pool, const config::Addr
                                           .text = real.text(),
                                           .socket = socket.value(),
                                           .backlog = static_cast<int>(pool.backlog),
-                                          .mode = spec.mode});
+                                          .mode = spec.mode,
+                                          .tls = address.tls});
   if (!is_new || is_trial) return {};
   for (uint32_t worker = 0; worker < workers; ++worker) {
     if (bound.copies.emplace_back(bound.socket->copies_for(worker, workers)).empty()) {
@@ -113,8 +124,13 @@ void Listeners::commit() {
   for (const Bound& bound : next_) {
     if (!is_held_back_) configure(bound);
     const auto old = std::ranges::find(bound_, bound.key, &Bound::key);
-    if (old != bound_.end() && old->pool == bound.pool) continue;
-    io::log_info("listening", {{"pool", bound.pool}, {"address", bound.text}});
+    if (old != bound_.end() && old->pool == bound.pool && old->tls == bound.tls) continue;
+    if (bound.tls) {
+      io::log_info("listening",
+                   {{"pool", bound.pool}, {"address", bound.text}, {"tls", bound.tls.name}});
+    } else {
+      io::log_info("listening", {{"pool", bound.pool}, {"address", bound.text}});
+    }
   }
   close(bound_, next_);
   bound_ = std::exchange(next_, {});
@@ -155,7 +171,9 @@ std::vector<io::ListenOrder> Listeners::take_orders(const relay::ServingPlan& pl
                       .address = bound.text,
                       .pool = control::pool_named(plan, bound.pool)->id,
                       .is_tcp = bound.socket->is_tcp(),
-                      .backlog = bound.backlog});
+                      .backlog = bound.backlog,
+                      .tls = bound.tls,
+                      .handshakes = bound.handshakes});
     if (!bound.copies.empty()) orders.back().descriptors = std::exchange(bound.copies[worker], {});
   }
   return orders;

@@ -32,6 +32,8 @@ class Listeners {
     const io::ListeningSocket* socket;
     int backlog;
     uint32_t mode;
+    tls::Choice tls;
+    io::HandshakeLimits handshakes{};
     std::vector<std::vector<int>> copies{};  ///< by worker, of a new socket, until take_orders()
   };
 

@@ -37,6 +37,7 @@ struct MovedClient {
   bool no_evict = false;
   bool follows_redirects = false;
   std::string unread;  ///< bytes that were read from the socket, but not executed
+  std::string tls;     ///< the keys and the state of a TLS connection; empty for a plain one
 
   bool operator==(const MovedClient&) const = default;
 };

@@ -51,7 +51,7 @@ struct UpgradeFormat {
     io.choice(m.flavor, link::Flavor::kMemcachedBinary);
     io(m.selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
        m.skip_next_reply, m.has_written, m.has_written_elsewhere, m.user, m.name, m.library_name,
-       m.library_version, m.no_evict, m.follows_redirects, m.unread);
+       m.library_version, m.no_evict, m.follows_redirects, m.unread, m.tls);
     io.require((link::with_database(m.selection, 0) & ~(link::kNoTouch | link::kImportSource)) ==
                0);
     io.require(link::database_of(m.selection) < link::kOpenDatabase);

@@ -1,0 +1,203 @@
+#include "backends/io/handshakes.h"
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <utility>
+
+#include "backends/io/handshaker.h"
+#include "backends/tls/tally.h"
+#include "consensus/base/limits.h"
+
+namespace quorate::io {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// OpenSSL's state takes about 40 KiB, and at most twice as much.
+constexpr size_t kMostBegun = 1024;
+/// The bound on the bytes that wait for a step, or for the rest of their record.
+constexpr size_t kMostInput = 16 * limits::kMiB;
+/// With kMostBegun, a client that has not answered for this long gives its place to a newcomer.
+constexpr base::Duration kGrace = 1s;
+constexpr base::Duration kNewcomer = 2 * kGrace;
+constexpr base::Duration kLongestWork = 5ms;
+constexpr uint64_t kTickMs = 100;
+
+base::Instant handshakes_now() {
+  return base::Instant(base::Duration(static_cast<int64_t>(uv_hrtime())));
+}
+
+std::atomic<uint32_t>& guests_of(tls::Party party) {
+  static std::array<std::atomic<uint32_t>, tls::kPartyNames.size()> counts;
+  return counts[static_cast<size_t>(party)];
+}
+
+tls::Failure overload() {
+  return {tls::Reason::kOverload, "too many handshakes at once: the slowest was closed"};
+}
+
+template <class Handle>
+void close_handle(Handle*& handle) {
+  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(handle, nullptr)),
+           [](uv_handle_t* gone) { delete reinterpret_cast<Handle*>(gone); });
+}
+
+}  // namespace
+
+struct Handshakes::Guest {
+  Guest(Handshakes& host, Stream& stream, const tls::Choice& choice)
+      : shaker(
+            stream, [&host, this] { host.on_event(*this); }, choice, host.party_) {}
+
+  Handshaker shaker;
+  std::string_view plain_refusal;
+  Done done;
+  const base::Instant accepted = handshakes_now();
+  std::list<Guest>::iterator self;
+  Line* line = nullptr;
+  Line::iterator place;
+  base::Instant in_line_since{};
+  size_t input = 0;  // as counted in input_
+};
+
+Handshakes::Handshakes(uv_loop_t* loop, tls::Party party, HandshakeLimits limits)
+    : loop_(loop), party_(party), limits_(limits) {}
+
+Handshakes::~Handshakes() = default;
+
+void Handshakes::set_limits(HandshakeLimits limits) { limits_ = limits; }
+
+void Handshakes::accept(Stream& stream, const tls::Choice& choice, std::string_view plain_refusal,
+                        Done done) {
+  if (is_closed_) return stream.close();
+  if (timer_ == nullptr) {
+    uv_timer_init(loop_, timer_ = new uv_timer_t);
+    uv_idle_init(loop_, idle_ = new uv_idle_t);
+    timer_->data = idle_->data = this;
+  }
+  // A loop keeps a few guests, also if the guests of other loops have reached the limit.
+  const size_t kept = std::min(limits_.most / 16, 64U);
+  while (guests_.size() > kept && guests_of(party_) >= limits_.most) {
+    fail(guests_.front(), overload());
+  }
+  ++guests_of(party_);
+  Guest& guest = guests_.emplace_back(*this, stream, choice);
+  guest.plain_refusal = plain_refusal;
+  guest.done = std::move(done);
+  guest.self = std::prev(guests_.end());
+  if (uv_is_active(reinterpret_cast<uv_handle_t*>(timer_)) != 0) return;
+  uv_timer_start(
+      timer_, [](uv_timer_t* timer) { static_cast<Handshakes*>(timer->data)->tick(); }, kTickMs,
+      kTickMs);
+}
+
+void Handshakes::close() {
+  is_closed_ = true;
+  while (!guests_.empty()) remove(guests_.front());
+  if (timer_ == nullptr) return;
+  close_handle(timer_);
+  close_handle(idle_);
+}
+
+void Handshakes::on_event(Guest& guest) {
+  if (guest.shaker.is_lost()) {
+    // A load balancer that only tests the port is no failure.
+    if (guest.shaker.has_heard()) guest.shaker.step();
+    return remove(guest);
+  }
+  if (guest.shaker.can_step()) {
+    Line* const line = guest.shaker.handshake().has_begun() ? &ready_ : &new_;
+    if (guest.line != line) move(guest, line);
+    wake();
+  }
+  count_input(guest);
+  while (input_ > kMostInput) fail(guests_.front(), overload());
+}
+
+void Handshakes::count_input(Guest& guest) {
+  const size_t size = guest.shaker.handshake().input().capacity();
+  input_ += size - std::exchange(guest.input, size);
+}
+
+void Handshakes::move(Guest& guest, Line* line) {
+  if (guest.line != nullptr) guest.line->erase(guest.place);
+  guest.line = line;
+  if (line == nullptr) return;
+  guest.place = line->insert(line->end(), &guest);
+  guest.in_line_since = handshakes_now();
+}
+
+void Handshakes::fail(Guest& guest, const tls::Failure& failure) {
+  guest.shaker.give_up(failure);
+  remove(guest);
+}
+
+void Handshakes::remove(Guest& guest) {
+  move(guest, nullptr);
+  input_ -= guest.input;
+  --guests_of(party_);
+  guests_.erase(guest.self);
+}
+
+void Handshakes::tick() {
+  const base::Instant now = handshakes_now();
+  while (!guests_.empty() && now - guests_.front().accepted >= limits_.timeout) {
+    fail(guests_.front(), {tls::Reason::kTimeout, "the handshake did not end in time"});
+  }
+  if (guests_.empty()) uv_timer_stop(timer_);
+  if (!new_.empty()) wake();
+}
+
+void Handshakes::wake() {
+  uv_idle_start(idle_, [](uv_idle_t* idle) { static_cast<Handshakes*>(idle->data)->work(); });
+}
+
+/// Runs once in each turn of the loop, which does not sleep meanwhile.
+void Handshakes::work() {
+  base::Instant now = handshakes_now();
+  const base::Duration others_took =
+      worked_until_ == base::Instant{} ? base::Duration{} : now - worked_until_;
+  const base::Instant until = now + std::min(others_took, kLongestWork);
+  do {
+    Guest* const guest = next_to_step(now);
+    if (guest == nullptr) break;
+    step(*guest);
+    now = handshakes_now();
+  } while (now < until);
+  if (is_closed_) return;
+  const bool has_work = next_to_step(now) != nullptr;
+  worked_until_ = has_work ? now : base::Instant{};
+  if (!has_work) uv_idle_stop(idle_);
+}
+
+Handshakes::Guest* Handshakes::next_to_step(base::Instant now) {
+  if (!ready_.empty()) return ready_.front();
+  if (new_.empty()) return nullptr;
+  if (waiting_.size() >= kMostBegun) {
+    Guest& slowest = *waiting_.front();
+    if (now - slowest.in_line_since < kGrace || now - new_.back()->in_line_since > kNewcomer) {
+      return nullptr;
+    }
+    fail(slowest, overload());
+  }
+  return new_.back();
+}
+
+void Handshakes::step(Guest& guest) {
+  const Handshaker::Outcome outcome = guest.shaker.step(guest.plain_refusal);
+  if (outcome == Handshaker::Outcome::kFailed) return remove(guest);
+  if (outcome == Handshaker::Outcome::kGoesOn) {
+    count_input(guest);
+    return move(guest, guest.shaker.can_step() ? &ready_ : &waiting_);
+  }
+  const Handshaker::Secured secured = guest.shaker.finish();
+  const Done done = std::move(guest.done);
+  remove(guest);
+  done(secured.stream, secured.peer);
+  secured.stream.deliver(secured.early);
+}
+
+}  // namespace quorate::io

@@ -1,0 +1,84 @@
+// Handshakes: the accepted connections of one loop that have not finished their TLS handshake.
+// Their senders are strangers, so they get little:
+//
+//   time     each has a deadline
+//   number   above the limit, the oldest connection is closed; so silent ones keep nobody out
+//   memory   OpenSSL's state is made only for a whole first record, and for few connections at once
+//   CPU      a step of a handshake costs as much as 100 requests. A turn of the loop makes one
+//   step,
+//            and more steps only for as long as the rest of the turn took
+//
+// Handshakes that have begun go first. Then the newest goes first: its client is still waiting.
+#pragma once
+
+#include <uv.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <string_view>
+
+#include "backends/io/stream.h"
+#include "backends/tls/choice.h"
+#include "backends/tls/failure.h"
+#include "backends/tls/peer.h"
+#include "consensus/base/time.h"
+
+namespace quorate::io {
+
+struct HandshakeLimits {
+  uint32_t most = 0;  ///< connections of one tls::Party, in all loops of the process
+  base::Duration timeout{};
+};
+
+class Handshakes {
+ public:
+  /// Receives the stream, which is secured and reports to its former listener again. The function
+  /// must start the stream's reading, or close the stream.
+  using Done = std::function<void(Stream&, const tls::Peer&)>;
+
+  Handshakes(uv_loop_t* loop, tls::Party party, HandshakeLimits limits);
+  Handshakes(const Handshakes&) = delete;
+  Handshakes& operator=(const Handshakes&) = delete;
+  ~Handshakes();
+
+  void set_limits(HandshakeLimits limits);
+  /// Takes an accepted stream. After a failure the stream is closed, the failure is counted
+  /// (tls::Tally), and `done` is not called. A client that speaks no TLS is sent `plain_refusal`,
+  /// a string literal.
+  void accept(Stream& stream, const tls::Choice& choice, std::string_view plain_refusal, Done done);
+  uint32_t count() const { return static_cast<uint32_t>(guests_.size()); }
+  /// Closes all connections and handles, for good. The loop must run until they are closed.
+  void close();
+
+ private:
+  struct Guest;
+  using Line = std::list<Guest*>;
+
+  void on_event(Guest& guest);
+  void count_input(Guest& guest);
+  void move(Guest& guest, Line* line);
+  Guest* next_to_step(base::Instant now);
+  void step(Guest& guest);
+  void fail(Guest& guest, const tls::Failure& failure);
+  void remove(Guest& guest);
+  void tick();
+  void wake();
+  void work();
+
+  uv_loop_t* const loop_;
+  const tls::Party party_;
+  HandshakeLimits limits_;
+  uv_timer_t* timer_ = nullptr;  // both handles are made for the first connection
+  uv_idle_t* idle_ = nullptr;
+  std::list<Guest> guests_;       // the oldest first
+  Line new_;                      // these have a whole first record, and no state of OpenSSL
+  Line waiting_;                  // these have begun, and wait for the other end
+  Line ready_;                    // these have begun, and have a whole record
+  size_t input_ = 0;              // the bytes that the guests hold
+  base::Instant worked_until_{};  // zero unless the last turn has left work
+  bool is_closed_ = false;
+};
+
+}  // namespace quorate::io

@@ -1,0 +1,104 @@
+// Records: the record layer of one TLS connection after its handshake. Bytes go in and come out;
+// there is no socket and no clock.
+//
+// OpenSSL makes the handshake and computes the ciphers, but the records are framed here, as in
+// kernel TLS. So a request needs no allocation and no copy, an idle connection holds only its keys,
+// and a connection can move to another process. There is no code for renegotiation, compression or
+// CBC.
+//
+// Invariants: no byte is returned before the tag of its record was checked. After an end, nothing
+// is opened.
+//
+// Sources: RFC 8446 (4.6, 5, 6), RFC 5246 (6.2).
+#pragma once
+
+#include <sys/uio.h>
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "backends/tls/failure.h"
+#include "backends/tls/record_format.h"
+#include "backends/tls/traffic_key.h"
+
+namespace quorate::tls {
+
+/// The result of a handshake.
+struct Keys {
+  KeyState reading{};
+  KeyState writing{};
+  Suite suite{};
+  uint16_t most_plain_bytes = kMostPlainBytes;  ///< a client may ask for less, down to 512
+  bool is_server = false;
+};
+
+class Records {
+ public:
+  static constexpr size_t kBatchBytes = 4 * kMostPlainBytes;  ///< the most for one seal()
+  static constexpr size_t kSealedBytes = kBatchBytes + 4096;  ///< the most from one seal()
+  static constexpr size_t kGoodbyeBytes = 32;
+  /// TLS 1.3 changes its key after this many records. The limit for AES-GCM is 2^24.5.
+  static constexpr uint64_t kRecordsPerKey = uint64_t{1} << 24;
+
+  explicit Records(const Keys& keys);
+
+  /// Returns the whole state, with the keys. After that, this object must not seal again.
+  std::string save() const;
+  /// Returns nullptr unless `saved` is from save().
+  static std::unique_ptr<Records> restore(std::string_view saved);
+
+  struct Sealed {
+    size_t taken = 0;  ///< plain bytes
+    size_t size = 0;   ///< bytes in `out`
+  };
+  /// Seals the bytes of `pieces` behind the first `skip`. `out` has room for kSealedBytes.
+  Sealed seal(std::span<const iovec> pieces, size_t skip, char* out);
+  /// Writes the last record, an alert, and returns its size. The alert names a failure of open().
+  /// `out` has room for kGoodbyeBytes.
+  size_t seal_goodbye(char* out);
+
+  /// Opens all whole records, keeps the rest, and returns the number of plain bytes. `out` has room
+  /// for `input` and kMostRecordBytes, and does not overlap `input`.
+  size_t open(std::string_view input, char* out);
+  /// Returns true after the other end's close_notify, and after a failure.
+  bool has_ended() const { return has_ended_; }
+  const Failure* failure() const { return failure_.get(); }
+
+ private:
+  /// What has arrived beside the data.
+  struct Progress {
+    uint32_t ticket_left = 0;          // the bytes of a NewSessionTicket that are still to come
+    std::array<uint8_t, 5> message{};  // a handshake message's header, and a KeyUpdate's one byte
+    uint8_t message_size = 0;
+    uint8_t without_data = 0;  // records in a row
+    bool owes_update = false;
+  };
+  class Source;
+
+  uint8_t* seal_record(RecordType type, Source& source, size_t size, uint8_t* out);
+  uint8_t* seal_message(RecordType type, std::span<const uint8_t> message, uint8_t* out);
+  size_t open_record(std::string_view record, uint8_t* out);
+  void take_other(RecordType type, std::span<const uint8_t> content);
+  void take_alert(std::span<const uint8_t> content);
+  void take_messages(std::span<const uint8_t> content);
+  size_t fail(uint8_t alert, Reason reason, const char* why);
+
+  TrafficKey reading_;
+  TrafficKey writing_;
+  std::string partial_;  // the beginning of a record
+  std::unique_ptr<Failure> failure_;
+  Progress progress_;
+  const Suite suite_;
+  const uint16_t most_plain_bytes_;
+  const bool is_server_;
+  bool has_ended_ = false;
+  uint8_t goodbye_ = 0;  // the alert's description
+  uint8_t updates_ = 0;  // in this open()
+};
+
+}  // namespace quorate::tls

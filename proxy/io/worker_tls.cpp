@@ -1,0 +1,26 @@
+// The worker's part in TLS: a client gets its session only after the handshake.
+#include <string>
+#include <string_view>
+
+#include "proxy/control/where/where.h"
+#include "proxy/io/worker.h"
+
+namespace quorate::io {
+
+void Worker::shake_hands(Stream& stream, const ListenHandle& listener) {
+  const relay::PoolPlan& plan = *core_.pools[listener.pool].plan;
+  const std::string_view refusal = plan.protocol == cluster::Protocol::kRedis
+                                       ? "-ERR this port speaks only TLS\r\n"
+                                       : "SERVER_ERROR this port speaks only TLS\r\n";
+  const auto done = [this, name = plan.name, address = *listener.address](Stream& secured,
+                                                                          const tls::Peer&) {
+    // A reload may have removed the pool during the handshake.
+    const relay::PoolPlan* pool = control::pool_named(core_.pools.plan(), name);
+    if (pool == nullptr || pool->presence != relay::Presence::kServed) return secured.close();
+    admit(secured, pool->id, listeners_.keep_address(address));
+  };
+  handshakes_.set_limits(listener.handshakes);
+  handshakes_.accept(stream, listener.tls, refusal, done);
+}
+
+}  // namespace quorate::io
