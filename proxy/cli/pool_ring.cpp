@@ -14,7 +14,7 @@ namespace quorate::cli {
 namespace {
 
 std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std::ostream& err) {
-  const auto loaded = config::load_file(file, config::process_environment());
+  const auto loaded = config::load_file(file, config::environment_without_certificates());
   if (!loaded.ok()) {
     err << config::render(loaded.error(), config::Colour::kNever);
     exit_code = kExitConfiguration;

@@ -29,7 +29,8 @@ void print_report(const member::RecoveryReport& report, std::ostream& out) {
 }  // namespace
 
 int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& err) {
-  const auto loaded = config::load_file(options.config_file, config::process_environment());
+  const auto loaded =
+      config::load_file(options.config_file, config::environment_without_certificates());
   if (!loaded.ok()) {
     err << config::render(loaded.error(), config::Colour::kNever);
     return kExitConfiguration;

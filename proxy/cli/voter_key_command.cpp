@@ -9,7 +9,7 @@
 namespace quorate::cli {
 
 int run_voter_key(const std::string& config_file, std::ostream& out, std::ostream& err) {
-  const auto loaded = config::load_file(config_file, config::process_environment());
+  const auto loaded = config::load_file(config_file, config::environment_without_certificates());
   if (!loaded.ok()) {
     err << config::render(loaded.error(), config::Colour::kNever);
     return kExitConfiguration;

@@ -85,7 +85,9 @@ Parsed parse_unix(std::string_view text, std::string_view path) {
 // Returns advice for a common mistake in an address, or an empty string.
 std::string hint(std::string_view text) {
   if (const size_t scheme = text.find("://"); scheme != std::string_view::npos) {
-    return quote(text) + " is a URL; write only host:port";
+    const bool means_tls = text.starts_with("rediss:");
+    return quote(text) + " is a URL; write only host:port" +
+           (means_tls ? ", and name a [tls.NAME] in \"tls\" or \"backend_tls\"" : "");
   }
   if (text.starts_with('/')) return "write \"unix:" + std::string(text) + "\" for a unix socket";
   if (std::all_of(text.begin(), text.end(), is_digit)) {

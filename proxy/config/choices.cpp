@@ -120,4 +120,43 @@ std::span<const Choice<Consistency>> choices<Consistency>() {
   return kChoices;
 }
 
+template <>
+std::span<const Choice<tls::Clients>> choices<tls::Clients>() {
+  static constexpr std::array<Choice<tls::Clients>, 3> kChoices{{
+      {"none", tls::Clients::kNone},
+      {"optional", tls::Clients::kOptional},
+      {"required", tls::Clients::kRequired},
+  }};
+  return kChoices;
+}
+
+template <>
+std::span<const Choice<tls::UserFrom>> choices<tls::UserFrom>() {
+  static constexpr std::array<Choice<tls::UserFrom>, 3> kChoices{{
+      {"none", tls::UserFrom::kNone},
+      {"cn", tls::UserFrom::kCommonName},
+      {"san", tls::UserFrom::kAlternativeName},
+  }};
+  return kChoices;
+}
+
+template <>
+std::span<const Choice<tls::Version>> choices<tls::Version>() {
+  static constexpr std::array<Choice<tls::Version>, 2> kChoices{{
+      {"1.2", tls::Version::k12},
+      {"1.3", tls::Version::k13},
+  }};
+  return kChoices;
+}
+
+template <>
+std::span<const Choice<tls::Verify>> choices<tls::Verify>() {
+  static constexpr std::array<Choice<tls::Verify>, 3> kChoices{{
+      {"full", tls::Verify::kFull},
+      {"ca", tls::Verify::kCa},
+      {"none", tls::Verify::kNone},
+  }};
+  return kChoices;
+}
+
 }  // namespace quorate::config

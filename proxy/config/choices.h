@@ -41,6 +41,14 @@ template <>
 std::span<const Choice<Reads>> choices<Reads>();
 template <>
 std::span<const Choice<Resolve>> choices<Resolve>();
+template <>
+std::span<const Choice<tls::Clients>> choices<tls::Clients>();
+template <>
+std::span<const Choice<tls::UserFrom>> choices<tls::UserFrom>();
+template <>
+std::span<const Choice<tls::Version>> choices<tls::Version>();
+template <>
+std::span<const Choice<tls::Verify>> choices<tls::Verify>();
 
 template <class Enumeration>
 std::string_view choice_text(Enumeration value) {

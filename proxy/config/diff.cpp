@@ -4,6 +4,8 @@
 #include <type_traits>
 #include <variant>
 
+#include "backends/tls/profile.h"
+#include "proxy/config/expiry.h"
 #include "proxy/config/text_of.h"
 
 namespace quorate::config {
@@ -41,12 +43,34 @@ std::string description(const BackendSettings& backend, Distribution distributio
   if (backend.spare) detail("spare", text_of(backend.spare));
   if (backend.db != defaults.db) detail("db", text_of(backend.db));
   if (!backend.user.empty()) detail("user", backend.user);
+  if (!backend.tls.empty()) detail("tls", backend.tls);
   return details.empty() ? text : text + " (" + details + ")";
 }
 
 std::string description(const RuleSettings& rule) {
   if (!rule.secrets.names.empty()) return std::string(kSecret);
   return to_string(cluster::PrefixRule{rule.prefix, rule.consistency, rule.pool});
+}
+
+std::string description(const Address& listener) {
+  return listener.text() + (listener.tls ? " (tls " + listener.tls.name + ")" : "");
+}
+
+/// A single address has its profile from another key, which gets its own line.
+template <class T>
+bool is_unchanged(const T& before, const T& after) {
+  if constexpr (std::is_same_v<T, Address> || std::is_same_v<T, std::optional<Address>>) {
+    return text_of(before) == text_of(after);
+  } else {
+    return before == after;
+  }
+}
+
+/// Returns ", valid until …" for the own certificate, if the profile has one.
+std::string validity(const TlsSettings& settings) {
+  const auto& profile = settings.loaded.profile;
+  if (profile == nullptr || profile->chain().empty()) return {};
+  return ", valid until " + date_text(profile->chain().front().not_after);
 }
 
 class Comparison {
@@ -72,6 +96,7 @@ class Comparison {
                       std::vector<BackendSettings> PoolSettings::*member, const Line& line);
   void compare_member(const PoolSettings& before, const PoolSettings& after,
                       std::vector<RuleSettings> PoolSettings::*member, const Line& line);
+  void compare_profiles(const Settings& before, const Settings& after);
   void compare_pools(const Settings& before, const Settings& after);
 
   void add(const std::string& path, std::string what, Reload reload, bool moves_keys = false) {
@@ -99,7 +124,7 @@ void Comparison::compare(const Owner& before, const Owner& after, const std::str
 template <class Owner, class Member>
 void Comparison::compare_member(const Owner& before, const Owner& after, Member member,
                                 const Line& line) {
-  if (field_of(before, member) == field_of(after, member)) return;
+  if (is_unchanged(field_of(before, member), field_of(after, member))) return;
   std::string what = text_of(field_of(before, member)) + " -> " + text_of(field_of(after, member));
   if (line.secret) {
     what = "changed (secret)";
@@ -120,17 +145,17 @@ void Comparison::compare_member(const Owner& before_owner, const Owner& after_ow
   if (before == after) return;
   if (line.secret) return add(line.path, "changed (secret)", reload);
   if (before.size() == 1 && after.size() == 1) {
-    return add(line.path, before[0].text() + " -> " + after[0].text(), reload);
+    return add(line.path, description(before[0]) + " -> " + description(after[0]), reload);
   }
   const size_t changes = changes_.size();
   const auto missing = [](const std::vector<Address>& list, const Address& address) {
     return std::find(list.begin(), list.end(), address) == list.end();
   };
   for (const Address& address : before) {
-    if (missing(after, address)) add(line.path, "- " + address.text(), reload);
+    if (missing(after, address)) add(line.path, "- " + description(address), reload);
   }
   for (const Address& address : after) {
-    if (missing(before, address)) add(line.path, "+ " + address.text(), reload);
+    if (missing(before, address)) add(line.path, "+ " + description(address), reload);
   }
   if (changes_.size() == changes) add(line.path, "order changed", Reload::kLive);
 }
@@ -183,12 +208,39 @@ void Comparison::compare_member(const PoolSettings& before, const PoolSettings& 
   if (changes_.size() == changes) add(line.path, "order changed", Reload::kLive);
 }
 
+void Comparison::compare_profiles(const Settings& before, const Settings& after) {
+  std::vector<std::string> kept_before;
+  std::vector<std::string> kept_after;
+  for (const TlsSettings& old : before.tls) {
+    if (find_named(after.tls, old.name) == nullptr) {
+      add("tls." + old.name, "- profile", Reload::kLive);
+    } else {
+      kept_before.push_back(old.name);
+    }
+  }
+  for (const TlsSettings& fresh : after.tls) {
+    const std::string path = "tls." + fresh.name;
+    const TlsSettings* old = find_named(before.tls, fresh.name);
+    if (old == nullptr) {
+      add(path, "+ profile" + validity(fresh), Reload::kLive);
+      continue;
+    }
+    kept_after.push_back(fresh.name);
+    compare(*old, fresh, path + ".");
+    if (old->loaded.profile != nullptr && fresh.loaded.profile != nullptr &&
+        old->loaded.profile->fingerprint() != fresh.loaded.profile->fingerprint()) {
+      add(path, "new certificates" + validity(fresh), Reload::kLive);
+    }
+  }
+  if (kept_before != kept_after) add("tls", "order changed", Reload::kLive);
+}
+
 void Comparison::compare_pools(const Settings& before, const Settings& after) {
   const auto summary = [](const PoolSettings& pool) {
     std::string listen = pool.secrets.contains("listen") ? std::string(kSecret) : "";
     if (listen.empty()) {
       for (const Address& address : pool.listen) {
-        listen += (listen.empty() ? "" : ", ") + address.text();
+        listen += (listen.empty() ? "" : ", ") + description(address);
       }
     }
     const size_t count = pool.backends.size();
@@ -220,6 +272,12 @@ std::vector<Change> Comparison::run(const Settings& before, const Settings& afte
   compare(before.log, after.log, "log.");
   compare(before.admin, after.admin, "admin.");
   compare(before.cluster, after.cluster, "cluster.");
+  if (before.cluster.tls && after.cluster.tls && before.cluster.member == after.cluster.member) {
+    // Only turning TLS on or off needs a new process: see live_settings().
+    const auto change = std::ranges::find(changes_, "cluster.tls", &Change::path);
+    if (change != changes_.end()) *change = {change->path, change->what};
+  }
+  compare_profiles(before, after);
   compare_pools(before, after);
   return std::move(changes_);
 }

@@ -5,7 +5,7 @@
 //
 // Each change records when it takes effect. Backends and pools are matched by name. A value that is
 // secret in either version is reported as changed, but never shown. diff(a, b) is empty exactly
-// when a == b.
+// when a == b and the certificates in their files are the same.
 #pragma once
 
 #include <string>

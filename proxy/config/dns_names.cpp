@@ -10,13 +10,13 @@ namespace {
 
 constexpr char kBeforeIp = '@';
 
+}  // namespace
+
 bool has_dns_name(const Address& address) {
   in_addr ignored{};
   return !address.is_unix() && address.host.find(':') == std::string::npos &&
          ::inet_pton(AF_INET, address.host.c_str(), &ignored) != 1;
 }
-
-}  // namespace
 
 bool is_expanded(const PoolSettings& pool, const BackendSettings& entry) {
   return pool.resolve == Resolve::kAll && has_dns_name(entry.address);

@@ -11,6 +11,9 @@
 
 namespace quorate::config {
 
+/// Returns false for an IP address and for a unix socket.
+bool has_dns_name(const Address& address);
+
 /// Returns true if `entry` stands for all addresses of its host.
 bool is_expanded(const PoolSettings& pool, const BackendSettings& entry);
 

@@ -68,6 +68,14 @@ bool is_reference(const std::vector<Glyph>& glyphs, size_t begin, size_t end) {
          text.find('}') == text.size() - 1 && glyphs[end - 1].text == glyphs[begin].text;
 }
 
+// Returns true if the value that follows `at` is the content of a PEM file, and so may be a key.
+bool is_pem(const std::vector<Glyph>& glyphs, size_t at) {
+  constexpr size_t kLookAhead = 32;
+  std::string text;
+  for (size_t i = at; i < std::min(at + kLookAhead, glyphs.size()); ++i) text += glyphs[i].text;
+  return text.find("-----BEGIN") != std::string::npos;
+}
+
 // Replaces the value of every password on the line by a mask of fixed width.
 std::vector<Glyph> masked(const std::vector<Glyph>& glyphs) {
   std::vector<Glyph> shown;
@@ -80,7 +88,7 @@ std::vector<Glyph> masked(const std::vector<Glyph>& glyphs) {
       if (key_ended) key.clear();
       key_ended = false;
       key += text;
-    } else if (text == "=" && looks_like_password(key)) {
+    } else if (text == "=" && (looks_like_password(key) || is_pem(glyphs, i))) {
       const size_t begin = skip_blanks(glyphs, i);
       while (i < begin) shown.push_back(glyphs[i++]);
       if (begin == glyphs.size()) break;

@@ -6,6 +6,7 @@
 #include "proxy/config/meaning.h"
 #include "proxy/config/places.h"
 #include "proxy/config/reader.h"
+#include "proxy/config/tls_profiles.h"
 
 namespace quorate::config {
 
@@ -18,6 +19,8 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
   if (!document) return base::Failure{findings.take()};
   Places places;
   Settings settings = read_settings(document.value().table, environment, findings, places);
+  make_profiles(settings, file_name, environment, places, findings);
+  assign_profiles(settings);
   check_meaning(settings, places, findings);
   if (findings.has_errors()) return base::Failure{findings.take()};
   return Loaded{std::move(settings), findings.take()};

@@ -24,7 +24,7 @@ struct Loaded {
 /// The error holds at least one Severity::kError, and the warnings too, in the order of the file.
 using LoadResult = base::Result<Loaded, std::vector<Diagnostic>>;
 
-/// `file_name` only names the text in messages.
+/// `file_name` names the text in messages. The paths of certificates start from its folder.
 LoadResult load(std::string_view text, std::string_view file_name, const Environment& environment);
 
 /// Loads a file. An unreadable file yields one diagnostic without a line.

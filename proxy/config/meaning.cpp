@@ -12,6 +12,8 @@
 #include "proxy/config/pool_checks.h"
 #include "proxy/config/replication_checks.h"
 #include "proxy/config/rule_checks.h"
+#include "proxy/config/tls_checks.h"
+#include "proxy/config/tls_profiles.h"
 #include "proxy/config/units.h"
 #include "proxy/config/zone_checks.h"
 
@@ -106,6 +108,8 @@ void check_shared_servers(const Settings& settings, const Places& places, Findin
 void check_admin(const Settings& settings, const Places& places, Findings& findings) {
   const auto& listen = settings.admin.listen;
   if (!listen || !places.is_sound("admin.listen") || is_loopback(*listen)) return;
+  const TlsSettings* profile = find_profile(settings, settings.admin.tls.name);
+  if (profile != nullptr && profile->clients == tls::Clients::kRequired) return;
   findings.warning(
       places.of("admin.listen", "admin"),
       "the admin address has no password: anyone who can connect to it sees the pools");
@@ -137,6 +141,7 @@ void check_meaning(const Settings& settings, const Places& places, Findings& fin
   check_shared_servers(settings, places, findings);
   check_admin(settings, places, findings);
   check_memory(settings, places, findings);
+  check_tls(settings, places, findings);
   check_cluster(settings.cluster, TableFindings("cluster", places, findings));
 }
 

@@ -18,11 +18,16 @@ std::string shown(const T& value, const KeyTraits& traits, bool secret) {
   return secret ? std::string(kRedacted) : toml_of(value);
 }
 
+std::string list_entry(const Address& address) {
+  if (!address.tls) return toml_of(address);
+  return "{ address = " + toml_of(address) + ", tls = " + toml_of(address.tls) + " }";
+}
+
 std::string shown(const std::vector<Address>& list, const KeyTraits&, bool secret) {
   if (secret) return std::string(kRedacted);
-  if (list.size() == 1) return toml_of(list[0]);
+  if (list.size() == 1) return list_entry(list[0]);
   std::string text = "[";
-  for (const Address& address : list) text += (text.size() > 1 ? ", " : "") + toml_of(address);
+  for (const Address& address : list) text += (text.size() > 1 ? ", " : "") + list_entry(address);
   return text + "]";
 }
 
@@ -120,6 +125,9 @@ std::string to_toml(const Settings& settings) {
   text += "\n[log]\n" + keys_as_toml(settings.log);
   text += "\n[admin]\n" + keys_as_toml(settings.admin);
   text += "\n[cluster]\n" + keys_as_toml(settings.cluster);
+  for (const TlsSettings& profile : settings.tls) {
+    text += "\n[tls." + profile.name + "]\n" + keys_as_toml(profile);
+  }
   for (const PoolSettings& pool : settings.pools) {
     text += "\n[pool." + pool.name + "]\n" + keys_as_toml(pool);
   }

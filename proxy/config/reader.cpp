@@ -1,56 +1,59 @@
 #include "proxy/config/reader.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <span>
 #include <type_traits>
 #include <utility>
 
 #include "consensus/base/text.h"
-#include "proxy/config/address.h"
 #include "proxy/config/choices.h"
 #include "proxy/config/nearest.h"
 #include "proxy/config/schema.h"
 #include "proxy/config/text_of.h"
-#include "proxy/config/units.h"
+#include "proxy/config/value_reader.h"
 
 namespace quorate::config {
 namespace {
 
-/// The key whose value is being read.
-struct Slot {
-  std::string_view key;
-  const KeyTraits& traits;
-  std::string path;          // in Places
-  std::string default_text;  // an example of the right form
-};
-
-/// A string of the file with its substitutions made.
-struct Text {
-  std::string value;
-  std::string written;  // the text before substitution; safe to show
-  bool secret = false;
-
-  /// Returns `detail`, which may quote the value. For a secret, names only the expected type.
-  std::string explain(const std::string& detail, std::string_view wanted) const {
-    return secret ? toml_string(written) + " does not contain " + std::string(wanted) : detail;
-  }
-};
-
 template <class Owner>
 constexpr bool kIsTop = std::is_same_v<Owner, Settings>;
 
-constexpr std::array<std::string_view, 4> kTables{"log", "admin", "cluster", "pool"};
+constexpr std::array<std::string_view, 5> kTables{"log", "admin", "cluster", "tls", "pool"};
 
-bool is_pool_name(std::string_view name) {
+bool is_table_name(std::string_view name) {
   return !name.empty() && name.size() <= kLongestPoolName &&
          std::ranges::all_of(name, base::is_name_character);
 }
 
-class SettingsReader {
+/// Returns the end of the message about an unknown key, or an empty string. `known` has the keys of
+/// its table.
+std::string hint_for(const Entry& entry, std::span<const std::string_view> known, bool is_top) {
+  const auto is_known = [&](std::string_view key) { return std::ranges::count(known, key) != 0; };
+  const std::string same(foreign_key(entry.key));
+  if (is_known(same)) return "; quorate calls it \"" + same + "\"";
+  if ((entry.key == "tls" || same == "tls") && is_known("backend_tls")) {
+    return "; write backend_tls = \"NAME\" for the servers, and listen = { address = \"…\", tls = "
+           "\"NAME\" } for the clients";
+  }
+  if (home_of_key(same) == kHomeOfTlsKeys) {
+    return "; quorate calls it \"" + same + "\", in " + std::string(kHomeOfTlsKeys);
+  }
+  const std::string home = home_of_key(entry.key);
+  if (entry.value.table() == nullptr && !home.empty()) return "; it belongs to " + home;
+  const std::string near(nearest(entry.key, known));
+  if (is_top && std::ranges::count(kTables, near) != 0) {
+    return "; did you mean [" + near + (near == "pool" || near == "tls" ? ".NAME]?" : "]?");
+  }
+  return near.empty() ? "" : "; did you mean \"" + near + "\"?";
+}
+
+class SettingsReader : public ValueReader {
  public:
-  SettingsReader(const Environment& environment, Findings& findings, Places& places)
-      : environment_(environment), findings_(findings), places_(places) {}
+  using ValueReader::ValueReader;
 
   Settings read_document(const Table& document);
 
@@ -68,7 +71,9 @@ class SettingsReader {
   template <class Owner>
   void read_table(const Entry& entry, Owner& owner);
 
-  void read_pools(const Entry& entry, Settings& settings);
+  template <class Owner>
+  std::vector<const Entry*> named_tables(const Entry& entry, const std::string& noun);
+  TlsSettings read_profile(const Entry& entry);
   PoolSettings read_pool(const Entry& entry);
   void fill_dependent_defaults(PoolSettings& pool, const std::string& path);
   void join_listed_shards(PoolSettings& pool, const std::string& path);
@@ -76,40 +81,15 @@ class SettingsReader {
   template <class Owner>
   void refuse_keys_of_other_protocol(Protocol protocol, const std::string& path);
 
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, bool& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, uint32_t& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, uint64_t& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Duration& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, FileMode& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, std::string& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
-            std::vector<std::string>& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Address& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
-            std::optional<Address>& target);
+  using ValueReader::read;
   void read(const Value& value, const Slot& slot, SecretKeys& secrets,
             std::vector<Address>& target);
   void read(const Value& value, const Slot& slot, SecretKeys& secrets,
             std::vector<BackendSettings>& target);
   void read(const Value& value, const Slot& slot, SecretKeys& secrets,
-            std::vector<Founder>& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
             std::vector<RuleSettings>& target);
-  template <class Enumeration>
-  requires std::is_enum_v<Enumeration>
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Enumeration& target);
-
-  std::optional<Text> read_text(const Value& value, const Slot& slot, SecretKeys& secrets,
-                                std::string_view wanted);
-  std::optional<Address> read_address(const Value& value, const Slot& slot, SecretKeys& secrets);
+  std::optional<Address> read_listener(const Value& value, const Slot& slot, SecretKeys& secrets);
   BackendSettings read_backend(const Value& value, const Slot& slot);
-
-  void fail(const Value& value, const Slot& slot, const std::string& message);
-  void refuse_type(const Value& value, const Slot& slot, std::string_view wanted);
-  /// Returns false and reports an error if `number` is out of range. `shown` is the number as
-  /// written; `text_of_number` formats the bounds.
-  bool in_range(const Value& value, const Slot& slot, uint64_t number, const std::string& shown,
-                std::string (*text_of_number)(uint64_t));
 
   /// A list inside `backends`, as a range of PoolSettings::backends.
   struct ShardList {
@@ -117,17 +97,8 @@ class SettingsReader {
     size_t count = 0;
   };
 
-  const Environment& environment_;
-  Findings& findings_;
-  Places& places_;
   std::vector<ShardList> shard_lists_;  // of the pool that is being read
 };
-
-std::string number_text(uint64_t number) { return std::to_string(number); }
-std::string nanoseconds_text(uint64_t count) {
-  return duration_text(Duration(static_cast<int64_t>(count)));
-}
-std::string mode_text(uint64_t bits) { return octal_text({static_cast<uint32_t>(bits)}); }
 
 // ---- tables and keys
 
@@ -182,19 +153,7 @@ void SettingsReader::report_unknown(const Entry& entry, const std::string& path,
   } else {
     message = "unknown key " + toml_string(entry.key) + (where.empty() ? "" : " in " + where);
   }
-  const std::string_view same = foreign_key(entry.key);
-  const std::string home = home_of_key(entry.key);
-  const std::string_view near = nearest(entry.key, known);
-  if (std::find(known.begin(), known.end(), same) != known.end()) {
-    message += "; quorate calls it \"" + std::string(same) + "\"";
-  } else if (!table && !home.empty()) {
-    message += "; it belongs to " + home;
-  } else if (std::find(kTables.begin(), kTables.end(), near) != kTables.end() && kIsTop<Owner>) {
-    message += "; did you mean [" + std::string(near) + (near == "pool" ? ".NAME]?" : "]?");
-  } else if (!near.empty()) {
-    message += "; did you mean \"" + std::string(near) + "\"?";
-  }
-  findings_.error(entry.key_place, message);
+  findings_.error(entry.key_place, message + hint_for(entry, known, kIsTop<Owner>));
 }
 
 template <class Owner>
@@ -225,7 +184,14 @@ Settings SettingsReader::read_document(const Table& document) {
     if (entry.key == "log") read_table(entry, settings.log);
     if (entry.key == "admin") read_table(entry, settings.admin);
     if (entry.key == "cluster") read_table(entry, settings.cluster);
-    if (entry.key == "pool") read_pools(entry, settings);
+    if (entry.key == "tls") {
+      for (const Entry* one : named_tables<TlsSettings>(entry, "profile"))
+        settings.tls.push_back(read_profile(*one));
+    }
+    if (entry.key == "pool") {
+      for (const Entry* one : named_tables<PoolSettings>(entry, "pool"))
+        settings.pools.push_back(read_pool(*one));
+    }
   }
   if (settings.pools.empty() && !findings_.has_errors()) {
     findings_.error({}, "there is no pool: nothing to serve; add a [pool.NAME]");
@@ -233,23 +199,46 @@ Settings SettingsReader::read_document(const Table& document) {
   return settings;
 }
 
-void SettingsReader::read_pools(const Entry& entry, Settings& settings) {
-  const Table* pools = entry.value.table();
-  if (pools == nullptr) {
-    findings_.error(entry.key_place, "a pool needs a name: write [pool.NAME]");
-    return;
+/// Returns the tables [pool.NAME] or [tls.NAME], and reports everything else below `entry`.
+template <class Owner>
+std::vector<const Entry*> SettingsReader::named_tables(const Entry& entry,
+                                                       const std::string& noun) {
+  const std::string header = "[" + entry.key + ".NAME]";
+  if (entry.value.table() == nullptr) {
+    findings_.error(entry.key_place, "a " + noun + " needs a name: write " + header);
+    return {};
   }
-  for (const Entry& pool : pools->entries) {
-    if (pool.value.table() != nullptr) {
-      settings.pools.push_back(read_pool(pool));
+  std::vector<const Entry*> tables;
+  const auto names = names_of_keys<Owner>();
+  for (const Entry& one : entry.value.table()->entries) {
+    if (one.value.table() == nullptr) {
+      findings_.error(
+          one.key_place,
+          std::ranges::count(names, one.key) != 0
+              ? fmt::format("{} must be inside a {}: write {}", toml_string(one.key), noun, header)
+              : fmt::format("a {} is a table: write [{}.{}]", noun, entry.key, one.key));
       continue;
     }
-    const auto names = names_of_keys<PoolSettings>();
-    const bool key = std::find(names.begin(), names.end(), pool.key) != names.end();
-    findings_.error(pool.key_place,
-                    key ? toml_string(pool.key) + " must be inside a pool: write [pool.NAME]"
-                        : "a pool is a table: write [pool." + pool.key + "]");
+    if (!is_table_name(one.key)) {
+      findings_.error(
+          one.key_place,
+          fmt::format("a {}'s name must be 1 to {} characters from A-Z a-z 0-9 \"_\" \"-\"", noun,
+                      kLongestPoolName));
+    }
+    tables.push_back(&one);
   }
+  return tables;
+}
+
+TlsSettings SettingsReader::read_profile(const Entry& entry) {
+  TlsSettings profile{.name = entry.key};
+  const std::string path = "tls." + entry.key;
+  places_.set(path, entry.key_place);
+  if (entry.key == kNoTls) {
+    findings_.error(entry.key_place, "a profile cannot be named \"none\": that word turns TLS off");
+  }
+  read_keys(*entry.value.table(), profile, path, "[" + path + "]");
+  return profile;
 }
 
 PoolSettings SettingsReader::read_pool(const Entry& entry) {
@@ -258,11 +247,6 @@ PoolSettings SettingsReader::read_pool(const Entry& entry) {
   const std::string path = "pool." + entry.key;
   const std::string where = "[" + path + "]";
   places_.set(path, entry.key_place);
-  if (!is_pool_name(entry.key)) {
-    findings_.error(entry.key_place, "a pool's name must be 1 to " +
-                                         std::to_string(kLongestPoolName) +
-                                         " characters from A-Z a-z 0-9 \"_\" \"-\"");
-  }
   const Table& table = *entry.value.table();
   read_keys(table, pool, path, where);
   report_missing<PoolSettings>(table, entry.key_place, path, where);
@@ -305,179 +289,16 @@ void SettingsReader::refuse_keys_of_other_protocol(Protocol protocol, const std:
   }
 }
 
-// ---- values
-
-void SettingsReader::fail(const Value& value, const Slot& slot, const std::string& message) {
-  places_.mark_unsound(slot.path);
-  findings_.error(value.place, std::string(slot.key) + ": " + message);
-}
-
-void SettingsReader::refuse_type(const Value& value, const Slot& slot, std::string_view wanted) {
-  fail(value, slot, "takes " + std::string(wanted) + ", not " + std::string(value.kind()));
-}
-
-bool SettingsReader::in_range(const Value& value, const Slot& slot, uint64_t number,
-                              const std::string& shown, std::string (*text_of_number)(uint64_t)) {
-  if (slot.traits.range.holds(number)) return true;
-  fail(value, slot,
-       shown + " is outside the range " + range_text(slot.traits.range, text_of_number) +
-           std::string(slot.traits.range_note));
-  return false;
-}
-
-std::optional<Text> SettingsReader::read_text(const Value& value, const Slot& slot,
-                                              SecretKeys& secrets, std::string_view wanted) {
-  const auto* written = std::get_if<std::string>(&value.content);
-  if (written == nullptr) {
-    refuse_type(value, slot, wanted);
-    return std::nullopt;
-  }
-  auto made = substitute(*written, environment_);
-  if (!made) {
-    fail(value, slot, made.error());
-    return std::nullopt;
-  }
-  if (made.value().secret) secrets.names.insert(std::string(slot.key));
-  return Text{made.value().text, *written, made.value().secret};
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&, bool& target) {
-  if (const auto* boolean = std::get_if<bool>(&value.content)) {
-    target = *boolean;
-  } else {
-    refuse_type(value, slot, "true or false");
-  }
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&, uint32_t& target) {
-  const auto* integer = std::get_if<int64_t>(&value.content);
-  if (integer == nullptr) return refuse_type(value, slot, "a whole number");
-  const std::string shown = std::to_string(*integer);
-  // The cast puts a negative number above every range.
-  if (in_range(value, slot, static_cast<uint64_t>(*integer), shown, number_text)) {
-    target = static_cast<uint32_t>(*integer);
-  }
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          uint64_t& target) {
-  // A default of zero means "automatic", and is no example of a size.
-  const std::string example = slot.default_text == "\"0B\"" ? "\"512MiB\"" : slot.default_text;
-  if (std::holds_alternative<int64_t>(value.content)) {
-    return fail(value, slot, "a size needs a unit, as in " + example);
-  }
-  const auto text = read_text(value, slot, secrets, "a size, as in " + example);
-  if (!text) return;
-  const auto size = parse_size(text->value);
-  if (!size) return fail(value, slot, text->explain(size.error(), "a size"));
-  if (in_range(value, slot, size.value(), text->written, size_text)) target = size.value();
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          Duration& target) {
-  if (std::holds_alternative<int64_t>(value.content) ||
-      std::holds_alternative<double>(value.content)) {
-    return fail(value, slot, "a duration needs a unit, as in " + slot.default_text);
-  }
-  const auto text = read_text(value, slot, secrets, "a duration, as in " + slot.default_text);
-  if (!text) return;
-  const auto duration = parse_duration(text->value);
-  if (!duration) return fail(value, slot, text->explain(duration.error(), "a duration"));
-  if (in_range(value, slot, static_cast<uint64_t>(duration.value().count()), text->written,
-               nanoseconds_text)) {
-    target = duration.value();
-  }
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          FileMode& target) {
-  const std::string form = "a string of octal digits, as in " + slot.default_text;
-  const auto text = read_text(value, slot, secrets, form);
-  if (!text) return;
-  const std::string& digits = text->value;
-  const bool octal =
-      (digits.size() == 3 || digits.size() == 4) &&
-      std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '7'; });
-  if (!octal) return fail(value, slot, toml_string(text->written) + " is not " + form);
-  uint32_t bits = 0;
-  for (char c : digits) bits = bits * 8 + static_cast<uint32_t>(c - '0');
-  if (in_range(value, slot, bits, text->written, mode_text)) target.bits = bits;
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          std::string& target) {
-  auto text = read_text(value, slot, secrets, "a string");
-  if (!text) return;
-  const std::string problem = slot.traits.rule == nullptr ? "" : slot.traits.rule(text->value);
-  if (!problem.empty()) return fail(value, slot, problem);
-  target = std::move(text->value);
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          std::vector<std::string>& target) {
-  const Array* list = value.array();
-  if (list == nullptr) return refuse_type(value, slot, "a list of strings");
-  target.clear();
-  for (const Value& element : *list) read(element, slot, secrets, target.emplace_back());
-}
-
-template <class Enumeration>
-requires std::is_enum_v<Enumeration>
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          Enumeration& target) {
-  const auto text = read_text(value, slot, secrets, "a string");
-  if (!text) return;
-  std::vector<std::string_view> words;
-  std::string list;
-  for (const auto& choice : choices<Enumeration>()) {
-    if (text->value == choice.text) {
-      target = choice.value;
-      return;
-    }
-    words.push_back(choice.text);
-    list += (list.empty() ? "" : " ") + toml_string(choice.text);
-  }
-  const std::string_view near = text->secret ? std::string_view() : nearest(text->value, words);
-  fail(value, slot,
-       toml_string(text->written) +
-           (near.empty() ? " is not one of " + list
-                         : " is not known; did you mean " + toml_string(near) + "?"));
-}
-
 // ---- addresses and backends
-
-std::optional<Address> SettingsReader::read_address(const Value& value, const Slot& slot,
-                                                    SecretKeys& secrets) {
-  const auto text = read_text(value, slot, secrets, "an address, as in \"127.0.0.1:6379\"");
-  if (!text) return std::nullopt;
-  const auto address = parse_address(text->value);
-  if (address) return address.value();
-  fail(value, slot,
-       text->explain(address.error(), "an address (host:port, [v6]:port or unix:/path)"));
-  return std::nullopt;
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          Address& target) {
-  if (auto address = read_address(value, slot, secrets)) target = std::move(*address);
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          std::optional<Address>& target) {
-  if (const auto* written = std::get_if<std::string>(&value.content); written && written->empty()) {
-    target.reset();
-    return;
-  }
-  const auto address = read_address(value, slot, secrets);
-  if (!address) return;
-  if (address->is_unix()) return fail(value, slot, "takes host:port, not a unix socket");
-  target = *address;
-}
 
 void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
                           std::vector<Address>& target) {
   const Array* list = value.array();
-  if (list == nullptr && !std::holds_alternative<std::string>(value.content)) {
+  const auto is_listener = [&](const Value& one) {
+    return slot.traits.takes_listeners && one.table() != nullptr;
+  };
+  if (list == nullptr && !is_listener(value) &&
+      !std::holds_alternative<std::string>(value.content)) {
     return refuse_type(value, slot, "an address or a list of addresses");
   }
   if (list != nullptr && list->empty() && !slot.traits.may_be_empty) {
@@ -488,40 +309,11 @@ void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secr
   for (const Value& element : list == nullptr ? single : *list) {
     const std::string path = slot.path + "." + std::to_string(target.size());
     places_.set(path, element.place);
-    const auto address =
-        read_address(element, Slot{slot.key, slot.traits, path, slot.default_text}, secrets);
+    const Slot own{slot.key, slot.traits, path, slot.default_text};
+    const auto address = is_listener(element) ? read_listener(element, own, secrets)
+                                              : read_address(element, own, secrets);
     if (!address) places_.mark_unsound(slot.path);
     target.push_back(address.value_or(Address{}));
-  }
-}
-
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                          std::vector<Founder>& target) {
-  constexpr std::string_view kForm = "members, as in [\"a=10.0.0.1:7400\", \"b=10.0.0.2:7400\"]";
-  const Array* list = value.array();
-  if (list == nullptr) return refuse_type(value, slot, "a list of " + std::string(kForm));
-  target.clear();
-  for (const Value& element : *list) {
-    const std::string path = slot.path + "." + std::to_string(target.size());
-    places_.set(path, element.place);
-    target.emplace_back();
-    const auto text = read_text(element, slot, secrets, kForm);
-    if (!text) continue;
-    const size_t equals = text->value.find('=');
-    if (equals == 0 || equals == std::string::npos) {
-      fail(element, slot, toml_string(text->written) + " is not NAME=HOST:PORT");
-      continue;
-    }
-    const auto address = parse_address(text->value.substr(equals + 1));
-    if (!address) {
-      fail(element, slot, text->explain(address.error(), "an address (host:port)"));
-      continue;
-    }
-    if (address.value().is_unix()) {
-      fail(element, slot, "takes host:port, not a unix socket");
-      continue;
-    }
-    target.back() = {text->value.substr(0, equals), address.value()};
   }
 }
 
@@ -586,6 +378,20 @@ void SettingsReader::join_listed_shards(PoolSettings& pool, const std::string& p
   for (BackendSettings& server : pool.backends) {
     if (server.shard == server.name) server.shard.clear();
   }
+}
+
+std::optional<Address> SettingsReader::read_listener(const Value& value, const Slot& slot,
+                                                     SecretKeys& secrets) {
+  ListenerTable listener;
+  read_keys(*value.table(), listener, slot.path, "a listener");
+  report_missing<ListenerTable>(*value.table(), value.place, slot.path, "this listener");
+  if (!listener.secrets.names.empty()) secrets.names.emplace(slot.key);
+  if (!places_.is_sound(slot.path + ".address")) {
+    places_.mark_unsound(slot.path);
+    return std::nullopt;
+  }
+  listener.address.tls = listener.tls;
+  return listener.address;
 }
 
 BackendSettings SettingsReader::read_backend(const Value& value, const Slot& slot) {

@@ -1,5 +1,6 @@
 #include "proxy/config/reload.h"
 
+#include <algorithm>
 #include <variant>
 
 #include "proxy/config/schema.h"
@@ -23,6 +24,14 @@ Settings live_settings(const Settings& running, const Settings& wanted) {
   Settings result = wanted;
   keep_restart_keys(running, result);
   keep_restart_keys(running.cluster, result.cluster);
+  // load() has checked the new profile only for the place in the cluster that the file describes.
+  const ClusterSettings& cluster = running.cluster;
+  if (cluster.tls && wanted.cluster.tls && wanted.cluster.member == cluster.member) {
+    result.cluster.tls = wanted.cluster.tls;
+  } else if (cluster.tls &&
+             std::ranges::count(result.tls, cluster.tls.name, &TlsSettings::name) == 0) {
+    result.tls.push_back(*std::ranges::find(running.tls, cluster.tls.name, &TlsSettings::name));
+  }
   return result;
 }
 

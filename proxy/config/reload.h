@@ -6,7 +6,8 @@
 
 namespace quorate::config {
 
-/// Returns `wanted`, but with the Reload::kRestart keys of `running`.
+/// Returns `wanted`, but with the Reload::kRestart keys of `running`. A member that speaks TLS gets
+/// the new profile, unless `wanted` describes another member.
 Settings live_settings(const Settings& running, const Settings& wanted);
 
 }  // namespace quorate::config

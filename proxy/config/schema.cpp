@@ -52,6 +52,17 @@ std::string folder_path(std::string_view text) {
   return file_path(text.ends_with('/') ? text.substr(0, text.size() - 1) : text);
 }
 
+std::string pem_path(std::string_view text) {
+  if (text.find("-----BEGIN") == std::string_view::npos) return file_path(text);
+  return "takes the path of a file, not its content";
+}
+
+std::string cipher_list(std::string_view text) {
+  constexpr size_t kLongest = 4096;
+  if (text.size() > kLongest) return "must have at most 4096 bytes";
+  return has_control_character(text) ? "cannot contain control characters" : "";
+}
+
 std::string hash_tag(std::string_view text) {
   if (text.empty()) return {};
   const bool ascii =
@@ -91,10 +102,12 @@ constexpr std::string_view kJoinedWith = "this proxy has entered its cluster wit
 constexpr std::string_view kRaftTimes = "Raft's timers run with it";
 
 using S = Settings;
-constexpr std::array<Key<S>, 3> kTopKeys{{
+constexpr std::array<Key<S>, 5> kTopKeys{{
     {"workers", &S::workers, restarted(kWorkersOwn, live({0, limits::kWorkers}))},
     {"max_memory", &S::max_memory, live({limits::kSmallestMaxMemory, uint64_t{1} << 40, true})},
     {"drain_timeout", &S::drain_timeout, live(between(0s, 24h))},
+    {"max_handshakes", &S::max_handshakes, live({1, 1'000'000})},
+    {"handshake_timeout", &S::handshake_timeout, live(between(100ms, 1h))},
 }};
 
 using L = LogSettings;
@@ -105,9 +118,28 @@ constexpr std::array<Key<L>, 3> kLogKeys{{
 }};
 
 using A = AdminSettings;
-constexpr std::array<Key<A>, 2> kAdminKeys{{
+constexpr std::array<Key<A>, 3> kAdminKeys{{
     {"listen", &A::listen, live()},
     {"hosts", &A::hosts, {.rule = problem_with_host_pattern}},
+    {"tls", &A::tls},
+}};
+
+constexpr std::array<Key<TlsSettings>, 10> kTlsKeys{{
+    {"certificate", &TlsSettings::certificate, {.rule = pem_path}},
+    {"key", &TlsSettings::key, {.rule = pem_path}},
+    {"key_password", &TlsSettings::key_password, {.rule = credential, .secret = true}},
+    {"ca", &TlsSettings::ca, {.rule = pem_path}},
+    {"clients", &TlsSettings::clients},
+    {"user_from", &TlsSettings::user_from},
+    {"min_version", &TlsSettings::min_version},
+    {"ciphers", &TlsSettings::ciphers, {.rule = cipher_list}},
+    {"server_name", &TlsSettings::server_name, {.rule = plain_text}},
+    {"verify", &TlsSettings::verify},
+}};
+
+constexpr std::array<Key<ListenerTable>, 2> kListenerKeys{{
+    {"address", &ListenerTable::address, {.required = true}},
+    {"tls", &ListenerTable::tls},
 }};
 
 std::string member_name(std::string_view text) {
@@ -126,7 +158,7 @@ std::string public_key(std::string_view text) {
 }
 
 using C = ClusterSettings;
-constexpr std::array<Key<C>, 21> kClusterKeys{{
+constexpr std::array<Key<C>, 22> kClusterKeys{{
     {"name", &C::name, restarted(kMembersKnow, {.rule = cluster_name})},
     {"member", &C::member, restarted(kMembersKnow, {.rule = member_name})},
     {"zone", &C::zone, restarted(kMembersKnow, {.rule = plain_text})},
@@ -137,6 +169,7 @@ constexpr std::array<Key<C>, 21> kClusterKeys{{
     {"observer_secret", &C::observer_secret,
      restarted(kPeersProved, {.rule = credential, .secret = true})},
     {"voter_key", &C::voter_key, restarted(kPeersProved, {.rule = public_key})},
+    {"tls", &C::tls, restarted(kPeersProved)},
     {"bootstrap", &C::bootstrap, restarted(kJoinedWith, {.may_be_empty = true})},
     {"join", &C::join, restarted(kJoinedWith, {.may_be_empty = true})},
     {"role", &C::role, restarted(kJoinedWith)},
@@ -152,14 +185,15 @@ constexpr std::array<Key<C>, 21> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 51> kPoolKeys{{
+constexpr std::array<Key<P>, 52> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
     {"bounded_loss", &P::bounded_loss, {.reload = Reload::kAgreed, .only = Protocol::kRedis}},
     {"sweep_rate", &PoolLimits::sweep_rate, live({1, 10'000'000})},
-    {"listen", &P::listen, live()},
+    {"listen", &P::listen, {.takes_listeners = true}},
     {"backends", &P::backends, {.required = true, .moves_keys = true}},
+    {"backend_tls", &P::backend_tls, drained()},
     {"password_hosts",
      &P::password_hosts,
      {.reload = Reload::kDrain, .rule = problem_with_host_pattern}},
@@ -230,7 +264,7 @@ constexpr std::array<Key<R>, 3> kRuleKeys{{
 }};
 
 using B = BackendSettings;
-constexpr std::array<Key<B>, 10> kBackendKeys{{
+constexpr std::array<Key<B>, 11> kBackendKeys{{
     {"address", &B::address, {.reload = Reload::kDrain, .required = true}},
     {"name", &B::name, {.rule = backend_name, .moves_keys = true}},
     {"weight",
@@ -245,14 +279,15 @@ constexpr std::array<Key<B>, 10> kBackendKeys{{
     {"password", &B::password, {.reload = Reload::kDrain, .rule = credential, .secret = true}},
     {"shard", &B::shard, {.rule = plain_text, .moves_keys = true}},
     {"replicate_from", &B::replicate_from, {.only = Protocol::kRedis}},
+    {"tls", &B::tls, {.reload = Reload::kDrain, .rule = plain_text}},
 }};
 
-// A key of twemproxy, redis.conf or memcached, and quorate's key for the same setting.
+// A key of twemproxy, Redis, memcached or HAProxy, and quorate's key for the same setting.
 struct Foreign {
   std::string_view theirs;
   std::string_view ours;
 };
-constexpr std::array<Foreign, 22> kForeign{{
+constexpr std::array<Foreign, 45> kForeign{{
     {"servers", "backends"},
     {"nodes", "backends"},
     {"upstreams", "backends"},
@@ -275,6 +310,29 @@ constexpr std::array<Foreign, 22> kForeign{{
     {"server_connections", "connections"},
     {"client_connections", "max_clients"},
     {"loglevel", "level"},
+    {"ssl", "tls"},
+    {"cert", "certificate"},
+    {"crt", "certificate"},
+    {"cert_file", "certificate"},
+    {"tls_cert_file", "certificate"},
+    {"ssl_chain_cert", "certificate"},
+    {"key_file", "key"},
+    {"tls_key_file", "key"},
+    {"ssl_key", "key"},
+    {"tls_key_file_pass", "key_password"},
+    {"cacert", "ca"},
+    {"ca_file", "ca"},
+    {"tls_ca_cert_file", "ca"},
+    {"ssl_ca_cert", "ca"},
+    {"tls_auth_clients", "clients"},
+    {"ssl_verify_mode", "clients"},
+    {"tls_auth_clients_user", "user_from"},
+    {"tls_protocols", "min_version"},
+    {"ssl_min_ver", "min_version"},
+    {"tls_ciphers", "ciphers"},
+    {"ciphersuites", "ciphers"},
+    {"sni", "server_name"},
+    {"verifyhost", "server_name"},
 }};
 
 template <class Owner>
@@ -313,10 +371,20 @@ template <>
 std::span<const Key<RuleSettings>> keys_of<RuleSettings>() {
   return kRuleKeys;
 }
+template <>
+std::span<const Key<TlsSettings>> keys_of<TlsSettings>() {
+  return kTlsKeys;
+}
+template <>
+std::span<const Key<ListenerTable>> keys_of<ListenerTable>() {
+  return kListenerKeys;
+}
 
 std::string_view foreign_key(std::string_view name) {
+  std::string spelled(name);
+  std::ranges::replace(spelled, '-', '_');
   for (const Foreign& foreign : kForeign) {
-    if (foreign.theirs == name) return foreign.ours;
+    if (foreign.theirs == spelled) return foreign.ours;
   }
   return {};
 }
@@ -325,8 +393,10 @@ std::string home_of_key(std::string_view name) {
   if (has_key<Settings>(name)) return "the top of the file, above the first [table]";
   if (has_key<LogSettings>(name)) return "[log]";
   if (has_key<PoolSettings>(name)) return "[pool.NAME]";
+  if (name == "tls") return "a listener, a backend, [admin] or [cluster]";
   if (has_key<ClusterSettings>(name)) return "[cluster]";
   if (has_key<BackendSettings>(name)) return "a backend";
+  if (has_key<TlsSettings>(name)) return std::string(kHomeOfTlsKeys);
   if (name == "prefix") return "[[pool.NAME.rule]]";
   return {};
 }

@@ -42,6 +42,17 @@ struct Range {
 /// Validates a string. Returns the error message, or an empty string.
 using TextRule = std::string (*)(std::string_view text);
 
+/// The word that stands in place of a profile's name for a connection without TLS.
+inline constexpr std::string_view kNoTls = "none";
+inline constexpr std::string_view kHomeOfTlsKeys = "[tls.NAME]";
+
+/// An entry of a pool's `listen` that is written as a table. Settings keep it as one Address.
+struct ListenerTable {
+  Address address{};
+  tls::Choice tls{};
+  SecretKeys secrets{};
+};
+
 /// A pointer to the member that a key fills; each kind of table lists the types it has.
 template <class Owner, class... Types>
 using MemberOf = std::variant<Types Owner::*...>;
@@ -58,12 +69,23 @@ struct Members<LogSettings> {
 };
 template <>
 struct Members<AdminSettings> {
-  using Type = MemberOf<AdminSettings, std::optional<Address>, std::vector<std::string>>;
+  using Type =
+      MemberOf<AdminSettings, std::optional<Address>, std::vector<std::string>, tls::Choice>;
 };
 template <>
 struct Members<ClusterSettings> {
-  using Type = MemberOf<ClusterSettings, bool, uint32_t, Duration, std::string, MemberRole,
-                        std::optional<Address>, std::vector<Founder>, std::vector<Address>>;
+  using Type =
+      MemberOf<ClusterSettings, bool, uint32_t, Duration, std::string, MemberRole,
+               std::optional<Address>, std::vector<Founder>, std::vector<Address>, tls::Choice>;
+};
+template <>
+struct Members<TlsSettings> {
+  using Type =
+      MemberOf<TlsSettings, std::string, tls::Clients, tls::UserFrom, tls::Version, tls::Verify>;
+};
+template <>
+struct Members<ListenerTable> {
+  using Type = MemberOf<ListenerTable, Address, tls::Choice>;
 };
 template <>
 struct Members<PoolSettings> {
@@ -74,7 +96,7 @@ struct Members<PoolSettings> {
   using Type = LimitOrMember<bool, uint32_t, Duration, FileMode, std::string, Protocol, Consistency,
                              HashKind, Distribution, OnEject, Discovery, Reads, Resolve,
                              std::vector<Address>, std::vector<BackendSettings>,
-                             std::vector<RuleSettings>, std::vector<std::string>>;
+                             std::vector<RuleSettings>, std::vector<std::string>, tls::Choice>;
 };
 template <>
 struct Members<RuleSettings> {
@@ -105,6 +127,7 @@ struct KeyTraits {
   TextRule rule = nullptr;           ///< for strings
   bool required = false;
   bool may_be_empty = false;       ///< for lists
+  bool takes_listeners = false;    ///< an address of the list may be a ListenerTable
   bool secret = false;             ///< the value is never shown
   bool moves_keys = false;         ///< a change sends some keys of the pool to other backends
   std::optional<Protocol> only{};  ///< the protocol that has this key
@@ -135,6 +158,10 @@ template <>
 std::span<const Key<BackendSettings>> keys_of<BackendSettings>();
 template <>
 std::span<const Key<RuleSettings>> keys_of<RuleSettings>();
+template <>
+std::span<const Key<TlsSettings>> keys_of<TlsSettings>();
+template <>
+std::span<const Key<ListenerTable>> keys_of<ListenerTable>();
 
 template <class Owner>
 std::vector<std::string_view> names_of_keys() {

@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 namespace quorate::config {
@@ -18,6 +20,7 @@ using base::Failure;
 using Found = base::Result<std::string, std::string>;
 
 constexpr size_t kLargestSecret = 65536;
+constexpr size_t kLargestPemFile = size_t{4} << 20;
 
 bool is_variable_name(std::string_view name) {
   const auto letter = [](char c) {
@@ -61,6 +64,21 @@ Found resolve(std::string_view reference, const Environment& environment) {
   }
   return Failure{
       std::string("\"${\" begins ${env:NAME} or ${file:/path}; write \"$${\" for a plain \"${\"")};
+}
+
+bool is_readable_by_all(const std::string& path) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  const auto allows = [&error](const fs::path& entry, fs::perms right) {
+    return (fs::status(entry, error).permissions() & right) != fs::perms::none && !error;
+  };
+  fs::path entry = fs::canonical(path, error);
+  if (error || !allows(entry, fs::perms::others_read)) return false;
+  while (entry.has_relative_path()) {
+    entry = entry.parent_path();
+    if (!allows(entry, fs::perms::others_exec)) return false;
+  }
+  return true;
 }
 
 }  // namespace
@@ -120,6 +138,17 @@ Found read_file(const std::string& path, size_t limit) {
 }
 
 Environment process_environment() {
+  Environment environment = environment_without_certificates();
+  environment.pem_file = [](const std::string& path) -> base::Result<PemFile, std::string> {
+    auto content = read_file(path, kLargestPemFile);
+    if (!content) return Failure{content.error()};
+    return PemFile{std::move(content).value(), is_readable_by_all(path)};
+  };
+  environment.now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  return environment;
+}
+
+Environment environment_without_certificates() {
   Environment environment;
   environment.variable = [](const std::string& name) -> std::optional<std::string> {
     const char* value = std::getenv(name.c_str());

@@ -2,6 +2,7 @@
 // inserted text never becomes syntax. The inserted text is not expanded again.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <optional>
 #include <string>
@@ -11,16 +12,27 @@
 
 namespace quorate::config {
 
+struct PemFile {
+  std::string content;
+  bool is_public = false;  ///< every user of the machine may read it
+};
+
 /// The variables and files that a configuration may refer to.
 struct Environment {
   /// Returns the value of a variable, or nothing if it is not set.
   std::function<std::optional<std::string>(const std::string& name)> variable;
   /// Returns the content of a file, or an error such as "No such file or directory".
   std::function<base::Result<std::string, std::string>(const std::string& path)> file;
+  /// The same for a certificate or a key. If this function is not set, load() makes no Profile.
+  std::function<base::Result<PemFile, std::string>(const std::string& path)> pem_file;
+  std::chrono::sys_seconds now{};  ///< for the dates of certificates
 };
 
 /// Returns the real environment of this process.
 Environment process_environment();
+/// The same for a command that makes no TLS connection. It works for a user who may not read the
+/// keys, and after a certificate has expired.
+Environment environment_without_certificates();
 
 /// Returns the content of a file, or an error. A file above `limit` bytes is an error.
 base::Result<std::string, std::string> read_file(const std::string& path, size_t limit);

@@ -31,6 +31,11 @@ class TableFindings {
     return {path_of("rule." + std::to_string(index)), places_, findings_};
   }
 
+  /// Returns the view of one entry of this pool's `listen`.
+  TableFindings listener(size_t index) const {
+    return {path_of("listen." + std::to_string(index)), places_, findings_};
+  }
+
   bool is_set(std::string_view key) const { return places_.is_set(path_of(key)); }
   /// Returns true if the table and all these keys were read without an error.
   bool sound(std::initializer_list<std::string_view> keys) const {

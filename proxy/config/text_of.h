@@ -33,6 +33,8 @@ std::string text_of(const T& value) {
     return octal_text(value);
   } else if constexpr (std::is_same_v<T, std::string>) {
     return toml_string(value);
+  } else if constexpr (std::is_same_v<T, tls::Choice>) {
+    return toml_string(value.name);
   } else if constexpr (std::is_same_v<T, Address>) {
     return value.text();
   } else if constexpr (std::is_same_v<T, std::optional<Address>>) {
@@ -61,6 +63,8 @@ std::string toml_of(const T& value) {
     return literal(value ? value->text() : "");
   } else if constexpr (std::is_same_v<T, std::string>) {
     return literal(value);
+  } else if constexpr (std::is_same_v<T, tls::Choice>) {
+    return literal(value.name);
   } else if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, uint32_t> ||
                        std::is_same_v<T, std::vector<std::string>>) {
     return text_of(value);

@@ -15,6 +15,7 @@
 #include "proxy/admin/token.h"
 #include "proxy/config/diff.h"
 #include "proxy/config/reload.h"
+#include "proxy/config/text_of.h"
 #include "proxy/control/seed.h"
 #include "proxy/io/log.h"
 #include "proxy/process/process.h"
@@ -88,7 +89,8 @@ admin::ReloadOutcome Process::try_reload(bool is_dry_run) {
   const config::Settings& wanted = loaded.value().settings;
   config::Settings next = config::live_settings(settings_, wanted);
   const config::AdminSettings former_admin = settings_.admin;
-  const bool moves_admin = next.admin.listen != former_admin.listen;
+  const bool moves_admin =
+      config::text_of(next.admin.listen) != config::text_of(former_admin.listen);
   const io::ListeningSocket* admin_socket = nullptr;
 
   std::string why = control::objection_to_reload(settings_, wanted, topology_.map());

@@ -78,7 +78,7 @@ DebugText fetch_debug_part(const DebugZipOptions& options, const DebugPart& part
 
 /// Returns the file's settings, or only the places of its errors, whose texts may quote a secret.
 std::string settings_in_file(const std::string& file) {
-  const auto loaded = config::load_file(file, config::process_environment());
+  const auto loaded = config::load_file(file, config::environment_without_certificates());
   if (loaded.ok()) return config::to_toml(loaded.value().settings);
   std::string text;
   for (const config::Diagnostic& one : loaded.error()) {

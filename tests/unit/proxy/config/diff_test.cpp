@@ -22,6 +22,7 @@ void change(Duration& value) { value += 1s; }
 void change(FileMode& value) { value.bits ^= 0100; }
 void change(std::string& value) { value += "x"; }
 void change(std::vector<std::string>& value) { value.emplace_back("x"); }
+void change(tls::Choice& value) { value.name += "x"; }
 void change(Address& value) { value.port ^= 1; }
 void change(std::optional<Address>& value) {
   value = value ? std::nullopt : std::optional(Address{"127.0.0.1", 1, ""});
@@ -46,6 +47,7 @@ Settings two_pools() {
 protocol = "redis"
 listen = "127.0.0.1:7000"
 backends = ["127.0.0.1:6379", { address = "127.0.0.1:6380", name = "b" }]
+[tls.t]
 [pool.c]
 protocol = "memcached"
 listen = "127.0.0.1:7001"
@@ -85,6 +87,7 @@ TEST_CASE("each key that changes is one line, with the class of its schema") {
   check_each_key(before, after, after, "");
   check_each_key(before, after, after.log, "log.");
   check_each_key(before, after, after.admin, "admin.");
+  check_each_key(before, after, after.tls[0], "tls.t.");
   check_each_key(before, after, after.pools[0], "pool.a.");
   check_each_key(before, after, after.pools[1], "pool.c.");
   check_each_key(before, after, after.pools[0].backends[1], "pool.a.backends[b].");

@@ -7,6 +7,7 @@
 
 #include "proxy/config/choices.h"
 #include "proxy/config/schema.h"
+#include "proxy/config/tls_profiles.h"
 
 namespace quorate::config::testing {
 namespace {
@@ -23,6 +24,7 @@ class Draw {
   ClusterSettings cluster();
   PoolSettings pool(size_t index, const ClusterSettings& cluster);
   void replicate(PoolSettings& pool);
+  void add_tls(Settings& settings);
   BackendSettings backend(const PoolSettings& pool, size_t index);
 
   bool coin() { return random_.below(2) == 0; }
@@ -56,6 +58,7 @@ class Draw {
   }
   // Lists and addresses must be distinct, so the code for their tables generates them.
   void value(const KeyTraits&, Address&) {}
+  void value(const KeyTraits&, tls::Choice&) {}
   void value(const KeyTraits&, std::optional<Address>&) {}
   void value(const KeyTraits&, std::vector<Address>&) {}
   void value(const KeyTraits&, std::vector<BackendSettings>&) {}
@@ -108,6 +111,7 @@ BackendSettings Draw::backend(const PoolSettings& pool, size_t index) {
     backend.name += "-" + number;
   }
   backend.shard.clear();
+  backend.tls.clear();
   backend.replicate_from.reset();
   if (index == 1 || pool.versioned()) backend.spare = false;
   if (pool.versioned()) backend.db = 0;
@@ -228,6 +232,26 @@ ClusterSettings Draw::cluster() {
   return cluster;
 }
 
+void Draw::add_tls(Settings& settings) {
+  const tls::Choice site{.name = "site"};
+  TlsSettings& profile = settings.tls.emplace_back(TlsSettings{.name = site.name, .loaded = site});
+  fill(profile);
+  profile.certificate = "site.pem";
+  profile.ca = "ca.pem";
+  profile.key_password.clear();
+  if (profile.clients == tls::Clients::kNone) profile.user_from = tls::UserFrom::kNone;
+  const auto choice = [&] { return coin() ? site : tls::Choice{}; };
+  settings.admin.tls = choice();
+  settings.cluster.tls = choice();
+  for (PoolSettings& one : settings.pools) {
+    one.backend_tls = choice();
+    for (Address& address : one.listen) address.tls = choice();
+    if (one.discovery == Discovery::kNone && coin())
+      one.backends.back().tls = coin() ? "site" : "none";
+  }
+  assign_profiles(settings);
+}
+
 Settings Draw::settings() {
   Settings settings;
   fill(settings);
@@ -237,6 +261,7 @@ Settings Draw::settings() {
   for (size_t i = 1 + random_.below(4); i > 0; --i) {
     settings.pools.push_back(pool(i, settings.cluster));
   }
+  if (coin()) add_tls(settings);
   return settings;
 }
 

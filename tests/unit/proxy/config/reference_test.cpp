@@ -35,11 +35,12 @@ std::vector<std::string> lines_of(const std::string& text) {
   return lines;
 }
 
-/// Returns the reference with every "# key = value" uncommented.
+/// Returns the reference with every "# key = value" and "# [table]" uncommented.
 std::string uncommented() {
   std::string text;
   for (const std::string& line : lines_of(reference())) {
-    text += (commented_key(line).empty() ? line : line.substr(2)) + "\n";
+    text += (commented_key(line).empty() && !line.starts_with("# [tls.") ? line : line.substr(2)) +
+            "\n";
   }
   return text;
 }
@@ -85,8 +86,11 @@ TEST_CASE("the reference file loads without a warning") {
 TEST_CASE("with every commented key set the reference file says the same") {
   const auto set = load(uncommented(), "conf/quorate.toml", small_world());
   REQUIRE_MESSAGE(set.ok(), render(set.error(), Colour::kNever));
-  CHECK(set.value().warnings.empty());
-  CHECK(set.value().settings == settings_of(reference()));
+  REQUIRE(set.value().warnings.size() == 1);
+  CHECK(set.value().warnings[0].message.starts_with("[tls.site] has no effect"));
+  Settings expected = settings_of(reference());
+  expected.tls = {{.name = "site", .loaded = {.name = "site"}}};
+  CHECK(set.value().settings == expected);
 }
 
 TEST_CASE("the reference file names every key and states its default") {
@@ -102,6 +106,8 @@ TEST_CASE("the reference file names every key and states its default") {
                  stated.admin);
   check_defaults(*document.value().table.find("cluster")->value.table(), defaults.cluster,
                  stated.cluster);
+  check_defaults(*document.value().table.find("tls")->value.table()->find("site")->value.table(),
+                 TlsSettings{}, stated.tls.at(0));
   check_defaults(pool_of(document.value().table, "cache"), pool_defaults, stated.pools[0],
                  Protocol::kMemcached);
   CHECK(pool_of(document.value().table, "pages").find("operator_commands") != nullptr);
@@ -136,6 +142,10 @@ TEST_CASE("the reference file names every word of an enumeration") {
   check(choices<Consistency>());
   check(choices<Discovery>());
   check(choices<Reads>());
+  check(choices<tls::Clients>());
+  check(choices<tls::UserFrom>());
+  check(choices<tls::Version>());
+  check(choices<tls::Verify>());
 }
 
 TEST_CASE("ranges that the reference file states are those that are checked") {
@@ -162,7 +172,7 @@ TEST_CASE("ranges that the reference file states are those that are checked") {
   }
   CHECK(seen == std::set<std::string>{"workers", "backlog", "connections", "side_connections",
                                       "pinned_connections", "max_pipeline", "moving_slots",
-                                      "sweep_rate"});
+                                      "sweep_rate", "max_handshakes"});
 }
 
 }  // namespace quorate::config::testing

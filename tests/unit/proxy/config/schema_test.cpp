@@ -27,6 +27,7 @@ void each_key_of_every_table(const Visit& visit) {
   each_key<ClusterSettings>(visit);
   each_key<PoolSettings>(visit);
   each_key<BackendSettings>(visit);
+  each_key<TlsSettings>(visit);
 }
 
 }  // namespace
@@ -55,7 +56,7 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     if constexpr (std::is_same_v<T, Duration>) CHECK(range.most <= INT64_MAX);
     ++ranged;
   });
-  CHECK(ranged == 41);
+  CHECK(ranged == 43);
 }
 
 TEST_CASE("every text has a rule, and its default obeys it") {
@@ -72,13 +73,14 @@ TEST_CASE("every text has a rule, and its default obeys it") {
 
 TEST_CASE("every member of the settings is some key's, and no two keys share one") {
   // The counts reveal a key that was dropped by mistake.
-  CHECK(keys_of<Settings>().size() == 3);
+  CHECK(keys_of<Settings>().size() == 5);
   CHECK(keys_of<LogSettings>().size() == 3);
-  CHECK(keys_of<AdminSettings>().size() == 2);
-  CHECK(keys_of<ClusterSettings>().size() == 21);
-  CHECK(keys_of<PoolSettings>().size() == 51);
+  CHECK(keys_of<AdminSettings>().size() == 3);
+  CHECK(keys_of<ClusterSettings>().size() == 22);
+  CHECK(keys_of<PoolSettings>().size() == 52);
   CHECK(keys_of<RuleSettings>().size() == 3);
-  CHECK(keys_of<BackendSettings>().size() == 10);
+  CHECK(keys_of<BackendSettings>().size() == 11);
+  CHECK(keys_of<TlsSettings>().size() == 10);
   const auto all_differ = [](auto keys) {
     for (size_t i = 0; i < keys.size(); ++i) {
       for (size_t k = 0; k < i; ++k) {
@@ -93,6 +95,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   all_differ(keys_of<ClusterSettings>());
   all_differ(keys_of<PoolSettings>());
   all_differ(keys_of<BackendSettings>());
+  all_differ(keys_of<TlsSettings>());
 }
 
 TEST_CASE("what cannot change in a process is its number of workers and its place in the cluster") {
@@ -129,14 +132,15 @@ TEST_CASE("passwords, users' hashes and the cluster's secret are secret, and onl
     if (key.traits.secret) secret.insert(key.name);
   });
   CHECK(secret == std::set<std::string_view>{"password", "users", "secret", "observer_secret",
-                                             "sentinel_password"});
+                                             "sentinel_password", "key_password"});
 }
 
 TEST_CASE("another program's word leads to a key that exists") {
   std::set<std::string_view> known;
   each_key_of_every_table([&](const auto& key, const auto&) { known.insert(key.name); });
-  for (const char* word : {"servers", "timeout", "bind", "threads", "requirepass", "redis_auth",
-                           "redis_db", "tcpkeepalive", "auto_eject_hosts", "server_connections"}) {
+  for (const char* word :
+       {"servers", "timeout", "bind", "threads", "requirepass", "redis_auth", "redis_db",
+        "tcpkeepalive", "auto_eject_hosts", "server_connections", "tls-cert-file", "sni"}) {
     INFO("word: " << word);
     CHECK(known.contains(foreign_key(word)));
     CHECK(!known.contains(word));

@@ -1,0 +1,48 @@
+#include "proxy/config/expiry.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ctime>
+#include <utility>
+
+#include "backends/tls/profile.h"
+
+namespace quorate::config {
+
+std::string Expiry::text(std::chrono::sys_seconds now) const {
+  const std::string name = subject.empty() ? "the certificate" : subject;
+  if (not_after < now) return fmt::format("{} expired on {}", name, date_text(not_after));
+  const auto days = std::chrono::floor<std::chrono::days>(not_after - now).count();
+  const std::string left =
+      days == 0 ? "less than a day" : fmt::format("{} day{}", days, days == 1 ? "" : "s");
+  return fmt::format("{} expires in {}, on {}", name, left, date_text(not_after));
+}
+
+std::string Expiry::line(std::chrono::sys_seconds now) const {
+  return fmt::format("tls.{}.{}: {}", profile, file, text(now));
+}
+
+std::vector<Expiry> expiries_of(const TlsSettings& settings, std::chrono::sys_seconds now) {
+  std::vector<Expiry> expiries;
+  if (settings.loaded.profile == nullptr) return expiries;
+  const auto add = [&](std::string_view file, const std::vector<tls::Certificate>& all,
+                       auto order) {
+    const auto first = std::ranges::min_element(all, {}, order);
+    if (first != all.end())
+      expiries.push_back({settings.name, file, first->subject, first->not_after});
+  };
+  add("certificate", settings.loaded.profile->chain(), &tls::Certificate::not_after);
+  add("ca", settings.loaded.profile->authorities(), [now](const tls::Certificate& one) {
+    return std::pair(one.not_after < now, std::chrono::abs(one.not_after - now));
+  });
+  return expiries;
+}
+
+std::string date_text(std::chrono::sys_seconds time) {
+  return fmt::format("{:%Y-%m-%d %H:%M} UTC",
+                     fmt::gmtime(std::time_t{time.time_since_epoch().count()}));
+}
+
+}  // namespace quorate::config

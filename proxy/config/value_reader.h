@@ -1,0 +1,107 @@
+// ValueReader: reads one value of the file into the member that its key fills, and reports a wrong
+// type, unit or range. reader.cpp adds the tables.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <vector>
+
+#include "proxy/config/choices.h"
+#include "proxy/config/document.h"
+#include "proxy/config/nearest.h"
+#include "proxy/config/places.h"
+#include "proxy/config/schema.h"
+#include "proxy/config/substitution.h"
+#include "proxy/config/text_of.h"
+
+namespace quorate::config {
+
+/// The key whose value is being read.
+struct Slot {
+  std::string_view key;
+  const KeyTraits& traits;
+  std::string path;          // in Places
+  std::string default_text;  // an example of the right form
+};
+
+/// A string of the file with its substitutions made.
+struct Text {
+  std::string value;
+  std::string written;  // the text before substitution; safe to show
+  bool secret = false;
+
+  /// Returns `detail`, which may quote the value. For a secret, names only the expected type.
+  std::string explain(const std::string& detail, std::string_view wanted) const {
+    return secret ? toml_string(written) + " does not contain " + std::string(wanted) : detail;
+  }
+};
+
+class ValueReader {
+ public:
+  ValueReader(const Environment& environment, Findings& findings, Places& places)
+      : environment_(environment), findings_(findings), places_(places) {}
+
+ protected:
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, bool& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, uint32_t& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, uint64_t& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Duration& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, FileMode& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, std::string& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+            std::vector<std::string>& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Address& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+            std::optional<Address>& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+            std::vector<Founder>& target);
+  /// Reads only the name.
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, tls::Choice& target);
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, tls::Verify& target);
+  template <class Enumeration>
+  requires std::is_enum_v<Enumeration>
+  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Enumeration& target);
+
+  std::optional<Text> read_text(const Value& value, const Slot& slot, SecretKeys& secrets,
+                                std::string_view wanted);
+  std::optional<Address> read_address(const Value& value, const Slot& slot, SecretKeys& secrets);
+
+  void fail(const Value& value, const Slot& slot, const std::string& message);
+  void refuse_type(const Value& value, const Slot& slot, std::string_view wanted);
+  /// Returns false and reports an error if `number` is out of range. `shown` is the number as
+  /// written; `text_of_number` formats the bounds.
+  bool in_range(const Value& value, const Slot& slot, uint64_t number, const std::string& shown,
+                std::string (*text_of_number)(uint64_t));
+
+  const Environment& environment_;
+  Findings& findings_;
+  Places& places_;
+};
+
+template <class Enumeration>
+requires std::is_enum_v<Enumeration>
+void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+                       Enumeration& target) {
+  const auto text = read_text(value, slot, secrets, "a string");
+  if (!text) return;
+  std::vector<std::string_view> words;
+  std::string list;
+  for (const auto& choice : choices<Enumeration>()) {
+    if (text->value == choice.text) {
+      target = choice.value;
+      return;
+    }
+    words.push_back(choice.text);
+    list += (list.empty() ? "" : " ") + toml_string(choice.text);
+  }
+  const std::string_view near = text->secret ? std::string_view() : nearest(text->value, words);
+  fail(value, slot,
+       toml_string(text->written) +
+           (near.empty() ? " is not one of " + list
+                         : " is not known; did you mean " + toml_string(near) + "?"));
+}
+
+}  // namespace quorate::config
