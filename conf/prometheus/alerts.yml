@@ -161,6 +161,24 @@ groups:
           summary: 'Proxy {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors'
           runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDescriptorsLow.md
 
+      - alert: QuorateCertificateExpires
+        expr: quorate_tls_certificate_expiry_seconds < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: 'The {{ $labels.file }} of [tls.{{ $labels.profile }}] at {{ $labels.instance }} has {{ $value | humanizeDuration }} left'
+          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCertificateExpires.md
+
+      - alert: QuorateHandshakesFail
+        # A health check that connects and closes is left out.
+        expr: |
+          sum by (job, instance, party) (rate(quorate_tls_handshake_failures_total{reason!="closed"}[5m])) > 0.02
+            > sum by (job, instance, party) (rate(quorate_tls_handshakes_total[5m])) / 10
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'TLS handshakes of proxy {{ $labels.instance }} keep failing (party: {{ $labels.party }})'
+          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateHandshakesFail.md
+
       - alert: QuorateDrillRuns
         expr: max by (job) (quorate_drill_active) == 1
         labels: {severity: info}

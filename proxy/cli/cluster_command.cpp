@@ -140,6 +140,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   }
   if (status.contains("account")) {
     write_account(status.at("account"), options.has_colour, out);
+    write_expiring(status, options.has_colour, out);
     const Json drill = status.value("drill", Json());
     if (drill.is_object()) write_running_drill(drill, options.has_colour, out);
     out << "\n";

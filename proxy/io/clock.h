@@ -20,6 +20,10 @@ inline base::WallTime wall_now() {
       std::chrono::system_clock::now().time_since_epoch());
 }
 
+inline std::chrono::sys_seconds calendar_now() {
+  return std::chrono::sys_seconds(std::chrono::floor<std::chrono::seconds>(wall_now()));
+}
+
 inline uint64_t unix_seconds() {
   return static_cast<uint64_t>(std::chrono::floor<std::chrono::seconds>(wall_now()).count());
 }

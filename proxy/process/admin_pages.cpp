@@ -2,11 +2,13 @@
 
 #include <utility>
 
+#include "backends/tls/tally.h"
 #include "proxy/config/print.h"
 #include "proxy/control/figures/top_page.h"
 #include "proxy/control/metrics.h"
 #include "proxy/control/seed.h"
 #include "proxy/control/shard_report.h"
+#include "proxy/control/tls_report.h"
 #include "proxy/control/where/where.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/joining.h"
@@ -137,6 +139,8 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
                control::render_shard_metrics(
                    from_.topology.map(), from_.accountant.backends().failing(), from_.progress) +
                account_metrics() +
+               control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
+                                           io::calendar_now()) +
                control::render_refusals(from_.gate.refusals().counts(), membership_->refusals()));
       });
 }

@@ -7,6 +7,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/config/expiry.h"
 #include "proxy/control/account/backend_book.h"
 #include "proxy/control/metrics.h"
 #include "proxy/io/clock.h"
@@ -264,6 +265,22 @@ std::string word_for(group::Refused::Reason reason) {
   return "invalid";
 }
 
+Json certificates_json(const config::Settings& settings) {
+  const auto now = io::calendar_now();
+  Json all = Json::array();
+  for (const config::TlsSettings& profile : settings.tls) {
+    for (const config::Expiry& expiry : config::expiries_of(profile, now)) {
+      Json one = {{"profile", expiry.profile},
+                  {"file", expiry.file},
+                  {"subject", expiry.subject},
+                  {"seconds_left", (expiry.not_after - now).count()}};
+      if (expiry.is_near(now)) one["warning"] = expiry.line(now);
+      all.push_back(std::move(one));
+    }
+  }
+  return all;
+}
+
 }  // namespace
 
 std::string StatusPage::json() const {
@@ -277,6 +294,7 @@ std::string StatusPage::json() const {
   body["phase"] = phase;
   body["memory"] = memory_json(*this);
   body["cluster"] = group_json(*this);
+  if (!settings.tls.empty()) body["certificates"] = certificates_json(settings);
   drills.describe(body);
   body["pools"] = Json::array();
   for (const auto& pool : plan.pools) {

@@ -297,3 +297,34 @@ tests:
             exp_annotations:
               summary: 'A drill runs, so other alerts may come from imitated failures'
               runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDrillRuns.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_tls_certificate_expiry_seconds{job="quorate",instance="a:9180",profile="site",file="certificate"}', values: 1209660-60x5}
+      - {series: 'quorate_tls_certificate_expiry_seconds{job="quorate",instance="a:9180",profile="site",file="ca"}', values: 90000000-60x5}
+    alert_rule_test:
+      - {alertname: QuorateCertificateExpires, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateCertificateExpires
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180", profile: "site", file: "certificate"}
+            exp_annotations:
+              summary: 'The certificate of [tls.site] at a:9180 has 13d 23h 59m 0s left'
+              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCertificateExpires.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_tls_handshake_failures_total{job="quorate",instance="a:9180",party="backend",reason="untrusted"}', values: 0+30x20}
+      - {series: 'quorate_tls_handshakes_total{job="quorate",instance="a:9180",party="backend",kind="full"}', values: 4x20}
+      - {series: 'quorate_tls_handshake_failures_total{job="quorate",instance="a:9180",party="client",reason="closed"}', values: 0+600x20}
+      - {series: 'quorate_tls_handshake_failures_total{job="quorate",instance="a:9180",party="client",reason="not_tls"}', values: 0+30x20}
+      - {series: 'quorate_tls_handshakes_total{job="quorate",instance="a:9180",party="client",kind="full"}', values: 0+600x20}
+    alert_rule_test:
+      - {alertname: QuorateHandshakesFail, eval_time: 9m, exp_alerts: []}
+      - alertname: QuorateHandshakesFail
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180", party: "backend"}
+            exp_annotations:
+              summary: 'TLS handshakes of proxy a:9180 keep failing (party: backend)'
+              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateHandshakesFail.md

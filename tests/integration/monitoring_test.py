@@ -10,8 +10,9 @@ import urllib.request
 import redis
 import yaml
 
+from certificates import Authority
 from cluster import ClusterTest
-from harness import HERE, HOST, PATIENCE, QUORATE, Test, free_port, listens, main, run, wait_until
+from harness import HERE, HOST, PATIENCE, QUORATE, Test, connect, free_port, listens, main, run, tls_listener, wait_until
 
 CONF = os.path.join(HERE, "..", "..", "conf")
 ALERTS = os.path.join(CONF, "prometheus", "alerts.yml")
@@ -84,7 +85,12 @@ class Scraped(ClusterTest):
         self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:5]]},
                             "cache": {"backends": addresses[5:]}}
         pool = {"consistency": "quorum", "backends": addresses[:3]}
+        self.top = {"tls": {"site": Authority(self.folder).issue().profile()}}
         voter, = self.found("a", pool)
+        secure = tls_listener("site")
+        voter.pools["cache"]["listen"] = [voter.pools["cache"]["listen"], secure]
+        voter.write_config()
+        self.assertEqual(voter.proxy.reload().returncode, 0)
         observer = self.join("o", [voter], pool, role="observer")
         self.start_prometheus([voter, observer])
         redis.Redis(HOST, servers[5].port).config_set("maxmemory", 1)
@@ -95,6 +101,8 @@ class Scraped(ClusterTest):
             for number in range(20):
                 writes.set(f"k{number}", "v")
             writes.execute(raise_on_error=False)
+            with connect(secure["address"]) as plain:
+                plain.sendall(b"PING in plain text\r\n")
             return self.answers(query)
 
         dashboard = json.loads(read(CONF, "grafana", "quorate.json"))

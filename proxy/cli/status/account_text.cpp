@@ -68,6 +68,13 @@ void write_account(const nlohmann::ordered_json& account, bool has_colour, std::
   }
 }
 
+void write_expiring(const nlohmann::ordered_json& status, bool has_colour, std::ostream& out) {
+  for (const auto& one : status.value("certificates", nlohmann::ordered_json::array())) {
+    if (!one.contains("warning") || one.value("seconds_left", int64_t{0}) < 0) continue;
+    out << painted("Renew soon", kYellow, has_colour) << ": " << text_at(one, "warning") << "\n";
+  }
+}
+
 void write_running_drill(const nlohmann::ordered_json& drill, bool has_colour, std::ostream& out) {
   out << painted(fmt::format("Drill {} runs", drill.value("number", uint64_t{0})), kYellow,
                  has_colour)

@@ -16,6 +16,8 @@ namespace quorate::cli {
 inline constexpr size_t kColumns = 120;
 
 void write_account(const nlohmann::ordered_json& account, bool has_colour, std::ostream& out);
+/// Writes a line for each certificate of the status page that expires soon.
+void write_expiring(const nlohmann::ordered_json& status, bool has_colour, std::ostream& out);
 /// Writes the part "drill" of the status page. REQUIRES: a drill runs.
 void write_running_drill(const nlohmann::ordered_json& drill, bool has_colour, std::ostream& out);
 /// Returns true if a pool refuses commands; with `is_strict`, if anything is wrong.

@@ -155,6 +155,18 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
   return findings;
 }
 
+Finding expired_certificate(const Situation& situation) {
+  const std::vector<std::string>& expired = situation.expired_certificates;
+  return {{.kind = IncidentKind::kCertificate,
+           .severity = Severity::kDown,
+           .what = "fails new TLS handshakes",
+           .why = expired.front(),
+           .advice = "put new certificates into the files, then",
+           .command = "quorate reload" + situation.admin_option,
+           .details = {expired.begin() + 1, expired.end()}},
+          Certainty::kAgreed};
+}
+
 }  // namespace
 
 std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
@@ -166,6 +178,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
     if (pool != nullptr && pool->routes_keys) assess_prefixes(situation, *pool, findings);
   }
   std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
+  if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
   for (Finding& finding : findings) {
     Incident& incident = finding.incident;
     if (incident.drill == 0) continue;

@@ -29,6 +29,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"stopped", "member stopped", "member runs again"},
     {"removed", "member was removed", "member is in the cluster again"},
     {"member_down", "member down", "member no longer down"},
+    {"certificate", "certificate expired", "certificate renewed"},
 }};
 
 constexpr uint64_t kDayMs = 86'400'000;

@@ -35,8 +35,9 @@ enum class IncidentKind : uint8_t {
   kStopped,
   kRemoved,
   kMemberDown,
+  kCertificate,  ///< a certificate that this proxy uses has expired
 };
-inline constexpr size_t kIncidentKinds = static_cast<size_t>(IncidentKind::kMemberDown) + 1;
+inline constexpr size_t kIncidentKinds = static_cast<size_t>(IncidentKind::kCertificate) + 1;
 
 struct KindWords {
   std::string_view name;   ///< in JSON and in the metrics

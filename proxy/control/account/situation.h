@@ -41,6 +41,7 @@ struct Situation {
   /// By pool: why the map does not have the pool, or why its discovery fails.
   std::map<std::string, std::string> pool_problems{};
   std::map<std::string, std::string> dns_problems{};  ///< by pool: why it does not follow DNS
+  std::vector<std::string> expired_certificates{};
   Imitated imitated{};
   std::string config_file{};
   std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"

@@ -5,8 +5,10 @@
 #include <filesystem>
 #include <system_error>
 
+#include "backends/tls/tally.h"
 #include "proxy/control/account/wording.h"
 #include "proxy/control/seed.h"
+#include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 #include "proxy/member/group_log.h"
 #include "proxy/process/account/cluster_time.h"
@@ -183,6 +185,8 @@ void Accountant::on_tick() {
   if (is_stale_ || has_changed || now < assessed_ms_ || now - assessed_ms_ >= kAssessEveryMs) {
     fresh_account();
   }
+  handshakes_.on_counts(tls::Tally::of_process().counts(), io::monotonic_now(), news_);
+  publish();
 }
 
 void Accountant::note_objections() {
@@ -236,17 +240,19 @@ const control::Account& Accountant::fresh_account() {
   const member::Standing standing = membership_->standing();
   note_drill();
   note_objections();
-  control::Situation situation{.map = from_.topology.map(),
-                               .plan = from_.topology.plan(),
-                               .backends = backends_,
-                               .workers = workers_,
-                               .failures = failures_,
-                               .cluster = cluster_sight(standing),
-                               .dns_problems = from_.resolver.problems(),
-                               .imitated = imitated_,
-                               .config_file = config_file_,
-                               .admin_option = admin_option_,
-                               .now_ms = now_ms()};
+  control::Situation situation{
+      .map = from_.topology.map(),
+      .plan = from_.topology.plan(),
+      .backends = backends_,
+      .workers = workers_,
+      .failures = failures_,
+      .cluster = cluster_sight(standing),
+      .dns_problems = from_.resolver.problems(),
+      .expired_certificates = control::expired_certificates(from_.settings, io::calendar_now()),
+      .imitated = imitated_,
+      .config_file = config_file_,
+      .admin_option = admin_option_,
+      .now_ms = now_ms()};
   for (const auto& pool : situation.plan.pools) {
     std::string problem = pool != nullptr ? problem_of(*pool, standing) : std::string();
     if (!problem.empty()) situation.pool_problems[pool->name] = std::move(problem);

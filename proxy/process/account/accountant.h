@@ -18,6 +18,7 @@
 #include "proxy/control/account/ledger.h"
 #include "proxy/control/account/map_story.h"
 #include "proxy/control/account/timeline.h"
+#include "proxy/control/tls_report.h"
 #include "proxy/drill/faults/active_faults.h"
 #include "proxy/process/discoverer.h"
 #include "proxy/process/dns/resolver.h"
@@ -92,6 +93,7 @@ class Accountant {
   control::MapStory story_;
   control::WorkerSigns workers_;
   control::FailureWatch failures_;
+  control::HandshakeLog handshakes_;
   control::KeyShares shares_;
   control::Ledger ledger_;
   control::News news_;
