@@ -43,7 +43,7 @@ std::string render_tls_metrics(const config::Settings& settings, const tls::Tall
                 counts[party].resumed);
   }
   page.family("quorate_tls_handshake_failures_total", "counter",
-              "TLS handshakes that have failed.");
+              "TLS handshakes that have failed, and connections that a TLS error has ended.");
   for (size_t party = 0; party < counts.size(); ++party) {
     for (size_t reason = 0; reason < tls::kReasonNames.size(); ++reason) {
       page.sample(fmt::format(R"(party="{}",reason="{}")", tls::kPartyNames[party],
