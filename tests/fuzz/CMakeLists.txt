@@ -42,6 +42,12 @@ quorate_fuzz_target(cluster_codec)
 quorate_fuzz_target(peer_connection quorate_peer)
 quorate_fuzz_target(replicated_command)
 quorate_fuzz_target(stream_tail)
+quorate_fuzz_target(tls_stream quorate_tls PkgConfig::LIBUV)
+# The rest of quorate_acts would need the whole program.
+foreach(file stream tls_layer imitation)
+  target_sources(tls_stream_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/backends/io/${file}.cpp)
+endforeach()
+set_target_properties(tls_stream_fuzz PROPERTIES UNITY_BUILD ${QUORATE_BY_FOLDER})
 quorate_fuzz_target(joined_reply quorate_decides)
 # The rest of proxy/control would need proxy/config.
 target_sources(joined_reply_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/proxy/control/discovery.cpp)

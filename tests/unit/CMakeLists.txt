@@ -30,7 +30,7 @@ function(quorate_unit_tests part pattern)
 endfunction()
 
 quorate_unit_tests(consensus consensus simulated_disk PkgConfig::LIBMEMCACHED OpenSSL::Crypto)
-quorate_unit_tests(backends backends quorate_backends)
+quorate_unit_tests(backends backends quorate_backends quorate_tls)
 quorate_unit_tests(relay "proxy/(relay|session|redis|memcached)" quorate_decides)
 quorate_unit_tests(replicate "proxy/replicate|simulation" quorate_replicate serial_history)
 quorate_unit_tests(canary "proxy/drill/canary" quorate_canary)
