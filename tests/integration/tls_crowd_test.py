@@ -1,0 +1,173 @@
+"""Clients that shake hands slowly, never, or all at once harm nobody. TLS clients move to the new
+process of an upgrade."""
+
+import re
+import resource
+import selectors
+import ssl
+
+import harness
+from certificates import Authority
+from harness import HOST, connect, tls_listener, wait_until
+from resp import Resp, encode
+from upgrades import UpgradeTest, upgrade
+
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+
+def hello_of(context):
+    """Returns the first bytes of a handshake."""
+    written = ssl.MemoryBIO()
+    try:
+        context.wrap_bio(ssl.MemoryBIO(), written, server_hostname=HOST).do_handshake()
+    except ssl.SSLWantReadError:
+        pass
+    return written.read()
+
+
+def is_closed(connection):
+    """Drops the bytes that have arrived. Does not wait."""
+    connection.setblocking(False)
+    try:
+        while connection.recv(65536):
+            pass
+    except BlockingIOError:
+        return False
+    except ConnectionError:
+        pass
+    return True
+
+
+class WithTls(UpgradeTest):
+    def start(self, workers=1, top=None, **pool):
+        self.ca = Authority(self.folder)
+        self.context = self.ca.client()
+        pool = {"listen": [tls_listener("site")], "backends": [self.redis().address], "backlog": 4096, **pool}
+        self.proxy = self.quorate({"p": pool}, workers, top=top or {}, tls={"site": self.ca.issue().profile()})
+
+    def client(self, context=None):
+        client = Resp(self.proxy.address(), tls=context or self.context)
+        self.addCleanup(client.close)
+        return client
+
+    def stranger(self, first_bytes=b""):
+        connection = self.enterContext(connect(self.proxy.address()))
+        connection.sendall(first_bytes)
+        return connection
+
+    def failures(self, reason):
+        return self.proxy.metric("quorate_tls_failures_total", party="client", reason=reason)
+
+
+class Crowd(WithTls):
+    def test_a_handshake_has_a_deadline_also_if_its_bytes_trickle(self):
+        self.start(top={"handshake_timeout": "1s"})
+        hello = hello_of(self.context)
+        strangers = [self.stranger(), self.stranger(hello[:20]), self.stranger(hello)]
+        trickling = self.stranger(b"\x16\x03\x01\x3f\xff")
+
+        def trickle():
+            try:
+                trickling.send(b"\0")
+            except ConnectionError:
+                return True
+            return False
+
+        wait_until(trickle, "the end of the trickling connection")
+        wait_until(lambda: all(map(is_closed, strangers)), "the end of the other connections")
+        self.assertEqual(self.failures("timeout"), 4)
+
+    def test_silent_strangers_take_no_place_of_a_client(self):
+        self.start(top={"max_handshakes": 50, "handshake_timeout": "10m"}, max_clients=2)
+        served = self.client()
+        strangers = [self.stranger() for _ in range(200)]
+        self.assertEqual([served.ask("PING"), self.client().ask("PING")], [b"PONG"] * 2)
+        self.assertEqual(self.failures("overload"), 151)
+        wait_until(lambda: list(map(is_closed, strangers)) == [True] * 151 + [False] * 49, "the oldest to be closed")
+        self.assertEqual(self.client().read(), b"ERR max number of clients reached")
+
+    def test_strangers_that_stop_after_their_hello_keep_nobody_out(self):
+        self.start(top={"handshake_timeout": "10m"})
+        served = self.client()
+        hello = hello_of(self.context)
+        for number in range(1200):
+            self.stranger(hello)
+            if number % 100 == 0:
+                self.assertEqual(served.ask("PING"), b"PONG")
+        self.assertEqual(self.client().ask("PING"), b"PONG")
+        self.assertEqual(self.proxy.end(), 0)
+
+    def test_unfinished_records_have_a_bound_in_sum(self):
+        self.start(top={"handshake_timeout": "10m"})
+        for _ in range(1100):
+            self.stranger(b"\x16\x03\x01\x3f\xff" + bytes(16000))
+        wait_until(lambda: self.failures("overload") > 0, "a closed stranger")
+        self.assertEqual(self.client().ask("PING"), b"PONG")
+
+    def test_served_requests_go_between_the_handshakes_of_a_crowd(self):
+        self.start(top={"handshake_timeout": "10m"})
+        served = self.client()
+        crowd = [self.stranger() for _ in range(600)]
+        hello = hello_of(self.context)
+        wait_until(lambda: b"total_connections_received:601" in served.ask("INFO", "stats"), "all to be accepted")
+        # The proxy finds all hellos first, and the request behind them.
+        self.proxy.freeze()
+        for connection in crowd:
+            connection.sendall(hello)
+        served.send("CLIENT", "KILL", "ID", 10 ** 9)
+        served.send("GET", "k")
+        self.proxy.thaw()
+        self.assertEqual([served.read(), served.read()], [0, None])
+        with selectors.DefaultSelector() as unanswered:
+            for connection in crowd:
+                unanswered.register(connection, selectors.EVENT_READ)
+            self.assertLess(len(unanswered.select(0)), 600)
+            wait_until(lambda: len(unanswered.select(0)) == 600, "an answer to each hello")
+
+    def test_a_test_of_the_port_is_no_failure(self):
+        self.start()
+        self.stranger().close()
+        self.stranger(b"\x16").close()
+        wait_until(lambda: self.failures("closed") > 0, "the counted failure")
+        self.assertEqual(self.client().ask("PING"), b"PONG")
+        self.assertEqual(self.failures("closed"), 1)
+
+
+class Upgrade(WithTls):
+    def test_tls_clients_move_with_their_keys(self):
+        self.start(workers=2, top={"handshake_timeout": "10m"})
+        clients = [self.client(self.ca.client(version=version)) for version in ("1.2", "1.3")]
+        large = bytes(range(256)) * 20000
+        for client in clients:
+            self.assertEqual(client.ask_all([("CLIENT", "SETNAME", "old"), ("SET", "large", large)]), [b"OK"] * 2)
+        for _ in range(2):
+            late = self.stranger()
+            for client in clients:
+                client.send("GET", "large")
+            old = upgrade(self, self.proxy).old
+            for client in clients:
+                self.assertTrue(client.read() == large)
+            # This handshake ends in the old process, and its last record is cut by the move.
+            incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+            halfway = self.context.wrap_bio(incoming, outgoing, server_hostname=HOST)
+
+            def finish(step):
+                while True:
+                    try:
+                        return step()
+                    except ssl.SSLWantReadError:
+                        late.sendall(outgoing.read())
+                        incoming.write(late.recv(65536) or self.fail("closed"))
+
+            finish(halfway.do_handshake)
+            halfway.write(encode("ECHO", "whole"))
+            late.sendall(outgoing.read(outgoing.pending - 10))
+            self.assertEqual(old.wait(60), 0)
+            self.assertEqual(finish(halfway.read), b"$5\r\nwhole\r\n")
+            for client in clients:
+                self.assertEqual(client.ask("CLIENT", "GETNAME"), b"old")
+                self.assertEqual(int(re.search(rb"process_id:(\d+)", client.ask("INFO", "server"))[1]), self.proxy.pid)
+
+
+if __name__ == "__main__":
+    harness.main()
