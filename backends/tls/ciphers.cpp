@@ -35,9 +35,8 @@ std::string selection_of(SSL_CTX* context, const std::string& list, Version vers
 std::optional<Cipher> cipher_of(const SSL_CIPHER* suite) {
   const int exchange = SSL_CIPHER_get_kx_nid(suite);
   const int signature = SSL_CIPHER_get_auth_nid(suite);
-  const bool is_ephemeral = exchange == NID_kx_ecdhe || exchange == NID_kx_dhe;
   const bool is_signed = signature == NID_auth_ecdsa || signature == NID_auth_rsa;
-  if (exchange != NID_kx_any && !(is_ephemeral && is_signed)) return std::nullopt;
+  if (exchange != NID_kx_any && !(exchange == NID_kx_ecdhe && is_signed)) return std::nullopt;
   switch (SSL_CIPHER_get_cipher_nid(suite)) {
     case NID_aes_128_gcm: return Cipher::kAes128Gcm;
     case NID_aes_256_gcm: return Cipher::kAes256Gcm;
@@ -59,7 +58,7 @@ std::string choose_ciphers(SSL_CTX* context, const std::string& list) {
     const bool selects = name.find_first_of("!-+") != 0 && name != "@STRENGTH";
     if (selects && (name.starts_with('@') || selection_of(context, name, version).empty())) {
       return '"' + name +
-             "\" is not a cipher that quorate has. It has AES-GCM and ChaCha20-Poly1305, such as "
+             "\" is not a cipher that quorate has. It has AES-GCM and ChaCha20 with ECDHE, such as "
              "TLS_AES_128_GCM_SHA256 for TLS 1.3 and ECDHE-ECDSA-AES128-GCM-SHA256 for TLS 1.2";
     }
     add_to_list(version == Version::k13 ? wanted_13 : wanted_12, name);

@@ -1,5 +1,5 @@
 // The ciphers that quorate has: AES-GCM and ChaCha20-Poly1305, with a key exchange that keeps past
-// connections secret (ECDHE, DHE).
+// connections secret (ECDHE).
 #pragma once
 
 #include <openssl/ssl.h>

@@ -110,7 +110,6 @@ base::Result<std::shared_ptr<const Profile>, std::vector<Mistake>> Profile::make
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                    SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
-  SSL_CTX_set_dh_auto(context, 1);
   SSL_CTX_set_verify_depth(context, kLongestChain);
   use_tickets(context);
   Handshake::observe(context);

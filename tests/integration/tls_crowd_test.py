@@ -3,7 +3,6 @@ process of an upgrade."""
 
 import re
 import resource
-import selectors
 import ssl
 
 import harness
@@ -38,6 +37,28 @@ def is_closed(connection):
     return True
 
 
+class ByHand:
+    """A client of TLS 1.3 that has not sent the last record of its handshake yet."""
+
+    def __init__(self, connection, context):
+        self.connection = connection
+        self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = context.wrap_bio(self.incoming, self.outgoing, server_hostname=HOST)
+        self.finish(self.tls.do_handshake)
+
+    def flush(self, keep=0):
+        self.connection.sendall(self.outgoing.read(self.outgoing.pending - keep))
+
+    def finish(self, step):
+        while True:
+            try:
+                return step()
+            except ssl.SSLWantReadError:
+                self.flush()
+                arrived = self.connection.recv(65536)
+                self.incoming.write(arrived) if arrived else self.incoming.write_eof()
+
+
 class WithTls(UpgradeTest):
     def start(self, workers=1, top=None, **pool):
         self.ca = Authority(self.folder)
@@ -56,7 +77,7 @@ class WithTls(UpgradeTest):
         return connection
 
     def failures(self, reason):
-        return self.proxy.metric("quorate_tls_failures_total", party="client", reason=reason)
+        return self.proxy.metric("quorate_tls_handshake_failures_total", party="client", reason=reason)
 
 
 class Crowd(WithTls):
@@ -104,25 +125,21 @@ class Crowd(WithTls):
         wait_until(lambda: self.failures("overload") > 0, "a closed stranger")
         self.assertEqual(self.client().ask("PING"), b"PONG")
 
-    def test_served_requests_go_between_the_handshakes_of_a_crowd(self):
+    def test_a_served_request_goes_before_the_handshakes_of_a_crowd(self):
         self.start(top={"handshake_timeout": "10m"})
         served = self.client()
-        crowd = [self.stranger() for _ in range(600)]
-        hello = hello_of(self.context)
-        wait_until(lambda: b"total_connections_received:601" in served.ask("INFO", "stats"), "all to be accepted")
-        # The proxy finds all hellos first, and the request behind them.
+        self.assertEqual(served.ask("SET", "n", 0), b"OK")
+        crowd = [ByHand(self.stranger(), self.context) for _ in range(200)]
+        for one in crowd:
+            one.tls.write(encode("INCR", "n"))
+        # The proxy finds the ends of all handshakes first, and the served client behind them.
         self.proxy.freeze()
-        for connection in crowd:
-            connection.sendall(hello)
-        served.send("CLIENT", "KILL", "ID", 10 ** 9)
-        served.send("GET", "k")
+        for one in crowd:
+            one.flush()
+        served.send("GET", "n")
         self.proxy.thaw()
-        self.assertEqual([served.read(), served.read()], [0, None])
-        with selectors.DefaultSelector() as unanswered:
-            for connection in crowd:
-                unanswered.register(connection, selectors.EVENT_READ)
-            self.assertLess(len(unanswered.select(0)), 600)
-            wait_until(lambda: len(unanswered.select(0)) == 600, "an answer to each hello")
+        self.assertLess(int(served.read()), 100)
+        self.assertEqual(sorted(int(one.finish(one.tls.read)[1:]) for one in crowd), list(range(1, 201)))
 
     def test_a_test_of_the_port_is_no_failure(self):
         self.start()
@@ -148,22 +165,11 @@ class Upgrade(WithTls):
             for client in clients:
                 self.assertTrue(client.read() == large)
             # This handshake ends in the old process, and its last record is cut by the move.
-            incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-            halfway = self.context.wrap_bio(incoming, outgoing, server_hostname=HOST)
-
-            def finish(step):
-                while True:
-                    try:
-                        return step()
-                    except ssl.SSLWantReadError:
-                        late.sendall(outgoing.read())
-                        incoming.write(late.recv(65536) or self.fail("closed"))
-
-            finish(halfway.do_handshake)
-            halfway.write(encode("ECHO", "whole"))
-            late.sendall(outgoing.read(outgoing.pending - 10))
+            halfway = ByHand(late, self.context)
+            halfway.tls.write(encode("ECHO", "whole"))
+            halfway.flush(keep=10)
             self.assertEqual(old.wait(60), 0)
-            self.assertEqual(finish(halfway.read), b"$5\r\nwhole\r\n")
+            self.assertEqual(halfway.finish(halfway.tls.read), b"$5\r\nwhole\r\n")
             for client in clients:
                 self.assertEqual(client.ask("CLIENT", "GETNAME"), b"old")
                 self.assertEqual(int(re.search(rb"process_id:(\d+)", client.ask("INFO", "server"))[1]), self.proxy.pid)

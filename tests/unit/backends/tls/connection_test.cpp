@@ -254,12 +254,14 @@ TEST_CASE("a list of ciphers may name only what quorate has") {
   const auto is_accepted = [](const std::string& ciphers) {
     return Profile::make({.name = "test", .ciphers = ciphers}).ok();
   };
-  for (const std::string good : {"HIGH:!aNULL", "TLS_AES_256_GCM_SHA384", "ECDHE+AESGCM:ECDHE+CHACHA20",
-                           "TLS_CHACHA20_POLY1305_SHA256:ECDHE-RSA-AES128-GCM-SHA256"}) {
+  for (const std::string good :
+       {"HIGH:!aNULL", "TLS_AES_256_GCM_SHA384", "ECDHE+AESGCM:ECDHE+CHACHA20",
+        "TLS_CHACHA20_POLY1305_SHA256:ECDHE-RSA-AES128-GCM-SHA256"}) {
     CHECK_MESSAGE(is_accepted(good), good);
   }
-  for (const std::string bad : {"AES128-GCM-SHA256", "ECDHE-RSA-AES128-SHA", "HIGH:TYPO", "aNULL",
-                          "TLS_AES_128_CCM_SHA256", "HIGH:@SECLEVEL=0", "HIGH:!ALL", "TLS_X"}) {
+  for (const std::string bad :
+       {"AES128-GCM-SHA256", "ECDHE-RSA-AES128-SHA", "HIGH:TYPO", "aNULL", "TLS_AES_128_CCM_SHA256",
+        "HIGH:@SECLEVEL=0", "HIGH:!ALL", "TLS_X"}) {
     CHECK_MESSAGE(!is_accepted(bad), bad);
   }
 }
