@@ -86,7 +86,8 @@ class Group {
   void on_connection_lost(MemberId member, Instant now);
   void on_observer_connected(ConnectionId connection, const cluster::Program& program, Instant now);
   /// Marks an observer that has only observer_secret (observer_rights.h), before its first message.
-  void restrict_observer(ConnectionId connection);
+  /// With a `name`, its session must have that name.
+  void restrict_observer(ConnectionId connection, const std::string& name = {});
   [[nodiscard]] bool on_observer_message(ConnectionId connection, std::string_view bytes,
                                          Instant now);
   void on_observer_lost(ConnectionId connection, Instant now);

@@ -19,9 +19,10 @@ std::optional<Refused> ObserverRights::judge(ConnectionId connection, const Requ
                                              const cluster::ClusterMap& map, Instant now) {
   const auto found = restricted_.find(connection);
   if (found == restricted_.end()) return std::nullopt;
-  cluster::Nonce& own = found->second;
+  auto& [name, own] = found->second;
   const auto* open = std::get_if<cluster::OpenSession>(std::get_if<cluster::Change>(&request));
-  if (open == nullptr || !is_session_of_observer(*open) || (own && own != open->nonce)) {
+  if (open == nullptr || !is_session_of_observer(*open) || (own && own != open->nonce) ||
+      (!name.empty() && name != open->name)) {
     refused_.push_back(connection);
     return Refused{Refused::Reason::kInvalid, kObserverRefusal};
   }

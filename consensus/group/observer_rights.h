@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -22,7 +23,10 @@ class ObserverRights {
   static constexpr size_t kMostSessions = cluster::kMaxSessions * 3 / 4;
   static constexpr size_t kSessionsPerSecond = 64;
 
-  void restrict(ConnectionId connection) { restricted_[connection] = {}; }
+  /// `name` is the name that the observer has proved, or empty if it may take any.
+  void restrict(ConnectionId connection, const std::string& name = {}) {
+    restricted_[connection] = {.name = name};
+  }
   void forget(ConnectionId connection) { restricted_.erase(connection); }
 
   /// Returns the refusal, or nullopt if the request may be proposed.
@@ -35,7 +39,12 @@ class ObserverRights {
   std::vector<ConnectionId> take_refused() { return std::exchange(refused_, {}); }
 
  private:
-  std::map<ConnectionId, cluster::Nonce> restricted_;  ///< with the nonce of the requested session
+  struct Restricted {
+    std::string name{};
+    cluster::Nonce nonce{};  ///< of the requested session
+  };
+
+  std::map<ConnectionId, Restricted> restricted_;
   std::vector<ConnectionId> refused_;
   Instant second_ends_{};
   size_t opened_in_this_second_ = 0;

@@ -348,7 +348,9 @@ void Group::on_observer_connected(ConnectionId connection, const cluster::Progra
                                   Instant now) {
   state_->on_observer_connected(connection, program, now);
 }
-void Group::restrict_observer(ConnectionId connection) { state_->restrict_observer(connection); }
+void Group::restrict_observer(ConnectionId connection, const std::string& name) {
+  state_->restrict_observer(connection, name);
+}
 bool Group::on_observer_message(ConnectionId connection, std::string_view bytes, Instant now) {
   return state_->on_observer_message(connection, bytes, now);
 }

@@ -26,7 +26,9 @@ class Group::State {
                   Instant now);
   void on_connection_lost(MemberId member, Instant now);
   void on_observer_connected(ConnectionId connection, const cluster::Program& program, Instant now);
-  void restrict_observer(ConnectionId connection) { rights_.restrict(connection); }
+  void restrict_observer(ConnectionId connection, const std::string& name) {
+    rights_.restrict(connection, name);
+  }
   bool on_observer_message(ConnectionId connection, std::string_view bytes, Instant now);
   void on_observer_lost(ConnectionId connection, Instant now);
   void on_persisted(uint64_t sequence, Instant now);

@@ -1,5 +1,6 @@
 #include "proxy/admin/gate.h"
 
+#include "backends/tls/profile.h"
 #include "consensus/base/text.h"
 #include "proxy/admin/token.h"
 #include "proxy/config/address.h"
@@ -32,7 +33,8 @@ bool Gate::accepts_host(const HttpRequest& request) {
   const std::string_view host = without_port(header->second);
   if (is_open_page(request) || config::is_ip_address(host) ||
       config::matches_host({"localhost", settings_.listen->host}, host) ||
-      config::matches_host(settings_.hosts, host)) {
+      config::matches_host(settings_.hosts, host) ||
+      (settings_.tls && settings_.tls.profile->covers(std::string(host)))) {
     return true;
   }
   refusals_.add("host", request.from, "not in admin.hosts: " + header->second);
@@ -42,10 +44,10 @@ bool Gate::accepts_host(const HttpRequest& request) {
 bool Gate::accepts_origin(const HttpRequest& request) {
   const auto origin = request.headers.find("origin");
   if (origin == request.headers.end()) return true;
-  // The scheme is https behind a server that ends TLS.
+  // Without TLS, the scheme is still https behind a server that ends TLS.
   const auto host = request.headers.find("host");
   if (host != request.headers.end() &&
-      (base::equal_ignoring_case(origin->second, "http://" + host->second) ||
+      ((!settings_.tls && base::equal_ignoring_case(origin->second, "http://" + host->second)) ||
        base::equal_ignoring_case(origin->second, "https://" + host->second))) {
     return true;
   }

@@ -2,7 +2,7 @@
 //
 // A web page can point its own DNS name at this port and then read the answers (DNS rebinding). The
 // browser still sends that name as Host. So Host must be an IP address, "localhost", or a name from
-// the configuration.
+// the configuration or from the port's certificate.
 //
 // A web page can also send requests to this port under its true name. The browser then names that
 // page in Origin. So Origin must be absent, or name this port as Host does.

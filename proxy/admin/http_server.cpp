@@ -19,6 +19,13 @@ namespace quorate::admin {
 
 namespace {
 
+constexpr io::HandshakeLimits kAdminHandshakes{.most = limits::kAdminConnections,
+                                               .timeout = std::chrono::seconds(10)};
+constexpr std::string_view kOnlyHttps =
+    "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 40\r\n"
+    "Connection: close\r\n\r\nThis port speaks only TLS: use https://\n";
+static_assert(kOnlyHttps.ends_with(kOnlyTls) && kOnlyTls.size() == 40);
+
 std::string_view reason(int status) {
   switch (status) {
     case 200: return "OK";
@@ -50,6 +57,7 @@ struct HttpServer::Connection {
   size_t received = 0;     // bytes of the current request
   bool complete = false;   // parsing pauses while a request waits for its response
   bool keep_alive = false;
+  bool has_tls = false;
   std::string unparsed;
   std::string output;
 
@@ -123,9 +131,17 @@ const http_parser_settings& HttpServer::Connection::callbacks() {
 }
 
 HttpServer::HttpServer(uv_loop_t* loop, io::ReadBuffer& buffer, Handler handler)
-    : loop_(loop), buffer_(buffer), handler_(std::move(handler)) {}
+    : loop_(loop),
+      buffer_(buffer),
+      handler_(std::move(handler)),
+      handshakes_(loop, tls::Party::kAdmin, kAdminHandshakes) {}
 
 HttpServer::~HttpServer() { ASSERT(connections_.empty() && listener_ == nullptr); }
+
+void HttpServer::set_tls(tls::Choice choice) {
+  tls_ = std::move(choice);
+  drop_outdated();
+}
 
 int HttpServer::listen(int descriptor) {
   if (!std::exchange(is_open_, true)) uv_timer_init(loop_, &timer_);
@@ -150,17 +166,28 @@ void HttpServer::stop_listening() {
 void HttpServer::wind_down() {
   stop_listening();
   winds_down_ = true;
+  drop_outdated();
+}
+
+bool HttpServer::is_outdated(const Connection& connection) const {
+  return winds_down_ || (tls_ && !connection.has_tls);
+}
+
+/// The other outdated connections close after their next response.
+void HttpServer::drop_outdated() {
   std::vector<Connection*> idle;
   for (const auto& [id, connection] : connections_) {
     const bool is_between_requests = connection->received == 0 && connection->unparsed.empty() &&
                                      !connection->stream->is_writing();
-    if (connection->keep_alive && is_between_requests) idle.push_back(connection.get());
+    if (is_outdated(*connection) && connection->keep_alive && is_between_requests)
+      idle.push_back(connection.get());
   }
   for (Connection* connection : idle) drop(*connection);
 }
 
 void HttpServer::close() {
   stop_listening();
+  handshakes_.close();
   if (std::exchange(is_open_, false)) uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
   while (!connections_.empty()) drop(*connections_.begin()->second);
 }
@@ -170,17 +197,24 @@ void HttpServer::accept() {
   if (uv_accept(reinterpret_cast<uv_stream_t*>(listener_), stream->handle()) != 0) {
     return stream->close();
   }
-  if (connections_.size() >= limits::kAdminConnections) make_room();
   stream->tune(0);
+  if (!tls_) return admit(*stream, false);
+  handshakes_.accept(*stream, tls_, kOnlyHttps,
+                     [this](io::Stream& secured, const tls::Peer&) { admit(secured, true); });
+}
+
+void HttpServer::admit(io::Stream& stream, bool has_tls) {
+  if (connections_.size() >= limits::kAdminConnections) make_room();
   auto connection = std::make_unique<Connection>();
   connection->server = this;
   connection->id = ++last_id_;
-  connection->stream = stream;
+  connection->stream = &stream;
+  connection->has_tls = has_tls;
   http_parser_init(&connection->parser, HTTP_REQUEST);
   connection->parser.data = connection.get();
-  stream->owner = connection.get();
+  stream.owner = connection.get();
   connections_.emplace(connection->id, std::move(connection));
-  stream->want_reading(true);
+  stream.want_reading(true);
 }
 
 /// Closes the oldest idle connection. If no connection is idle, closes the oldest connection, whose
@@ -233,6 +267,7 @@ void HttpServer::on_end(io::Stream& stream, int) { drop(*static_cast<Connection*
 
 void HttpServer::on_written(io::Stream& stream, size_t) {
   auto& connection = *static_cast<Connection*>(stream.owner);
+  if (connection.output.empty()) return dispatch(connection);  // TLS has sent bytes of its own
   base::release(connection.output);
   if (!connection.keep_alive) return drop(connection);
   dispatch(connection);
@@ -297,7 +332,7 @@ void HttpServer::respond(uint64_t connection_id, const HttpResponse& response) {
   if (found == connections_.end()) return;
   Connection& connection = *found->second;
   if (!connection.complete) return;
-  if (winds_down_) connection.keep_alive = false;
+  if (is_outdated(connection)) connection.keep_alive = false;
   const bool head = connection.request.method == "HEAD";
   connection.output = "HTTP/1.1 " + std::to_string(response.status) + " ";
   connection.output.append(reason(response.status)).append("\r\nContent-Type: ");

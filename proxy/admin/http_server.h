@@ -1,7 +1,7 @@
-// HttpServer: the admin port. Serves HTTP/1.1 on the control loop, using http-parser. The handler
-// gets a whole request and responds now or later. The server is small on purpose: responses are
-// sent in order and never chunked, and all input has a size limit. GET requests wait for their
-// turn (turns.h).
+// HttpServer: the admin port. Serves HTTP/1.1, or HTTPS, on the control loop, using http-parser.
+// The handler gets a whole request and responds now or later. The server is small on purpose:
+// responses are sent in order and never chunked, and all input has a size limit. GET requests wait
+// for their turn (turns.h).
 #pragma once
 
 #include <uv.h>
@@ -12,10 +12,15 @@
 #include <string>
 #include <string_view>
 
+#include "backends/io/handshakes.h"
 #include "backends/io/stream.h"
+#include "backends/tls/choice.h"
 #include "proxy/admin/turns.h"
 
 namespace quorate::admin {
+
+/// The body of the response 400 to a plain request at a port with TLS.
+inline constexpr std::string_view kOnlyTls = "This port speaks only TLS: use https://\n";
 
 struct HttpRequest {
   std::string method;                          ///< "GET"
@@ -43,13 +48,15 @@ class HttpServer : public io::Stream::Listener {
   HttpServer(uv_loop_t* loop, io::ReadBuffer& buffer, Handler handler);
   ~HttpServer() override;
 
+  /// Applies to new connections. With TLS, a plain connection gets at most one more response.
+  void set_tls(tls::Choice choice);
   /// Returns 0 or a libuv error.
   int listen(int descriptor);
   /// Accepts no more connections until the next listen(). Open connections stay.
   void stop_listening();
   /// Stops listening, and closes each connection once it has had a response and awaits none.
   void wind_down();
-  bool is_unused() const { return connections_.empty(); }
+  bool is_unused() const { return connections_.empty() && handshakes_.count() == 0; }
   /// The loop must keep running until the handles are closed.
   void close();
 
@@ -62,6 +69,9 @@ class HttpServer : public io::Stream::Listener {
   struct Connection;
 
   void accept();
+  void admit(io::Stream& stream, bool has_tls);
+  bool is_outdated(const Connection& connection) const;
+  void drop_outdated();
   void make_room();
   void drop_other_long_request(const Connection& connection);
   void drop_unread_responses();
@@ -74,6 +84,8 @@ class HttpServer : public io::Stream::Listener {
   uv_loop_t* loop_;
   io::ReadBuffer& buffer_;
   Handler handler_;
+  tls::Choice tls_;
+  io::Handshakes handshakes_;
   uv_tcp_t* listener_ = nullptr;
   uv_timer_t timer_{};
   bool is_open_ = false;  ///< from the first listen() to close()

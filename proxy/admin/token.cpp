@@ -8,8 +8,11 @@
 
 #include <array>
 #include <cerrno>
+#include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
+#include <iterator>
 #include <tuple>
 
 namespace quorate::admin {
@@ -47,11 +50,22 @@ bool is_private(const std::string& path) {
 }
 
 std::string name_of(uint16_t port) { return "/admin-" + std::to_string(port) + ".token"; }
+std::string note_name_of(uint16_t port) { return "/admin-" + std::to_string(port) + ".tls"; }
 
-/// Returns the path of the newest token. A service and a login session use different directories.
-std::string find_token(uint16_t port) {
+/// Returns an error message, or an empty string.
+std::string write_private_file(const std::string& path, std::string_view text) {
+  ::unlink(path.c_str());
+  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+  if (fd < 0) return why(path);
+  const bool written = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  ::close(fd);
+  return written ? "" : why(path);
+}
+
+/// Returns the folder of the newest token. A service and a login session use different directories.
+std::string folder_of_token(uint16_t port) {
   const std::string user = std::to_string(::geteuid());
-  std::string newest = directory() + name_of(port);
+  std::string newest = directory();
   timespec since{};
   for (const std::string& folder :
        {directory(), std::string("/run/quorate"), "/run/user/" + user + "/quorate", in_tmp()}) {
@@ -61,7 +75,7 @@ std::string find_token(uint16_t port) {
     const timespec& at = status.st_mtim;
     if (std::tie(at.tv_sec, at.tv_nsec) <= std::tie(since.tv_sec, since.tv_nsec)) continue;
     since = at;
-    newest = path;
+    newest = folder;
   }
   return newest;
 }
@@ -82,19 +96,13 @@ base::Result<std::string, std::string> create_token(uint16_t port) {
     token.push_back(kDigits[byte >> 4]);
     token.push_back(kDigits[byte & 15]);
   }
-  const std::string path = folder + name_of(port);
-  ::unlink(path.c_str());
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (fd < 0) return Failure{why(path)};
-  const bool written =
-      ::write(fd, token.data(), token.size()) == static_cast<ssize_t>(token.size());
-  ::close(fd);
-  if (!written) return Failure{why(path)};
+  const std::string problem = write_private_file(folder + name_of(port), token);
+  if (!problem.empty()) return Failure{problem};
   return token;
 }
 
 base::Result<std::string, std::string> read_token(uint16_t port) {
-  const std::string path = find_token(port);
+  const std::string path = folder_of_token(port) + name_of(port);
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
   if (fd < 0) return Failure{why(path)};
   std::array<char, 128> bytes{};
@@ -104,7 +112,29 @@ base::Result<std::string, std::string> read_token(uint16_t port) {
   return std::string(bytes.data(), static_cast<size_t>(size));
 }
 
-void remove_token(uint16_t port) { ::unlink((directory() + name_of(port)).c_str()); }
+void remove_token(uint16_t port) {
+  ::unlink((directory() + name_of(port)).c_str());
+  ::unlink((directory() + note_name_of(port)).c_str());
+}
+
+std::string write_note(uint16_t port, std::string_view text) {
+  const std::string path = directory() + note_name_of(port);
+  if (text.empty()) {
+    ::unlink(path.c_str());
+    return {};
+  }
+  if (!is_private(directory())) return directory() + ": not a private directory of this user";
+  const std::string temporary = path + ".new";
+  if (std::string problem = write_private_file(temporary, text); !problem.empty()) return problem;
+  return std::rename(temporary.c_str(), path.c_str()) == 0 ? "" : why(path);
+}
+
+std::string read_note(uint16_t port) {
+  const std::string folder = folder_of_token(port);
+  if (!is_private(folder)) return {};
+  std::ifstream file(folder + note_name_of(port));
+  return {std::istreambuf_iterator<char>(file), {}};
+}
 
 bool same_token(std::string_view given, std::string_view token) {
   return given.size() == token.size() &&

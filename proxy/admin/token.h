@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "consensus/base/result.h"
 
@@ -13,7 +14,14 @@ namespace quorate::admin {
 base::Result<std::string, std::string> create_token(uint16_t port);
 /// Returns the token of the local proxy with the admin port `port`, or an error message.
 base::Result<std::string, std::string> read_token(uint16_t port);
+/// Also removes the note.
 void remove_token(uint16_t port);
+
+/// Replaces the note beside the token (tls_note.h) in one step; an empty `text` removes it. Returns
+/// an error message, or an empty string.
+std::string write_note(uint16_t port, std::string_view text);
+/// Returns the note beside the token that read_token() finds, or an empty string.
+std::string read_note(uint16_t port);
 
 bool same_token(std::string_view given, std::string_view token);
 

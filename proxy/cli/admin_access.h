@@ -1,11 +1,14 @@
 // How a command reaches admin ports: over TLS or not, and with which certificates. A process runs
-// one command, so the answer is kept for the whole process. The first rule that applies decides:
+// one command, so the options are kept for the whole process. Each of these sources turns TLS on,
+// unless --admin begins with http://. A source overrides the values of those below it:
 //
-//   --admin http://…       plain
-//   --cacert and the like  TLS with these options (tls_flags.h)
-//   a proxy on this host   as its note says (admin/tls_note.h)
-//   --config FILE          as [admin] in the file says
-//   https://… or --tls     TLS with $QUORATE_CACERT and the like, or with the system's CAs
+//   https://, --tls, --cacert…   with the options (tls_flags.h)
+//   a proxy on this host         with its note (admin/tls_note.h)
+//   --config FILE                with the profile of [admin]
+//
+// For a client certificate the file goes before the note, because it has the key's password.
+// $QUORATE_CERT and $QUORATE_KEY count as options, and $QUORATE_CACERT comes last. They do not turn
+// TLS on.
 #pragma once
 
 #include <string>
@@ -21,7 +24,8 @@ class App;
 
 namespace quorate::cli {
 
-/// Adds the TLS options and --config to each command below `app` that has --admin.
+/// Adds the TLS options and --config to each command below `app` that has --admin. Takes the
+/// parse_complete_callback() of `app`.
 void add_admin_access(CLI::App& app);
 
 /// Returns the address in a value of --admin, without a Choice, or an error message.

@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <ostream>
 
+#include "proxy/admin/http_server.h"
 #include "proxy/admin/token.h"
-#include "proxy/config/address.h"
+#include "proxy/cli/admin_access.h"
 #include "proxy/exit_code.h"
 #include "proxy/io/blocking_socket.h"
 
@@ -48,14 +49,14 @@ std::string add_token(const io::BlockingSocket& socket, uint16_t port, std::stri
 AdminAnswer ask(const std::string& admin, const std::string& head, const std::string& body,
                 bool with_token, base::Duration patience, std::ostream& err) {
   AdminAnswer answer;
-  const auto address = config::parse_address(admin);
+  const auto address = admin_endpoint(admin);
   if (!address.ok()) {
     err << "quorate: --admin " << admin << ": " << address.error() << "\n";
     answer.exit_code = kExitUsage;
     return answer;
   }
   answer.exit_code = kExitUnreachable;
-  auto connected = io::BlockingSocket::connect(address.value(), patience);
+  auto connected = io::BlockingSocket::connect(address.value(), patience, tls::Party::kAdmin);
   std::string problem = connected.ok() ? "" : connected.error();
   if (connected.ok()) {
     io::BlockingSocket socket = std::move(connected).value();
@@ -68,6 +69,11 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
     } else {
       answer.exit_code = kExitFailed;
     }
+  }
+  if (problem.empty() && answer.status == 400 && answer.text == admin::kOnlyTls) {
+    problem =
+        "this port speaks only TLS: use --cacert FILE or --config FILE, or run this as the proxy's "
+        "user";
   }
   if (!problem.empty()) {
     err << "quorate: " << admin << ": " << problem << "\n";

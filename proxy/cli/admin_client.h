@@ -1,4 +1,5 @@
-// A blocking HTTP client with which commands call the admin port of a running proxy.
+// A blocking HTTP client with which commands call the admin port of a running proxy. admin_access.h
+// decides about TLS.
 #pragma once
 
 #include <chrono>

@@ -10,6 +10,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "proxy/cli/admin_access.h"
 #include "proxy/cli/change_command.h"
 #include "proxy/cli/check_command.h"
 #include "proxy/cli/cluster_command.h"
@@ -42,7 +43,8 @@ namespace {
 constexpr const char* kFooter =
     "Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 no quorum,\n"
     "6 a drill's hypothesis did not hold.\n"
-    "Environment: QUORATE_ADMIN is the default of --admin.\n"
+    "Environment: QUORATE_ADMIN is the default of --admin; QUORATE_CACERT, QUORATE_CERT and\n"
+    "QUORATE_KEY are those of --cacert, --cert and --key.\n"
     "Configuration: conf/quorate.toml lists every key, its unit and its default.";
 
 constexpr const char* kDefaultConfigFile = "/etc/quorate/quorate.toml";
@@ -542,6 +544,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   auto* version = app.add_subcommand("version", "print the version and the commit");
   version->callback([&] { std::cout << version_line << "\n"; });
 
+  add_admin_access(app);
   if (const char* admin = std::getenv("QUORATE_ADMIN"); admin != nullptr && *admin != 0) {
     set_default_admin(app, admin);
   }
@@ -553,6 +556,8 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
     if (text.empty()) return app.exit(error, std::cout, std::cerr), kExitUsage;
     std::cerr << "quorate: " << text << "\nRun with --help for more information.\n";
     return kExitUsage;
+  } catch (const CLI::RuntimeError& error) {
+    return error.get_exit_code();
   } catch (const CLI::ParseError& error) {
     const int code = app.exit(error, std::cout, std::cerr);
     return code == 0 ? kExitOk : kExitUsage;

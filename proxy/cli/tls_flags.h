@@ -4,6 +4,7 @@
 #include <string>
 
 #include "backends/tls/choice.h"
+#include "backends/tls/profile.h"
 #include "consensus/base/result.h"
 
 namespace CLI {
@@ -29,7 +30,9 @@ void add_tls_flags(CLI::App& command, TlsFlags& flags, const std::string& prefix
                    const std::string& whom);
 
 /// Returns a Choice for TLS, whatever `flags.tls` says, or an error message that names the option.
+/// `material` has the values for the options that are not given.
 base::Result<tls::Choice, std::string> choice_of(const TlsFlags& flags,
-                                                 const std::string& prefix = {});
+                                                 const std::string& prefix = {},
+                                                 tls::Material material = {});
 
 }  // namespace quorate::cli

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "backends/tls/profile.h"
 #include "consensus/raft/configuration.h"
 #include "proxy/config/address.h"
 #include "proxy/config/text_of.h"
@@ -131,19 +132,62 @@ void check_observer_secret(const ClusterSettings& cluster, const TableFindings& 
 void check_secret(const ClusterSettings& cluster, const TableFindings& table) {
   if (!table.sound({"secret", "listen"})) return;
   if (cluster.secret.empty()) {
-    if (!cluster.listen || is_loopback(*cluster.listen)) return;
-    table.error("listen",
-                "listen: an address other than loopback needs a \"secret\"; without it, anyone who "
-                "can connect could change the cluster");
+    if (cluster.tls || !cluster.listen || is_loopback(*cluster.listen)) return;
+    table.error(
+        "listen",
+        "listen: an address other than loopback needs a \"secret\" or \"tls\"; without them, "
+        "anyone who can connect could change the cluster");
   } else if (cluster.secret.size() < kShortestSecret) {
     table.warning("secret",
                   "secret: a secret shorter than 16 bytes can be guessed from a handshake");
   }
 }
 
+/// Returns true if `other` trusts one of the CAs of `own`.
+bool shares_authority(const tls::Choice& own, const tls::Choice& other) {
+  if (other.profile == nullptr) return false;
+  return std::ranges::any_of(other.profile->authorities(), [&](const tls::Certificate& one) {
+    return std::ranges::count(own.profile->authorities(), one.subject, &tls::Certificate::subject) >
+           0;
+  });
+}
+
+/// Returns who else gets certificates from the cluster's CA, as far as the file shows it.
+std::string others_of_authority(const Settings& settings) {
+  const tls::Choice& own = settings.cluster.tls;
+  const auto admits = [&](const tls::Choice& listener) {
+    return shares_authority(own, listener) &&
+           listener.profile->options().clients != tls::Clients::kNone;
+  };
+  for (const PoolSettings& pool : settings.pools) {
+    if (std::ranges::any_of(pool.listen, admits, &Address::tls))
+      return "clients of pool " + pool.name;
+    const bool has_servers =
+        shares_authority(own, pool.backend_tls) ||
+        std::ranges::any_of(pool.backends, [&](const BackendSettings& backend) {
+          return shares_authority(own, backend.address.tls);
+        });
+    if (has_servers) return "servers of pool " + pool.name;
+  }
+  return admits(settings.admin.tls) ? "clients of the admin port" : "";
+}
+
+// Without a secret, each holder of a certificate may connect as an observer and change the cluster.
+void check_certificates_alone(const Settings& settings, const TableFindings& table) {
+  const ClusterSettings& cluster = settings.cluster;
+  if (!table.sound({"secret", "listen"}) || !cluster.secret.empty() || !cluster.listen) return;
+  if (cluster.tls.profile == nullptr || is_loopback(*cluster.listen)) return;
+  const std::string others = others_of_authority(settings);
+  if (others.empty()) return;
+  table.error("tls", "tls: the " + others +
+                         " have certificates of the same CA, so they could change the cluster; set "
+                         "a \"secret\", or give the cluster a CA of its own");
+}
+
 }  // namespace
 
-void check_cluster(const ClusterSettings& cluster, const TableFindings& table) {
+void check_cluster(const Settings& settings, const TableFindings& table) {
+  const ClusterSettings& cluster = settings.cluster;
   check_election_times(cluster, table);
   if (table.sound({"probe_failures"}) && cluster.probe_failures == 1) {
     table.error("probe_failures",
@@ -157,6 +201,7 @@ void check_cluster(const ClusterSettings& cluster, const TableFindings& table) {
   check_port(cluster, table);
   check_secret(cluster, table);
   check_observer_secret(cluster, table);
+  check_certificates_alone(settings, table);
 }
 
 }  // namespace quorate::config

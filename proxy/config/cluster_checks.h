@@ -6,6 +6,6 @@
 
 namespace quorate::config {
 
-void check_cluster(const ClusterSettings& cluster, const TableFindings& table);
+void check_cluster(const Settings& settings, const TableFindings& table);
 
 }  // namespace quorate::config

@@ -142,7 +142,7 @@ void check_meaning(const Settings& settings, const Places& places, Findings& fin
   check_admin(settings, places, findings);
   check_memory(settings, places, findings);
   check_tls(settings, places, findings);
-  check_cluster(settings.cluster, TableFindings("cluster", places, findings));
+  check_cluster(settings, TableFindings("cluster", places, findings));
 }
 
 }  // namespace quorate::config

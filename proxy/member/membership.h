@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backends/tls/choice.h"
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/output.h"
 #include "proxy/member/drills/drill_note.h"
@@ -115,6 +116,8 @@ class Membership {
   /// Names the pools of the configuration file. A member with a log proposes those that the cluster
   /// lacks; an observer may not.
   virtual void define(const std::vector<cluster::DefinePool>& /*seeds*/) {}
+  /// Takes the profile of a reload for new peer connections. Open connections stay.
+  virtual void renew_tls(const tls::Choice&) {}
   /// Calls `answer` once, but never after close().
   virtual void request(group::Request request, Answer answer) = 0;
   virtual void on_probe(const group::ProbeResult&) {}

@@ -38,6 +38,10 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   local.secret = settings.secret;
   local.observer_secret = settings.observer_secret;
   local.voter_key = settings.voter_key;
+  local.agreed_name = [this](raft::MemberId id) {
+    const auto member = map_->members.find(id);
+    return member != map_->members.end() ? member->second.name : std::string();
+  };
   PeerPort::Upcalls port;
   port.on_voter_connected = [this](const cluster::Program& program) {
     problem_.clear();
@@ -68,7 +72,7 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   port.timekeeper = upcalls_.timekeeper;
   port.max_memory = upcalls_.max_memory;
   port.on_received = upcalls_.on_received;
-  port_.emplace(loop, buffer, std::move(local), random_number(), std::move(port));
+  port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), std::move(port));
   uv_timer_init(loop_, timer_);
   timer_->data = this;
 
@@ -117,6 +121,7 @@ void Observer::pump() {
       refused_.clear();
       // The handshake refuses peers of another cluster from now on.
       port_->local().hello.cluster_id = wire(map_->cluster);
+      if (before->members != map_->members) port_->review_names();
       connect_to_owners();
       port_->expect_new_sessions(*before, *map_);
       if (upcalls_.on_map) upcalls_.on_map(map_);

@@ -26,6 +26,7 @@ class Observer final : public Membership {
            Upcalls upcalls);
   ~Observer() override;
 
+  void renew_tls(const tls::Choice& choice) override { port_->renew_tls(choice); }
   void request(group::Request request, Answer answer) override;
   void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }

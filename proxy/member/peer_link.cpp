@@ -26,12 +26,16 @@ peer::Nonce random_hello_nonce() {
 
 }  // namespace
 
-void PeerLink::begin(peer::Side side, const peer::Local& local, io::Stream* stream) {
+void PeerLink::begin(peer::Side side, const peer::Local& local, io::Stream* stream,
+                     const std::optional<tls::Certificate>& certificate) {
   stream_ = stream;
   stream->owner = this;
   stream->tune(60);
   stream->limit_unsent(kUnsent);
-  connection_.emplace(side, local, random_hello_nonce(), peer::Limits{}, io::monotonic_now());
+  std::optional<peer::Certified> certified;
+  if (certificate) certified = peer::Certified{*certificate, member_};
+  connection_.emplace(side, local, random_hello_nonce(), peer::Limits{}, io::monotonic_now(),
+                      std::move(certified));
   stream->want_reading(true);
   write();
 }
@@ -61,9 +65,9 @@ peer::SendResult PeerLink::send(peer::FrameKind kind, std::string_view bytes) {
 }
 
 void PeerLink::write() {
-  if (stream_ == nullptr || stream_->is_writing() || is_silent_) return;
+  if (stream_ == nullptr || is_silent_) return;
   size_t total = 0;
-  while (connection_->queued_bytes() > 0) {
+  while (connection_->queued_bytes() > 0 && !stream_->is_writing()) {
     std::array<uv_buf_t, kWriteParts> parts;
     unsigned count = 0;
     connection_->visit_unsent([&](std::string_view part) {
@@ -78,7 +82,7 @@ void PeerLink::write() {
       continue;
     }
     // A write error is ignored here: the next read reports the broken socket.
-    if (written == 0 && stream_->start_write(parts.data(), 1, true) == 0) return;
+    if (written == 0 && !stream_->is_writing()) stream_->start_write(parts.data(), 1, true);
     return;
   }
 }

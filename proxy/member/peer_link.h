@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "backends/io/stream.h"
+#include "backends/tls/certificate.h"
 #include "consensus/raft/ids.h"
 #include "proxy/peer/connection.h"
 
@@ -48,8 +49,10 @@ class PeerLink {
   void fall_silent();
   bool is_silent() const { return is_silent_; }
 
-  /// Takes over the connected stream and starts the handshake.
-  void begin(peer::Side side, const peer::Local& local, io::Stream* stream);
+  /// Takes over the connected stream and starts the handshake. `certificate` is the peer's, if the
+  /// stream has TLS.
+  void begin(peer::Side side, const peer::Local& local, io::Stream* stream,
+             const std::optional<tls::Certificate>& certificate);
   /// Closes the socket. The link must not write afterwards.
   void close();
   /// Returns true if these bytes complete the handshake.

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
-#include "proxy/config/address.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 
@@ -14,11 +13,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr base::Duration kDialTimeout = 1s;
 constexpr uint64_t kTickMs = 50;
 constexpr int kBacklog = 256;
-constexpr size_t kIncoming = 8192;  ///< no peer is accepted at this many connections
-static_assert(peer::kMaxRestrictedConnections < kIncoming);
+constexpr io::HandshakeLimits kPeerHandshakes{.most = 4096, .timeout = 2s};
 constexpr size_t kLongestQuestion = 4096;
 
 }  // namespace
@@ -31,13 +28,15 @@ peer::ClusterId wire(const cluster::Nonce& nonce) {
   return id;
 }
 
-PeerPort::PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, uint64_t seed,
-                   Upcalls upcalls)
+PeerPort::PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, tls::Choice choice,
+                   uint64_t seed, Upcalls upcalls)
     : loop_(loop),
       buffer_(buffer),
       local_(std::move(local)),
       upcalls_(std::move(upcalls)),
+      tls_(std::move(choice)),
       dialer_(loop, *this, buffer),
+      handshakes_(loop, tls::Party::kMember, kPeerHandshakes),
       members_(seed),
       outbox_(links_, members_, upcalls_.on_member_lost),
       timer_(new uv_timer_t) {
@@ -65,6 +64,7 @@ void PeerPort::close() {
   if (timer_ == nullptr) return;
   upcalls_ = {};
   dialer_.close();
+  handshakes_.close();
   links_.close_all();
   members_.clear();
   if (listener_ != nullptr) {
@@ -76,40 +76,6 @@ void PeerPort::close() {
 }
 
 // ---- Opening connections.
-
-void PeerPort::accept() {
-  auto* stream = io::Stream::tcp(loop_, *this, buffer_);
-  if (uv_accept(reinterpret_cast<uv_stream_t*>(listener_), stream->handle()) != 0 ||
-      links_.size() >= kIncoming) {
-    return stream->close();
-  }
-  PeerLink& link = links_.add(Purpose::kIncoming, io::remote_address(stream->handle()));
-  link.begin(peer::Side::kListener, local_, stream);
-}
-
-void PeerPort::dial(const PeerLink& link) {
-  // An invalid address is dialed as port 0, so that the failure arrives later like any other.
-  const auto parsed = config::parse_address(link.address());
-  io::Endpoint endpoint{.host = "127.0.0.1", .port = 0, .path = {}};
-  if (parsed.ok()) endpoint = {parsed.value().host, parsed.value().port, {}};
-  dialer_.dial_member(endpoint, kDialTimeout,
-                      [this, id = link.id()](io::Stream* stream, const std::string& why,
-                                             const tls::Peer&) { on_dialed(id, stream, why); });
-}
-
-void PeerPort::on_dialed(uint64_t id, io::Stream* stream, const std::string& why) {
-  PeerLink* link = links_.find(id);
-  if (link == nullptr) {
-    if (stream != nullptr) stream->close();
-    return;
-  }
-  if (stream == nullptr) {
-    lose(*link, why);
-    return finish_event();
-  }
-  const bool is_line = link->purpose() == Purpose::kDrill;
-  link->begin(peer::Side::kDialer, is_line ? lines_.identity() : local_, stream);
-}
 
 void PeerPort::set_members(const std::map<raft::MemberId, std::string>& addresses) {
   for (const uint64_t id : members_.keep_only(addresses)) {
@@ -349,7 +315,7 @@ void PeerPort::disconnect_from_voter() {
 
 void PeerPort::on_end(io::Stream& stream, int status) {
   auto& link = *static_cast<PeerLink*>(stream.owner);
-  const std::string why = status == UV_EOF ? "closed by the peer" : uv_strerror(status);
+  const std::string why = status == UV_EOF ? "closed by the peer" : stream.why_ended(status);
   const bool said = link.connection() != nullptr && !link.connection()->problem().empty();
   lose(link, said ? link.connection()->problem() : why);
   finish_event();
@@ -363,7 +329,9 @@ void PeerPort::expel(PeerLink& link, std::string_view reason, const std::string&
 void PeerPort::note_end(const PeerLink& link, const std::string& why) {
   const peer::Offence offence =
       link.connection() != nullptr ? link.connection()->offence() : peer::Offence::kNone;
-  if (offence != peer::Offence::kNone) {
+  if (offence == peer::Offence::kName) {
+    refusals_.add("name", link.address(), why);
+  } else if (offence != peer::Offence::kNone) {
     refusals_.add(offence == peer::Offence::kSecret ? "secret" : "frame", link.address(), why);
   } else if (link.purpose() == Purpose::kIncoming && !link.was_established() &&
              why != "closed by the peer") {

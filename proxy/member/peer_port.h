@@ -6,6 +6,7 @@
 //   newcomers   dial any member and send a request (joining.h)
 //   drills      have lines of their own, and imitate faults on all other connections (drills/)
 //
+// With [cluster] tls, every connection begins with a mutual TLS handshake (peer_port_opening.cpp).
 // peer::Connection does the framing and the authentication, and limits the queues. PeerOutbox only
 // queues a message; flush() writes. The loop delivers received messages through the upcalls.
 #pragma once
@@ -14,12 +15,16 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 
 #include "backends/io/dialer.h"
+#include "backends/io/handshakes.h"
 #include "backends/io/stream.h"
+#include "backends/tls/choice.h"
+#include "backends/tls/peer.h"
 #include "consensus/group/output.h"
 #include "proxy/io/refusals.h"
 #include "proxy/member/dialed_members.h"
@@ -71,8 +76,8 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void(size_t bytes)> on_received = [](size_t) {};
   };
 
-  PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, uint64_t seed,
-           Upcalls upcalls);
+  PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, tls::Choice choice,
+           uint64_t seed, Upcalls upcalls);
   ~PeerPort() override;
 
   /// Returns 0 or a libuv error. Takes ownership of the bound descriptor and accepts peers.
@@ -83,6 +88,8 @@ class PeerPort final : private io::Stream::Listener {
   /// Returns this member's identity for handshakes. A change applies to new connections.
   peer::Local& local() { return local_; }
   const peer::Local& local() const { return local_; }
+  /// Gives new connections another profile. A port keeps its TLS, or its lack of TLS, for good.
+  void renew_tls(const tls::Choice& choice);
   PeerOutbox& outbox() { return outbox_; }
   const PeerOutbox& outbox() const { return outbox_; }
 
@@ -90,6 +97,8 @@ class PeerPort final : private io::Stream::Listener {
   bool is_restricted(uint64_t id) const;
   /// Counts and logs that the peer on this connection requested a change without permission.
   void note_refused_order(uint64_t id);
+  /// Returns the hello of a peer whose certificate has proved its name, or nullptr without TLS.
+  const peer::Hello* certified_hello(uint64_t id) const;
   const io::Refusals& refusals() const { return refusals_; }
 
   /// Sets the members to dial. Closes dialed connections to all other members.
@@ -103,6 +112,8 @@ class PeerPort final : private io::Stream::Listener {
   void close_observer(group::ConnectionId connection);
   /// Closes each established connection for whose peer `objection` returns a reason.
   void review_peers(const std::function<std::string(const peer::Hello&)>& objection);
+  /// Closes each connection whose certificate does not fit the members' names, which have changed.
+  void review_names();
   /// Returns the hello of a member that has dialed this port, or nullptr.
   const peer::Hello* hello_of(raft::MemberId member) const;
 
@@ -126,8 +137,9 @@ class PeerPort final : private io::Stream::Listener {
   void expect(raft::MemberId member);
   void dial_member(raft::MemberId member);
   void dial(const PeerLink& link);
-  void on_dialed(uint64_t id, io::Stream* stream, const std::string& why);
+  void on_dialed(uint64_t id, io::Stream* stream, const std::string& why, const tls::Peer& other);
   void accept();
+  void admit(io::Stream& stream, const std::optional<tls::Certificate>& certificate);
   struct Taken {
     bool forwards = false;
     bool others = false;
@@ -153,7 +165,9 @@ class PeerPort final : private io::Stream::Listener {
   io::ReadBuffer& buffer_;
   peer::Local local_;
   Upcalls upcalls_;
+  tls::Choice tls_;
   io::Dialer dialer_;
+  io::Handshakes handshakes_;
   PeerLinks links_;
   DialedMembers members_;
   PeerOutbox outbox_;
@@ -163,7 +177,7 @@ class PeerPort final : private io::Stream::Listener {
   uv_timer_t* timer_ = nullptr;
   peer::PeerBudget budget_;
   io::Refusals refusals_{"peer refused",
-                         {"handshake", "secret", "frame", "message", "order", "limit"}};
+                         {"handshake", "secret", "name", "frame", "message", "order", "limit"}};
   std::map<std::string, std::string> voter_problems_;  ///< last logged problem by address
 };
 

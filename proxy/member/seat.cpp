@@ -164,6 +164,13 @@ void Seat::define(const std::vector<cluster::DefinePool>& seeds) {
   if (voter_.runs()) voter_.membership->define(seeds);
 }
 
+void Seat::renew_tls(const tls::Choice& choice) {
+  if (settings_.tls && choice) settings_.tls = choice;
+  for (const Part* part : {&voter_, &observer_}) {
+    if (part->runs()) part->membership->renew_tls(choice);
+  }
+}
+
 void Seat::request(group::Request request, Answer answer) {
   Part& part = front();
   const uint64_t number = ++last_request_;

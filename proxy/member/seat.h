@@ -66,6 +66,7 @@ class Seat final : public Membership {
   bool has_told_observers(raft::Index index) const;
 
   void define(const std::vector<cluster::DefinePool>& seeds) override;
+  void renew_tls(const tls::Choice& choice) override;
   void request(group::Request request, Answer answer) override;
   void on_probe(const group::ProbeResult& result) override;
   bool orders_probes() const override {
@@ -114,7 +115,7 @@ class Seat final : public Membership {
   uv_loop_t* loop_;
   io::ReadBuffer& buffer_;
   io::Mailbox& mailbox_;
-  const config::ClusterSettings settings_;
+  config::ClusterSettings settings_;
   const std::function<int()> peer_socket_;
   const Upcalls upcalls_;
   std::vector<cluster::DefinePool> seeds_;

@@ -57,7 +57,8 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
   local.observer_secret = settings.observer_secret;
   if (!local.observer_secret.empty()) local.private_key = peer::voters_private_key(local.secret);
   local.objection = [this](const peer::Hello& remote) { return objection_to(remote); };
-  port_.emplace(loop, buffer, std::move(local), random_number(), port_upcalls());
+  local.agreed_name = [this](raft::MemberId id) { return agreed_name(id); };
+  port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), port_upcalls());
   uv_timer_init(loop_, timer_);
   uv_timer_init(loop_, setup_timer_);
   timer_->data = setup_timer_->data = this;
@@ -161,7 +162,9 @@ PeerPort::Upcalls Voter::port_upcalls() {
                                          const cluster::Program& program) {
     if (!group_) return;
     group_->on_observer_connected(connection, program, monotonic_now());
-    if (port_->is_restricted(group::number(connection))) group_->restrict_observer(connection);
+    if (!port_->is_restricted(group::number(connection))) return;
+    const peer::Hello* proved = port_->certified_hello(group::number(connection));
+    group_->restrict_observer(connection, proved != nullptr ? proved->name : "");
   };
   upcalls.on_observer_message = [this](group::ConnectionId connection, std::string_view bytes) {
     return group_ && group_->on_observer_message(connection, bytes, monotonic_now());
@@ -279,7 +282,7 @@ bool Voter::carry_out(group::Output& output) {
   if (upcalls_.on_events && !output.events.empty()) upcalls_.on_events(output.events);
   if (output.map != nullptr) {
     port_->expect_new_sessions(*map_, *output.map);
-    map_ = output.map;
+    if (std::exchange(map_, output.map)->members != output.map->members) port_->review_names();
     refused_.clear();
     if (!adopt_cluster()) return false;
     if (upcalls_.on_map) upcalls_.on_map(map_);

@@ -45,6 +45,7 @@ class Voter final : public Membership {
   ~Voter() override;
 
   void define(const std::vector<cluster::DefinePool>& seeds) override { seeds_ = seeds; }
+  void renew_tls(const tls::Choice& choice) override { port_->renew_tls(choice); }
   void request(group::Request request, Answer answer) override;
   void on_probe(const group::ProbeResult& result) override;
   bool orders_probes() const override;
@@ -101,6 +102,7 @@ class Voter final : public Membership {
                        std::function<void(std::string)> answer);
   void answer_register(const Register& question, std::function<void(std::string)> answer);
   void answer_admit(const Admit& question, std::function<void(std::string)> answer);
+  std::string agreed_name(raft::MemberId id) const;
   std::string objection_to(const peer::Hello& remote) const;
   std::string objection_to_release(const peer::Hello& remote) const;
   void on_refused(raft::MemberId by, const std::string& why);

@@ -17,6 +17,13 @@ namespace {
 /// Part of the peer protocol: a refusal with these words means that the peer was a member before.
 constexpr std::string_view kLostItsDisk = " has lost its disk: ";
 
+/// Returns false if a newcomer's question is about another member than its sender.
+bool is_about_sender(const Question& question, const peer::Hello& sender) {
+  if (const auto* one = std::get_if<Register>(&question)) return one->name == sender.name;
+  if (const auto* two = std::get_if<Admit>(&question)) return two->id == sender.member;
+  return true;
+}
+
 }  // namespace
 
 // ---- Founding and joining.
@@ -114,6 +121,23 @@ void Voter::ask_next(const Question& question, std::function<void(std::string, s
 
 // ---- Requests from peers.
 
+/// Unlike member_name(), this function trusts no peer. Returns an empty string for a member that
+/// has joined in a part of the log that this member lacks.
+std::string Voter::agreed_name(raft::MemberId id) const {
+  const auto agreed = map_->members.find(id);
+  if (agreed != map_->members.end() && !agreed->second.name.empty()) return agreed->second.name;
+  if (const auto stored = named_.find(id); stored != named_.end()) return stored->second;
+  const auto founders = founders_by_name(settings_);
+  const uint64_t number = raft::number(id);
+  if (!group_ || number == 0 || number > founders.size()) return {};
+  // The operator may have edited `bootstrap` since the founding, so the address must agree too.
+  const config::Founder& founder = founders[number - 1];
+  const auto& addresses = group_->configuration().addresses;
+  const auto address = addresses.find(id);
+  return address != addresses.end() && address->second == founder.address.text() ? founder.name
+                                                                                 : "";
+}
+
 std::string Voter::objection_to_release(const peer::Hello& remote) const {
   const auto why = group_ ? group_->objection_to(remote.member, remote.program) : std::nullopt;
   return why ? remote.name + ": " + *why : std::string();
@@ -151,6 +175,10 @@ void Voter::answer_question(uint64_t link, const std::string& text,
   if (port_->is_restricted(link) && !std::holds_alternative<ListMembers>(question.value())) {
     port_->note_refused_order(link);
     return answer(encode_error(group::kObserverRefusal));
+  }
+  const peer::Hello* sender = port_->certified_hello(link);
+  if (sender != nullptr && !is_about_sender(question.value(), *sender)) {
+    return answer(encode_error(sender->name + " may not join in the name of another member"));
   }
   if (!group_) return answer(encode_error("this member has not joined its cluster yet"));
   if (const auto* one = std::get_if<Register>(&question.value())) {

@@ -5,12 +5,15 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/base/bytes.h"
+#include "proxy/peer/member_name.h"
 
 namespace quorate::peer {
 
 namespace {
 
 constexpr size_t kLongestRefusal = 512;
+/// The first bytes of a TLS client: a record of the handshake, and the major version.
+constexpr std::string_view kStartOfTls = "\x16\x03";
 /// Bytes of forwards that enter the send queue at once. Other frames wait behind at most this much.
 constexpr size_t kTurnBytes = 4 * kPieceBytes;
 
@@ -27,10 +30,11 @@ bool known(const ClusterId& id) { return id != ClusterId{}; }
 }  // namespace
 
 Connection::Connection(Side side, const Local& local, const Nonce& nonce, const Limits& limits,
-                       base::Instant now)
+                       base::Instant now, std::optional<Certified> certified)
     : side_(side),
       local_(local),
       limits_(limits),
+      certified_(std::move(certified)),
       nonce_(nonce),
       handshake_deadline_(now + limits.handshake),
       heard_(now),
@@ -53,6 +57,10 @@ Connection::Connection(Side side, const Local& local, const Nonce& nonce, const 
 void Connection::on_bytes(std::string_view bytes, base::Instant now) {
   if (over()) return;
   read_ = now;
+  if (established() && has_tls()) {
+    heard_ = now;
+    return frames_.add(bytes);
+  }
   decoder_.add(bytes);
   while (state_ == State::kHello || state_ == State::kProof) {
     const auto frame = decoder_.next();
@@ -68,7 +76,11 @@ void Connection::on_bytes(std::string_view bytes, base::Instant now) {
       refuse("sent another frame before the handshake", now);
     }
   }
-  if (decoder_.broken()) end("does not speak the peer protocol, or sent a frame that is too long");
+  if (!decoder_.broken()) return;
+  if (state_ == State::kHello && !has_tls() && bytes.starts_with(kStartOfTls)) {
+    return refuse("the peer speaks TLS, but this member has no [cluster] tls", now);
+  }
+  end("does not speak the peer protocol, or sent a frame that is too long");
 }
 
 std::optional<Frame> Connection::next_frame() {
@@ -127,6 +139,11 @@ void Connection::on_hello(std::string_view payload, base::Instant now) {
   if (!decoded.ok()) return refuse(decoded.error(), now);
   remote_ = std::move(decoded).value();
   if (side_ == Side::kListener) restricted_ = (remote_.flags & kRestrictedFlag) != 0;
+  if (std::string why = problem_with_name(); !why.empty()) {
+    refuse(std::move(why), now);
+    offence_ = Offence::kName;
+    return;
+  }
   if (std::string why = problem_with(remote_); !why.empty()) return refuse(std::move(why), now);
   (side_ == Side::kListener ? dialer_hello_ : listener_hello_) = payload;
   secret_ = restricted_ ? local_.observer_secret : local_.secret;
@@ -184,11 +201,31 @@ bool Connection::mix_into_secret(const Key& private_key, const Key& public_key) 
 void Connection::establish() {
   state_ = State::kEstablished;
   heard_ = read_;
+  if (has_tls()) {
+    std::swap(frames_, decoder_);  // frames may have arrived together with the proof
+    return frames_.set_limit(kMaxPayloadBytes);
+  }
   const Side other = side_ == Side::kDialer ? Side::kListener : Side::kDialer;
   sending_.emplace(record_key(secret_, side_, dialer_hello_, listener_hello_));
   receiving_.emplace(record_key(secret_, other, dialer_hello_, listener_hello_));
   decoder_.set_limit(kRecordBytes + kTagBytes);
   frames_.set_limit(kMaxPayloadBytes);
+}
+
+std::string Connection::problem_with_name() const {
+  if (!certified_) return {};
+  const auto& [certificate, wanted] = *certified_;
+  const std::string lacks =
+      "the certificate \"" + printable(certificate.subject) + "\" does not name ";
+  if (!names_member(certificate, remote_.name)) return lacks + "member " + remote_.name;
+  if (raft::number(wanted) != 0 && remote_.member != wanted) {
+    return "member " + remote_.name + " has answered at the address of another member";
+  }
+  if (raft::number(remote_.member) == 0 || !local_.agreed_name) return {};
+  // Raft knows the sender of a message only by its id.
+  const std::string owner = local_.agreed_name(remote_.member);
+  if (owner.empty() || names_member(certificate, owner)) return {};
+  return lacks + "member " + owner + ", whose id " + remote_.name + " claims";
 }
 
 std::string Connection::problem_with(const Hello& remote) const {
@@ -239,7 +276,7 @@ void Connection::put_in_records(std::string_view bytes) {
 
 void Connection::close_record() {
   if (record_.empty()) return;
-  queue_.push_back(sending_->close(record_));
+  queue_.push_back(sending_ ? sending_->close(record_) : record_);
   queued_bytes_ += queue_.back().size() - record_.size();
   record_.clear();
 }

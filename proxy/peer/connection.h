@@ -12,6 +12,9 @@
 // observer_secret makes a *restricted* connection: the listener then puts the voter key in front of
 // its proof (voter_key.h).
 //
+// Inside TLS the frames travel without records, and the peer's certificate must name the sender of
+// the hello. The proofs stay. They cover both names, so a third party cannot pass them on.
+//
 // Each connection has a bounded send queue, so a peer that does not read affects only its own
 // messages. When the queue is full, Raft's messages are dropped, because Raft resends them. Any
 // other message closes the connection, because a stream must restart after a gap. Forwards and
@@ -27,6 +30,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backends/tls/certificate.h"
 #include "consensus/base/time.h"
 #include "proxy/peer/frame.h"
 #include "proxy/peer/hello.h"
@@ -58,6 +62,14 @@ struct Local {
   std::string voter_key;  ///< the key_text() that a restricted dialer demands; empty accepts any
   /// An optional extra check of the peer. Returns the reason for refusing, or an empty string.
   std::function<std::string(const Hello& remote)> objection;
+  /// Only for TLS. Returns the name that the cluster has for a member, or an empty string.
+  std::function<std::string(raft::MemberId)> agreed_name;
+};
+
+/// What is known about the peer of a connection that runs inside TLS.
+struct Certified {
+  tls::Certificate certificate;  ///< verified
+  raft::MemberId wanted{};       ///< the member that was dialed; 0 accepts any peer
 };
 
 enum class SendResult : uint8_t {
@@ -71,12 +83,13 @@ enum class Offence : uint8_t {
   kNone,
   kSecret,  ///< a wrong proof or voter key
   kFrame,   ///< a record that is not authentic, or frames beyond their bounds
+  kName,    ///< the certificate does not name the sender, or another member has answered
 };
 
 class Connection {
  public:
   Connection(Side side, const Local& local, const Nonce& nonce, const Limits& limits,
-             base::Instant now);
+             base::Instant now, std::optional<Certified> certified = {});
 
   void on_bytes(std::string_view bytes, base::Instant now);
   void on_time(base::Instant now);
@@ -89,6 +102,10 @@ class Connection {
   const Hello& remote() const { return remote_; }
   /// Returns true if the peer has proved only observer_secret. REQUIRES: established().
   bool peer_is_restricted() const { return restricted_ && side_ == Side::kListener; }
+  bool has_tls() const { return certified_.has_value(); }
+  /// Returns why the peer's certificate does not fit its hello, or an empty string. The answer may
+  /// change when Local::agreed_name learns a name. REQUIRES: the peer's hello has arrived.
+  std::string problem_with_name() const;
   /// Returns the key that the listener has proved to a restricted dialer, or an empty string.
   const std::string& voter_key() const { return voter_key_; }
 
@@ -150,6 +167,7 @@ class Connection {
   const Side side_;
   const Local& local_;
   const Limits limits_;
+  const std::optional<Certified> certified_;
   State state_ = State::kHello;
   const Nonce nonce_;
   bool restricted_ = false;
@@ -160,10 +178,10 @@ class Connection {
   Hello remote_;
   std::string problem_;
   Offence offence_ = Offence::kNone;
-  std::optional<Seal> sending_;
+  std::optional<Seal> sending_;  ///< both are empty with TLS
   std::optional<Seal> receiving_;
   FrameDecoder decoder_;  ///< decodes the socket's bytes: the handshake, then records
-  FrameDecoder frames_;   ///< decodes the bytes inside the records
+  FrameDecoder frames_;   ///< decodes the bytes inside the records, or inside TLS
   PieceReader pieces_;
   std::string first_piece_;  ///< holds the payload of the last reassembled message
   base::Instant handshake_deadline_;

@@ -20,7 +20,7 @@ enum class FrameKind : uint8_t {
   kProof = 2,          ///< each side's second frame (proof.h)
   kRefusal = 3,        ///< the reason for closing, as text
   kPing = 4,           ///< a keepalive
-  kRecord = 5,         ///< carries all frames after the handshake (seal.h)
+  kRecord = 5,         ///< carries all frames after the handshake, unless TLS does (seal.h)
   kMember = 16,        ///< group messages of voters and learners; may be lost
   kFollow = 17,        ///< group messages between an observer and its voter; never dropped
   kRequest = 18,       ///< JSON: a request to become a member (proxy/member/joining.h)

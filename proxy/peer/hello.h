@@ -6,7 +6,7 @@
 // The hello of release 0.1.0 ends after the address. Every release ignores bytes that follow the
 // fields it knows.
 //
-// `flags` lets later versions announce features that start after the handshake, such as TLS.
+// `flags` lets later versions announce features that start after the handshake.
 // Unknown bits are ignored. Both sides use the highest version that they have in common.
 #pragma once
 

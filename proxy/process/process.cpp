@@ -254,6 +254,7 @@ int Process::serve_admin() {
     admin_.emplace(&loop_, buffer_,
                    admin::make_admin_api(pages_, *this, admin_gate_, admin_token_));
   }
+  apply_admin_tls();
   return admin_->listen(admin_socket_->copy());
 }
 
@@ -632,6 +633,7 @@ void Process::apply_settings(config::Settings next) {
   for (auto& worker : workers_) worker->measure_memory();  // the allowances follow the limit
   discoverer_.set_pools(settings_);
   membership_->define(pool_seeds(settings_));
+  membership_->renew_tls(settings_.cluster.tls);
   publish_plan();
   evidence_.on_reload();
 }

@@ -84,6 +84,7 @@ class Process final : private admin::Commands {
   bool bind_admin();
   bool open_admin_port();
   int serve_admin();  ///< returns 0 or a libuv error
+  void apply_admin_tls();
   bool bind_peer_port();
   bool start_membership();
   void set_membership(std::unique_ptr<member::Membership> membership);

@@ -12,6 +12,7 @@
 #include <system_error>
 #include <utility>
 
+#include "proxy/admin/tls_note.h"
 #include "proxy/admin/token.h"
 #include "proxy/config/diff.h"
 #include "proxy/config/reload.h"
@@ -118,6 +119,7 @@ admin::ReloadOutcome Process::try_reload(bool is_dry_run) {
   listeners_.commit();
   apply_settings(std::move(next));
   if (moves_admin) move_admin(former_admin, admin_socket);
+  if (!moves_admin && admin_socket_ != nullptr) apply_admin_tls();
   outcome.diagnostics += cluster_warnings(settings_);
   if (const std::string problem = write_addresses(); !problem.empty()) {
     io::log_warn("cannot write the ready file", {{"file", options_.ready_file}, {"why", problem}});
@@ -142,6 +144,15 @@ std::string Process::open_admin(const config::AdminSettings& next, bool is_dry_r
   }
   if (error == 0) return {};
   return "cannot listen on " + spec.text + ": " + std::strerror(error) + " (admin.listen)";
+}
+
+void Process::apply_admin_tls() {
+  admin_->set_tls(settings_.admin.tls);
+  const std::string why =
+      admin::leave_tls_note(admin_socket_->port(), settings_, options_.config_file);
+  if (!why.empty()) {
+    io::log_warn("commands will need --cacert for the admin port", {{"why", why}});
+  }
 }
 
 /// `socket` is nullptr if the admin port is turned off. Open connections stay in any case.

@@ -25,6 +25,7 @@ class Member:
         self.pools = {pool: {"protocol": "redis", "listen": f"{HOST}:{free_port()}", **settings}
                       for pool, settings in pools.items()}
         self.program = test.program
+        self.tls = test.profiles_of(name)
         self.proxy = None
         self.config = test.path(f"{name}.toml")
         self.write_config()
@@ -35,6 +36,8 @@ class Member:
         text += f"[admin]\nlisten = \"{self.admin}\"\n[cluster]\n"
         text += "".join(f"{key} = {toml(value)}\n" for key, value in self.cluster.items()
                         if value is not None)
+        for profile, settings in self.tls.items():
+            text += f"[tls.{profile}]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
         for pool, settings in self.pools.items():
             text += f"[pool.{pool}]\n"
             text += "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
@@ -117,6 +120,10 @@ class ClusterTest(Test):
     workers = 1       # workers per member
     program = QUORATE  # the program that a new member runs
     top = {}          # other keys at the top of each member's file
+
+    def profiles_of(self, _member_name):
+        """Returns the [tls.NAME] tables of a new member, as {name: {key: value}}."""
+        return {}
 
     def member(self, member_name, pool=None, **cluster):
         """Returns a member that is not started yet. `pool` has the settings of the pool "p"."""

@@ -249,6 +249,7 @@ class Quorate(Child):
         self.ready_file = ready_file
         self.env = env
         self.expects_end = False
+        self.admin_tls = None  # the ssl context for get(), if the admin port has TLS
 
     def wait_for_start(self):
         wait_until(lambda: os.path.exists(self.ready_file) or not self.runs(), "quorate to start")
@@ -278,10 +279,10 @@ class Quorate(Child):
 
     def get(self, path, token=None):
         """Returns (status, body) for a GET request to the admin port."""
-        request = urllib.request.Request(f"http://{self.admin}{path}",
+        request = urllib.request.Request(f"{'https' if self.admin_tls else 'http'}://{self.admin}{path}",
                                          headers={"Authorization": f"Bearer {token}"} if token else {})
         try:
-            with urllib.request.urlopen(request, timeout=30 * PATIENCE) as page:
+            with urllib.request.urlopen(request, timeout=30 * PATIENCE, context=self.admin_tls) as page:
                 return page.status, page.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()

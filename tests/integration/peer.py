@@ -26,24 +26,26 @@ def frame(kind, payload):
 class Peer:
     """A connection to a peer port. Raises PermissionError if the handshake is refused. With
     `restricted`, `secret` is the observer_secret. `program` is (rules, release), or None for the
-    hello of release 0.1.0. A `drill_line` carries only notes about drills."""
+    hello of release 0.1.0. A `drill_line` carries only notes about drills. `tls` is an ssl
+    context."""
 
     def __init__(self, address, secret, member=0, restricted=False, program=(0xFFFF, b"hostile"),
-                 drill_line=False):
-        self.socket = connect(address)
+                 drill_line=False, tls=None, name=b"hostile"):
+        self.socket = connect(address, tls=tls)
+        self.tls = tls
         self.file = self.socket.makefile("rb")
         self.sent = 0
         self.received = b""
         own = X25519PrivateKey.generate()
         hello = (b"QUORATE\n" + struct.pack("<HHI16xQ", 1, 3, restricted | drill_line << 1, member) +
                  own.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw) +
-                 counted(b"quorate") + counted(b"hostile") + counted(b""))
+                 counted(b"quorate") + counted(name) + counted(b""))
         if program:
             hello += struct.pack("<H", program[0]) + counted(program[1])
         self.socket.sendall(frame(HELLO, hello))
         hellos = counted(hello) + counted(self._read())
         secret = secret.encode()
-        self.socket.sendall(frame(PROOF, hmac.digest(secret, b"quorate dialer" + hellos, "sha256")))
+        self.socket.sendall(frame(PROOF, secret and hmac.digest(secret, b"quorate dialer" + hellos, "sha256")))
         proof = self._read()
         if restricted:
             secret += own.exchange(X25519PublicKey.from_public_bytes(proof[:32]))
@@ -56,9 +58,12 @@ class Peer:
         self.file.close()
         self.socket.close()
 
-    def _read(self):
+    def _read_frame(self):
         length, kind = struct.unpack("<IB", self.file.read(5))
-        payload = self.file.read(length - 1)
+        return kind, self.file.read(length - 1)
+
+    def _read(self):
+        kind, payload = self._read_frame()
         if kind == REFUSAL:
             self.__exit__()
             raise PermissionError(payload.decode())
@@ -66,6 +71,9 @@ class Peer:
 
     def send(self, kind, payload):
         data = frame(kind, payload)
+        if self.tls:
+            self.socket.sendall(data)
+            return
         for at in range(0, len(data), RECORD_BYTES):
             part = data[at:at + RECORD_BYTES]
             tag = self.cipher.encrypt(struct.pack("<Q4x", self.sent), b"", part)
@@ -77,7 +85,7 @@ class Peer:
         while True:
             end = 4 + int.from_bytes(self.received[:4], "little")
             if len(self.received) < end:
-                self.received += self._read()[:-16]
+                self.received += frame(*self._read_frame()) if self.tls else self._read()[:-16]
                 self.send(PING, b"")
                 continue
             one, self.received = self.received[4:end], self.received[end:]

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "consensus/cluster/cluster_change.h"
+#include "proxy/cli/admin_access.h"
 #include "proxy/config/address.h"
 #include "proxy/io/blocking_socket.h"
 #include "proxy/io/clock.h"
@@ -148,9 +149,10 @@ void add_groups(drill::FleetPool& pool, const Reply& json, const std::vector<Poo
 }
 
 bool is_on_this_host(const std::string& admin) {
-  const auto address = config::parse_address(admin);
+  const auto address = admin_endpoint(admin);
   if (!address.ok()) return false;
-  const auto socket = io::BlockingSocket::connect(address.value(), kShortPatience);
+  const auto socket =
+      io::BlockingSocket::connect(address.value(), kShortPatience, tls::Party::kAdmin);
   return socket.ok() && socket.value().ends_on_this_host();
 }
 
@@ -249,7 +251,7 @@ DrillResult<drill::Fleet> glance_at_fleet(const AdminPorts& ports) {
 
 std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here) {
   auto parsed = config::parse_address(listen);
-  const auto port = config::parse_address(admin);
+  const auto port = parse_admin(admin);
   if (!parsed.ok() || !port.ok()) return {};
   config::Address address = std::move(parsed).value();
   if (address.host == "0.0.0.0" || address.host == "::") {

@@ -25,6 +25,9 @@ constexpr std::string_view kManSurroundings = R"(.SH ENVIRONMENT
 .TP
 .B QUORATE_ADMIN
 The default of the option \fB\-\-admin\fR.
+.TP
+.BR QUORATE_CACERT ", " QUORATE_CERT ", " QUORATE_KEY
+The defaults of the options \fB\-\-cacert\fR, \fB\-\-cert\fR and \fB\-\-key\fR.
 .SH FILES
 .TP
 .I /etc/quorate/quorate.toml

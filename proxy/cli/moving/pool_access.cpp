@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "backends/memcached/own_requests.h"
+#include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/moving/trouble.h"
 #include "proxy/config/address.h"
@@ -66,7 +67,7 @@ config::Address listener_of(const Json& pool, const std::string& admin) {
   const auto listener = config::parse_address(pool.at("listen").at(0).get<std::string>());
   if (!listener) throw Trouble(listener.error());
   config::Address address = listener.value();
-  const config::Address proxy = config::parse_address(admin).value();
+  const config::Address proxy = cli::parse_admin(admin).value();
   const bool is_remote = !config::is_loopback(proxy);
   if (is_remote && is_wildcard(address)) address.host = proxy.host;
   return address;

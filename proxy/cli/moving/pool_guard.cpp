@@ -6,6 +6,7 @@
 #include <string>
 #include <thread>
 
+#include "proxy/cli/admin_access.h"
 #include "proxy/cli/moving/keyspace.h"
 #include "proxy/cli/moving/trouble.h"
 #include "proxy/config/address.h"
@@ -20,9 +21,9 @@ bool leads_to_proxy(const PoolAccess& pool, const Options& options, Patience& pa
   constexpr std::chrono::seconds kTimeout{10};
   const config::Address& address = pool.endpoint.address;
   if (!config::is_loopback(address) && !is_wildcard(address)) return true;
-  if (const auto admin = config::parse_address(options.admin);
-      !config::is_loopback(admin.value())) {
-    const auto socket = io::BlockingSocket::connect(admin.value(), kTimeout);
+  if (const auto admin = cli::admin_endpoint(options.admin);
+      admin.ok() && !config::is_loopback(admin.value())) {
+    const auto socket = io::BlockingSocket::connect(admin.value(), kTimeout, tls::Party::kAdmin);
     if (socket && !socket.value().ends_on_this_host()) return false;
   }
   if (pool.endpoint.is_memcached) return true;  // no reply names the proxy

@@ -116,9 +116,11 @@ bool DrillLines::on_note(const PeerLink& link, std::string_view bytes,
   auto decoded = base::decode_fields<NoteFormat, SentNote>(bytes);
   if (!decoded || !has_sound_size(decoded.value().note)) return false;
   SentNote& sent = decoded.value();
-  if (link.connection()->peer_is_restricted()) {
-    sent.note.from = link.connection()->remote().name;
-    sent.note.is_trusted = false;
+  const peer::Connection& sender = *link.connection();
+  if (sender.peer_is_restricted()) sent.note.is_trusted = false;
+  // Only a member passes on the notes of others.
+  if (sender.peer_is_restricted() || (sender.has_tls() && !is_member(sender.remote()))) {
+    sent.note.from = sender.remote().name;
   }
   // A restricted observer must not be able to multiply its bytes, so it reaches only one observer.
   if (std::exchange(sent.pass_on, false) && (sent.note.is_trusted || !sent.note.to.empty())) {

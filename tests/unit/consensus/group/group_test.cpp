@@ -330,6 +330,18 @@ TEST_CASE("a member gets its session back from an observer that has copied its n
   CHECK(alone.group.map().sessions.at(alone.group.session()).member == kSelf);
 }
 
+TEST_CASE("a restricted observer that has proved its name opens no session under another") {
+  ObserverRights rights;
+  rights.restrict(kLine, "web-1");
+  const auto open = [](const char* name) {
+    cluster::OpenSession session{.nonce = {1, 1}};
+    session.name = name;
+    return Request(session);
+  };
+  CHECK(rights.judge(kLine, open("web-2"), {}, {}));
+  CHECK_FALSE(rights.judge(kLine, open("web-1"), {}, {}));
+}
+
 TEST_CASE("restricted observers open sessions at a bounded rate, and leave room for members") {
   ObserverRights rights;
   rights.restrict(kLine);

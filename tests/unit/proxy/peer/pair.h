@@ -41,11 +41,13 @@ inline Seal dialers_seal(Local dialer, Local listener) {
 
 class Pair {
  public:
-  Pair(Local dialer_local, Local listener_local, Limits limits = {})
+  Pair(Local dialer_local, Local listener_local, Limits limits = {},
+       std::optional<Certified> seen_by_dialer = {}, std::optional<Certified> seen_by_listener = {})
       : dialer_local_(std::move(dialer_local)),
         listener_local_(std::move(listener_local)),
-        dialer(Side::kDialer, dialer_local_, nonce(1), limits, now),
-        listener(Side::kListener, listener_local_, nonce(2), limits, now) {}
+        dialer(Side::kDialer, dialer_local_, nonce(1), limits, now, std::move(seen_by_dialer)),
+        listener(Side::kListener, listener_local_, nonce(2), limits, now,
+                 std::move(seen_by_listener)) {}
 
   /// Delivers bytes in both directions, `piece` at a time, until none are left.
   void settle(size_t piece = 1 << 20) {
