@@ -2,8 +2,10 @@
 #include <string>
 #include <string_view>
 
+#include "backends/tls/profile.h"
 #include "proxy/control/where/where.h"
 #include "proxy/io/worker.h"
+#include "proxy/relay/certificate_user.h"
 
 namespace quorate::io {
 
@@ -12,12 +14,16 @@ void Worker::shake_hands(Stream& stream, const ListenHandle& listener) {
   const std::string_view refusal = plan.protocol == cluster::Protocol::kRedis
                                        ? "-ERR this port speaks only TLS\r\n"
                                        : "SERVER_ERROR this port speaks only TLS\r\n";
-  const auto done = [this, name = plan.name, address = *listener.address](Stream& secured,
-                                                                          const tls::Peer&) {
+  const tls::UserFrom user_from = listener.tls.profile->options().user_from;
+  const auto done = [this, name = plan.name, address = *listener.address, user_from](
+                        Stream& secured, const tls::Peer& peer) {
     // A reload may have removed the pool during the handshake.
     const relay::PoolPlan* pool = control::pool_named(core_.pools.plan(), name);
     if (pool == nullptr || pool->presence != relay::Presence::kServed) return secured.close();
-    admit(secured, pool->id, listeners_.keep_address(address));
+    auto* session = admit(secured, pool->id, listeners_.keep_address(address));
+    if (session != nullptr && peer.certificate) {
+      relay::log_in_by_certificate(*pool, *session, *peer.certificate, user_from);
+    }
   };
   handshakes_.set_limits(listener.handshakes);
   handshakes_.accept(stream, listener.tls, refusal, done);
