@@ -2,7 +2,8 @@
 prints each test as a sentence.
 
 QUORATE names the program under test, so the same tests run against every build. For slow sanitizer
-builds, QUORATE_PATIENCE multiplies timeouts and QUORATE_EFFORT the amount of work.
+builds, QUORATE_PATIENCE multiplies timeouts and QUORATE_EFFORT the amount of work. With
+QUORATE_TLS=1.2 or 1.3, pools listen with TLS, and connect() speaks it to them.
 
 Every child dies with this process. A child listens on a loopback address that no other run uses, or
 on a unix socket in its own folder. Tests use wait_until() instead of sleeping. A test fails if
@@ -56,6 +57,7 @@ def wait_until(condition, what, seconds=20):
 
 
 _given_ports = set()
+_tls_by_address = {}  # the ssl contexts for QUORATE_TLS
 
 
 def free_port():
@@ -72,6 +74,7 @@ def free_port():
 def connect(address, timeout=30, tls=None):
     """Returns a socket connected to "host:port" or "unix:/path". With `tls`, an ssl context, the
     server's certificate must name the host, or localhost for a unix socket."""
+    tls = tls or _tls_by_address.get(address)
     if address.startswith("unix:"):
         connection = socket.socket(socket.AF_UNIX)
         host, target = "localhost", address[5:]
@@ -420,6 +423,8 @@ class Test(unittest.TestCase):
 
     def config(self, pools, name="quorate.toml", top=None, log=None, tls=None, admin=None):
         """Writes a configuration file. `pools` and `tls` are {name: {key: value}}."""
+        if version := os.environ.get("QUORATE_TLS"):
+            pools, tls = self._behind_tls(pools, tls or {}, version)
         text = "".join(f"{key} = {toml(value)}\n" for key, value in (top or {}).items())
         text += "[log]\n" + "".join(f"{k} = {toml(v)}\n" for k, v in (log or {}).items())
         text += f"[admin]\nlisten = \"{HOST}:{free_port()}\"\n"
@@ -432,6 +437,18 @@ class Test(unittest.TestCase):
                         **patient_connect(settings), **settings}
             text += "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
         return self.write(name, text)
+
+    def _behind_tls(self, pools, profiles, version):
+        from certificates import Authority  # that module imports this one
+        ca = Authority(self.folder)
+        changed = {}
+        for pool, settings in pools.items():
+            listen = settings.get("listen", f"{HOST}:{free_port()}")
+            if isinstance(listen, str):
+                _tls_by_address[listen] = ca.client(version=version)
+                listen = [{"address": listen, "tls": "all"}]
+            changed[pool] = {**settings, "listen": listen}
+        return changed, {**profiles, "all": ca.issue().profile()}
 
     def quorate(self, pools, workers=2, ready=True, **others):
         """Returns a running quorate. With `ready`, waits until /readyz succeeds."""

@@ -1,14 +1,16 @@
-// Runs typical application commands with ioredis: node ioredis.js MODULE HOST PORT
+// Runs typical application commands with ioredis: node ioredis.js MODULE HOST PORT [CA_FILE]
 'use strict';
 const assert = require('node:assert/strict');
 const crypto = require('node:crypto');
+const fs = require('node:fs');
 
-const [moduleName, host, port] = process.argv.slice(2);
+const [moduleName, host, port, caFile] = process.argv.slice(2);
 const { Redis } = require(moduleName);
 
 async function main() {
   const redis = new Redis({ host, port: Number(port), db: 1, connectionName: 'worker',
-                            maxRetriesPerRequest: 1 });
+                            maxRetriesPerRequest: 1,
+                            tls: caFile && { ca: fs.readFileSync(caFile) } });
   const problems = [];
   redis.on('error', (problem) => problems.push(problem));
   await new Promise((resolve) => redis.once('ready', resolve)); // the ready check sends INFO
