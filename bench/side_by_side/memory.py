@@ -7,34 +7,15 @@ once).
 """
 import selectors
 import socket
-import time
 
 from loads import fill, key_name
 from peers import Server, start_proxy
+from private_memory import settled_private_bytes
 
 CONNECTIONS = 10000
 AT_A_TIME = 250
 PEERS = ("nutcracker", "quorate")
 TARGETS = {"unused": 700, "after one GET": 1331}
-
-
-def _private_bytes(child):
-    with open(f"/proc/{child.pid}/smaps_rollup", encoding="ascii") as file:
-        for line in file:
-            if line.startswith("Private_Dirty:"):
-                return int(line.split()[1]) * 1024
-    raise SystemExit("smaps_rollup has no Private_Dirty")
-
-
-def _settled_private_bytes(child):
-    """Returns the private bytes once they have been stable for half a second."""
-    last, since = _private_bytes(child), time.monotonic()
-    while time.monotonic() - since < 0.5:
-        time.sleep(0.05)
-        now = _private_bytes(child)
-        if now != last:
-            last, since = now, time.monotonic()
-    return last
 
 
 def _ask_all(connections):
@@ -72,16 +53,16 @@ def measure(folder, placement, program, connections=CONNECTIONS):
         placement.pin_proxy(proxy.child)
         with socket.create_connection(("127.0.0.1", proxy.port)) as first:
             _ask_all([first])
-            empty = _settled_private_bytes(proxy.child)
+            empty = settled_private_bytes(proxy.child)
             clients = [socket.create_connection(("127.0.0.1", proxy.port))
                        for _ in range(connections)]
-            figures = {"unused": _settled_private_bytes(proxy.child)}
+            figures = {"unused": settled_private_bytes(proxy.child)}
             _ask_all(clients[-1:])  # proves that the last connection was accepted
             for begin in range(0, connections, AT_A_TIME):
                 _ask_all(clients[begin:begin + AT_A_TIME])
-            figures["after one GET"] = _settled_private_bytes(proxy.child)
+            figures["after one GET"] = settled_private_bytes(proxy.child)
             _ask_all(clients)
-            figures["after a burst"] = _settled_private_bytes(proxy.child)
+            figures["after a burst"] = settled_private_bytes(proxy.child)
             for client in clients:
                 client.close()
         result[peer] = {name: (value - empty) / connections for name, value in figures.items()}

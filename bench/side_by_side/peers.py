@@ -13,7 +13,7 @@ MAX_CLIENTS = 12000
 class Server:
     """A redis-server or memcached that keeps nothing on disk and has one thread for clients."""
 
-    def __init__(self, folder, protocol, number):
+    def __init__(self, folder, protocol, number, *options):
         self.port = free_port()
         name = f"{protocol}-{number}"
         if protocol == "redis":
@@ -23,7 +23,7 @@ class Server:
             command = ["memcached", "-l", "127.0.0.1", "-p", str(self.port), "-U", "0", "-t", "1",
                        "-u", "root" if os.geteuid() == 0 else str(os.geteuid()), "-m", "512",
                        "-c", str(MAX_CLIENTS)]
-        self.child = Child(folder, name, command)
+        self.child = Child(folder, name, [*command, *options])
         self.child.wait_until_listening(self.port)
 
 
