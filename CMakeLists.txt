@@ -173,17 +173,23 @@ target_link_libraries(quorate_tls PUBLIC quorate_consensus OpenSSL::SSL)
 # The I/O layer.
 quorate_library(quorate_config proxy/config)
 target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fmt yaml-cpp)
-quorate_library(quorate_acts backends/io proxy/admin proxy/io proxy/member proxy/process)
+quorate_library(quorate_acts backends/io proxy/io proxy/member)
 target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_control quorate_config quorate_peer
   quorate_storage PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto
-  fmt::fmt spdlog::spdlog ${HTTP_PARSER} Threads::Threads)
+  fmt::fmt spdlog::spdlog Threads::Threads)
+quorate_library(quorate_process proxy/admin proxy/process)
+target_link_libraries(quorate_process PUBLIC quorate_acts ${HTTP_PARSER})
 quorate_library(quorate_cli proxy/cli)
-target_link_libraries(quorate_cli PUBLIC quorate_acts ${MINIZIP} ${ZSTD})
+target_link_libraries(quorate_cli PUBLIC quorate_process ${MINIZIP} ${ZSTD})
 if(QUORATE_LTO)
   # These parts serve no request. They are built for a small program and a short link.
-  foreach(library quorate_cli quorate_config quorate_control quorate_drill)
+  foreach(library quorate_cli quorate_config quorate_control quorate_canary quorate_drill
+                  quorate_process)
     target_compile_options(${library} PRIVATE -Os -fno-lto -ffunction-sections)
   endforeach()
+  # This file of them does: it carries the commands between proxies.
+  set_source_files_properties(proxy/process/forwarding.cpp PROPERTIES
+    SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS "-O2;-flto=auto")
 endif()
 
 add_executable(quorate proxy/main.cpp)
@@ -204,7 +210,7 @@ install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND ${CMAKE_COMMAND
 if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
   set(DATA_PATH quorate_consensus quorate_backends quorate_replicate quorate_decides)
   set(OTHER_PARTS quorate_control quorate_canary quorate_drill quorate_peer quorate_storage
-      quorate_tls quorate_config quorate_acts quorate_cli quorate)
+      quorate_tls quorate_config quorate_acts quorate_process quorate_cli quorate)
   foreach(part ${DATA_PATH} ${OTHER_PARTS})
     target_compile_options(${part} PRIVATE -fPIE -fstack-protector-strong -fstack-clash-protection
                            -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)

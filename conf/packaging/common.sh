@@ -67,6 +67,7 @@ put_notices() {
     install -D -m 644 "/usr/share/doc/$package/copyright" "$1/$package"
   done
   cp /usr/share/common-licenses/{Apache-2.0,GPL-2,GPL-3,LGPL-2.1} "$1"
+  gzip -9n "$1"/*
   echo "The libraries are Debian's, unchanged. https://snapshot.debian.org has their sources:" \
     > "$1/SOURCES"
   dpkg-query -W -f '${Package}: ${source:Package} ${source:Version}\n' "${packages[@]}" >> "$1/SOURCES"
