@@ -27,7 +27,7 @@ make bench-quorum   measure a replicated pool: cost, failover times, lost writes
 make bench-shards   measure pools with followers: lost writes, cost, failover times (12 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
 make bench-upgrade  compare a quiet minute with one of ten upgrades and ten reloads (2 min)
-make bench-tls      compare the price of TLS with HAProxy's and stunnel's (9 min)
+make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef

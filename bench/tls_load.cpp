@@ -259,6 +259,10 @@ class Loop {
   void gather_crowd(std::string_view kind) {
     std::vector<int> crowd(target_.options.at("crowd"));
     for (int& descriptor : crowd) descriptor = target_.dial();
+    // The crowd has arrived when the proxy rests.
+    for (double before = -1e9; target_.cpu_us() - before > 1000; ::usleep(20'000)) {
+      before = target_.cpu_us();
+    }
     if (kind == "silent") return;
     hello_ = Client(target_, nullptr).output();
     for (const int descriptor : crowd) greet(descriptor);

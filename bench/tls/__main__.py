@@ -1,6 +1,6 @@
 """`make bench-tls`: measures the price of TLS, beside HAProxy, stunnel and a pool without TLS.
 
-    tls --build build                    everything; writes bench/results/tls.md (9 minutes)
+    tls --build build                    everything; writes bench/results/tls.md (8 minutes)
     tls --build build --mode quick       three short rounds into BUILD/bench-results
     tls --build build get memory         repeats these parts and keeps the other results
 
@@ -26,7 +26,7 @@ def main():
         "pipelines": lambda: measures.pipelines(stage),
         "large": lambda: measures.large(stage),
         "connections": lambda: measures.connections(stage),
-        "memory": lambda: measures.memory(stage, 2000 if run.full else 200),
+        "memory": lambda: measures.memory(stage, 400 if run.full else 100),
         "crowds": lambda: measures.crowds(stage, 10_000 if run.full else 500),
         "plain": lambda: measures.plain(stage, 3 if run.full else 1),
     }

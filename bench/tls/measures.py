@@ -1,4 +1,5 @@
 """The parts of the benchmark. Most results have the shape of Stage.in_turn()."""
+import contextlib
 import os
 import re
 import subprocess
@@ -10,7 +11,8 @@ from instructions import CASES, Counter
 from private_memory import settled_private_bytes
 
 REQUEST_BYTES, REPLY_BYTES = 36, 108
-CROWDS = ("silent", "stall", "shake")
+# HAProxy needs seconds for each crowd, so it gets only one kind.
+CROWDS = {"get": [TLS, HAPROXY], "silent": [TLS], "stall": [TLS], "shake": [TLS, HAPROXY]}
 COUNTED = ("GET", "GET, pipeline 16", "memcached get")
 
 
@@ -44,18 +46,24 @@ def connections(stage):
 
 
 def memory(stage, count):
-    def once(name):
-        with stage.proxy(name) as proxy:
-            stage.load(proxy, "full", ms=1)  # what only the first connections need is not counted
-            empty = settled_private_bytes(proxy.child)
-            with subprocess.Popen(stage.command(proxy, "hold", connections=count), stdin=subprocess.PIPE,
-                                  stdout=subprocess.PIPE, preexec_fn=die_with_parent) as holder:
-                if not holder.stdout.readline():
-                    raise SystemExit(f"{name} did not take {count} connections")
-                return {"bytes": (settled_private_bytes(proxy.child) - empty) / count}
-
+    """Each round adds `count` connections to those of the earlier rounds."""
     stage.fill(100)
-    return {"count": count, "rounds": stage.in_turn([TLS, HAPROXY], once)}
+    with contextlib.ExitStack() as stack:
+        proxies = {name: stack.enter_context(stage.proxy(name)) for name in (TLS, HAPROXY)}
+        sizes = {}
+
+        def add(name):
+            holder = stack.enter_context(subprocess.Popen(
+                stage.command(proxies[name], "hold", connections=count), stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE, preexec_fn=die_with_parent))
+            if not holder.stdout.readline():
+                raise SystemExit(f"{name} did not take {count} more connections")
+            before, sizes[name] = sizes.get(name, 0), settled_private_bytes(proxies[name].child)
+            return {"bytes": (sizes[name] - before) / count}
+
+        for name in proxies:
+            add(name)  # what only the first connections need is not counted
+        return {"count": count, "total": count * (stage.rounds + 1), "rounds": stage.in_turn(list(proxies), add)}
 
 
 def crowds(stage, count):
@@ -64,8 +72,9 @@ def crowds(stage, count):
             return stage.load(proxy, mode, connections=1, crowd=count)
 
     stage.fill(100)
-    found = {mode: stage.in_turn([TLS, HAPROXY], lambda name, mode=mode: once(name, mode)) for mode in CROWDS}
-    return {"count": count, "rounds": {"get": stage.compare([TLS, HAPROXY], "get", connections=1), **found}}
+    return {"count": count,
+            "rounds": {mode: stage.in_turn(names, lambda name, mode=mode: once(name, mode))
+                       for mode, names in CROWDS.items()}}
 
 
 def plain(stage, cases):

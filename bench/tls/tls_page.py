@@ -98,8 +98,9 @@ def _connections(_, it):
 
 def _memory(_, it):
     rounds = it.memory["rounds"]
-    return [f"The growth of the process's private pages with {it.memory['count']:,} connections, each after one GET. "
-            "The kernel's memory is not counted.", "", *figures(rounds, {"bytes per connection": "bytes"}),
+    return [f"Each round adds {it.memory['count']:,} connections, up to {it.memory['total']:,}. Each connection has sent one "
+            "GET. The figure is the growth of the process's private pages; the kernel's memory is not counted.", "",
+            *figures(rounds, {"bytes per connection": "bytes"}),
             *targets(target("memory ÷ HAProxy's", ratios(rounds, "bytes", HAPROXY), "≤", 1))]
 
 
