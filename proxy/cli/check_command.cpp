@@ -1,9 +1,7 @@
 #include "proxy/cli/check_command.h"
 
 #include <algorithm>
-#include <array>
 #include <atomic>
-#include <iterator>
 #include <map>
 #include <optional>
 #include <ostream>
@@ -20,6 +18,7 @@
 #include "proxy/config/print.h"
 #include "proxy/config/utf8.h"
 #include "proxy/io/lookup.h"
+#include "proxy/io/blocking_socket.h"
 
 namespace quorate::cli {
 namespace {
@@ -140,6 +139,16 @@ Inspection inspect(const Visit& visit) {
   return inspect_redis(visit.backend, visit.named_as.value_or(role), pool.limits.connect_timeout);
 }
 
+/// A server that has not answered in time would not answer further questions either.
+void add_advice(Visit& visit) {
+  const base::Duration timeout = visit.pool->limits.connect_timeout;
+  std::string& problem = visit.found.problem;
+  const bool is_silent = !visit.backend.address.tls && problem.ends_with(io::no_answer_within(timeout));
+  if (problem.empty() || !visit.found.version.empty() || is_silent) return;
+  const std::string advice = advice_on_tls(visit.backend.address, timeout);
+  if (!advice.empty()) problem += "; " + advice;
+}
+
 void compare_shards(std::vector<Visit>& visits) {
   std::map<std::pair<std::string_view, std::string_view>, std::vector<Inspection*>> shards;
   for (Visit& visit : visits) {
@@ -154,14 +163,16 @@ void inspect_all(std::vector<Visit>& visits) {
   std::atomic<size_t> next{0};
   const auto work = [&] {
     for (size_t i = next++; i < visits.size(); i = next++) {
-      if (visits[i].found.ok()) visits[i].found = inspect(visits[i]);
+      if (!visits[i].found.ok()) continue;
+      visits[i].found = inspect(visits[i]);
+      add_advice(visits[i]);
     }
   };
   std::vector<std::jthread> threads;
   for (size_t i = 0; i < std::min(kMostThreads, visits.size()); ++i) threads.emplace_back(work);
 }
 
-using Row = std::array<std::string, 6>;
+using Row = std::vector<std::string>;
 
 // Text from a server goes to a terminal, so control characters are replaced.
 Row row_of(const Visit& visit) {
@@ -178,7 +189,7 @@ Row row_of(const Visit& visit) {
 }
 
 void write_table(const std::vector<Row>& rows, std::ostream& out) {
-  std::array<size_t, std::tuple_size_v<Row>> widths{};
+  std::vector<size_t> widths(rows.front().size());
   for (const Row& row : rows) {
     for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
   }
@@ -205,7 +216,13 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
   visits.insert(visits.end(), named.begin(), named.end());
   std::vector<Row> rows;
   if (options.table) rows.push_back({"POOL", "BACKEND", "VERSION", "ROLE", "EVICTION", "STATE"});
-  std::transform(visits.begin(), visits.end(), std::back_inserter(rows), row_of);
+  const bool has_tls = std::ranges::any_of(visits, [](const Visit& visit) { return static_cast<bool>(visit.backend.address.tls); });
+  if (has_tls && options.table) rows.front().insert(rows.front().end() - 1, "TLS");
+  for (const Visit& visit : visits) {
+    Row& row = rows.emplace_back(row_of(visit));
+    // Programs find the state in the sixth field, with or without TLS.
+    if (has_tls) row.insert(row.end() - (options.table ? 1 : 0), tls_text(visit.found.peer));
+  }
   (options.table ? write_table : write_lines)(rows, out);
   const bool all_ok = std::all_of(visits.begin(), visits.end(),
                                   [](const Visit& visit) { return visit.found.ok(); });

@@ -1,15 +1,17 @@
 // Inspects one backend for `quorate check --online`: logs in, reads the version and the role, and
 // checks that the server suits the pool. The calls change nothing on the server. They block, and
-// must not run on an event loop. Redis is queried through hiredis. memcached is queried over a
-// plain socket, because libmemcached skips SASL on unix sockets.
+// must not run on an event loop. All bytes pass a BlockingSocket, because Debian's hiredis has no
+// TLS, and libmemcached skips SASL on unix sockets.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <optional>
 
 #include "consensus/base/time.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery.h"
+#include "backends/tls/peer.h"
 
 namespace quorate::cli {
 
@@ -19,6 +21,9 @@ struct ShardFacts {
   bool has_view = false;    ///< the server is or was part of a shard
   uint64_t max_memory = 0;  ///< bytes; 0 for no limit
   std::string history;      ///< master_replid: equal on a primary and its replicas
+  bool follows_with_tls = false;  ///< tls-replication
+  /// Whether the port has TLS at which others follow this server. Unknown with `replicate_from`.
+  std::optional<bool> leads_with_tls;
 };
 
 struct Inspection {
@@ -28,6 +33,7 @@ struct Inspection {
   std::string eviction_policy;    ///< redis: "noeviction", "allkeys-lru", …
   control::FoundServers servers;  ///< the servers that a seed has named
   ShardFacts shard;               ///< only for RedisRole::kShardServer
+  tls::Peer peer;  ///< empty without TLS
 
   bool ok() const { return problem.empty(); }
 };
@@ -35,7 +41,7 @@ struct Inspection {
 /// The role in which a pool uses a Redis server.
 enum class RedisRole : uint8_t { kPrimary, kReplica, kClusterNode, kSentinel, kShardServer };
 
-/// Returns the login and database that a pool with discovery uses for the server at `address`.
+/// Returns the TLS, login and database that a pool with discovery uses for the server at `address`.
 config::BackendSettings discovered_backend(const config::PoolSettings& pool,
                                            const config::Address& address);
 /// Looks at a sentinel or cluster node in the `backends` of a pool with discovery.
@@ -44,5 +50,11 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
                          base::Duration timeout);
 Inspection inspect_memcached(const config::BackendSettings& backend, base::Duration timeout);
+
+/// Returns advice if the server has TLS and `address` has none, or the reverse. Otherwise returns
+/// "". No password is sent.
+std::string advice_on_tls(const config::Address& address, base::Duration timeout);
+/// Returns the version, the cipher and the expiry of the certificate, or "-" without TLS.
+std::string tls_text(const tls::Peer& peer);
 
 }  // namespace quorate::cli

@@ -108,13 +108,13 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
     inspection.problem = "cannot connect: " + socket.error();
     return inspection;
   }
-  if (backend.user.empty()) return inspect_text(socket.value());
-  Inspection inspection = inspect_binary(socket.value(), backend);
+  Inspection inspection = backend.user.empty() ? inspect_text(socket.value()) : inspect_binary(socket.value(), backend);
   // A server with an auth file is silent: it waits for the end of a line.
-  if (inspection.problem.ends_with(io::no_answer_within(timeout)) &&
+  if (!backend.user.empty() && inspection.problem.ends_with(io::no_answer_within(timeout)) &&
       wants_text_login(backend.address, timeout)) {
-    return inspect_with_text_login(backend, timeout);
+    inspection = inspect_with_text_login(backend, timeout);
   }
+  inspection.peer = socket.value().peer();
   return inspection;
 }
 

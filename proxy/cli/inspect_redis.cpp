@@ -1,5 +1,4 @@
 #include <hiredis/hiredis.h>
-#include <sys/time.h>
 
 #include <algorithm>
 #include <memory>
@@ -11,62 +10,52 @@
 #include "consensus/cluster/shard.h"
 #include "proxy/cli/inspect_backend.h"
 #include "proxy/io/blocking_socket.h"
+#include "backends/wire/resp_write.h"
 
 namespace quorate::cli {
 namespace {
 
-struct FreeContext {
-  void operator()(redisContext* context) const { redisFree(context); }
+struct FreeReader {
+  void operator()(redisReader* reader) const { redisReaderFree(reader); }
 };
 struct FreeReply {
   void operator()(void* reply) const { freeReplyObject(reply); }
 };
-using Context = std::unique_ptr<redisContext, FreeContext>;
 using Reply = std::unique_ptr<redisReply, FreeReply>;
-
-Context connect(const config::Address& address, base::Duration timeout) {
-  const timeval limit = io::timeval_of(timeout);
-  Context context(address.is_unix()
-                      ? redisConnectUnixWithTimeout(address.path.c_str(), limit)
-                      : redisConnectWithTimeout(address.host.c_str(), address.port, limit));
-  if (context && context->err == 0) redisSetTimeout(context.get(), limit);
-  return context;
-}
-
-std::string error_of(const Context& context, base::Duration timeout) {
-  if (!context) return "out of memory";
-  std::string_view text = context->errstr;
-  // hiredis reports EAGAIN for a read timeout, and EINPROGRESS for a connect timeout.
-  if (text == "Resource temporarily unavailable" || text == "Operation now in progress" ||
-      text == "Connection timed out") {
-    return io::no_answer_within(timeout);
-  }
-  return std::string(text);
-}
 
 /// A sequence of commands that ends at the first error.
 class Conversation {
  public:
-  Conversation(Context context, base::Duration timeout, Inspection& inspection)
-      : context_(std::move(context)), timeout_(timeout), inspection_(inspection) {}
+  Conversation(io::BlockingSocket socket, Inspection& inspection)
+      : socket_(std::move(socket)), inspection_(inspection) {}
 
   /// Returns the reply, which may be an error, or null if the connection has failed.
   Reply exchange(const std::vector<std::string>& arguments) {
-    std::vector<const char*> words;
-    std::vector<size_t> lengths;
-    for (const std::string& argument : arguments) {
-      words.push_back(argument.data());
-      lengths.push_back(argument.size());
+    constexpr size_t kLongestReply = size_t{1} << 20;
+    std::string bytes;
+    wire::append_array(bytes, arguments.size());
+    for (const std::string& argument : arguments) wire::append_bulk(bytes, argument);
+    if (failure_.empty()) failure_ = socket_.send(bytes);
+    for (size_t received = 0; failure_.empty(); received += bytes.size()) {
+      void* reply = nullptr;
+      bytes.clear();
+      if (redisReaderGetReply(reader_.get(), &reply) != REDIS_OK) {
+        failure_ = reader_->errstr;
+      } else if (reply != nullptr) {
+        return Reply(static_cast<redisReply*>(reply));
+      } else {
+        failure_ = received > kLongestReply ? "the reply is too long" : socket_.receive_more(bytes);
+        redisReaderFeed(reader_.get(), bytes.data(), bytes.size());
+      }
     }
-    return Reply(static_cast<redisReply*>(redisCommandArgv(
-        context_.get(), static_cast<int>(words.size()), words.data(), lengths.data())));
+    return nullptr;
   }
 
   /// Returns the reply. On an error, records the problem under the command's name and returns null.
   Reply ask(const std::vector<std::string>& arguments) {
     Reply reply = exchange(arguments);
     if (!reply) {
-      inspection_.problem = arguments[0] + ": " + error_of(context_, timeout_);
+      inspection_.problem = arguments[0] + ": " + failure_;
     } else if (reply->type == REDIS_REPLY_ERROR) {
       inspection_.problem = arguments[0] + ": " + std::string(reply->str, reply->len);
       reply.reset();
@@ -75,10 +64,15 @@ class Conversation {
   }
 
  private:
-  Context context_;
-  base::Duration timeout_;
+  io::BlockingSocket socket_;
+  std::unique_ptr<redisReader, FreeReader> reader_{redisReaderCreate()};
+  std::string failure_;  ///< of the connection
   Inspection& inspection_;
 };
+
+std::string_view text_in(const redisReply& reply) {
+  return {reply.str == nullptr ? "" : reply.str, reply.len};
+}
 
 // Returns the value of "name:value" in an INFO reply.
 std::string field(std::string_view info, std::string_view name) {
@@ -138,6 +132,9 @@ void inspect_shard_server(Conversation& conversation, std::string_view info,
       .has_keys = info.find(":keys=") != std::string_view::npos,
       .max_memory = base::parse_integer<uint64_t>(field(info, "maxmemory")).value_or(0),
       .history = field(info, "master_replid")};
+  if (!backend.replicate_from) inspection.shard.leads_with_tls = static_cast<bool>(backend.address.tls);
+  const Reply setting = conversation.exchange({"CONFIG", "GET", "tls-replication"});
+  inspection.shard.follows_with_tls = setting && setting->elements == 2 && text_in(*setting->element[1]) == "yes";
   if (backend.db != 0 && !conversation.ask({"SELECT", "0"})) return;
   const Reply view = conversation.ask({"EXISTS", std::string(cluster::kViewKey)});
   if (!view) return;
@@ -157,16 +154,17 @@ void inspect_shard_server(Conversation& conversation, std::string_view info,
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
                          base::Duration timeout) {
   Inspection inspection;
-  Context context = connect(backend.address, timeout);
-  if (!context || context->err != 0) {
-    inspection.problem = "cannot connect: " + error_of(context, timeout);
+  auto socket = io::BlockingSocket::connect(backend.address, timeout);
+  if (!socket) {
+    inspection.problem = "cannot connect: " + socket.error();
     return inspection;
   }
-  Conversation conversation(std::move(context), timeout, inspection);
+  inspection.peer = socket.value().peer();
+  Conversation conversation(std::move(socket).value(), inspection);
   if (!shake_hands(conversation, backend)) return inspection;
   const Reply reply = conversation.ask({"INFO"});
   if (!reply) return inspection;
-  const std::string_view info(reply->str == nullptr ? "" : reply->str, reply->len);
+  const std::string_view info = text_in(*reply);
   inspection.version = field(info, "valkey_version");
   if (inspection.version.empty()) inspection.version = field(info, "redis_version");
   inspection.role = field(info, "role");

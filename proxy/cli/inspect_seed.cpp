@@ -29,7 +29,7 @@ config::BackendSettings discovered_backend(const config::PoolSettings& pool,
                                            const config::Address& address) {
   const config::Login login = config::login_for(pool, address);
   config::BackendSettings backend = pool.backends.front();
-  backend.address = address;
+  backend.address = config::with_tls(pool, address);
   backend.user = login.user;
   backend.password = login.password;
   return backend;

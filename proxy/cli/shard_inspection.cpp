@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <optional>
 
 namespace quorate::cli {
 namespace {
@@ -22,9 +23,24 @@ std::string why_it_cannot_follow(const Inspection& server, const Inspection& pri
   return {};
 }
 
+/// Each server of a shard may have to follow each other one.
+std::string why_tls_differs(const Inspection& server, std::span<Inspection* const> shard) {
+  for (const Inspection* other : shard) {
+    const std::optional<bool> needed = other->shard.leads_with_tls;
+    if (other == &server || !needed || *needed == server.shard.follows_with_tls) continue;
+    return *needed ? "needs `tls-replication yes` to follow a server with TLS"
+                   : "has `tls-replication yes`, but another server of its shard is listed without "
+                     "TLS: give that one its TLS port in replicate_from";
+  }
+  return {};
+}
+
 }  // namespace
 
 void compare_servers_of_shard(std::span<Inspection* const> servers) {
+  for (Inspection* server : servers) {
+    if (server->ok()) server->problem = why_tls_differs(*server, servers);
+  }
   // The first server leads a new shard. In a shard that runs already, another one may lead by now.
   const auto leader = std::ranges::find_if(
       servers, [](const Inspection* one) { return one->role == "master" && one->shard.has_view; });

@@ -25,6 +25,7 @@ bool is_expanded(const PoolSettings& pool, const BackendSettings& entry) {
 BackendSettings backend_at(const BackendSettings& entry, const std::string& ip) {
   BackendSettings backend = entry;
   backend.address.host = ip;
+  backend.address.tls.resolved_from = entry.address.host;
   backend.name += kBeforeIp + ip;
   return backend;
 }

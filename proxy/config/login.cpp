@@ -7,13 +7,36 @@
 
 namespace quorate::config {
 
-Login login_for(const PoolSettings& pool, const Address& address, std::string_view name) {
+namespace {
+
+/// Returns nullptr if the file does not list the address. The address's own `tls` is ignored.
+const BackendSettings* entry_at(const PoolSettings& pool, const Address& address,
+                                std::string_view name) {
   const BackendSettings* listed = nullptr;
   for (const BackendSettings& backend : pool.backends) {
-    if (backend.address == address && (listed == nullptr || backend.name == name)) {
-      listed = &backend;
-    }
+    const Address& own = backend.address;
+    const bool is_there =
+        own.host == address.host && own.port == address.port && own.path == address.path;
+    if (is_there && (listed == nullptr || backend.name == name)) listed = &backend;
   }
+  return listed;
+}
+
+}  // namespace
+
+Address with_tls(const PoolSettings& pool, Address address, std::string_view name) {
+  if (const BackendSettings* listed = entry_at(pool, address, name)) {
+    address.tls = listed->address.tls;
+  } else if (const BackendSettings* origin = origin_of(pool, name)) {
+    address.tls = backend_at(*origin, address.host).address.tls;
+  } else {
+    address.tls = pool.backend_tls;
+  }
+  return address;
+}
+
+Login login_for(const PoolSettings& pool, const Address& address, std::string_view name) {
+  const BackendSettings* listed = entry_at(pool, address, name);
   const bool discovers = pool.discovery != Discovery::kNone;
   if (listed != nullptr && !(discovers && listed->password.empty())) {
     return {listed->user, listed->password};

@@ -1,5 +1,6 @@
-// Chooses the user and password for a server. A password belongs to the address that has it in this
-// proxy's own file. Ring names do not count, because the cluster can point a name at any address.
+// Chooses the user, the password and the TLS profile for a server. These belong to the address that
+// has them in this proxy's own file. Ring names do not count, because the cluster can point a name
+// at any address.
 #pragma once
 
 #include <string>
@@ -20,5 +21,9 @@ struct Login {
 /// without `password_hosts`, every server that is found matches. An address of a DNS name
 /// (dns_names.h) must match, too, and gets the login of its own entry.
 Login login_for(const PoolSettings& pool, const Address& address, std::string_view name = {});
+
+/// Returns `address` with its TLS profile: that of its entry, or of the entry of its DNS name. Any
+/// other address gets the pool's `backend_tls`.
+Address with_tls(const PoolSettings& pool, Address address, std::string_view name = {});
 
 }  // namespace quorate::config

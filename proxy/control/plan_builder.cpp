@@ -3,9 +3,8 @@
 #include <algorithm>
 
 #include "consensus/base/assert.h"
-#include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
-#include "proxy/config/login.h"
+#include "proxy/control/server_plan.h"
 
 namespace quorate::control {
 
@@ -48,22 +47,11 @@ std::string label_of(const cluster::ClusterMap& map, const cluster::Backend& bac
 
 relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId pool,
                               const cluster::Backend& agreed) {
-  relay::BackendPlan backend;
+  relay::BackendPlan backend = server_plan(&from, agreed.rules.address, agreed.rules.name);
   backend.pool = pool;
   backend.serial = agreed.serial;
   backend.name = agreed.rules.name;
   backend.state = agreed.state;
-  // An unparsable address becomes a host that never resolves, so connecting fails.
-  if (const auto address = config::parse_address(agreed.rules.address); address.ok()) {
-    backend.host = address.value().host;
-    backend.port = address.value().port;
-    backend.path = address.value().path;
-    const config::Login login = config::login_for(from, address.value(), agreed.rules.name);
-    backend.user = login.user;
-    backend.password = login.password;
-  } else {
-    backend.host = "invalid.";
-  }
   const auto named =
       std::ranges::find(from.backends, agreed.rules.name, &config::BackendSettings::name);
   const config::BackendSettings* own =
@@ -103,9 +91,9 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
 
 cluster::BackendId PlanBuilder::backend_id(const relay::BackendPlan& backend,
                                            const std::string& name) {
-  // A changed address, database or login needs new connections, and so a new id.
+  // A changed address, database, login or name of a TLS profile needs new connections, and so a new id.
   std::string identity = backend.label + '\n' + name + '\n' + std::to_string(backend.database) +
-                         (backend.says_readonly ? "r\n" : "\n") + backend.user + '\n' +
+                         (backend.says_readonly ? "r\n" : "\n") + backend.tls.name + '\n' + backend.user + '\n' +
                          backend.password;
   const auto [known, is_new] = backend_ids_[backend.pool].try_emplace(std::move(identity));
   if (is_new) {
@@ -217,14 +205,9 @@ cluster::BackendId PlanBuilder::add_found(relay::ServingPlan& plan, const relay:
                                           const ServerAddress& address) {
   constexpr uint32_t kNotOfTheGroup = 0x8000'0000;
   const config::BackendSettings& own = from.backends.front();
-  relay::BackendPlan backend;
+  relay::BackendPlan backend = server_plan(&from, config::Address{address.host, address.port});
   backend.pool = pool.id;
   backend.name = backend.label = address.text();
-  backend.host = address.host;
-  backend.port = address.port;
-  const config::Login login = config::login_for(from, {address.host, address.port});
-  backend.user = login.user;
-  backend.password = login.password;
   backend.database = static_cast<uint16_t>(own.db);
   backend.says_readonly = pool.by_slot && pool.reads_from_replicas;
   backend.serial =

@@ -10,6 +10,7 @@
 #include "proxy/io/clock.h"
 #include "proxy/io/heap.h"
 #include "proxy/redis/replication/replication.h"
+#include "proxy/io/endpoints.h"
 
 namespace quorate::io {
 
@@ -401,20 +402,19 @@ void Worker::ClientSide::on_written(Stream& stream, size_t count) {
 void Worker::open_link(link::Link& link) {
   const relay::BackendPlan& backend = core_.backends.plan_of(link.backend());
   const relay::PoolPlan& pool = *core_.backends.pool_of(link).plan;
-  dialer_.dial_backend({.host = backend.host, .port = backend.port, .path = backend.path},
-                       pool.limits.connect_timeout,
+  dialer_.dial_backend(endpoint_of(backend), pool.limits.connect_timeout,
                        [this, id = backend.id, opening = link.opening()](
-                           Stream* stream, const std::string&) { on_dialed(id, opening, stream); });
+                           Stream* stream, const std::string& why) { on_dialed(id, opening, stream, why); });
 }
 
-void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream) {
+void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream, const std::string& why) {
   // The link may have been closed during the attempt, or even opened again.
   link::Link* link = core_.backends.find_opening(backend, opening);
   if (link == nullptr) {
     if (stream != nullptr) stream->close();
     return;
   }
-  if (stream == nullptr) return relay_.on_link_closed(*link, LinkLoss::kRefused, now());
+  if (stream == nullptr) return lose_link(*link, LinkLoss::kRefused, why);
   const auto keepalive = std::chrono::duration_cast<std::chrono::seconds>(
       core_.backends.pool_of(*link).plan->limits.keepalive);
   stream->tune(static_cast<unsigned>(keepalive.count()));
@@ -424,7 +424,12 @@ void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* str
   stream->want_reading(true);
 }
 
-void Worker::lose_link(link::Link& link, LinkLoss loss) {
+void Worker::lose_link(link::Link& link, LinkLoss loss, const std::string& why) {
+  // In TLS 1.3, a server refuses our certificate only when the greeting is under way.
+  if (is_tls_failure(why) && (link.io == nullptr || link.state() == link::LinkState::kHandshake)) {
+    core_.backends.of(link).last_refusal = why;
+    loss = LinkLoss::kGreeting;
+  }
   if (link.io != nullptr) {
     stream_of(link).close();
     link.io = nullptr;
@@ -448,9 +453,9 @@ void Worker::BackendSide::on_read(Stream& stream, const char* bytes, size_t coun
     worker_.flush();
 }
 
-void Worker::BackendSide::on_end(Stream& stream, int) {
+void Worker::BackendSide::on_end(Stream& stream, int status) {
   auto& link = *static_cast<link::Link*>(stream.owner);
-  if (!link.wants_close) worker_.lose_link(link, LinkLoss::kClosed);
+  if (!link.wants_close) worker_.lose_link(link, LinkLoss::kClosed, why_server_ended(stream, status));
 }
 
 void Worker::BackendSide::on_written(Stream& stream, size_t) {

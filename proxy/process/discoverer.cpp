@@ -11,6 +11,8 @@
 #include "proxy/config/login.h"
 #include "proxy/io/clock.h"
 #include "proxy/process/control_link.h"
+#include "proxy/io/endpoints.h"
+#include "proxy/control/server_plan.h"
 
 namespace quorate::process {
 
@@ -27,7 +29,7 @@ std::vector<control::ServerAddress> seeds_of(const config::PoolSettings& pool) {
 }
 
 bool asks_the_same_way(const config::PoolSettings& a, const config::PoolSettings& b) {
-  return a.backends == b.backends && a.sentinel_user == b.sentinel_user &&
+  return a.backends == b.backends && a.backend_tls == b.backend_tls && a.sentinel_user == b.sentinel_user &&
          a.sentinel_password == b.sentinel_password;
 }
 
@@ -185,7 +187,8 @@ void Discoverer::ask(Pool& pool, const control::ServerAddress& address) {
       static_cast<uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(patience).count()), 0);
   if (asker.stream != nullptr) return send_questions(asker);
   asker.link.open(io::monotonic_now(), asker.round);
-  dialer_.dial_backend({.host = address.host, .port = address.port}, patience,
+  const relay::BackendPlan server = control::server_plan(&pool.settings, config::Address{address.host, address.port});
+  dialer_.dial_backend(io::endpoint_of(server), patience,
                        [this, number = asker.number, round = asker.round](io::Stream* stream,
                                                                           const std::string& why) {
                          const auto found = askers_.find(number);
@@ -313,7 +316,7 @@ void Discoverer::drop(Asker& asker) {
 
 void Discoverer::on_end(io::Stream& stream, int status) {
   auto& asker = *static_cast<Asker*>(stream.owner);
-  fail(asker, status == UV_EOF ? "closed by the server" : std::string(uv_strerror(status)));
+  fail(asker, io::why_server_ended(stream, status));
 }
 
 void Discoverer::close() {

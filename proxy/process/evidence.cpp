@@ -5,12 +5,13 @@
 #include <utility>
 
 #include "backends/io/imitator.h"
-#include "proxy/config/address.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/random.h"
 #include "proxy/process/account/accountant.h"
+#include "proxy/control/server_plan.h"
+#include "proxy/io/endpoints.h"
 
 namespace quorate::process {
 
@@ -89,25 +90,21 @@ void Evidence::update_targets() {
 }
 
 /// A voter checks every backend, also in pools that it does not serve. The voter has no password
-/// for such a backend, so NOAUTH counts as a healthy reply.
+/// and no certificate for such a backend, so the demand for either counts as a healthy reply.
 void Evidence::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
   for (const auto& [serial, agreed] : topology_.map().backends) {
     const cluster::Pool& pool = topology_.map().pools.at(agreed.pool);
     if (topology_.backend_of(serial) || agreed.state == cluster::BackendState::kRemoved) continue;
-    auto backend = std::make_shared<relay::BackendPlan>();
+    auto backend = std::make_shared<relay::BackendPlan>(control::server_plan(nullptr, agreed.rules.address));
     backend->id = kForeignBackend | cluster::number(serial);
     backend->serial = serial;
     backend->label = agreed.rules.address;
-    if (const auto address = config::parse_address(agreed.rules.address); address.ok()) {
-      backend->host = address.value().host;
-      backend->port = address.value().port;
-      backend->path = address.value().path;
-    }
     targets.push_back({.backend = std::move(backend),
                        .protocol = pool.rules.protocol,
                        .interval = base::Duration::zero(),
                        .timeout = base::Duration::zero(),
-                       .busy_timeout = config::PoolSettings().limits.busy_timeout});
+                       .busy_timeout = config::PoolSettings().limits.busy_timeout,
+ .guesses_tls = true});
   }
 }
 
@@ -149,7 +146,7 @@ void Evidence::on_probe(const ProbeResult& result) {
   accountant_.on_probe(result);  // first, because the result may change the map at once
   if (result.order != 0) {
     const bool refused_only =
-        result.backend >= kForeignBackend && result.failure.find("NOAUTH") != std::string::npos;
+        result.backend >= kForeignBackend && (result.failure.find("NOAUTH") != std::string::npos || io::wants_certificate(result.failure));
     membership_->on_probe({.probe = result.order,
                            .answered = result.answered || refused_only,
                            .undecided = result.undecided && !refused_only,

@@ -10,6 +10,7 @@
 #include "backends/redis/identity.h"
 #include "proxy/io/clock.h"
 #include "proxy/process/control_link.h"
+#include "proxy/io/endpoints.h"
 
 namespace quorate::process {
 
@@ -59,6 +60,9 @@ struct Prober::Probe {
   bool has_missed = false;             // a round or connection failed since the last reply
   base::Instant asked = base::kNever;  // send time of the unanswered request
   enum class Knock : uint8_t { kNotTried, kTried, kAccepted } knock = Knock::kNotTried;
+  bool is_accepting = false;  // a knock has succeeded while a TLS connection was being made
+  bool is_tls_guessed = false;
+  uint64_t round_of_guess = 0;
 
   bool reconnects = false;  // true if the next round opens a new connection
   bool seeks_replacement = false;
@@ -97,6 +101,13 @@ void Prober::schedule_round(Probe& probe, base::Duration wait) {
   schedule(probe, wait, [](uv_timer_t* timer) {
     auto& due = *static_cast<Probe*>(timer->data);
     due.prober->begin_round(due);
+  });
+}
+
+void Prober::schedule_expiry(Probe& probe, base::Duration wait) {
+  schedule(probe, wait, [](uv_timer_t* timer) {
+    auto& late = *static_cast<Probe*>(timer->data);
+    late.prober->on_round_expired(late);
   });
 }
 
@@ -169,10 +180,7 @@ void Prober::begin_round(Probe& probe) {
   ++probe.round;
   probe.in_round = true;
   probe.began = io::monotonic_now();
-  schedule(probe, probe.target.timeout, [](uv_timer_t* timer) {
-    auto& late = *static_cast<Probe*>(timer->data);
-    late.prober->on_round_expired(late);
-  });
+  schedule_expiry(probe, probe.target.timeout);
   if (probe.asked != base::kNever) {
     if (probe.knock != Probe::Knock::kAccepted) knock(probe);
     return;
@@ -185,7 +193,7 @@ void Prober::begin_round(Probe& probe) {
 }
 
 void Prober::on_round_expired(Probe& probe) {
-  if (probe.stream == nullptr || probe.knock == Probe::Knock::kTried) {
+  if (probe.stream == nullptr ? !probe.is_accepting : probe.knock == Probe::Knock::kTried) {
     return miss(probe, control::Symptom::kUnreachable, "no answer to a new connection in time");
   }
   miss(probe, control::Symptom::kSilent, "no answer in time");
@@ -219,10 +227,42 @@ void Prober::knock(Probe& probe) {
       probe.target.timeout * kRoundsToConnect, done);
 }
 
+void Prober::knock_during_dial(Probe& probe) {
+  schedule_expiry(probe, probe.began + probe.target.timeout - io::monotonic_now());
+  if (probe.stream != nullptr || probe.is_accepting) return;
+  io::Endpoint port = io::endpoint_of(*probe.target.backend);
+  port.tls = {};
+  dialer_.dial_backend(port, probe.target.timeout, [this, id = probe.target.backend->id](io::Stream* stream, const std::string&) {
+    if (stream == nullptr) return;
+    stream->close();
+    const auto found = probes_.find(id);
+    if (found != probes_.end() && found->second->stream == nullptr) found->second->is_accepting = true;
+  });
+}
+
+/// Returns true if the round goes on with the other guess about TLS.
+bool Prober::guess_again(Probe& probe, std::string_view why) {
+  if (!probe.target.guesses_tls || !probe.in_round || io::wants_certificate(why)) return false;
+  const bool has_guessed = std::exchange(probe.round_of_guess, probe.round) == probe.round;
+  probe.is_tls_guessed = !probe.is_tls_guessed;
+  if (has_guessed) return false;
+  disconnect(probe);
+  dial(probe);
+  return true;
+}
+
 void Prober::dial(Probe& probe) {
   const relay::BackendPlan& backend = *probe.target.backend;
+  io::Endpoint endpoint = io::endpoint_of(backend);
+  if (probe.is_tls_guessed) endpoint.tls = io::unverified_tls();
+  if (endpoint.tls) {
+    schedule(probe, probe.began + probe.target.timeout / 2 - io::monotonic_now(), [](uv_timer_t* timer) {
+      auto& slow = *static_cast<Probe*>(timer->data);
+      slow.prober->knock_during_dial(slow);
+    });
+  }
   dialer_.dial_backend(
-      {.host = backend.host, .port = backend.port, .path = backend.path},
+      endpoint,
       probe.target.timeout * kRoundsToConnect,
       [this, id = backend.id, round = probe.round](io::Stream* stream, std::string why) {
         on_dialed(id, round, stream, std::move(why));
@@ -236,9 +276,11 @@ void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream
     return;
   }
   Probe& probe = *found->second;
+  const bool was_accepted = io::is_tls_failure(why);
+  if (!was_accepted) probe.is_accepting = false;
   if (stream == nullptr) {
-    if (probe.round == round) refuse(probe, std::move(why));
-    return;
+    if (probe.round != round || (was_accepted && guess_again(probe, why))) return;
+    return refuse(probe, std::move(why));
   }
   probe.stream = stream;
   probe.asked = io::monotonic_now();
@@ -281,7 +323,7 @@ void Prober::on_read(io::Stream& stream, const char* bytes, size_t count) {
     const bool is_open = probe.stream == &stream && link.opening() == opening;
     return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
   };
-  if (!read_replies(link, chunks_, {bytes, count}, on_piece)) {
+  if (!read_replies(link, chunks_, {bytes, count}, on_piece) && !guess_again(probe, {})) {
     refuse(probe, "does not speak the pool's protocol");
   }
 }
@@ -357,10 +399,12 @@ void Prober::disconnect(Probe& probe) {
 
 void Prober::on_end(io::Stream& stream, int status) {
   auto& probe = *static_cast<Probe*>(stream.owner);
+  std::string why = io::why_server_ended(stream, status);
+  if (probe.link().state() == link::LinkState::kHandshake && guess_again(probe, why)) return;
   // A close between two rounds is no failure: the next round reconnects and decides.
   probe.has_missed = true;
   hurry(probe.target.backend->id);
-  refuse(probe, status == UV_EOF ? "closed by the server" : uv_strerror(status));
+  refuse(probe, std::move(why));
 }
 
 void Prober::succeed(Probe& probe) {

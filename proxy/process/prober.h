@@ -5,6 +5,8 @@
 // An unanswered request stays on its connection for several rounds, because a busy server replies
 // later. Meanwhile the prober opens and closes one more connection, the *knock*. The host of a busy
 // server accepts the knock; a dead host does not. More knocks would fill the listen queue.
+// A knock never has TLS, because a busy server does not shake hands. For the same reason, a TLS
+// connection that is not made in half a round is followed by a knock.
 #pragma once
 
 #include <uv.h>
@@ -13,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "backends/io/dialer.h"
 #include "backends/io/stream.h"
@@ -42,6 +45,8 @@ struct ProbeTarget {
   base::Duration interval{};  ///< zero means that only ask() starts a round
   base::Duration timeout{};   ///< time limit of one round
   base::Duration busy_timeout{};
+  /// The file does not say whether the server has TLS, so both are tried. REQUIRES: no password.
+  bool guesses_tls = false;
 };
 
 class Prober : public io::Stream::Listener {
@@ -79,6 +84,9 @@ class Prober : public io::Stream::Listener {
   void dial(Probe& probe);
   void on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why);
   void knock(Probe& probe);
+  void knock_during_dial(Probe& probe);
+  bool guess_again(Probe& probe, std::string_view why);
+  static void schedule_expiry(Probe& probe, base::Duration wait);
   void ping(Probe& probe);
   void send(Probe& probe);
   void judge(Probe& probe, std::string_view reply);

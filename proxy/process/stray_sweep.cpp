@@ -14,6 +14,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/io/server_connection.h"
+#include "proxy/io/endpoints.h"
 
 namespace quorate::process {
 
@@ -79,7 +80,7 @@ class ServerSweep {
  private:
   ServerConnection connect() const {
     const relay::BackendPlan& server = finder_.server();
-    return {{server.host, server.port, server.path},
+    return {io::address_of(server),
             order_.protocol,
             {.user = server.user, .password = server.password},
             order_.timeout};

@@ -7,6 +7,7 @@
 
 #include "backends/redis/handshake.h"
 #include "consensus/base/assert.h"
+#include "proxy/io/endpoints.h"
 
 namespace quorate::process {
 
@@ -48,7 +49,7 @@ VisitId Visitor::open(const relay::BackendPlan& server, link::Flavor flavor, bas
   visit->timer.data = visit;
   fail_after(*visit, timeout);
   dialer_.dial_backend(
-      {.host = server.host, .port = server.port, .path = server.path}, timeout,
+      io::endpoint_of(server), timeout,
       [this, id](io::Stream* stream, const std::string& why) { on_dialed(id, stream, why); });
   return id;
 }
@@ -156,7 +157,7 @@ void Visitor::on_written(io::Stream& stream, size_t) { write(*static_cast<Visit*
 
 void Visitor::on_end(io::Stream& stream, int status) {
   fail(*static_cast<Visit*>(stream.owner),
-       status == UV_EOF ? "closed by the server" : uv_strerror(status));
+       io::why_server_ended(stream, status));
 }
 
 void Visitor::on_read(io::Stream& stream, const char* bytes, size_t count) {

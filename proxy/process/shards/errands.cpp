@@ -7,9 +7,9 @@
 
 #include "backends/redis/shard_look.h"
 #include "proxy/config/address.h"
-#include "proxy/config/login.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
+#include "proxy/control/server_plan.h"
 
 namespace quorate::process {
 namespace {
@@ -73,8 +73,8 @@ void Errands::run(const cluster::Errand& errand, const cluster::ClusterMap& map)
   server.is_asked = true;
   if (const auto* given = std::get_if<cluster::Order>(&errand.what))
     return order(server, *given, map);
+  find_server(server, errand, map);
   if (!visitor_.is_open(server.visit)) {
-    find_server(server, errand, map);
     server.visit = visitor_.open_redis(
         server.plan, kPatience, [this, &server](const auto& why) { on_failure(server, why); });
   }
@@ -105,14 +105,10 @@ void Errands::find_server(Server& server, const cluster::Errand& errand,
     server.pool = pool->second.rules.name;
   }
   server.address = errand.address;
-  const auto parsed = config::parse_address(errand.address);
-  const config::Address address = parsed.ok() ? parsed.value() : config::Address{"invalid."};
-  server.plan = {.host = address.host, .port = address.port, .path = address.path};
   const auto own = std::ranges::find(settings_.pools, server.pool, &config::PoolSettings::name);
-  if (own == settings_.pools.end()) return;
-  config::Login login = config::login_for(*own, address);
-  server.plan.user = std::move(login.user);
-  server.plan.password = std::move(login.password);
+  relay::BackendPlan plan = control::server_plan(own != settings_.pools.end() ? &*own : nullptr, errand.address);
+  if (plan.tls != server.plan.tls) visitor_.end(server.visit);
+  server.plan = std::move(plan);
 }
 
 void Errands::look(Server& server, const cluster::Look& look) {

@@ -13,6 +13,7 @@
 #include "proxy/io/clock.h"
 #include "proxy/io/server_connection.h"
 #include "proxy/process/watch/lost_file.h"
+#include "proxy/io/endpoints.h"
 
 namespace quorate::process {
 
@@ -92,7 +93,7 @@ ReadBack keep_tail(const redis::StreamTail& tail, LostFile& file) {
 ReadBack read_back(const relay::BackendPlan& server, const cluster::Loss& loss,
                    const std::filesystem::path& file, const std::stop_token& stop) {
   const base::Instant deadline = io::monotonic_now() + kLongestReadBack;
-  io::ServerConnection connection({server.host, server.port, server.path}, config::Protocol::kRedis,
+  io::ServerConnection connection(io::address_of(server), config::Protocol::kRedis,
                                   {.user = server.user, .password = server.password},
                                   kReadBackSilence);
   if (auto end = stop_writes(connection, loss)) return *end;

@@ -1,0 +1,51 @@
+// What `quorate check --online` says about the TLS of a server.
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <ctime>
+#include <string>
+
+#include "proxy/cli/inspect_backend.h"
+#include "proxy/io/blocking_socket.h"
+#include "proxy/io/endpoints.h"
+
+namespace quorate::cli {
+namespace {
+
+bool shakes_hands(config::Address address, base::Duration timeout) {
+  address.tls = io::unverified_tls();
+  const auto socket = io::BlockingSocket::connect(address, timeout);
+  return socket.ok() || io::wants_certificate(socket.error());
+}
+
+bool answers_in_plain_text(config::Address address, base::Duration timeout) {
+  address.tls = {};
+  auto socket = io::BlockingSocket::connect(address, timeout);
+  std::string first;
+  // Both protocols reply with text, if only with an error. An alert begins with a control byte.
+  return socket.ok() && socket.value().send("PING\r\n").empty() &&
+         socket.value().receive(1, first).empty() && first[0] > ' ';
+}
+
+}  // namespace
+
+std::string advice_on_tls(const config::Address& address, base::Duration timeout) {
+  if (address.tls) {
+    return answers_in_plain_text(address, timeout)
+               ? "the server has no TLS on this port: name its TLS port, or set tls = \"none\""
+               : "";
+  }
+  return !answers_in_plain_text(address, timeout) && shakes_hands(address, timeout)
+             ? "the server has TLS on this port: set backend_tls"
+             : "";
+}
+
+std::string tls_text(const tls::Peer& peer) {
+  if (peer.version.empty()) return "-";
+  const std::string agreed = peer.version + " " + peer.cipher;
+  if (!peer.certificate) return agreed + ", not verified";
+  const std::time_t expiry = peer.certificate->not_after.time_since_epoch().count();
+  return fmt::format("{}, expires {:%F}", agreed, fmt::gmtime(expiry));
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,44 @@
+#include "proxy/io/endpoints.h"
+
+#include <uv.h>
+
+#include <cstdint>
+#include <utility>
+
+#include "backends/io/stream.h"
+#include "backends/tls/failure.h"
+#include "backends/tls/profile.h"
+#include "consensus/base/assert.h"
+
+namespace quorate::io {
+
+Endpoint endpoint_of(const relay::BackendPlan& server) {
+  return {.host = server.host, .port = server.port, .path = server.path, .tls = server.tls};
+}
+
+config::Address address_of(const relay::BackendPlan& server) {
+  return {.host = server.host, .port = server.port, .path = server.path, .tls = server.tls};
+}
+
+std::string why_server_ended(const Stream& stream, int status) {
+  return status == UV_EOF ? "closed by the server" : stream.why_ended(status);
+}
+
+bool wants_certificate(std::string_view why) {
+  constexpr uint8_t kHandshakeFailure = 40;  // TLS 1.2 has no alert of its own for this
+  constexpr uint8_t kCertificateRequired = 116;
+  return is_tls_failure(why) && (why.ends_with(tls::failure_of_alert(kHandshakeFailure).why) ||
+                                 why.ends_with(tls::failure_of_alert(kCertificateRequired).why));
+}
+
+const tls::Choice& unverified_tls() {
+  static const tls::Choice choice = [] {
+    const tls::Material material{.name = "(unverified)", .verify = tls::Verify::kNone};
+    auto profile = tls::Profile::make(material);
+    ASSERT(profile.ok());  // the material names no file and no cipher
+    return tls::Choice{.name = material.name, .profile = std::move(profile).value()};
+  }();
+  return choice;
+}
+
+}  // namespace quorate::io
