@@ -17,8 +17,8 @@
 #include "proxy/config/login.h"
 #include "proxy/config/print.h"
 #include "proxy/config/utf8.h"
-#include "proxy/io/lookup.h"
 #include "proxy/io/blocking_socket.h"
+#include "proxy/io/lookup.h"
 
 namespace quorate::cli {
 namespace {
@@ -143,7 +143,8 @@ Inspection inspect(const Visit& visit) {
 void add_advice(Visit& visit) {
   const base::Duration timeout = visit.pool->limits.connect_timeout;
   std::string& problem = visit.found.problem;
-  const bool is_silent = !visit.backend.address.tls && problem.ends_with(io::no_answer_within(timeout));
+  const bool is_silent =
+      !visit.backend.address.tls && problem.ends_with(io::no_answer_within(timeout));
   if (problem.empty() || !visit.found.version.empty() || is_silent) return;
   const std::string advice = advice_on_tls(visit.backend.address, timeout);
   if (!advice.empty()) problem += "; " + advice;
@@ -216,7 +217,8 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
   visits.insert(visits.end(), named.begin(), named.end());
   std::vector<Row> rows;
   if (options.table) rows.push_back({"POOL", "BACKEND", "VERSION", "ROLE", "EVICTION", "STATE"});
-  const bool has_tls = std::ranges::any_of(visits, [](const Visit& visit) { return static_cast<bool>(visit.backend.address.tls); });
+  const bool has_tls = std::ranges::any_of(
+      visits, [](const Visit& visit) { return static_cast<bool>(visit.backend.address.tls); });
   if (has_tls && options.table) rows.front().insert(rows.front().end() - 1, "TLS");
   for (const Visit& visit : visits) {
     Row& row = rows.emplace_back(row_of(visit));

@@ -5,22 +5,22 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <optional>
+#include <string>
 
+#include "backends/tls/peer.h"
 #include "consensus/base/time.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery.h"
-#include "backends/tls/peer.h"
 
 namespace quorate::cli {
 
 /// What decides whether a Redis server can follow another one.
 struct ShardFacts {
-  bool has_keys = false;    ///< in any database
-  bool has_view = false;    ///< the server is or was part of a shard
-  uint64_t max_memory = 0;  ///< bytes; 0 for no limit
-  std::string history;      ///< master_replid: equal on a primary and its replicas
+  bool has_keys = false;          ///< in any database
+  bool has_view = false;          ///< the server is or was part of a shard
+  uint64_t max_memory = 0;        ///< bytes; 0 for no limit
+  std::string history;            ///< master_replid: equal on a primary and its replicas
   bool follows_with_tls = false;  ///< tls-replication
   /// Whether the port has TLS at which others follow this server. Unknown with `replicate_from`.
   std::optional<bool> leads_with_tls;
@@ -33,7 +33,7 @@ struct Inspection {
   std::string eviction_policy;    ///< redis: "noeviction", "allkeys-lru", …
   control::FoundServers servers;  ///< the servers that a seed has named
   ShardFacts shard;               ///< only for RedisRole::kShardServer
-  tls::Peer peer;  ///< empty without TLS
+  tls::Peer peer;                 ///< empty without TLS
 
   bool ok() const { return problem.empty(); }
 };

@@ -108,7 +108,8 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
     inspection.problem = "cannot connect: " + socket.error();
     return inspection;
   }
-  Inspection inspection = backend.user.empty() ? inspect_text(socket.value()) : inspect_binary(socket.value(), backend);
+  Inspection inspection =
+      backend.user.empty() ? inspect_text(socket.value()) : inspect_binary(socket.value(), backend);
   // A server with an auth file is silent: it waits for the end of a line.
   if (!backend.user.empty() && inspection.problem.ends_with(io::no_answer_within(timeout)) &&
       wants_text_login(backend.address, timeout)) {

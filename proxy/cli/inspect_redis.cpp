@@ -6,11 +6,11 @@
 #include <utility>
 #include <vector>
 
+#include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard.h"
 #include "proxy/cli/inspect_backend.h"
 #include "proxy/io/blocking_socket.h"
-#include "backends/wire/resp_write.h"
 
 namespace quorate::cli {
 namespace {
@@ -132,9 +132,11 @@ void inspect_shard_server(Conversation& conversation, std::string_view info,
       .has_keys = info.find(":keys=") != std::string_view::npos,
       .max_memory = base::parse_integer<uint64_t>(field(info, "maxmemory")).value_or(0),
       .history = field(info, "master_replid")};
-  if (!backend.replicate_from) inspection.shard.leads_with_tls = static_cast<bool>(backend.address.tls);
+  if (!backend.replicate_from)
+    inspection.shard.leads_with_tls = static_cast<bool>(backend.address.tls);
   const Reply setting = conversation.exchange({"CONFIG", "GET", "tls-replication"});
-  inspection.shard.follows_with_tls = setting && setting->elements == 2 && text_in(*setting->element[1]) == "yes";
+  inspection.shard.follows_with_tls =
+      setting && setting->elements == 2 && text_in(*setting->element[1]) == "yes";
   if (backend.db != 0 && !conversation.ask({"SELECT", "0"})) return;
   const Reply view = conversation.ask({"EXISTS", std::string(cluster::kViewKey)});
   if (!view) return;

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "proxy/cli/moving/commands.h"
+#include "proxy/cli/tls_flags.h"
 #include "proxy/config/units.h"
 
 namespace quorate::cli {
@@ -56,7 +57,7 @@ void add_import_redis(CLI::App& import, const MovingOptions& options, int& resul
       moving::run_import, options, result);
   redis
       ->add_option("address", options->source,
-                   "host:port, unix:/path or redis://user:password@host:port")
+                   "host:port, unix:/path or redis://user:password@host:port; rediss:// for TLS")
       ->required();
   redis->add_option("--source-user", options->source_login.user,
                     "log in to the server as this user");
@@ -64,6 +65,7 @@ void add_import_redis(CLI::App& import, const MovingOptions& options, int& resul
       ->add_option("--source-password-file", options->source_login.password_file,
                    "a file with the server's password (default: $QUORATE_SOURCE_PASSWORD)")
       ->type_name("FILE");
+  add_tls_flags(*redis, options->source_tls, "source-", "the server");
   add_database_option(*redis, options);
   redis->add_flag("--replace", options->replaces,
                   "accept a pool that has keys: overwrite them, and delete\n"

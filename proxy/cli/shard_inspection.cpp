@@ -1,8 +1,8 @@
 #include "proxy/cli/shard_inspection.h"
 
 #include <algorithm>
-#include <string>
 #include <optional>
+#include <string>
 
 namespace quorate::cli {
 namespace {

@@ -91,10 +91,11 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
 
 cluster::BackendId PlanBuilder::backend_id(const relay::BackendPlan& backend,
                                            const std::string& name) {
-  // A changed address, database, login or name of a TLS profile needs new connections, and so a new id.
+  // A changed address, database, login or name of a TLS profile needs new connections, and so a new
+  // id.
   std::string identity = backend.label + '\n' + name + '\n' + std::to_string(backend.database) +
-                         (backend.says_readonly ? "r\n" : "\n") + backend.tls.name + '\n' + backend.user + '\n' +
-                         backend.password;
+                         (backend.says_readonly ? "r\n" : "\n") + backend.tls.name + '\n' +
+                         backend.user + '\n' + backend.password;
   const auto [known, is_new] = backend_ids_[backend.pool].try_emplace(std::move(identity));
   if (is_new) {
     const std::string& pool = roster_.entries().at(backend.pool).settings.name;

@@ -8,9 +8,9 @@
 
 #include "consensus/base/release.h"
 #include "proxy/io/clock.h"
+#include "proxy/io/endpoints.h"
 #include "proxy/io/heap.h"
 #include "proxy/redis/replication/replication.h"
-#include "proxy/io/endpoints.h"
 
 namespace quorate::io {
 
@@ -402,12 +402,15 @@ void Worker::ClientSide::on_written(Stream& stream, size_t count) {
 void Worker::open_link(link::Link& link) {
   const relay::BackendPlan& backend = core_.backends.plan_of(link.backend());
   const relay::PoolPlan& pool = *core_.backends.pool_of(link).plan;
-  dialer_.dial_backend(endpoint_of(backend), pool.limits.connect_timeout,
-                       [this, id = backend.id, opening = link.opening()](
-                           Stream* stream, const std::string& why) { on_dialed(id, opening, stream, why); });
+  dialer_.dial_backend(
+      endpoint_of(backend), pool.limits.connect_timeout,
+      [this, id = backend.id, opening = link.opening()](Stream* stream, const std::string& why) {
+        on_dialed(id, opening, stream, why);
+      });
 }
 
-void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream, const std::string& why) {
+void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream,
+                       const std::string& why) {
   // The link may have been closed during the attempt, or even opened again.
   link::Link* link = core_.backends.find_opening(backend, opening);
   if (link == nullptr) {
@@ -455,7 +458,8 @@ void Worker::BackendSide::on_read(Stream& stream, const char* bytes, size_t coun
 
 void Worker::BackendSide::on_end(Stream& stream, int status) {
   auto& link = *static_cast<link::Link*>(stream.owner);
-  if (!link.wants_close) worker_.lose_link(link, LinkLoss::kClosed, why_server_ended(stream, status));
+  if (!link.wants_close)
+    worker_.lose_link(link, LinkLoss::kClosed, why_server_ended(stream, status));
 }
 
 void Worker::BackendSide::on_written(Stream& stream, size_t) {

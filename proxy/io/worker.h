@@ -161,7 +161,8 @@ class Worker {
               std::string_view memcached_error);
   void close_session(relay::Session& session);
   void open_link(link::Link& link);
-  void on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream, const std::string& why);
+  void on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream,
+                 const std::string& why);
   void lose_link(link::Link& link, relay::LinkLoss loss, const std::string& why = {});
   void close_everything();
 

@@ -9,10 +9,10 @@
 #include "backends/redis/handshake.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/config/login.h"
-#include "proxy/io/clock.h"
-#include "proxy/process/control_link.h"
-#include "proxy/io/endpoints.h"
 #include "proxy/control/server_plan.h"
+#include "proxy/io/clock.h"
+#include "proxy/io/endpoints.h"
+#include "proxy/process/control_link.h"
 
 namespace quorate::process {
 
@@ -29,8 +29,8 @@ std::vector<control::ServerAddress> seeds_of(const config::PoolSettings& pool) {
 }
 
 bool asks_the_same_way(const config::PoolSettings& a, const config::PoolSettings& b) {
-  return a.backends == b.backends && a.backend_tls == b.backend_tls && a.sentinel_user == b.sentinel_user &&
-         a.sentinel_password == b.sentinel_password;
+  return a.backends == b.backends && a.backend_tls == b.backend_tls &&
+         a.sentinel_user == b.sentinel_user && a.sentinel_password == b.sentinel_password;
 }
 
 }  // namespace
@@ -187,7 +187,8 @@ void Discoverer::ask(Pool& pool, const control::ServerAddress& address) {
       static_cast<uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(patience).count()), 0);
   if (asker.stream != nullptr) return send_questions(asker);
   asker.link.open(io::monotonic_now(), asker.round);
-  const relay::BackendPlan server = control::server_plan(&pool.settings, config::Address{address.host, address.port});
+  const relay::BackendPlan server =
+      control::server_plan(&pool.settings, config::Address{address.host, address.port});
   dialer_.dial_backend(io::endpoint_of(server), patience,
                        [this, number = asker.number, round = asker.round](io::Stream* stream,
                                                                           const std::string& why) {

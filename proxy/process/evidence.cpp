@@ -5,13 +5,13 @@
 #include <utility>
 
 #include "backends/io/imitator.h"
+#include "proxy/control/server_plan.h"
 #include "proxy/io/clock.h"
+#include "proxy/io/endpoints.h"
 #include "proxy/io/log.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/random.h"
 #include "proxy/process/account/accountant.h"
-#include "proxy/control/server_plan.h"
-#include "proxy/io/endpoints.h"
 
 namespace quorate::process {
 
@@ -95,7 +95,8 @@ void Evidence::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
   for (const auto& [serial, agreed] : topology_.map().backends) {
     const cluster::Pool& pool = topology_.map().pools.at(agreed.pool);
     if (topology_.backend_of(serial) || agreed.state == cluster::BackendState::kRemoved) continue;
-    auto backend = std::make_shared<relay::BackendPlan>(control::server_plan(nullptr, agreed.rules.address));
+    auto backend =
+        std::make_shared<relay::BackendPlan>(control::server_plan(nullptr, agreed.rules.address));
     backend->id = kForeignBackend | cluster::number(serial);
     backend->serial = serial;
     backend->label = agreed.rules.address;
@@ -104,7 +105,7 @@ void Evidence::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
                        .interval = base::Duration::zero(),
                        .timeout = base::Duration::zero(),
                        .busy_timeout = config::PoolSettings().limits.busy_timeout,
- .guesses_tls = true});
+                       .guesses_tls = true});
   }
 }
 
@@ -146,7 +147,8 @@ void Evidence::on_probe(const ProbeResult& result) {
   accountant_.on_probe(result);  // first, because the result may change the map at once
   if (result.order != 0) {
     const bool refused_only =
-        result.backend >= kForeignBackend && (result.failure.find("NOAUTH") != std::string::npos || io::wants_certificate(result.failure));
+        result.backend >= kForeignBackend && (result.failure.find("NOAUTH") != std::string::npos ||
+                                              io::wants_certificate(result.failure));
     membership_->on_probe({.probe = result.order,
                            .answered = result.answered || refused_only,
                            .undecided = result.undecided && !refused_only,

@@ -9,8 +9,8 @@
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
 #include "proxy/io/clock.h"
-#include "proxy/process/control_link.h"
 #include "proxy/io/endpoints.h"
+#include "proxy/process/control_link.h"
 
 namespace quorate::process {
 
@@ -232,12 +232,15 @@ void Prober::knock_during_dial(Probe& probe) {
   if (probe.stream != nullptr || probe.is_accepting) return;
   io::Endpoint port = io::endpoint_of(*probe.target.backend);
   port.tls = {};
-  dialer_.dial_backend(port, probe.target.timeout, [this, id = probe.target.backend->id](io::Stream* stream, const std::string&) {
-    if (stream == nullptr) return;
-    stream->close();
-    const auto found = probes_.find(id);
-    if (found != probes_.end() && found->second->stream == nullptr) found->second->is_accepting = true;
-  });
+  dialer_.dial_backend(
+      port, probe.target.timeout,
+      [this, id = probe.target.backend->id](io::Stream* stream, const std::string&) {
+        if (stream == nullptr) return;
+        stream->close();
+        const auto found = probes_.find(id);
+        if (found != probes_.end() && found->second->stream == nullptr)
+          found->second->is_accepting = true;
+      });
 }
 
 /// Returns true if the round goes on with the other guess about TLS.
@@ -256,14 +259,14 @@ void Prober::dial(Probe& probe) {
   io::Endpoint endpoint = io::endpoint_of(backend);
   if (probe.is_tls_guessed) endpoint.tls = io::unverified_tls();
   if (endpoint.tls) {
-    schedule(probe, probe.began + probe.target.timeout / 2 - io::monotonic_now(), [](uv_timer_t* timer) {
-      auto& slow = *static_cast<Probe*>(timer->data);
-      slow.prober->knock_during_dial(slow);
-    });
+    schedule(probe, probe.began + probe.target.timeout / 2 - io::monotonic_now(),
+             [](uv_timer_t* timer) {
+               auto& slow = *static_cast<Probe*>(timer->data);
+               slow.prober->knock_during_dial(slow);
+             });
   }
   dialer_.dial_backend(
-      endpoint,
-      probe.target.timeout * kRoundsToConnect,
+      endpoint, probe.target.timeout * kRoundsToConnect,
       [this, id = backend.id, round = probe.round](io::Stream* stream, std::string why) {
         on_dialed(id, round, stream, std::move(why));
       });

@@ -13,8 +13,8 @@
 #include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/io/server_connection.h"
 #include "proxy/io/endpoints.h"
+#include "proxy/io/server_connection.h"
 
 namespace quorate::process {
 

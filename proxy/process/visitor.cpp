@@ -156,8 +156,7 @@ void Visitor::write(Visit& visit) {
 void Visitor::on_written(io::Stream& stream, size_t) { write(*static_cast<Visit*>(stream.owner)); }
 
 void Visitor::on_end(io::Stream& stream, int status) {
-  fail(*static_cast<Visit*>(stream.owner),
-       io::why_server_ended(stream, status));
+  fail(*static_cast<Visit*>(stream.owner), io::why_server_ended(stream, status));
 }
 
 void Visitor::on_read(io::Stream& stream, const char* bytes, size_t count) {

@@ -15,6 +15,7 @@
 #include <thread>
 #include <utility>
 
+#include "proxy/cli/admin_access.h"
 #include "proxy/cli/canaries/endpoint_route.h"
 #include "proxy/drill/canary/commands.h"
 #include "proxy/drill/canary/workload.h"
@@ -157,10 +158,15 @@ base::Result<std::unique_ptr<Canaries>, std::string> Canaries::start(CanaryOptio
     if (!parsed) return base::Failure{parsed.error()};
     url = std::move(parsed).value();
   }
+  if (url && url->has_tls) {
+    const auto choice = listener_choice();
+    if (!choice) return base::Failure{choice.error()};
+    for (config::Address& address : url->addresses) address.tls = choice.value();
+  }
   auto route = url ? canaries::route_to_endpoint(*url, options.timeout)
                    : canaries::route_to_pool(options.listeners, options.protocol, options.secret,
                                              options.timeout);
-  if (!route) return base::Failure{route.error()};
+  if (!route) return base::Failure{with_tls_advice(route.error())};
   const cluster::Protocol protocol = url ? url->protocol : options.protocol;
   canary::Rules rules{.protocol = protocol,
                       .key_prefix = std::move(options.key_prefix),

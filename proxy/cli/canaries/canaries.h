@@ -14,6 +14,7 @@
 
 #include "consensus/base/result.h"
 #include "consensus/cluster/topology.h"
+#include "proxy/cli/pool_listeners.h"
 #include "proxy/drill/canary/findings.h"
 
 namespace quorate::cli {
@@ -22,7 +23,7 @@ struct CanaryOptions {
   std::string pool;  ///< the name in the findings
   cluster::Protocol protocol = cluster::Protocol::kRedis;
   /// host:port or socket paths. Clients spread over them, and move on when a connection fails.
-  std::vector<std::string> listeners;
+  std::vector<PoolListener> listeners;
   /// If set, the URL of an endpoint that is not quorate (endpoint_url.h). It replaces `listeners`,
   /// `protocol` and `member_of`.
   std::string endpoint;

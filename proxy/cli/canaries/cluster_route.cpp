@@ -21,8 +21,10 @@ constexpr base::Duration kBetweenLooks = std::chrono::milliseconds(50);
 /// An empty host stands for the host of the node that has sent it.
 config::Address node_at(const config::Address& sender, std::string_view host, int64_t port) {
   constexpr size_t kLongestHost = 255;
-  return {host.empty() || host == "?" ? sender.host : std::string(host.substr(0, kLongestHost)),
-          static_cast<uint16_t>(port)};
+  return {
+      .host = host.empty() || host == "?" ? sender.host : std::string(host.substr(0, kLongestHost)),
+      .port = static_cast<uint16_t>(port),
+      .tls = sender.tls};
 }
 
 std::vector<std::string> with_asking(const std::vector<std::string>& commands) {

@@ -5,6 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/drill/canary/commands.h"
 #include "proxy/io/clock.h"
+#include "proxy/io/endpoints.h"
 
 namespace quorate::canaries {
 
@@ -43,6 +44,7 @@ Replies Connection::ask(const std::vector<std::string>& commands) {
   }
   if (!trouble.empty()) {
     replies.problem = trouble == io::no_answer_within(timeout_) ? "timeout" : "connection lost";
+    if (io::is_tls_failure(trouble)) replies.tls_failure = trouble;
   } else if (!bytes.empty()) {
     return {{}, "bad reply"};  // with a reply too many, none can be trusted
   }

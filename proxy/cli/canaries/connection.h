@@ -17,7 +17,8 @@ namespace quorate::canaries {
 /// The replies that have arrived. If some are missing, `problem` says why.
 struct Replies {
   std::vector<std::string> all;
-  std::string problem;  ///< "timeout", "connection lost" or "bad reply"
+  std::string problem;        ///< "timeout", "connection lost" or "bad reply"
+  std::string tls_failure{};  ///< why the connection was lost, if TLS has told it
 };
 
 /// Returns the bytes of a Redis command.

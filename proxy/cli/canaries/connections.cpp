@@ -49,7 +49,9 @@ base::Result<std::unique_ptr<Connection>, std::string> Connections::open(
   if (!opened) return opened;
   for (const Greeting& greeting : greetings_) {
     const Replies replies = opened.value()->ask({greeting.command});
-    if (!replies.problem.empty()) return base::Failure{replies.problem};
+    if (!replies.problem.empty()) {
+      return base::Failure{replies.tls_failure.empty() ? replies.problem : replies.tls_failure};
+    }
     if (!replies.all[0].starts_with(greeting.reply_begins)) return base::Failure{greeting.refusal};
   }
   return opened;

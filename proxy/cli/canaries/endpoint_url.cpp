@@ -30,19 +30,28 @@ std::string percent_decoded(std::string_view text) {
   return plain;
 }
 
+std::string_view plain_scheme(std::string_view scheme) {
+  if (scheme == "rediss") return "redis";
+  if (scheme == "rediss+sentinel") return "redis+sentinel";
+  return scheme == "memcached+tls" ? "memcached" : scheme;
+}
+
 }  // namespace
 
 base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url) {
   const auto refuse = [](const char* why) { return base::Failure{std::string(why)}; };
-  const std::string_view scheme = url.substr(0, url.find("://"));
+  const std::string_view written = url.substr(0, url.find("://"));
+  const std::string_view scheme = plain_scheme(written);
   const bool is_sentinel = scheme == "redis+sentinel";
-  if (scheme == "rediss") return refuse("an endpoint with TLS is not supported");
-  if (scheme == url || (scheme != "redis" && scheme != "memcached" && !is_sentinel)) {
-    return refuse("an endpoint begins with redis://, redis+sentinel:// or memcached://");
+  if (written == url || (scheme != "redis" && scheme != "memcached" && !is_sentinel)) {
+    return refuse(
+        "an endpoint begins with redis://, redis+sentinel:// or memcached://; with TLS, with "
+        "rediss://, rediss+sentinel:// or memcached+tls://");
   }
   EndpointUrl endpoint;
+  endpoint.has_tls = scheme != written;
   if (scheme == "memcached") endpoint.protocol = cluster::Protocol::kMemcached;
-  std::string_view rest = url.substr(scheme.size() + 3);
+  std::string_view rest = url.substr(written.size() + 3);
   if (const size_t at = rest.rfind('@'); at != std::string_view::npos) {
     std::string_view login = rest.substr(0, at);
     // As for redis-cli, a single word is the password.

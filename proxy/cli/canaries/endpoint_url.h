@@ -4,8 +4,8 @@
 //   redis+sentinel://[[user]:password@]host[:port][,…]/name[/db]
 //   memcached://[user:password@]host[:port]
 //
-// User and password may be percent-encoded. No error message repeats a part of the URL, which may
-// be a password.
+// With TLS, the schemes are rediss, rediss+sentinel and memcached+tls. User and password may be
+// percent-encoded. No error message repeats a part of the URL, which may be a password.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +26,7 @@ struct EndpointUrl {
   std::string password;
   std::string sentinel_name;  ///< empty unless the URL names Sentinels
   uint16_t database = 0;
+  bool has_tls = false;  ///< the caller must give each of `addresses` its Choice
 };
 
 base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url);

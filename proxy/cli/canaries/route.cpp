@@ -4,6 +4,7 @@
 #include <thread>
 #include <utility>
 
+#include "proxy/cli/admin_access.h"
 #include "proxy/config/address.h"
 #include "proxy/io/clock.h"
 
@@ -62,14 +63,18 @@ std::unique_ptr<Route> route_to_any(std::vector<config::Address> addresses,
 }
 
 base::Result<std::unique_ptr<Route>, std::string> route_to_pool(
-    const std::vector<std::string>& listeners, cluster::Protocol protocol,
+    const std::vector<cli::PoolListener>& listeners, cluster::Protocol protocol,
     const std::string& secret, base::Duration timeout) {
   std::vector<config::Address> addresses;
-  for (const std::string& listener : listeners) {
+  for (const auto& [listener, has_tls] : listeners) {
     const auto address =
         config::parse_address(listener.starts_with('/') ? "unix:" + listener : listener);
     if (!address) return base::Failure{address.error()};
     addresses.push_back(address.value());
+    if (!has_tls) continue;
+    const auto choice = cli::listener_choice();
+    if (!choice) return base::Failure{choice.error()};
+    addresses.back().tls = choice.value();
   }
   if (addresses.empty()) return base::Failure{std::string("the pool has no listener")};
   auto route =

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "proxy/cli/canaries/connections.h"
+#include "proxy/cli/pool_listeners.h"
 
 namespace quorate::canaries {
 
@@ -36,7 +37,7 @@ std::unique_ptr<Route> route_to_any(std::vector<config::Address> addresses,
 
 /// Returns a route to the listeners of a pool, or why none accepts the canaries.
 base::Result<std::unique_ptr<Route>, std::string> route_to_pool(
-    const std::vector<std::string>& listeners, cluster::Protocol protocol,
+    const std::vector<cli::PoolListener>& listeners, cluster::Protocol protocol,
     const std::string& secret, base::Duration timeout);
 
 }  // namespace quorate::canaries

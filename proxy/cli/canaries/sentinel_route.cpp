@@ -31,13 +31,14 @@ std::string_view field_of(const wire::RespTree& fields, std::string_view name) {
   return {};
 }
 
-std::optional<config::Address> address_from(std::string_view host, std::string_view port) {
+std::optional<config::Address> address_from(std::string_view host, std::string_view port,
+                                            const tls::Choice& choice) {
   const auto number = base::parse_integer<uint16_t>(port);
   const bool is_host = !host.empty() && host.size() < 256 && std::ranges::all_of(host, [](char c) {
     return base::is_name_character(c) || c == '.' || c == ':';
   });
   if (!is_host || !number) return std::nullopt;
-  return config::Address{std::string(host), *number};
+  return config::Address{.host = std::string(host), .port = *number, .tls = choice};
 }
 
 /// Returns the elements of an array. They point into `reply`.
@@ -88,7 +89,8 @@ std::string SentinelRoute::discover(std::string name) {
   const auto others = ask_sentinels(redis_command({"SENTINEL", "SENTINELS", name_}));
   if (!others) return others.error();
   for (const wire::RespTree& other : elements_of(others.value())) {
-    const auto address = address_from(field_of(other, "ip"), field_of(other, "port"));
+    const auto address =
+        address_from(field_of(other, "ip"), field_of(other, "port"), addresses_.front().tls);
     if (address && addresses_.size() < kMostSentinels &&
         std::ranges::count(addresses_, *address) == 0) {
       addresses_.push_back(*address);
@@ -105,8 +107,9 @@ base::Result<config::Address, std::string> SentinelRoute::primary() {
   const auto reply = ask_sentinels(redis_command({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name_}));
   if (!reply) return base::Failure{reply.error()};
   const auto words = elements_of(reply.value());
-  const auto address =
-      words.size() == 2 ? address_from(words[0].text, words[1].text) : std::nullopt;
+  const auto address = words.size() == 2
+                           ? address_from(words[0].text, words[1].text, addresses_.front().tls)
+                           : std::nullopt;
   if (!address) return base::Failure{std::string("a Sentinel has sent a bad address")};
   lock.lock();
   primary_ = address;

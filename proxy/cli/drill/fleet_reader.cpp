@@ -160,10 +160,10 @@ void add_listeners(Survey& survey, const std::string& admin, const Reply& status
   const bool is_here = is_on_this_host(admin);
   bool is_reached = false;
   for (const Reply& pool : part(status, "pools")) {
-    for (const std::string& listen : field<std::vector<std::string>>(pool, "listen")) {
+    for (const auto& [listen, has_tls] : listeners_of(pool, is_here)) {
       std::string address = reachable_address(listen, admin, is_here);
       if (address.empty()) continue;
-      survey.listeners[field<std::string>(pool, "name")].push_back(std::move(address));
+      survey.listeners[field<std::string>(pool, "name")].push_back({std::move(address), has_tls});
       is_reached = true;
       break;
     }

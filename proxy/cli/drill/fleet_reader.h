@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "proxy/cli/drill/admin_ports.h"
+#include "proxy/cli/pool_listeners.h"
 #include "proxy/cli/pool_ring.h"
 #include "proxy/drill/conduct/fleet.h"
 
@@ -16,7 +17,7 @@ struct Survey {
   std::string running;          ///< words for the drill that runs; or empty
   std::vector<PoolRing> rings;  ///< a pool with discovery has none
   /// For each pool, one listener of each proxy that this machine can reach.
-  std::map<std::string, std::vector<std::string>> listeners;
+  std::map<std::string, std::vector<PoolListener>> listeners;
   std::vector<std::string> warnings;  ///< about proxies that cannot be used
 };
 

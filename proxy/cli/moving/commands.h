@@ -10,6 +10,7 @@
 #include <string>
 
 #include "consensus/base/time.h"
+#include "proxy/cli/tls_flags.h"
 
 namespace quorate::moving {
 
@@ -32,6 +33,7 @@ struct Options {
 
   std::string source;
   LoginOptions source_login;
+  cli::TlsFlags source_tls;
   bool is_once = false;
   bool skips_comparison = false;
   size_t backlog_bytes = size_t{64} << 20;

@@ -17,6 +17,7 @@
 #include "proxy/cli/moving/pool_access.h"
 #include "proxy/cli/moving/pool_guard.h"
 #include "proxy/cli/moving/trouble.h"
+#include "proxy/cli/tls_flags.h"
 #include "proxy/config/address.h"
 #include "proxy/exit_code.h"
 
@@ -29,7 +30,9 @@ Endpoint source_of(const Options& options) {
       .user = options.source_login.user,
       .password = password_of(options.source_login, "QUORATE_SOURCE_PASSWORD"),
       .login_advice =
-          "log in with --source-user, and --source-password-file or QUORATE_SOURCE_PASSWORD"};
+          "log in with --source-user, and --source-password-file or QUORATE_SOURCE_PASSWORD",
+      .option_prefix = "source-"};
+  bool has_tls = options.source_tls != cli::TlsFlags();
   if (options.source.starts_with("unix:")) {
     const auto address = config::parse_address(options.source);
     if (!address) throw Trouble(address.error(), kExitUsage);
@@ -44,8 +47,14 @@ Endpoint source_of(const Options& options) {
       throw Trouble("the source is one Redis server; --database chooses a database", kExitUsage);
     }
     source.address = url.addresses.front();
+    has_tls = has_tls || url.has_tls;
     if (!url.user.empty()) source.user = url.user;
     if (!url.password.empty()) source.password = url.password;
+  }
+  if (has_tls) {
+    const auto choice = cli::choice_of(options.source_tls, source.option_prefix);
+    if (!choice) throw Trouble(choice.error(), kExitUsage);
+    source.address.tls = choice.value();
   }
   source.name = source.address.text();
   return source;

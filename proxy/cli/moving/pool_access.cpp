@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <set>
 #include <sstream>
+#include <vector>
 
 #include <nlohmann/json.hpp>
 
@@ -12,6 +13,7 @@
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/moving/trouble.h"
+#include "proxy/cli/pool_listeners.h"
 #include "proxy/config/address.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
@@ -64,12 +66,19 @@ const Json& entrance_of(const Json& pools, const Json& pool) {
 }
 
 config::Address listener_of(const Json& pool, const std::string& admin) {
-  const auto listener = config::parse_address(pool.at("listen").at(0).get<std::string>());
-  if (!listener) throw Trouble(listener.error());
-  config::Address address = listener.value();
   const config::Address proxy = cli::parse_admin(admin).value();
   const bool is_remote = !config::is_loopback(proxy);
-  if (is_remote && is_wildcard(address)) address.host = proxy.host;
+  const std::vector<cli::PoolListener> listeners = cli::listeners_of(pool, !is_remote);
+  const cli::PoolListener best = listeners.empty() ? cli::PoolListener() : listeners.front();
+  const auto listener = config::parse_address(best.address);
+  if (!listener) throw Trouble(listener.error());
+  config::Address address = listener.value();
+  // No certificate names a wildcard.
+  if ((is_remote || best.has_tls) && is_wildcard(address)) address.host = proxy.host;
+  if (!best.has_tls) return address;
+  const auto choice = cli::listener_choice();
+  if (!choice) throw Trouble(choice.error(), kExitUsage);
+  address.tls = choice.value();
   return address;
 }
 

@@ -7,6 +7,7 @@
 #include <chrono>
 
 #include "proxy/cli/moving/trouble.h"
+#include "proxy/cli/pool_listeners.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::moving {
@@ -94,13 +95,12 @@ void Server::disconnect() {
 void Server::connect() {
   disconnect();
   auto connected = io::BlockingSocket::connect(endpoint_.address, kLongestSilence);
-  if (!connected) throw PassingTrouble(name() + ": " + connected.error(), kExitUnreachable);
+  if (!connected) lose(connected.error());
   socket_.emplace(std::move(connected).value());
   input_ = Input([this](std::string& bytes) {
     const std::string problem = socket_ ? socket_->receive_more(bytes) : "not connected";
-    if (problem.empty()) return true;
-    disconnect();
-    throw PassingTrouble(name() + ": " + problem, kExitUnreachable);
+    if (!problem.empty()) lose(problem);
+    return true;
   });
   unread_ = 0;
   database_ = 0;
@@ -110,6 +110,14 @@ void Server::connect() {
     throw Trouble(name() + " has restarted, and may have lost keys");
   }
   is_ready_ = true;
+}
+
+void Server::lose(const std::string& problem) {
+  disconnect();
+  const std::string advised = cli::with_tls_advice(problem, endpoint_.option_prefix);
+  // Waiting does not mend a certificate.
+  if (advised != problem) throw Trouble(name() + ": " + advised, kExitUnreachable);
+  throw PassingTrouble(name() + ": " + problem, kExitUnreachable);
 }
 
 void Server::log_in() {
@@ -127,9 +135,7 @@ void Server::log_in() {
 
 void Server::write(std::string_view bytes) {
   const std::string problem = socket_ ? socket_->send(bytes) : "not connected";
-  if (problem.empty()) return;
-  disconnect();
-  throw PassingTrouble(name() + ": " + problem, kExitUnreachable);
+  if (!problem.empty()) lose(problem);
 }
 
 Reply Server::exchange(const Words& command) {

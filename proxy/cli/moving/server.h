@@ -22,7 +22,8 @@ struct Endpoint {
   config::Address address;
   std::string user;
   std::string password;
-  std::string login_advice;  ///< how the operator gives a password
+  std::string login_advice;   ///< how the operator gives a password
+  std::string option_prefix;  ///< of the options for TLS (tls_flags.h)
   bool is_memcached = false;
   bool is_quorum = false;
   bool has_mixed_versions = false;  ///< one server may know a command that another lacks
@@ -58,6 +59,7 @@ class Server {
 
  private:
   void connect();
+  [[noreturn]] void lose(const std::string& problem);
   void log_in();
   void write(std::string_view bytes);
   Reply exchange(const Words& command);

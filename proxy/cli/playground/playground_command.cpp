@@ -62,7 +62,7 @@ void spare_first_proxy(Onlooker& onlooker) {
 CanaryOptions load_for(const Fleet& fleet) {
   CanaryOptions load{.pool = "sessions", .key_prefix = "load:", .checks_linearizability = true};
   for (const Fleet::Proxy& proxy : fleet.proxies()) {
-    load.listeners.push_back(loopback(proxy.sessions));
+    load.listeners.push_back({loopback(proxy.sessions)});
   }
   return load;
 }

@@ -7,9 +7,9 @@
 
 #include "backends/redis/shard_look.h"
 #include "proxy/config/address.h"
+#include "proxy/control/server_plan.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
-#include "proxy/control/server_plan.h"
 
 namespace quorate::process {
 namespace {
@@ -106,7 +106,8 @@ void Errands::find_server(Server& server, const cluster::Errand& errand,
   }
   server.address = errand.address;
   const auto own = std::ranges::find(settings_.pools, server.pool, &config::PoolSettings::name);
-  relay::BackendPlan plan = control::server_plan(own != settings_.pools.end() ? &*own : nullptr, errand.address);
+  relay::BackendPlan plan =
+      control::server_plan(own != settings_.pools.end() ? &*own : nullptr, errand.address);
   if (plan.tls != server.plan.tls) visitor_.end(server.visit);
   server.plan = std::move(plan);
 }

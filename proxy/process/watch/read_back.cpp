@@ -11,9 +11,9 @@
 #include "consensus/base/text.h"
 #include "proxy/control/account/written_keys.h"
 #include "proxy/io/clock.h"
+#include "proxy/io/endpoints.h"
 #include "proxy/io/server_connection.h"
 #include "proxy/process/watch/lost_file.h"
-#include "proxy/io/endpoints.h"
 
 namespace quorate::process {
 

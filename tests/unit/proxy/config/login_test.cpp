@@ -27,6 +27,22 @@ TEST_CASE("a password goes to its address and to password_hosts, whatever the na
   CHECK(login_for(pool, {"10.0.1.1", 1}).password == "one");
 }
 
+TEST_CASE("a server has the TLS profile of its address, of its DNS name, or else of its pool") {
+  PoolSettings pool;
+  pool.resolve = Resolve::kAll;
+  pool.backend_tls = {"pool"};
+  pool.backends = {{.address = {"10.0.0.1", 1, "", {"own"}}, .name = "a", .password = "one"},
+                   {.address = {"10.0.0.2", 1}, .name = "b"},
+                   {.address = {"db", 1, "", {"dns"}}, .name = "c"}};
+  CHECK(with_tls(pool, {"10.0.0.1", 1}).tls.name == "own");
+  CHECK(login_for(pool, {"10.0.0.1", 1}).password == "one");
+  CHECK_FALSE(with_tls(pool, {"10.0.0.2", 1}).tls);
+  CHECK(with_tls(pool, {"10.0.0.3", 1}, "b").tls.name == "pool");
+  const tls::Choice resolved = with_tls(pool, {"10.0.0.4", 1}, "c@10.0.0.4").tls;
+  CHECK(resolved.name == "dns");
+  CHECK(resolved.resolved_from == "db");
+}
+
 TEST_CASE("host patterns match whole labels and whole bits") {
   const std::vector<std::string> patterns{"*.example.com", "db", "10.0.0.0/23", "fd00::/8", "*.9"};
   for (const char* host : {"a.b.Example.com", "DB", "10.0.1.255", "fd12::1"}) {

@@ -24,11 +24,19 @@ TEST_CASE("endpoint URL: it has the forms that Redis clients know") {
   CHECK(watched.database == 2);
 }
 
+TEST_CASE("endpoint URL: the scheme says whether the endpoint has TLS") {
+  for (const char* url : {"rediss://host", "rediss+sentinel://host/main", "memcached+tls://host"}) {
+    const EndpointUrl parsed = parse_endpoint_url(url).value();
+    CHECK(parsed.has_tls);
+    CHECK(parsed.addresses.at(0).host == "host");
+  }
+  CHECK_FALSE(parse_endpoint_url("redis://host").value().has_tls);
+}
+
 TEST_CASE("endpoint URL: an error does not repeat the password") {
-  for (const char* url :
-       {"", "redis", "hunter2", "http://:hunter2@host", "rediss://:hunter2@host", "redis://",
-        "redis://:hunter2@", "redis://user:hunter2", "redis://host/hunter2",
-        "redis+sentinel://:hunter2@host", "memcached://a:1,b:2"}) {
+  for (const char* url : {"", "redis", "hunter2", "http://:hunter2@host", "rediss", "redis://",
+                          "redis://:hunter2@", "redis://user:hunter2", "redis://host/hunter2",
+                          "redis+sentinel://:hunter2@host", "memcached://a:1,b:2"}) {
     CAPTURE(url);
     const auto parsed = parse_endpoint_url(url);
     REQUIRE_FALSE(parsed.ok());

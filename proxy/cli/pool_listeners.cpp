@@ -1,0 +1,42 @@
+#include "proxy/cli/pool_listeners.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include <nlohmann/json.hpp>
+
+#include "proxy/config/address.h"
+
+namespace quorate::cli {
+
+std::vector<PoolListener> listeners_of(const nlohmann::ordered_json& pool, bool is_here) {
+  const auto texts_of = [&pool](const char* key) {
+    std::vector<std::string> texts;
+    if (!pool.contains(key)) return texts;
+    for (const auto& one : pool.at(key)) {
+      if (one.is_string()) texts.push_back(one.get<std::string>());
+    }
+    return texts;
+  };
+  const std::vector<std::string> secured = texts_of("listen_tls");
+  std::vector<PoolListener> listeners;
+  for (const std::string& address : texts_of("listen")) {
+    listeners.push_back({address, std::ranges::count(secured, address) != 0});
+  }
+  if (secured.empty()) return listeners;
+  std::ranges::stable_sort(listeners, {}, [is_here](const PoolListener& one) {
+    if (one.has_tls) return 1;
+    const auto address = config::parse_address(one.address);
+    return is_here && address.ok() && config::is_loopback(address.value()) ? 0 : 2;
+  });
+  return listeners;
+}
+
+std::string with_tls_advice(const std::string& problem, const std::string& prefix) {
+  const size_t about_tls = problem.find("TLS: ");
+  if (problem.find("certificate", about_tls) == std::string::npos) return problem;
+  return fmt::format("{0} (see --{1}cacert, --{1}sni, --{1}cert and --{1}key)", problem, prefix);
+}
+
+}  // namespace quorate::cli

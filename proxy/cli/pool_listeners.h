@@ -1,0 +1,25 @@
+// Chooses the listener at which a command becomes a client of a pool.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+namespace quorate::cli {
+
+struct PoolListener {
+  std::string address;
+  bool has_tls = false;
+};
+
+/// Returns the listeners of a pool in a proxy's status, the best first. If the pool has TLS, a
+/// plain listener goes first only if its bytes stay on this machine. `is_here`: the proxy runs
+/// here.
+std::vector<PoolListener> listeners_of(const nlohmann::ordered_json& pool, bool is_here);
+
+/// Returns `problem`, with the options that may help if it is about a certificate. For `prefix`,
+/// see tls_flags.h.
+std::string with_tls_advice(const std::string& problem, const std::string& prefix = {});
+
+}  // namespace quorate::cli
