@@ -1,0 +1,359 @@
+"""Every connection to a server has the TLS of its pool. The servers of these tests have no plain
+port, so a connection that forgets its TLS fails."""
+
+import json
+import os
+import re
+
+import harness
+from certificates import Authority
+from drill_commands import LENIENT, DrillCommandTest, admins
+from harness import HOST, QUORATE, Server, connect, effort, free_port, run, tls_listener, wait_until
+from resp import Error, Resp, encode
+from shards import ShardsTest
+
+MUTUAL = ("--tls-auth-clients", "yes")
+ONLY_1_2 = ("--tls-protocols", "TLSv1.2")
+PATIENT = {"request_timeout": "60s", "connect_timeout": "10s", "probe_timeout": "5s"}
+
+
+class TlsTest(ShardsTest):
+    def setUp(self):
+        super().setUp()
+        self.ca = Authority(self.folder)
+        self.server_certificate = self.ca.issue("server")
+        self.own = self.ca.issue("proxy")
+        self.profiles = {"servers": self.own.profile(), "anonymous": {"ca": self.ca.ca}}
+        self.top = {"tls": self.profiles}
+
+    def secured(self, *options, certificate=None):
+        """Returns a Redis that has only a TLS port."""
+        return self.shard_server(*options, tls=certificate or self.server_certificate)
+
+    def pool(self, *backends, **settings):
+        addresses = [one.address if isinstance(one, Server) else one for one in backends]
+        return {"backends": addresses, "backend_tls": "servers", **PATIENT, **settings}
+
+    def proxy(self, pool, **others):
+        return self.quorate({"p": pool}, workers=1, tls=self.profiles, **others)
+
+    def client(self, proxy, pool="p"):
+        return self.enterContext(Resp(proxy.address(pool)))
+
+    def direct(self, server):
+        return self.enterContext(Resp(server.address, tls=self.ca.client(self.own)))
+
+    def cli(self, proxy, *words):
+        return run(QUORATE, *words, "--admin", proxy.admin, env=self.env)
+
+    def check_online(self, pools):
+        """Returns {address: (state, TLS)}."""
+        done = run(QUORATE, "check", "--online", self.config(pools, tls=self.profiles), env=self.env)
+        found = {row[1]: tuple(row[5:]) for row in (line.split("\t") for line in done.stdout.splitlines())}
+        self.assertEqual(done.returncode, int({one[0] for one in found.values()} != {"ok"}), done.stderr)
+        return found
+
+    def wait_until_up(self, proxy, *servers):
+        wait_until(lambda: all(proxy.backend_state(one.address) == "up" for one in servers), "good probes")
+
+
+class Traffic(TlsTest):
+    def test_each_backend_has_its_own_profile_and_its_password(self):
+        mutual, old, plain = self.secured(*MUTUAL, "--requirepass", "word"), self.secured(*ONLY_1_2), self.redis()
+        proxy = self.proxy(self.pool({"address": mutual.address, "password": "word"},
+                                     {"address": old.address, "tls": "anonymous"},
+                                     {"address": plain.address, "tls": "none"}))
+        self.wait_until_up(proxy, mutual, old, plain)
+        client = self.client(proxy)
+        large = os.urandom(effort(6 << 20))
+        for key, in self.keys_by_owner(proxy, [mutual, old, plain], 1):
+            self.assertEqual(client.ask("SET", key, large), b"OK")
+            self.assertTrue(client.ask("GET", key) == large)
+            self.assertEqual(client.ask_all([("DEL", key), ("MULTI",), ("RPUSH", key, "a"), ("EXEC",),
+                                             ("BLPOP", key, 0)])[3:], [[1], [key.encode(), b"a"]])
+        listener = self.client(proxy)
+        listener.ask("SUBSCRIBE", "news")
+        wait_until(lambda: client.ask("PUBLISH", "news", "x") == 1, "the subscription")
+        self.assertEqual(listener.read(), [b"message", b"news", b"x"])
+
+    def test_a_slow_reader_gets_every_byte_and_a_slow_server_too(self):
+        server = self.secured()
+        proxy = self.proxy(self.pool(server))
+        slow, other = self.client(proxy), self.client(proxy)
+        value, count = os.urandom(300_000), 40
+        other.ask("SET", "k", value)
+        slow.send_raw(encode("GET", "k") * count)
+        wait_until(lambda: other.ask("STRLEN", "k") == len(value), "another client to be served")
+        self.assertTrue(all(slow.read() == value for _ in range(count)))
+
+        server.freeze()
+        slow.send_raw(encode("APPEND", "k", value) * 20)
+        server.thaw()
+        self.assertEqual([slow.read() for _ in range(20)][-1], 21 * len(value))
+        self.assertTrue(slow.ask("GET", "k") == value * 21)
+
+    def test_memcached_and_its_follower(self):
+        servers = [self.memcached("-o", "ssl_verify_mode=2", tls=self.server_certificate) for _ in range(2)]
+        member, = self.found_with_shards([servers], protocol="memcached", backend_tls="servers",
+                                         request_timeout="60s", connect_timeout="10s")
+        value = os.urandom(900_000)
+        stored = b"VALUE k 0 %d\r\n%s\r\nEND\r\n" % (len(value), value)
+
+        def says(address, request, size, context=None):
+            with connect(address, tls=context) as client, client.makefile("rb") as replies:
+                client.sendall(request)
+                return replies.read(size)
+        self.assertEqual(says(member.proxy.address(), b"set k 0 0 %d\r\n%s\r\n" % (len(value), value), 8), b"STORED\r\n")
+        self.assertTrue(says(member.proxy.address(), b"get k\r\n", len(stored)) == stored)
+        for server in servers:
+            self.assertEqual(says(server.address, b"mg k\r\n", 2, self.ca.client(self.own)), b"HD")
+
+    def test_a_killed_server_leaves_a_sent_write_unknown_and_a_later_one_not_executed(self):
+        server = self.secured()
+        proxy = self.proxy(self.pool(server))
+        client, watcher = self.client(proxy), self.direct(server)
+        self.assertEqual(client.ask("SET", "k", 1), b"OK")
+        watcher.ask("CLIENT", "PAUSE", 600_000, "WRITE")
+        client.send("SET", "k", 2)
+        wait_until(lambda: b"blocked_clients:1" in watcher.ask("INFO", "clients"), "the write to arrive")
+        server.kill()
+        self.assertRegex(client.read(), b"^INDETERMINATE")
+        self.assertRegex(client.ask("SET", "k", 3), b" unavailable$")
+        server.start()
+        wait_until(lambda: client.ask("SET", "k", 4) == b"OK", "a new connection")
+
+    def test_a_busy_server_that_shakes_no_hands_is_not_ejected(self):
+        busy, dead = self.secured(), self.secured()
+        busy.freeze()
+        dead.freeze()
+        proxy = self.proxy(self.pool(busy, dead, self.secured(), probe_timeout="1s", probe_interval="50ms",
+                                     eject_after=2, busy_timeout="1h"), ready=False)
+        wait_until(lambda: proxy.metric("quorate_tls_handshake_failures_total", reason="timeout") >= 2, "handshakes to time out", 60)
+        dead.kill()
+        wait_until(lambda: proxy.backend_state(dead.address) == "ejected", "the dead server's ejection")
+        self.assertNotEqual(proxy.backend_state(busy.address), "ejected")
+
+    def test_a_reload_renews_certificates_and_only_another_name_replaces_connections(self):
+        server = self.secured(*MUTUAL)
+        self.profiles["other"] = self.ca.issue("other").profile()
+        proxy = self.proxy(self.pool(server))
+        client, watcher = self.client(proxy), self.direct(server)
+
+        def connection():
+            """Returns the server's id of the connection that carries the client's commands."""
+            self.assertIsInstance(client.ask("INCR", "k"), int)
+            return max(map(int, re.findall(rb"^id=(\d+) .* cmd=incr ", watcher.ask("CLIENT", "LIST"), re.M)))
+        first = connection()
+        self.write(proxy.config, self.read(proxy.config).replace('backend_tls = "servers"', 'backend_tls = "other"'))
+        self.ok(proxy.reload())
+        wait_until(lambda: connection() != first, "a connection with the other profile")
+
+        second = connection()
+        new_ca = Authority(self.folder, "new CA")
+        renewed, for_server = new_ca.issue("other"), new_ca.issue("server")
+        for key, path in renewed.profile().items():
+            self.write(self.profiles["other"][key], self.read(path))
+        self.own.replace_with(renewed)
+        self.assertEqual(watcher.ask("CONFIG", "SET", "tls-cert-file", for_server.certificate, "tls-key-file",
+                                     for_server.key, "tls-ca-cert-file", new_ca.ca), b"OK")
+        self.ok(proxy.reload())
+        self.assertEqual(connection(), second)
+        watcher.ask("CLIENT", "KILL", "TYPE", "normal")
+        wait_until(lambda: not isinstance(client.ask("GET", "k"), Error), "a connection with the new certificates")
+        wait_until(lambda: b"cmd=ping" in watcher.ask("CLIENT", "LIST"), "a probe with the new certificates")
+
+    @staticmethod
+    def read(path):
+        with open(path) as file:
+            return file.read()
+
+
+class Refusals(TlsTest):
+    def test_a_failed_handshake_is_explained_and_nothing_is_executed(self):
+        cases = {"name": (self.secured(certificate=self.ca.issue(names=["elsewhere"])), "servers", "name"),
+                 "ca": (self.secured(certificate=Authority(self.folder, "other").issue()), "servers", "trust|CA"),
+                 "expired": (self.secured(certificate=self.ca.issue(days=(-9, -1))), "servers", "expired"),
+                 "mutual": (self.secured(*MUTUAL), "anonymous", "certificate"),
+                 "old": (self.secured(*MUTUAL, *ONLY_1_2), "anonymous", "certificate")}
+        pools = {name: self.pool(server, backend_tls=profile) for name, (server, profile, _) in cases.items()}
+        proxy = self.quorate(pools, workers=1, ready=False, tls=self.profiles)
+        checked = self.check_online(pools)
+        for name, (server, _, words) in cases.items():
+            with self.subTest(name):
+                def is_explained():
+                    backend, = next(one for one in proxy.status()["pools"] if one["name"] == name)["backends"]
+                    return re.search(f"^TLS: .*({words})", backend.get("last_refusal", ""))
+                client = self.client(proxy, name)
+                wait_until(lambda: self.assertRegex(client.ask("SET", "k", 1), b" unavailable$") or is_explained(),
+                           "the reason in the status")
+                wait_until(lambda: re.search(f"{server.address}.*TLS: .*({words})", proxy.log()), "the reason in the log")
+                self.assertRegex(checked[server.address][0], f"TLS: .*({words})")
+        self.assertRegex(self.cli(proxy, "status").stdout, "TLS: .*expired")
+
+    def test_check_online_shows_the_handshake_and_notices_the_wrong_kind_of_port(self):
+        good, forgotten, plain = self.secured(*MUTUAL), self.secured(*MUTUAL), self.redis()
+        cache, forgotten_cache = (self.memcached(tls=self.server_certificate) for _ in range(2))
+        unable, able = self.secured("--tls-replication", "no"), self.secured()
+        found = self.check_online({
+            "a": self.pool(good, {"address": forgotten.address, "tls": "none"}),
+            "b": self.pool(plain, connect_timeout="2s"),
+            "c": self.pool(cache, {"address": forgotten_cache.address, "tls": "none"}, protocol="memcached"),
+            "d": self.pool([able.address, unable.address], consistency="async")})
+        for server in (good, cache, able):
+            self.assertRegex("|".join(found[server.address]), r"^ok\|TLSv1.3 TLS_\w+, expires \d{4}-\d\d-\d\d$")
+        for server in (forgotten, forgotten_cache):
+            self.assertIn("the server has TLS on this port", found[server.address][0])
+        self.assertIn("the server has no TLS on this port", found[plain.address][0])
+        self.assertIn("tls-replication yes", found[unable.address][0])
+
+
+class UnlistedServers(TlsTest):
+    def test_an_added_backend_has_tls_and_so_has_the_search_for_strays(self):
+        first, added = self.secured(), self.secured()
+        proxy = self.proxy(self.pool(first))
+        client = self.client(proxy)
+        writes = [("SET", f"k{number}", 1) for number in range(100)]
+        client.ask_all(writes)
+        self.assertRegex(self.ok(self.cli(proxy, "backend", "add", added.address, "--dry-run")), r" [1-9]\d keys become strays")
+        self.ok(self.cli(proxy, "backend", "add", added.address, "--yes"))
+        self.wait_until_up(proxy, added)
+        on_added = self.direct(added)
+        wait_until(lambda: client.ask_all(writes) and on_added.ask("DBSIZE"), "keys on the added server")
+
+    def test_the_address_of_a_dns_name_is_verified_by_that_name(self):
+        server = self.secured(certificate=self.ca.issue(names=["cache.invalid"]))
+        self.env.update(LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), "libfake_dns.so"),
+                        FAKE_DNS_FILE=self.write("hosts", HOST),
+                        ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+        pool = self.pool(f"cache.invalid:{server.port}", resolve="all")
+        client = self.client(self.proxy(pool))
+        wait_until(lambda: client.ask("SET", "k", 1) == b"OK", "the name's server")
+        self.assertEqual(self.check_online({"p": pool})[server.address][0], "ok")
+
+    def sentinel_of(self, primary):
+        port = free_port()
+        config = self.write("sentinel.conf", f"sentinel monitor main {HOST} {primary.port} 1\n")
+        return Server(self, ["redis-server", config, "--sentinel", "--bind", HOST, "--port", "0", "--tls-port", str(port),
+                             *self.server_certificate.redis_options()], f"{HOST}:{port}").start()
+
+    def test_a_sentinel_and_its_primary(self):
+        primary = self.secured(*MUTUAL)
+        sentinel = self.sentinel_of(primary)
+        pool = self.pool({"address": sentinel.address, "tls": "anonymous"}, discovery="sentinel", sentinel_name="main")
+        client = self.client(self.proxy(pool))
+        wait_until(lambda: client.ask("SET", "k", 1) == b"OK", "the primary")
+        self.assertEqual({address: one[0] for address, one in self.check_online({"p": pool}).items()},
+                         {sentinel.address: "ok", primary.address: "ok"})
+        self.drill_endpoint(f"rediss+sentinel://{sentinel.address}/main")
+
+    def test_a_redis_cluster_and_its_redirections(self):
+        buses = [free_port(), free_port()]
+        nodes = [self.secured("--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", str(bus),
+                              "--cluster-announce-ip", HOST, "--requirepass", "word") for bus in buses]
+        first, second = direct = [self.direct(node) for node in nodes]
+        for number, one in enumerate(direct):
+            one.ask_all([("AUTH", "word"), ("CLUSTER", "ADDSLOTSRANGE", 8192 * number, 8192 * number + 8191),
+                         ("CLUSTER", "SET-CONFIG-EPOCH", number + 1)])
+        first.ask("CLUSTER", "MEET", HOST, nodes[1].port, buses[1])
+        wait_until(lambda: all(b"cluster_state:ok" in one.ask("CLUSTER", "INFO") for one in direct), "the cluster")
+        pool = self.pool({"address": nodes[0].address, "password": "word"}, discovery="cluster")
+        client = self.client(self.proxy(pool))
+        wait_until(lambda: client.ask("MSET", "a", 1, "b", 2) == b"OK", "both nodes")
+        self.assertEqual([one.ask("DBSIZE") for one in direct], [1, 1])
+        self.assertEqual([one[0] for one in self.check_online({"p": pool}).values()], ["ok", "ok"])
+        self.drill_endpoint(f"rediss://:word@{nodes[0].address}")
+
+        slot = first.ask("CLUSTER", "KEYSLOT", "{b}new")
+        second.ask("CLUSTER", "SETSLOT", slot, "IMPORTING", first.ask("CLUSTER", "MYID"))
+        first.ask("CLUSTER", "SETSLOT", slot, "MIGRATING", second.ask("CLUSTER", "MYID"))
+        self.assertEqual(client.ask("SET", "{b}new", 3), b"OK")
+        self.assertEqual(second.ask_all([("ASKING",), ("GET", "{b}new")])[1], b"3")
+
+    def drill_endpoint(self, url):
+        self.write("d.toml", '[[step]]\nrun = "true"\nundo = "true"\nfor = "1ms"\n')
+        done = run(QUORATE, "drill", "run", "d.toml", "--endpoint", url, "--cacert", self.ca.ca, "--cert",
+                   self.own.certificate, "--key", self.own.key, "--warm-up", "300ms", "--yes", "-o", "json", *LENIENT,
+                   env=self.env, cwd=self.folder)
+        found = json.loads(done.stdout or self.fail(done.stderr))["pools"][0]["canaries"]
+        self.assertGreater(found["commands"], found["errors"] + found["unknown"])
+
+
+class Copies(TlsTest):
+    SETTINGS = {"backend_tls": "servers", "request_timeout": "60s", "connect_timeout": "10s"}
+
+    def test_a_quorum_pool_survives_a_server(self):
+        servers = [self.secured(*MUTUAL) for _ in range(3)]
+        member, = self.found("a", {"consistency": "quorum", "backends": [one.address for one in servers], **self.SETTINGS})
+        client = self.client(member.proxy)
+        value = os.urandom(200_000)
+        wait_until(lambda: member.proxy.status()["pools"][0]["whole"], "all servers to be admitted")
+        wait_until(lambda: client.ask("SET", "k", value) == b"OK", "a write")
+        servers[0].kill()
+        wait_until(lambda: client.ask("GET", "k") == value, "a read from the two others")
+
+    def test_a_follower_takes_over_with_every_acknowledged_write(self):
+        servers = [self.secured(*MUTUAL) for _ in range(2)]
+        member, = self.found_with_shards([servers], "all", **self.SETTINGS)
+        client = self.client(member.proxy)
+        wait_until(lambda: client.ask("SET", "k", "kept") == b"OK", "a write")
+        self.wait_for_copies(member, [servers])
+        self.primary_of(member, servers).kill()
+        wait_until(lambda: client.ask("SET", "other", 1) == b"OK", "the failover", 40)
+        self.assertEqual(client.ask("GET", "k"), b"kept")
+
+    def test_a_voter_that_lacks_the_pool_tells_a_living_server_from_a_dead_one(self):
+        living = [self.secured(), self.secured(*MUTUAL), self.secured(*MUTUAL, *ONLY_1_2)]
+        doomed = self.secured()
+        pool = {"backends": [one.address for one in [*living, doomed]], "eject_after": 1, **self.SETTINGS}
+        listen = {name: f"{HOST}:{free_port()}" for name in "abc"}
+        members = [self.member(name, pool, listen=address, bootstrap=[f"{one}={at}" for one, at in listen.items()])
+                   for name, address in listen.items()]
+        for member in members[1:]:
+            member.pools = {"q": {**member.pools["p"], "backends": [doomed.address]}}
+            member.write_config()
+        for member in members:
+            member.start()
+        wait_until(lambda: members[0].epoch(), "the pool")
+        for member in members[1:]:
+            wait_until(lambda: member.proxy.metric("quorate_tls_handshakes_total") >= 3, "probes with TLS")
+        doomed.kill()
+        wait_until(lambda: members[0].state(doomed.address) == "ejected", "the dead server's ejection")
+        self.wait_until_up(members[0].proxy, *living)
+
+
+class Commands(TlsTest, DrillCommandTest):
+    def secured_proxy(self, *servers, **settings):
+        self.profiles["site"] = self.server_certificate.profile(clients="required")
+        self.flags = ["--cacert", self.ca.ca, "--cert", self.own.certificate, "--key", self.own.key]
+        return self.proxy(self.pool(*servers, listen=[tls_listener("site")], **settings))
+
+    def test_a_drill_hits_a_server_with_tls_and_its_canaries_have_tls(self):
+        servers = [self.secured(), self.secured()]
+        proxy = self.secured_proxy(*servers)
+        self.wait_until_up(proxy, *servers)
+        report = self.report("backend", servers[0].address, "--for", "1s", *LENIENT, *admins(proxy), *self.flags)
+        found = report["pools"][0]["canaries"]
+        self.assertGreater(found["errors"], 0)
+        self.assertGreater(found["commands"], found["errors"])
+        self.assertEqual(found["lost"], 0)
+
+    def test_import_backup_and_restore(self):
+        source, target = self.secured(*MUTUAL), self.secured()
+        proxy = self.secured_proxy(target)
+        value = os.urandom(1 << 20)
+        self.direct(source).ask("MSET", "large", value, "small", 1)
+        words = ["import", "redis", f"rediss://{source.address}", "--once", *self.flags]
+        self.assertRegex(self.cli(proxy, *words).stderr, "TLS: .*--source-cacert")
+        own = [word.replace("--", "--source-") if word.startswith("--") else word for word in self.flags]
+        self.assertIn("compared 2 keys", self.ok(self.cli(proxy, *words, *own)))
+
+        self.assertRegex(self.cli(proxy, "backup", self.path("saved"), "--cacert", self.ca.ca).stderr, "TLS: .*--cert")
+        self.ok(self.cli(proxy, "backup", self.path("saved"), *self.flags))
+        on_target = self.direct(target)
+        on_target.ask("FLUSHALL")
+        self.ok(self.cli(proxy, "restore", self.path("saved"), *self.flags))
+        self.assertTrue(on_target.ask("MGET", "large", "small") == [value, b"1"])
+
+
+if __name__ == "__main__":
+    harness.main()
