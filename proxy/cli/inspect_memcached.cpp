@@ -115,7 +115,7 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
       wants_text_login(backend.address, timeout)) {
     inspection = inspect_with_text_login(backend, timeout);
   }
-  inspection.peer = socket.value().peer();
+  if (const tls::Peer* peer = socket.value().peer()) inspection.peer = *peer;
   return inspection;
 }
 

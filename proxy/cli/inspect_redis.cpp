@@ -161,7 +161,7 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
     inspection.problem = "cannot connect: " + socket.error();
     return inspection;
   }
-  inspection.peer = socket.value().peer();
+  if (const tls::Peer* peer = socket.value().peer()) inspection.peer = *peer;
   Conversation conversation(std::move(socket).value(), inspection);
   if (!shake_hands(conversation, backend)) return inspection;
   const Reply reply = conversation.ask({"INFO"});

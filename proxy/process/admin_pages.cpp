@@ -27,8 +27,7 @@ void AdminPages::set_membership(member::Membership& membership,
   is_alone_ = !from_.settings.cluster.grouped();
 }
 
-void AdminPages::set_listen_addresses(
-    std::map<cluster::PoolId, std::vector<std::string>> addresses) {
+void AdminPages::set_listen_addresses(std::map<cluster::PoolId, ListenTexts> addresses) {
   listen_addresses_ = std::move(addresses);
 }
 

@@ -22,6 +22,7 @@
 #include "proxy/process/discoverer.h"
 #include "proxy/process/drills/imitations.h"
 #include "proxy/process/figures/figure_keeper.h"
+#include "proxy/process/listen_texts.h"
 #include "proxy/process/replica_upkeep.h"
 
 namespace quorate::process {
@@ -50,7 +51,7 @@ class AdminPages final : public admin::Pages {
 
   /// `timekeeper` is nullptr without a cluster. REQUIRES: the loop has not run yet.
   void set_membership(member::Membership& membership, const member::Timekeeper* timekeeper);
-  void set_listen_addresses(std::map<cluster::PoolId, std::vector<std::string>> addresses);
+  void set_listen_addresses(std::map<cluster::PoolId, ListenTexts> addresses);
   /// Called after each new map.
   void on_topology();
 
@@ -83,7 +84,7 @@ class AdminPages final : public admin::Pages {
   member::Membership* membership_ = nullptr;
   const member::Timekeeper* timekeeper_ = nullptr;
   bool is_alone_ = false;  ///< true if this proxy is in no cluster
-  std::map<cluster::PoolId, std::vector<std::string>> listen_addresses_;
+  std::map<cluster::PoolId, ListenTexts> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;
   control::Shares shares_;
   control::EpochBook epochs_;

@@ -179,11 +179,12 @@ std::vector<io::ListenOrder> Listeners::take_orders(const relay::ServingPlan& pl
   return orders;
 }
 
-std::map<cluster::PoolId, std::vector<std::string>> Listeners::by_pool(
-    const relay::ServingPlan& plan) const {
-  std::map<cluster::PoolId, std::vector<std::string>> addresses;
+std::map<cluster::PoolId, ListenTexts> Listeners::by_pool(const relay::ServingPlan& plan) const {
+  std::map<cluster::PoolId, ListenTexts> addresses;
   for (const Bound& bound : bound_) {
-    addresses[control::pool_named(plan, bound.pool)->id].push_back(bound.text);
+    ListenTexts& texts = addresses[control::pool_named(plan, bound.pool)->id];
+    texts.all.push_back(bound.text);
+    if (bound.tls) texts.with_tls.push_back(bound.text);
   }
   return addresses;
 }

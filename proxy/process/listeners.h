@@ -16,6 +16,7 @@
 #include "proxy/config/settings.h"
 #include "proxy/io/listening_sockets.h"
 #include "proxy/io/worker_listeners.h"
+#include "proxy/process/listen_texts.h"
 #include "proxy/relay/serving_plan.h"
 
 namespace quorate::process {
@@ -57,7 +58,7 @@ class Listeners {
   /// Returns all addresses for one worker, with the descriptors that the worker does not have yet.
   std::vector<io::ListenOrder> take_orders(const relay::ServingPlan& plan, uint32_t worker);
   const std::vector<Bound>& bound() const { return bound_; }
-  std::map<cluster::PoolId, std::vector<std::string>> by_pool(const relay::ServingPlan& plan) const;
+  std::map<cluster::PoolId, ListenTexts> by_pool(const relay::ServingPlan& plan) const;
 
  private:
   std::string open(const config::PoolSettings& pool, const config::Address& address,

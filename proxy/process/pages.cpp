@@ -220,7 +220,8 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   json["epoch"] = pool.epoch;
   json["whole"] = page.account.is_whole(pool) && are_slots_in_place(page, pool);
   if (const auto listen = page.listen.find(pool.id); listen != page.listen.end()) {
-    json["listen"] = listen->second;
+    json["listen"] = listen->second.all;
+    if (!listen->second.with_tls.empty()) json["listen_tls"] = listen->second.with_tls;
   }
   uint64_t clients = 0;
   for (const auto& report : page.reports) {

@@ -14,6 +14,7 @@
 #include "proxy/member/membership.h"
 #include "proxy/process/account/account_pages.h"
 #include "proxy/process/copy_alarms.h"
+#include "proxy/process/listen_texts.h"
 #include "proxy/process/operator_command.h"
 #include "proxy/process/shard_pages.h"
 #include "proxy/relay/process_facts.h"
@@ -39,7 +40,7 @@ struct StatusPage {
   const control::Recent& recent;
   std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< replicated pools only
   std::map<cluster::BackendSerial, std::string> objections;    ///< reasons against admission
-  std::map<cluster::PoolId, std::vector<std::string>> listen;
+  std::map<cluster::PoolId, ListenTexts> listen;
   std::vector<std::string> differences;  ///< differences between the file and the map
   std::string config_file;
 
