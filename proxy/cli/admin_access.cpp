@@ -173,6 +173,8 @@ base::Result<config::Address, std::string> admin_endpoint(std::string_view admin
   return address;
 }
 
+bool has_tls_options() { return admin_access().flags != TlsFlags{}; }
+
 base::Result<tls::Choice, std::string> listener_choice() {
   TlsFlags flags = with_identity_of_environment(admin_access().flags);
   if (flags.cacert.empty()) flags.cacert = variable_or_nothing("QUORATE_CACERT");

@@ -35,5 +35,7 @@ base::Result<config::Address, std::string> admin_endpoint(std::string_view admin
 
 /// Returns the Choice for a pool's TLS listener, from --cacert and the like, or an error message.
 base::Result<tls::Choice, std::string> listener_choice();
+/// Returns true if the command line has --tls, --cacert or the like.
+bool has_tls_options();
 
 }  // namespace quorate::cli

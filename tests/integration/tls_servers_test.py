@@ -337,6 +337,10 @@ class Commands(TlsTest, DrillCommandTest):
         self.assertGreater(found["commands"], found["errors"])
         self.assertEqual(found["lost"], 0)
 
+    def test_options_for_tls_do_not_go_with_a_plain_endpoint(self):
+        self.write("d.toml", '[[step]]\nrun = "true"\n')
+        self.assertIn("rediss://", self.drill("run", "d.toml", "--endpoint", "redis://h", "--tls", "--yes", code=2).stderr)
+
     def test_import_backup_and_restore(self):
         source, target = self.secured(*MUTUAL), self.secured()
         proxy = self.secured_proxy(target)

@@ -9,6 +9,7 @@
 #include <memory>
 #include <utility>
 
+#include "proxy/cli/admin_access.h"
 #include "proxy/cli/canaries/endpoint_url.h"
 #include "proxy/cli/drill/drill_run.h"
 #include "proxy/cli/drill/drill_targets.h"
@@ -80,6 +81,11 @@ class DrillCall {
     }
     const auto url = canaries::parse_endpoint_url(*options_.endpoint);
     if (!url.ok()) return fail(kExitUsage, "--endpoint: " + url.error());
+    if (has_tls_options() && !url.value().has_tls) {
+      return fail(kExitUsage,
+                  "--endpoint: with options for TLS, the URL must begin with rediss://, "
+                  "rediss+sentinel:// or memcached+tls://");
+    }
     const std::string name = public_url(*options_.endpoint);
     scenario_.kind += " at " + name;
     plan_ = drill::plan_for_endpoint(scenario_, name);
