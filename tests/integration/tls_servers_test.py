@@ -14,7 +14,7 @@ from shards import ShardsTest
 
 MUTUAL = ("--tls-auth-clients", "yes")
 ONLY_1_2 = ("--tls-protocols", "TLSv1.2")
-PATIENT = {"request_timeout": "60s", "connect_timeout": "10s", "probe_timeout": "5s"}
+PATIENT = {"request_timeout": "60s", "connect_timeout": "10s", "probe_timeout": "1s", "probe_interval": "1s"}
 
 
 class TlsTest(ShardsTest):
@@ -46,9 +46,9 @@ class TlsTest(ShardsTest):
     def cli(self, proxy, *words):
         return run(QUORATE, *words, "--admin", proxy.admin, env=self.env)
 
-    def check_online(self, pools):
+    def check_online(self, pools, **top):
         """Returns {address: (state, TLS)}."""
-        done = run(QUORATE, "check", "--online", self.config(pools, tls=self.profiles), env=self.env)
+        done = run(QUORATE, "check", "--online", self.config(pools, top=top, tls=self.profiles), env=self.env)
         found = {row[1]: tuple(row[5:]) for row in (line.split("\t") for line in done.stdout.splitlines())}
         self.assertEqual(done.returncode, int({one[0] for one in found.values()} != {"ok"}), done.stderr)
         return found
@@ -94,7 +94,7 @@ class Traffic(TlsTest):
 
     def test_memcached_and_its_follower(self):
         servers = [self.memcached("-o", "ssl_verify_mode=2", tls=self.server_certificate) for _ in range(2)]
-        member, = self.found_with_shards([servers], protocol="memcached", backend_tls="servers",
+        member, = self.found_with_shards([servers], "async", protocol="memcached", backend_tls="servers",
                                          request_timeout="60s", connect_timeout="10s")
         value = os.urandom(900_000)
         stored = b"VALUE k 0 %d\r\n%s\r\nEND\r\n" % (len(value), value)
@@ -106,7 +106,7 @@ class Traffic(TlsTest):
         self.assertEqual(says(member.proxy.address(), b"set k 0 0 %d\r\n%s\r\n" % (len(value), value), 8), b"STORED\r\n")
         self.assertTrue(says(member.proxy.address(), b"get k\r\n", len(stored)) == stored)
         for server in servers:
-            self.assertEqual(says(server.address, b"mg k\r\n", 2, self.ca.client(self.own)), b"HD")
+            wait_until(lambda: says(server.address, b"mg k\r\n", 2, self.ca.client(self.own)) == b"HD", "the copy")
 
     def test_a_killed_server_leaves_a_sent_write_unknown_and_a_later_one_not_executed(self):
         server = self.secured()
@@ -126,8 +126,7 @@ class Traffic(TlsTest):
         busy, dead = self.secured(), self.secured()
         busy.freeze()
         dead.freeze()
-        proxy = self.proxy(self.pool(busy, dead, self.secured(), probe_timeout="1s", probe_interval="50ms",
-                                     eject_after=2, busy_timeout="1h"), ready=False)
+        proxy = self.proxy(self.pool(busy, dead, self.secured(), eject_after=2, busy_timeout="1h"), ready=False)
         wait_until(lambda: proxy.metric("quorate_tls_handshake_failures_total", reason="timeout") >= 2, "handshakes to time out", 60)
         dead.kill()
         wait_until(lambda: proxy.backend_state(dead.address) == "ejected", "the dead server's ejection")
@@ -198,7 +197,8 @@ class Refusals(TlsTest):
             "a": self.pool(good, {"address": forgotten.address, "tls": "none"}),
             "b": self.pool(plain, connect_timeout="2s"),
             "c": self.pool(cache, {"address": forgotten_cache.address, "tls": "none"}, protocol="memcached"),
-            "d": self.pool([able.address, unable.address], consistency="async")})
+            "d": self.pool([able.address, unable.address], consistency="async")},
+            cluster={"member": "a", "listen": f"{HOST}:1", "data_dir": self.path("data"), "bootstrap": [f"a={HOST}:1"]})
         for server in (good, cache, able):
             self.assertRegex("|".join(found[server.address]), r"^ok\|TLSv1.3 TLS_\w+, expires \d{4}-\d\d-\d\d$")
         for server in (forgotten, forgotten_cache):
@@ -300,6 +300,19 @@ class Copies(TlsTest):
         self.primary_of(member, servers).kill()
         wait_until(lambda: client.ask("SET", "other", 1) == b"OK", "the failover", 40)
         self.assertEqual(client.ask("GET", "k"), b"kept")
+
+    def test_a_former_primary_is_asked_for_its_lost_writes(self):
+        servers = [self.secured() for _ in range(2)]
+        member, = self.found_with_shards([servers], "async", busy_timeout="1s", **self.SETTINGS)
+        former = self.primary_of(member, servers)
+        stale = self.direct(former)
+        former.freeze()
+        wait_until(lambda: self.primary_of(member, servers) is not former, "the failover", 40)
+        stale.send("SET", "lost", 1)  # lies in the server's socket when it thaws
+        former.thaw()
+        failovers = lambda: member.proxy.status()["pools"][0]["failovers"]["newest"]
+        loss = wait_until(lambda: [one for one in failovers() if one["stage"] == "counted"], "the count", 40)[-1]
+        self.assertEqual(loss["writes"], int(stale.read() == b"OK"))
 
     def test_a_voter_that_lacks_the_pool_tells_a_living_server_from_a_dead_one(self):
         living = [self.secured(), self.secured(*MUTUAL), self.secured(*MUTUAL, *ONLY_1_2)]
