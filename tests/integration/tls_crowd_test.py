@@ -101,6 +101,7 @@ class Crowd(WithTls):
     def test_silent_strangers_take_no_place_of_a_client(self):
         self.start(top={"max_handshakes": 50, "handshake_timeout": "10m"}, max_clients=2)
         served = self.client()
+        self.assertEqual(served.ask("PING"), b"PONG")  # else its handshake may still be the oldest one
         strangers = [self.stranger() for _ in range(200)]
         self.assertEqual([served.ask("PING"), self.client().ask("PING")], [b"PONG"] * 2)
         self.assertEqual(self.failures("overload"), 151)
