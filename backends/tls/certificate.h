@@ -18,6 +18,7 @@ struct Certificate {
   /// In seconds, because a certificate may last until the year 9999.
   std::chrono::sys_seconds not_before{};
   std::chrono::sys_seconds not_after{};
+  std::string issuer{};  ///< like `subject`
 
   static Certificate of(const X509& x509);
 };

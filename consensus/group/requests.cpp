@@ -39,11 +39,24 @@ const char* to_text(raft::ChangeError error) {
   return "invalid membership change";
 }
 
+/// The peer port compares certificates with the names in the map.
+bool renames_another(const Request& request, MemberId sender, const cluster::ClusterMap& map) {
+  const auto* told = std::get_if<cluster::DescribeMember>(std::get_if<cluster::Change>(&request));
+  if (told == nullptr || told->member == sender) return false;
+  const auto member = map.members.find(told->member);
+  return member != map.members.end() && member->second.name != told->name;
+}
+
 }  // namespace
 
 void Group::State::start(Origin origin, Request what) {
   if (pending_.size() >= options_.max_requests) {
     return finish(origin, Refused{Reason::kBusy, "too many requests are under way"});
+  }
+  const auto* member = std::get_if<OfMember>(&origin);
+  if ((member != nullptr || std::holds_alternative<OfObserver>(origin)) &&
+      renames_another(what, member != nullptr ? member->member : MemberId{}, map_)) {
+    return finish(origin, Refused{Reason::kInvalid, "only a member itself may change its name"});
   }
   const uint64_t id = ++last_request_;
   pending_.emplace(id, Pending{.origin = origin,

@@ -103,8 +103,11 @@ std::optional<admin::TlsNote> note_for(const config::Address& address) {
   }
   constexpr size_t kLongestChain = size_t{1} << 20;
   const auto served = config::read_file(access.profile->certificate, kLongestChain);
-  if (!served.ok() || served.value().empty()) return std::nullopt;
-  return admin::TlsNote{.served = served.value()};
+  // The intermediates that follow the certificate have also signed for others.
+  constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
+  const size_t end = served.ok() ? served.value().find(kEnd) : std::string::npos;
+  if (end == std::string::npos) return std::nullopt;
+  return admin::TlsNote{.served = served.value().substr(0, end + kEnd.size()) + "\n"};
 }
 
 base::Result<tls::Choice, std::string> admin_choice(TlsFlags flags,

@@ -4,6 +4,7 @@
 #include <ostream>
 
 #include "proxy/admin/http_server.h"
+#include "proxy/admin/tls_note.h"
 #include "proxy/admin/token.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/exit_code.h"
@@ -37,10 +38,14 @@ std::string exchange(io::BlockingSocket& socket, const std::string& request, Adm
 }
 
 /// Returns why the request cannot have the token, or an empty string.
-std::string add_token(const io::BlockingSocket& socket, uint16_t port, std::string& request) {
+std::string add_token(const io::BlockingSocket& socket, const config::Address& address,
+                      std::string& request) {
   // The token belongs to the proxy that has this port on this host.
   if (!socket.ends_on_this_host()) return "is on another host; run this command on that host";
-  const auto token = admin::read_token(port);
+  if (!address.tls && admin::find_tls_note(address.port)) {
+    return "this port speaks only TLS: write https:// before the address";
+  }
+  const auto token = admin::read_token(address.port);
   if (!token.ok()) return "no token (run this as the proxy's user, or as root): " + token.error();
   request += "Authorization: Bearer " + token.value() + "\r\n";
   return {};
@@ -61,7 +66,7 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
   if (connected.ok()) {
     io::BlockingSocket socket = std::move(connected).value();
     std::string request = head + " HTTP/1.1\r\nHost: localhost\r\n";
-    if (with_token) problem = add_token(socket, address.value().port, request);
+    if (with_token) problem = add_token(socket, address.value(), request);
     if (problem.empty()) {
       request +=
           "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;

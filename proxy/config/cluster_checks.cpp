@@ -143,13 +143,15 @@ void check_secret(const ClusterSettings& cluster, const TableFindings& table) {
   }
 }
 
-/// Returns true if `other` trusts one of the CAs of `own`.
+/// Returns true if `other` trusts one of the CAs of `own`, or an intermediate that it has signed.
 bool shares_authority(const tls::Choice& own, const tls::Choice& other) {
   if (other.profile == nullptr) return false;
-  return std::ranges::any_of(other.profile->authorities(), [&](const tls::Certificate& one) {
-    return std::ranges::count(own.profile->authorities(), one.subject, &tls::Certificate::subject) >
-           0;
-  });
+  for (const tls::Certificate& ours : own.profile->authorities()) {
+    for (const tls::Certificate& theirs : other.profile->authorities()) {
+      if (ours.subject == theirs.subject || ours.subject == theirs.issuer) return true;
+    }
+  }
+  return false;
 }
 
 /// Returns who else gets certificates from the cluster's CA, as far as the file shows it.

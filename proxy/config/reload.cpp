@@ -1,9 +1,11 @@
 #include "proxy/config/reload.h"
 
-#include <algorithm>
+#include <utility>
 #include <variant>
 
+#include "backends/tls/profile.h"
 #include "proxy/config/schema.h"
+#include "proxy/config/tls_profiles.h"
 
 namespace quorate::config {
 
@@ -18,6 +20,21 @@ void keep_restart_keys(const Owner& running, Owner& wanted) {
   }
 }
 
+/// The peer port keeps its profile until a restart. So the metrics and the status must keep it too,
+/// under a name of its own if the file has other certificates by now.
+void keep_profile_of_cluster(const Settings& running, Settings& result) {
+  TlsSettings kept = *find_profile(running, running.cluster.tls.name);
+  kept.loaded = running.cluster.tls;
+  if (const TlsSettings* same = find_profile(result, kept.name)) {
+    const auto& before = kept.loaded.profile;
+    const auto& after = same->loaded.profile;
+    if (!before || !after || before->fingerprint() == after->fingerprint()) return;
+    kept.loaded.name = kept.name += "-until-restart";
+  }
+  result.cluster.tls = kept.loaded;
+  result.tls.push_back(std::move(kept));
+}
+
 }  // namespace
 
 Settings live_settings(const Settings& running, const Settings& wanted) {
@@ -28,9 +45,8 @@ Settings live_settings(const Settings& running, const Settings& wanted) {
   const ClusterSettings& cluster = running.cluster;
   if (cluster.tls && wanted.cluster.tls && wanted.cluster.member == cluster.member) {
     result.cluster.tls = wanted.cluster.tls;
-  } else if (cluster.tls &&
-             std::ranges::count(result.tls, cluster.tls.name, &TlsSettings::name) == 0) {
-    result.tls.push_back(*std::ranges::find(running.tls, cluster.tls.name, &TlsSettings::name));
+  } else if (cluster.tls) {
+    keep_profile_of_cluster(running, result);
   }
   return result;
 }

@@ -89,6 +89,9 @@ admin::ReloadOutcome Process::try_reload(bool is_dry_run) {
   outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
   const config::Settings& wanted = loaded.value().settings;
   config::Settings next = config::live_settings(settings_, wanted);
+  if (next.cluster.tls && next.cluster.tls.profile != wanted.cluster.tls.profile) {
+    outcome.diagnostics += "warning: the peer port keeps its certificates until a restart\n";
+  }
   const config::AdminSettings former_admin = settings_.admin;
   const bool moves_admin =
       config::text_of(next.admin.listen) != config::text_of(former_admin.listen);

@@ -101,6 +101,16 @@ class AdminTls(Test):
         self.ok("health", "--sni", "proxy.example.com", env=dict(self.stranger, QUORATE_ADMIN=url, QUORATE_CACERT=self.ca.ca))
         self.ok("status", "-c", proxy.config, env=self.stranger)
 
+    def test_the_file_vouches_only_for_its_own_certificate_and_the_token_needs_tls(self):
+        signer = self.ca.intermediate()
+        own = signer.issue()
+        proxy = self.proxy({"certificate": own.certificate, "key": own.key})
+        self.ok("health", "-c", proxy.config, env=self.stranger)
+        own.replace_with(signer.issue())
+        self.fails(4, "not trusted", "health", "-c", proxy.config)
+        done = run(QUORATE, "reload", "--admin", f"http://{proxy.admin}", env=self.env)
+        self.assertIn("write https:// before the address", done.stderr)
+
     def test_a_required_certificate_comes_from_the_options_or_the_file_and_is_no_token(self):
         own, client = self.ca.issue(password="open"), self.ca.issue("operator")
         profile = own.profile(clients="required", key_password="open")

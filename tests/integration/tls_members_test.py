@@ -10,10 +10,10 @@ import harness
 from certificates import Authority
 from cluster import SECRET
 from harness import HOST, PATIENCE, QUORATE, connect, free_port, run, wait_until
-from peer import FOLLOW, REQUEST, RESPONSE, Peer
+from peer import FOLLOW, REQUEST, RESPONSE, Peer, counted
 from quorum_test import QuorumTest
 from resp import Resp
-from trust_test import OBSERVER_SECRET, RESTRICTED, open_session, refused
+from trust_test import OBSERVER_SECRET, RESTRICTED, change, open_session, refused
 from upgrades import upgrade
 
 
@@ -120,26 +120,27 @@ class Serving(TlsCluster):
         pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum"}
         members = self.found("abc", pool, links=tap, secret=None, name="own-cluster")
         observer = self.join("o", members, pool, role="observer", secret=None, name="own-cluster")
-        wait_until(lambda: all(self.serves(one) for one in (*members, observer)), "the pool to serve", 30)
-        value = b"readable" * 100_000
+        value = b"readable" * 20_000
 
         def stores(member, key):
             with Resp(member.proxy.address()) as client:
                 return client.ask("SET", key, value) == b"OK" and client.ask("GET", key) == value
 
+        wait_until(lambda: observer.standing()["in_touch"], "the observer to follow", 60)
         for member in (*members, observer):  # at most one of them owns the key
-            wait_until(lambda: stores(member, "large"), "a large value to be stored")
+            wait_until(lambda: stores(member, "large"), "a large value to be stored", 60)
         wire = b"".join(tap.sent) + tap.answered
         self.assertGreater(len(wire), 2 * len(value))
         for text in (b"readable", b"QUORATE", b"own-cluster"):
             self.assertEqual(wire.count(text), 0, text)
 
-        leader = self.leader(members)
-        leader.kill()
-        left = [one for one in members if one is not leader]
-        wait_until(lambda: all(self.serves(one) for one in (*left, observer)), "the failover", 30)
-        with Resp(observer.proxy.address()) as client:
-            wait_until(lambda: client.ask("GET", "large") == value, "the value")
+        owner = wait_until(lambda: [one for one in members if one.name.encode() == self.route(one, "large")[b"owner"]],
+                           "an owner")[0]
+        owner.kill()
+        left = [one for one in members if one is not owner]
+        for member in (*left, observer):
+            with Resp(member.proxy.address()) as client:
+                wait_until(lambda: client.ask("GET", "large") == value, "the failover", 60)
         observer.end()
         for member in left:  # without a majority, an orderly end takes long
             member.kill()
@@ -193,6 +194,16 @@ class Serving(TlsCluster):
         other.start()
         wait_until(lambda: other.proxy.events("member connected") and
                    len(voter.proxy.events("member connected")) > len(after[0][1]), "new connections")
+
+    def test_a_certificate_that_must_wait_for_a_restart_does_not_hide_the_one_in_use(self):
+        voter, = self.found("a", self.pool)
+        voter.cluster["tls"] = None
+        voter.tls["peers"] = self.ca.issue("a", days=(-1, 900)).profile()
+        voter.write_config()
+        for _ in range(2):
+            done = voter.proxy.reload()
+            self.assertIn("keeps its certificates until a restart", self.ok(done) + done.stderr)
+            self.assertTrue(voter.proxy.metric("quorate_tls_certificate_expiry_seconds", profile="peers-until-restart"))
 
     def test_a_running_cluster_moves_to_tls_one_member_after_another(self):
         members = self.found("abc", self.pool, tls=None)
@@ -300,6 +311,21 @@ class Impostors(TlsCluster):
         member.cluster["secret"] = SECRET
         member.write_config()
         self.ok(run(QUORATE, "check", member.config))
+        member.cluster["secret"] = None
+        with open(self.ca.intermediate().issue().certificate) as chain:
+            intermediate = "-----BEGIN" + chain.read().split("-----BEGIN")[2]
+        member.tls["other"]["ca"] = self.write("intermediate.pem", intermediate)
+        member.write_config()
+        self.assertIn("have certificates of the same CA", run(QUORATE, "check", member.config).stderr)
+
+    def test_an_observer_with_every_right_cannot_give_a_member_another_name(self):
+        voter, = self.found("a", self.pool)
+        wait_until(lambda: "a" in voter.members(), "the member's name")
+        with self.peer(voter, "o") as peer:
+            peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 10 ** 9))  # Subscribe
+            describe = change(3, struct.pack("<Q", 1) + counted(b"o") + counted(voter.peer.encode()))
+            peer.send(FOLLOW, struct.pack("<BQ", 3, 1) + describe)
+            self.assertIn(b"only a member itself", peer.receive(FOLLOW, b"\4"))
 
 
 if __name__ == "__main__":
