@@ -6,6 +6,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/cli/admin_access.h"
 #include "proxy/config/address.h"
 
 namespace quorate::cli {
@@ -31,6 +32,21 @@ std::vector<PoolListener> listeners_of(const nlohmann::ordered_json& pool, bool 
     return is_here && address.ok() && config::is_loopback(address.value()) ? 0 : 2;
   });
   return listeners;
+}
+
+base::Result<config::Address, std::string> listener_endpoint(config::Address address,
+                                                             bool has_tls) {
+  if (has_tls) {
+    const auto choice = listener_choice();
+    if (!choice) return base::Failure{choice.error()};
+    address.tls = choice.value();
+    return address;
+  }
+  const bool stays_here =
+      config::is_loopback(address) || address.host == "0.0.0.0" || address.host == "::";
+  if (stays_here || !has_tls_options()) return address;
+  return base::Failure{"the pool's listener " + address.text() +
+                       " has no TLS, but the command has options for TLS"};
 }
 
 std::string with_tls_advice(const std::string& problem, const std::string& prefix) {

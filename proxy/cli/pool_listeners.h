@@ -6,6 +6,9 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "consensus/base/result.h"
+#include "proxy/config/settings.h"
+
 namespace quorate::cli {
 
 struct PoolListener {
@@ -17,6 +20,11 @@ struct PoolListener {
 /// plain listener goes first only if its bytes stay on this machine. `is_here`: the proxy runs
 /// here.
 std::vector<PoolListener> listeners_of(const nlohmann::ordered_json& pool, bool is_here);
+
+/// Returns `address` with the TLS of the command's options, if `has_tls`. That fact comes from the
+/// admin port, whose answer may be forged. So with options for TLS, a plain address outside this
+/// machine is an error.
+base::Result<config::Address, std::string> listener_endpoint(config::Address address, bool has_tls);
 
 /// Returns `problem`, with the options that may help if it is about a certificate. For `prefix`,
 /// see tls_flags.h.

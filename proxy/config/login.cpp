@@ -1,9 +1,11 @@
 #include "proxy/config/login.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "proxy/config/dns_names.h"
 #include "proxy/config/host_pattern.h"
+#include "proxy/config/tls_profiles.h"
 
 namespace quorate::config {
 
@@ -35,6 +37,22 @@ Address with_tls(const PoolSettings& pool, Address address, std::string_view nam
   return address;
 }
 
+tls::Choice tls_of_unknown_pool(const Settings& settings) {
+  std::vector<tls::Choice> choices;
+  for (const PoolSettings& pool : settings.pools) {
+    if (pool.backend_tls) choices.push_back(pool.backend_tls);
+    for (const BackendSettings& backend : pool.backends) {
+      if (backend.address.tls) choices.push_back(backend.address.tls);
+    }
+  }
+  if (settings.cluster.tls) choices.push_back(settings.cluster.tls);
+  const auto strictest = std::ranges::min_element(choices, {}, [&](const tls::Choice& one) {
+    const TlsSettings* profile = find_profile(settings, one.name);
+    return profile != nullptr ? profile->verify : tls::Verify::kNone;
+  });
+  return strictest != choices.end() ? *strictest : tls::Choice();
+}
+
 Login login_for(const PoolSettings& pool, const Address& address, std::string_view name) {
   const BackendSettings* listed = entry_at(pool, address, name);
   const bool discovers = pool.discovery != Discovery::kNone;
@@ -45,6 +63,10 @@ Login login_for(const PoolSettings& pool, const Address& address, std::string_vi
   if (listed != nullptr || (discovers && pool.password_hosts.empty()) ||
       matches_host(pool.password_hosts, address.host)) {
     const BackendSettings& giver = origin != nullptr ? *origin : pool.backends.front();
+    // A password that the file protects with TLS must not go to another server in plain text.
+    if (listed == nullptr && origin == nullptr && giver.address.tls && !pool.backend_tls) {
+      return {.withheld = !giver.password.empty()};
+    }
     return {giver.user, giver.password};
   }
   if (origin != nullptr) return {.withheld = !origin->password.empty()};

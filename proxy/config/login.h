@@ -19,11 +19,17 @@ struct Login {
 /// `name` only chooses between several entries of the same address. An address that is not listed
 /// gets the first backend's login if `password_hosts` matches it. In a pool with discovery and
 /// without `password_hosts`, every server that is found matches. An address of a DNS name
-/// (dns_names.h) must match, too, and gets the login of its own entry.
+/// (dns_names.h) must match, too, and gets the login of its own entry. An unlisted address without
+/// TLS never gets the login of an entry with TLS.
 Login login_for(const PoolSettings& pool, const Address& address, std::string_view name = {});
 
 /// Returns `address` with its TLS profile: that of its entry, or of the entry of its DNS name. Any
 /// other address gets the pool's `backend_tls`.
 Address with_tls(const PoolSettings& pool, Address address, std::string_view name = {});
+
+/// Returns the TLS for the servers of a pool that only the cluster has. These may need TLS, so they
+/// get plain text only if the file has no TLS for any server or member. Of the file's profiles for
+/// those, the first one that verifies most applies.
+tls::Choice tls_of_unknown_pool(const Settings& settings);
 
 }  // namespace quorate::config

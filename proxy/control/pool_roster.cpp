@@ -5,6 +5,8 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/base/limits.h"
+#include "proxy/config/login.h"
+#include "proxy/config/tls_profiles.h"
 
 namespace quorate::control {
 
@@ -40,6 +42,18 @@ config::PoolSettings default_settings_of(const cluster::PoolRules& rules) {
   return pool;
 }
 
+/// Gives a pool that the file lacks the file's current certificates.
+void renew_tls(config::PoolSettings& pool, const config::Settings& settings) {
+  const bool has_defaults = pool.backends.front().address == config::Address{};
+  if (has_defaults) pool.backend_tls = config::tls_of_unknown_pool(settings);
+  const auto renew = [&settings](tls::Choice& choice) {
+    if (const config::TlsSettings* now = config::find_profile(settings, choice.name))
+      choice = now->loaded;
+  };
+  renew(pool.backend_tls);
+  for (config::BackendSettings& backend : pool.backends) renew(backend.address.tls);
+}
+
 void note_serial(PoolRoster::Entry& entry, const cluster::ClusterMap& map) {
   const cluster::Pool* agreed = agreed_pool_of(entry.settings, map);
   if (agreed == nullptr) return;
@@ -66,7 +80,9 @@ std::vector<cluster::PoolId> PoolRoster::update(const config::Settings& settings
     const auto known =
         std::ranges::find(entries_, serial, [](const auto& entry) { return entry.second.serial; });
     const auto id = known != entries_.end() ? known->first : add(default_settings_of(agreed.rules));
-    if (id && staying.emplace(*id, Presence::kForPeers).second) note_serial(entries_.at(*id), map);
+    if (!id || !staying.emplace(*id, Presence::kForPeers).second) continue;
+    note_serial(entries_.at(*id), map);
+    renew_tls(entries_.at(*id).settings, settings);
   }
   for (auto& [id, entry] : entries_) {
     const auto stays = staying.find(id);

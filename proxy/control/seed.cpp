@@ -89,9 +89,12 @@ std::vector<std::string> withheld_passwords(const config::Settings& settings,
     const auto address = config::parse_address(backend.rules.address);
     if (!address.ok()) continue;
     if (!config::login_for(*pool, address.value(), backend.rules.name).withheld) continue;
+    const bool lacks_tls = pool->backends.front().address.tls && !pool->backend_tls;
     warnings.push_back("pool " + pool->name + ": " + backend.rules.address +
-                       " is sent no password: add it to backends or password_hosts in the file of "
-                       "each proxy, and reload");
+                       " is sent no password: " +
+                       (lacks_tls ? "add it to backends, or set backend_tls and password_hosts,"
+                                  : "add it to backends or password_hosts") +
+                       " in the file of each proxy, and reload");
   }
   return warnings;
 }

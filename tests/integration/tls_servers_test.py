@@ -1,9 +1,13 @@
 """Every connection to a server has the TLS of its pool. The servers of these tests have no plain
 port, so a connection that forgets its TLS fails."""
 
+import http.server
 import json
 import os
+import pathlib
 import re
+import shutil
+import threading
 
 import harness
 from certificates import Authority
@@ -52,6 +56,17 @@ class TlsTest(ShardsTest):
         found = {row[1]: tuple(row[5:]) for row in (line.split("\t") for line in done.stdout.splitlines())}
         self.assertEqual(done.returncode, int({one[0] for one in found.values()} != {"ok"}), done.stderr)
         return found
+
+    def renew_all(self, watchers, *certificates):
+        """Moves the servers of `watchers`, and the files of `certificates`, to a new CA."""
+        new_ca = Authority(self.folder, "new CA")
+        shutil.copyfile(new_ca.ca, self.ca.ca)
+        for certificate in certificates:
+            certificate.replace_with(new_ca.issue("renewed"))
+        served = new_ca.issue("server")
+        for watcher in watchers:
+            self.assertEqual(watcher.ask("CONFIG", "SET", "tls-cert-file", served.certificate, "tls-key-file",
+                                         served.key, "tls-ca-cert-file", new_ca.ca), b"OK")
 
     def wait_until_up(self, proxy, *servers):
         wait_until(lambda: all(proxy.backend_state(one.address) == "up" for one in servers), "good probes")
@@ -134,7 +149,8 @@ class Traffic(TlsTest):
 
     def test_a_reload_renews_certificates_and_only_another_name_replaces_connections(self):
         server = self.secured(*MUTUAL)
-        self.profiles["other"] = self.ca.issue("other").profile()
+        other = self.ca.issue("other")
+        self.profiles["other"] = other.profile()
         proxy = self.proxy(self.pool(server))
         client, watcher = self.client(proxy), self.direct(server)
 
@@ -143,28 +159,17 @@ class Traffic(TlsTest):
             self.assertIsInstance(client.ask("INCR", "k"), int)
             return max(map(int, re.findall(rb"^id=(\d+) .* cmd=incr ", watcher.ask("CLIENT", "LIST"), re.M)))
         first = connection()
-        self.write(proxy.config, self.read(proxy.config).replace('backend_tls = "servers"', 'backend_tls = "other"'))
+        self.write(proxy.config, pathlib.Path(proxy.config).read_text().replace('backend_tls = "servers"', 'backend_tls = "other"'))
         self.ok(proxy.reload())
         wait_until(lambda: connection() != first, "a connection with the other profile")
 
         second = connection()
-        new_ca = Authority(self.folder, "new CA")
-        renewed, for_server = new_ca.issue("other"), new_ca.issue("server")
-        for key, path in renewed.profile().items():
-            self.write(self.profiles["other"][key], self.read(path))
-        self.own.replace_with(renewed)
-        self.assertEqual(watcher.ask("CONFIG", "SET", "tls-cert-file", for_server.certificate, "tls-key-file",
-                                     for_server.key, "tls-ca-cert-file", new_ca.ca), b"OK")
+        self.renew_all([watcher], self.own, other)
         self.ok(proxy.reload())
         self.assertEqual(connection(), second)
         watcher.ask("CLIENT", "KILL", "TYPE", "normal")
         wait_until(lambda: not isinstance(client.ask("GET", "k"), Error), "a connection with the new certificates")
         wait_until(lambda: b"cmd=ping" in watcher.ask("CLIENT", "LIST"), "a probe with the new certificates")
-
-    @staticmethod
-    def read(path):
-        with open(path) as file:
-            return file.read()
 
 
 class Refusals(TlsTest):
@@ -195,7 +200,7 @@ class Refusals(TlsTest):
         unable, able = self.secured("--tls-replication", "no"), self.secured()
         found = self.check_online({
             "a": self.pool(good, {"address": forgotten.address, "tls": "none"}),
-            "b": self.pool(plain, connect_timeout="2s"),
+            "b": self.pool(plain, connect_timeout="4s" if harness.SANITIZED else "2s"),
             "c": self.pool(cache, {"address": forgotten_cache.address, "tls": "none"}, protocol="memcached"),
             "d": self.pool([able.address, unable.address], consistency="async")},
             cluster={"member": "a", "listen": f"{HOST}:1", "data_dir": self.path("data"), "bootstrap": [f"a={HOST}:1"]})
@@ -314,24 +319,58 @@ class Copies(TlsTest):
         loss = wait_until(lambda: [one for one in failovers() if one["stage"] == "counted"], "the count", 40)[-1]
         self.assertEqual(loss["writes"], int(stale.read() == b"OK"))
 
-    def test_a_voter_that_lacks_the_pool_tells_a_living_server_from_a_dead_one(self):
-        living = [self.secured(), self.secured(*MUTUAL), self.secured(*MUTUAL, *ONLY_1_2)]
-        doomed = self.secured()
-        pool = {"backends": [one.address for one in [*living, doomed]], "eject_after": 1, **self.SETTINGS}
+    def found_with_strangers(self, pool):
+        """Returns three members. Only the first one's file has the pool "p"."""
         listen = {name: f"{HOST}:{free_port()}" for name in "abc"}
-        members = [self.member(name, pool, listen=address, bootstrap=[f"{one}={at}" for one, at in listen.items()])
+        members = [self.member(name, {**pool, **self.SETTINGS}, listen=address,
+                               bootstrap=[f"{one}={at}" for one, at in listen.items()])
                    for name, address in listen.items()]
         for member in members[1:]:
-            member.pools = {"q": {**member.pools["p"], "backends": [doomed.address]}}
+            member.pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
+                                  "backends": [f"{HOST}:1"], **self.SETTINGS}}
             member.write_config()
         for member in members:
             member.start()
-        wait_until(lambda: members[0].epoch(), "the pool")
+        wait_until(members[0].epoch, "the pool")
+        return members
+
+    def test_voters_that_lack_the_pool_tell_a_living_server_from_a_dead_one(self):
+        living = [self.secured(), self.secured(*MUTUAL), self.secured(*MUTUAL, *ONLY_1_2)]
+        doomed = self.secured()
+        members = self.found_with_strangers({"backends": [one.address for one in [*living, doomed]]})
         for member in members[1:]:
             wait_until(lambda: member.proxy.metric("quorate_tls_handshakes_total") >= 3, "probes with TLS")
         doomed.kill()
         wait_until(lambda: members[0].state(doomed.address) == "ejected", "the dead server's ejection")
         self.wait_until_up(members[0].proxy, *living)
+
+    def test_voters_that_lack_a_quorum_pool_serve_its_slots_with_tls_and_renew_it(self):
+        servers = [self.secured(*MUTUAL) for _ in range(3)]
+        members = self.found_with_strangers({"consistency": "quorum", "backends": [one.address for one in servers]})
+        client = self.client(members[0].proxy)
+        watchers = [self.direct(server) for server in servers]
+
+        def all_write():
+            """Returns true if writes to the slots of all members have succeeded."""
+            replies = client.ask_all([("INCR", f"k{number}") for number in range(30)])
+            return all(isinstance(one, int) for one in replies)
+        wait_until(all_write, "writes through each member", 40)
+
+        self.renew_all(watchers, self.own)
+        for member in members:
+            self.ok(member.proxy.reload())
+        for watcher in watchers:
+            watcher.ask("CLIENT", "KILL", "TYPE", "normal")
+        wait_until(all_write, "writes with the new certificates", 40)
+
+    def test_a_leader_that_lacks_the_pool_sets_up_a_follower_with_tls(self):
+        servers = [self.secured(*MUTUAL) for _ in range(2)]
+        members = self.found_with_strangers({"consistency": "async", "backends": [[one.address for one in servers]]})
+        wait_until(lambda: self.shards(members[0]), "the shard")
+        members[0].kill()
+        watchers = [self.direct(server) for server in servers]
+        wait_until(lambda: any(b"master_link_status:up" in one.ask("INFO", "replication") for one in watchers),
+                   "a follower", 40)
 
 
 class Commands(TlsTest, DrillCommandTest):
@@ -344,7 +383,7 @@ class Commands(TlsTest, DrillCommandTest):
         servers = [self.secured(), self.secured()]
         proxy = self.secured_proxy(*servers)
         self.wait_until_up(proxy, *servers)
-        report = self.report("backend", servers[0].address, "--for", "1s", *LENIENT, *admins(proxy), *self.flags)
+        report = self.report("backend", servers[0].address, "--for", "1500ms", *LENIENT, *admins(proxy), *self.flags)
         found = report["pools"][0]["canaries"]
         self.assertGreater(found["errors"], 0)
         self.assertGreater(found["commands"], found["errors"])
@@ -353,6 +392,21 @@ class Commands(TlsTest, DrillCommandTest):
     def test_options_for_tls_do_not_go_with_a_plain_endpoint(self):
         self.write("d.toml", '[[step]]\nrun = "true"\n')
         self.assertIn("rediss://", self.drill("run", "d.toml", "--endpoint", "redis://h", "--tls", "--yes", code=2).stderr)
+
+    def test_options_for_tls_do_not_go_with_a_plain_listener_elsewhere(self):
+        proxy = self.proxy(self.pool(self.secured()))
+        status = proxy.status()
+        status["pools"][0]["listen"] = ["192.0.2.1:6379"]
+        body = json.dumps(status).encode()
+
+        class Forger(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+        forger = self.enterContext(http.server.HTTPServer((HOST, 0), Forger))
+        threading.Thread(target=forger.handle_request, daemon=True).start()
+        done = run(QUORATE, "backup", self.path("saved"), "--admin", f"{HOST}:{forger.server_port}",
+                   "--cacert", self.ca.ca, env=self.env)
+        self.assertIn("192.0.2.1:6379 has no TLS", done.stderr)
 
     def test_import_backup_and_restore(self):
         source, target = self.secured(*MUTUAL), self.secured()

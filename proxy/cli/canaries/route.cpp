@@ -4,7 +4,6 @@
 #include <thread>
 #include <utility>
 
-#include "proxy/cli/admin_access.h"
 #include "proxy/config/address.h"
 #include "proxy/io/clock.h"
 
@@ -70,11 +69,9 @@ base::Result<std::unique_ptr<Route>, std::string> route_to_pool(
     const auto address =
         config::parse_address(listener.starts_with('/') ? "unix:" + listener : listener);
     if (!address) return base::Failure{address.error()};
-    addresses.push_back(address.value());
-    if (!has_tls) continue;
-    const auto choice = cli::listener_choice();
-    if (!choice) return base::Failure{choice.error()};
-    addresses.back().tls = choice.value();
+    const auto endpoint = cli::listener_endpoint(address.value(), has_tls);
+    if (!endpoint) return base::Failure{endpoint.error()};
+    addresses.push_back(endpoint.value());
   }
   if (addresses.empty()) return base::Failure{std::string("the pool has no listener")};
   auto route =

@@ -75,11 +75,9 @@ config::Address listener_of(const Json& pool, const std::string& admin) {
   config::Address address = listener.value();
   // No certificate names a wildcard.
   if ((is_remote || best.has_tls) && is_wildcard(address)) address.host = proxy.host;
-  if (!best.has_tls) return address;
-  const auto choice = cli::listener_choice();
-  if (!choice) throw Trouble(choice.error(), kExitUsage);
-  address.tls = choice.value();
-  return address;
+  const auto endpoint = cli::listener_endpoint(address, best.has_tls);
+  if (!endpoint) throw Trouble(endpoint.error(), kExitUsage);
+  return endpoint.value();
 }
 
 PoolAccess access_by(const Json& status, const Options& options) {

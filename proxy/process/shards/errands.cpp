@@ -7,6 +7,7 @@
 
 #include "backends/redis/shard_look.h"
 #include "proxy/config/address.h"
+#include "proxy/config/login.h"
 #include "proxy/control/server_plan.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
@@ -108,6 +109,7 @@ void Errands::find_server(Server& server, const cluster::Errand& errand,
   const auto own = std::ranges::find(settings_.pools, server.pool, &config::PoolSettings::name);
   relay::BackendPlan plan =
       control::server_plan(own != settings_.pools.end() ? &*own : nullptr, errand.address);
+  if (own == settings_.pools.end()) plan.tls = config::tls_of_unknown_pool(settings_);
   if (plan.tls != server.plan.tls) visitor_.end(server.visit);
   server.plan = std::move(plan);
 }

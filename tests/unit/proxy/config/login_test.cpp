@@ -43,6 +43,30 @@ TEST_CASE("a server has the TLS profile of its address, of its DNS name, or else
   CHECK(resolved.resolved_from == "db");
 }
 
+TEST_CASE("the password of a server with TLS goes to an unlisted server only over TLS") {
+  PoolSettings pool;
+  pool.backends = {{.address = {"10.0.0.1", 1, "", {"own"}}, .name = "a", .password = "one"}};
+  pool.password_hosts = {"10.0.0.0/24"};
+  for (const Discovery discovery : {Discovery::kNone, Discovery::kSentinel}) {
+    pool.discovery = discovery;
+    pool.backend_tls = {};
+    CHECK(login_for(pool, {"10.0.0.2", 1}).password.empty());
+    CHECK(login_for(pool, {"10.0.0.2", 1}).withheld);
+    pool.backend_tls = {"pool"};
+    CHECK(login_for(pool, {"10.0.0.2", 1}).password == "one");
+  }
+}
+
+TEST_CASE("a pool that the file lacks gets the strictest profile for servers or members") {
+  Settings settings;
+  settings.tls = {{.name = "lax", .verify = tls::Verify::kNone}, {.name = "strict"}};
+  CHECK_FALSE(tls_of_unknown_pool(settings));
+  settings.pools.emplace_back().backend_tls = {"lax"};
+  CHECK(tls_of_unknown_pool(settings).name == "lax");
+  settings.cluster.tls = {"strict"};
+  CHECK(tls_of_unknown_pool(settings).name == "strict");
+}
+
 TEST_CASE("host patterns match whole labels and whole bits") {
   const std::vector<std::string> patterns{"*.example.com", "db", "10.0.0.0/23", "fd00::/8", "*.9"};
   for (const char* host : {"a.b.Example.com", "DB", "10.0.1.255", "fd12::1"}) {
