@@ -15,7 +15,7 @@ namespace {
 bool shakes_hands(config::Address address, base::Duration timeout) {
   address.tls = io::unverified_tls();
   const auto socket = io::BlockingSocket::connect(address, timeout);
-  return socket.ok() || io::wants_certificate(socket.error());
+  return socket.ok() || io::is_certificate_failure(socket.error());
 }
 
 bool answers_in_plain_text(config::Address address, base::Duration timeout) {

@@ -2,11 +2,9 @@
 
 #include <uv.h>
 
-#include <cstdint>
 #include <utility>
 
 #include "backends/io/stream.h"
-#include "backends/tls/failure.h"
 #include "backends/tls/profile.h"
 #include "consensus/base/assert.h"
 
@@ -24,11 +22,8 @@ std::string why_server_ended(const Stream& stream, int status) {
   return status == UV_EOF ? "closed by the server" : stream.why_ended(status);
 }
 
-bool wants_certificate(std::string_view why) {
-  constexpr uint8_t kHandshakeFailure = 40;  // TLS 1.2 has no alert of its own for this
-  constexpr uint8_t kCertificateRequired = 116;
-  return is_tls_failure(why) && (why.ends_with(tls::failure_of_alert(kHandshakeFailure).why) ||
-                                 why.ends_with(tls::failure_of_alert(kCertificateRequired).why));
+bool is_certificate_failure(std::string_view why) {
+  return is_tls_failure(why) && why.find("certificate") != std::string_view::npos;
 }
 
 const tls::Choice& unverified_tls() {

@@ -21,8 +21,9 @@ config::Address address_of(const relay::BackendPlan& server);
 std::string why_server_ended(const Stream& stream, int status);
 /// Returns true if the words of a Dialer, a Stream or a BlockingSocket tell of a failure of TLS.
 inline bool is_tls_failure(std::string_view why) { return why.starts_with("TLS: "); }
-/// Returns true if these words tell that a server speaks TLS, and wants a client certificate.
-bool wants_certificate(std::string_view why);
+/// Returns true if these words tell that one end has not accepted the other's certificate, or its
+/// lack. Then the server lives, and speaks TLS.
+bool is_certificate_failure(std::string_view why);
 
 /// Returns a Choice that accepts any server. It only serves to learn whether a server speaks TLS
 /// and lives: its connections must carry no password and no data.

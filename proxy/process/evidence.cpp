@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "backends/io/imitator.h"
+#include "proxy/config/login.h"
 #include "proxy/control/server_plan.h"
 #include "proxy/io/clock.h"
-#include "proxy/io/endpoints.h"
 #include "proxy/io/log.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/random.h"
@@ -90,7 +90,7 @@ void Evidence::update_targets() {
 }
 
 /// A voter checks every backend, also in pools that it does not serve. The voter has no password
-/// and no certificate for such a backend, so the demand for either counts as a healthy reply.
+/// for such a backend, so NOAUTH counts as a healthy reply.
 void Evidence::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
   for (const auto& [serial, agreed] : topology_.map().backends) {
     const cluster::Pool& pool = topology_.map().pools.at(agreed.pool);
@@ -100,6 +100,7 @@ void Evidence::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
     backend->id = kForeignBackend | cluster::number(serial);
     backend->serial = serial;
     backend->label = agreed.rules.address;
+    backend->tls = config::tls_of_unknown_pool(settings_);
     targets.push_back({.backend = std::move(backend),
                        .protocol = pool.rules.protocol,
                        .interval = base::Duration::zero(),
@@ -147,8 +148,7 @@ void Evidence::on_probe(const ProbeResult& result) {
   accountant_.on_probe(result);  // first, because the result may change the map at once
   if (result.order != 0) {
     const bool refused_only =
-        result.backend >= kForeignBackend && (result.failure.find("NOAUTH") != std::string::npos ||
-                                              io::wants_certificate(result.failure));
+        result.backend >= kForeignBackend && result.failure.find("NOAUTH") != std::string::npos;
     membership_->on_probe({.probe = result.order,
                            .answered = result.answered || refused_only,
                            .undecided = result.undecided && !refused_only,

@@ -243,9 +243,15 @@ void Prober::knock_during_dial(Probe& probe) {
       });
 }
 
-/// Returns true if the round goes on with the other guess about TLS.
+/// Returns true if the round goes on with the other guess about TLS, or has succeeded: a server
+/// that disagrees about certificates is alive, and the guess could not know the right ones.
 bool Prober::guess_again(Probe& probe, std::string_view why) {
-  if (!probe.target.guesses_tls || !probe.in_round || io::wants_certificate(why)) return false;
+  if (!probe.target.guesses_tls || !probe.in_round) return false;
+  if (io::is_certificate_failure(why)) {
+    disconnect(probe);
+    succeed(probe);
+    return true;
+  }
   const bool has_guessed = std::exchange(probe.round_of_guess, probe.round) == probe.round;
   probe.is_tls_guessed = !probe.is_tls_guessed;
   if (has_guessed) return false;
@@ -257,7 +263,8 @@ bool Prober::guess_again(Probe& probe, std::string_view why) {
 void Prober::dial(Probe& probe) {
   const relay::BackendPlan& backend = *probe.target.backend;
   io::Endpoint endpoint = io::endpoint_of(backend);
-  if (probe.is_tls_guessed) endpoint.tls = io::unverified_tls();
+  if (probe.target.guesses_tls && !probe.is_tls_guessed) endpoint.tls = {};
+  if (probe.is_tls_guessed && !endpoint.tls) endpoint.tls = io::unverified_tls();
   if (endpoint.tls) {
     schedule(probe, probe.began + probe.target.timeout / 2 - io::monotonic_now(),
              [](uv_timer_t* timer) {
@@ -282,6 +289,9 @@ void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream
   const bool was_accepted = io::is_tls_failure(why);
   if (!was_accepted) probe.is_accepting = false;
   if (stream == nullptr) {
+    // A Redis without TLS does not answer a handshake at all.
+    if (probe.round != round && was_accepted && !io::is_certificate_failure(why))
+      probe.is_tls_guessed = false;
     if (probe.round != round || (was_accepted && guess_again(probe, why))) return;
     return refuse(probe, std::move(why));
   }

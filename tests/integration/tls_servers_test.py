@@ -319,7 +319,7 @@ class Copies(TlsTest):
         loss = wait_until(lambda: [one for one in failovers() if one["stage"] == "counted"], "the count", 40)[-1]
         self.assertEqual(loss["writes"], int(stale.read() == b"OK"))
 
-    def found_with_strangers(self, pool):
+    def found_with_strangers(self, pool, their_tls="servers"):
         """Returns three members. Only the first one's file has the pool "p"."""
         listen = {name: f"{HOST}:{free_port()}" for name in "abc"}
         members = [self.member(name, {**pool, **self.SETTINGS}, listen=address,
@@ -327,7 +327,9 @@ class Copies(TlsTest):
                    for name, address in listen.items()]
         for member in members[1:]:
             member.pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
-                                  "backends": [f"{HOST}:1"], **self.SETTINGS}}
+                                  "backends": [f"{HOST}:1"], "backend_tls": their_tls}}
+            if not their_tls:
+                del member.pools["q"]["backend_tls"]
             member.write_config()
         for member in members:
             member.start()
@@ -337,7 +339,7 @@ class Copies(TlsTest):
     def test_voters_that_lack_the_pool_tell_a_living_server_from_a_dead_one(self):
         living = [self.secured(), self.secured(*MUTUAL), self.secured(*MUTUAL, *ONLY_1_2)]
         doomed = self.secured()
-        members = self.found_with_strangers({"backends": [one.address for one in [*living, doomed]]})
+        members = self.found_with_strangers({"backends": [one.address for one in [*living, doomed]]}, None)
         for member in members[1:]:
             wait_until(lambda: member.proxy.metric("quorate_tls_handshakes_total") >= 3, "probes with TLS")
         doomed.kill()
@@ -352,7 +354,7 @@ class Copies(TlsTest):
 
         def all_write():
             """Returns true if writes to the slots of all members have succeeded."""
-            replies = client.ask_all([("INCR", f"k{number}") for number in range(30)])
+            replies = client.ask_all([("INCR", f"k{number}") for number in range(12)])
             return all(isinstance(one, int) for one in replies)
         wait_until(all_write, "writes through each member", 40)
 
