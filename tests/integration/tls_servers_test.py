@@ -348,7 +348,8 @@ class Copies(TlsTest):
 
     def test_voters_that_lack_a_quorum_pool_serve_its_slots_with_tls_and_renew_it(self):
         servers = [self.secured(*MUTUAL) for _ in range(3)]
-        members = self.found_with_strangers({"consistency": "quorum", "backends": [one.address for one in servers]})
+        members = self.found_with_strangers({"consistency": "quorum", "eject_after": 50,
+                                             "backends": [one.address for one in servers]})
         client = self.client(members[0].proxy)
         watchers = [self.direct(server) for server in servers]
 
