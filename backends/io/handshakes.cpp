@@ -16,12 +16,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// OpenSSL's state takes about 40 KiB, and at most twice as much.
-constexpr size_t kMostBegun = 1024;
-/// The bound on the bytes that wait for a step, or for the rest of their record.
-constexpr size_t kMostInput = 16 * limits::kMiB;
-/// With kMostBegun, a client that has not answered for this long gives its place to a newcomer.
+/// OpenSSL's state takes about this much, and for a hostile client up to twice as much.
+constexpr size_t kStateBytes = 48 * limits::kKiB;
+/// An honest client seldom holds more input.
+constexpr size_t kUsualInput = 8 * limits::kKiB;
+/// If no more handshakes may begin, one that has lasted this long gives its place to a newcomer.
 constexpr base::Duration kGrace = 1s;
+/// A guest that has waited longer is part of a crowd. It only takes a free place, so that a crowd
+/// of honest but slow clients does not push itself out.
 constexpr base::Duration kNewcomer = 2 * kGrace;
 constexpr base::Duration kLongestWork = 5ms;
 constexpr uint64_t kTickMs = 100;
@@ -57,9 +59,11 @@ struct Handshakes::Guest {
   Done done;
   const base::Instant accepted = handshakes_now();
   std::list<Guest>::iterator self;
-  Line* line = nullptr;
+  Line* line = nullptr;  // new_ or ready_
   Line::iterator place;
-  base::Instant in_line_since{};
+  Line::iterator place_in_begun;
+  base::Instant since{};  // the arrival of the first record, and later the first step
+  bool has_begun = false;
   size_t input = 0;  // as counted in input_
 };
 
@@ -108,13 +112,13 @@ void Handshakes::on_event(Guest& guest) {
     if (guest.shaker.has_heard()) guest.shaker.step();
     return remove(guest);
   }
-  if (guest.shaker.can_step()) {
-    Line* const line = guest.shaker.handshake().has_begun() ? &ready_ : &new_;
-    if (guest.line != line) move(guest, line);
-    wake();
-  }
+  line_up(guest);
   count_input(guest);
-  while (input_ > kMostInput) fail(guests_.front(), overload());
+  while (input_ > limits_.bytes / 4 && guests_.size() > 1) {
+    const auto large =
+        std::ranges::find_if(guests_, [](const Guest& one) { return one.input > kUsualInput; });
+    fail(large != guests_.end() ? *large : guests_.front(), overload());
+  }
 }
 
 void Handshakes::count_input(Guest& guest) {
@@ -122,12 +126,16 @@ void Handshakes::count_input(Guest& guest) {
   input_ += size - std::exchange(guest.input, size);
 }
 
-void Handshakes::move(Guest& guest, Line* line) {
-  if (guest.line != nullptr) guest.line->erase(guest.place);
-  guest.line = line;
-  if (line == nullptr) return;
-  guest.place = line->insert(line->end(), &guest);
-  guest.in_line_since = handshakes_now();
+void Handshakes::line_up(Guest& guest) {
+  if (guest.line != nullptr || !guest.shaker.can_step()) return;
+  guest.line = guest.has_begun ? &ready_ : &new_;
+  guest.place = guest.line->insert(guest.line->end(), &guest);
+  if (!guest.has_begun) guest.since = handshakes_now();
+  wake();
+}
+
+void Handshakes::leave_line(Guest& guest) {
+  if (guest.line != nullptr) std::exchange(guest.line, nullptr)->erase(guest.place);
 }
 
 void Handshakes::fail(Guest& guest, const tls::Failure& failure) {
@@ -136,7 +144,8 @@ void Handshakes::fail(Guest& guest, const tls::Failure& failure) {
 }
 
 void Handshakes::remove(Guest& guest) {
-  move(guest, nullptr);
+  leave_line(guest);
+  if (guest.has_begun) begun_.erase(guest.place_in_begun);
   input_ -= guest.input;
   --guests_of(party_);
   guests_.erase(guest.self);
@@ -176,22 +185,25 @@ void Handshakes::work() {
 Handshakes::Guest* Handshakes::next_to_step(base::Instant now) {
   if (!ready_.empty()) return ready_.front();
   if (new_.empty()) return nullptr;
-  if (waiting_.size() >= kMostBegun) {
-    Guest& slowest = *waiting_.front();
-    if (now - slowest.in_line_since < kGrace || now - new_.back()->in_line_since > kNewcomer) {
-      return nullptr;
-    }
+  if (begun_.size() > limits_.bytes / 4 * 3 / kStateBytes) {
+    Guest& slowest = *begun_.front();
+    if (now - slowest.since < kGrace || now - new_.back()->since > kNewcomer) return nullptr;
     fail(slowest, overload());
   }
   return new_.back();
 }
 
 void Handshakes::step(Guest& guest) {
+  leave_line(guest);
+  if (!std::exchange(guest.has_begun, true)) {
+    guest.place_in_begun = begun_.insert(begun_.end(), &guest);
+    guest.since = handshakes_now();
+  }
   const Handshaker::Outcome outcome = guest.shaker.step(guest.plain_refusal);
   if (outcome == Handshaker::Outcome::kFailed) return remove(guest);
   if (outcome == Handshaker::Outcome::kGoesOn) {
     count_input(guest);
-    return move(guest, guest.shaker.can_step() ? &ready_ : &waiting_);
+    return line_up(guest);
   }
   const Handshaker::Secured secured = guest.shaker.finish();
   const Done done = std::move(guest.done);

@@ -1,12 +1,11 @@
 // Handshakes: the accepted connections of one loop that have not finished their TLS handshake.
 // Their senders are strangers, so they get little:
 //
-//   time     each has a deadline
-//   number   above the limit, the oldest connection is closed; so silent ones keep nobody out
-//   memory   OpenSSL's state is made only for a whole first record, and for few connections at once
-//   CPU      a step of a handshake costs as much as 100 requests. A turn of the loop makes one
-//   step,
-//            and more steps only for as long as the rest of the turn took
+// - Time: each has a deadline.
+// - Number: above the limit, the oldest connection is closed. So silent ones keep nobody out.
+// - Memory: OpenSSL's state is made only for a whole first record, and for few connections at once.
+// - CPU: a step of a handshake costs as much as 100 requests. A turn of the loop makes one step,
+//   and more steps only for as long as the rest of the turn took.
 //
 // Handshakes that have begun go first. Then the newest goes first: its client is still waiting.
 #pragma once
@@ -23,6 +22,7 @@
 #include "backends/tls/choice.h"
 #include "backends/tls/failure.h"
 #include "backends/tls/peer.h"
+#include "consensus/base/limits.h"
 #include "consensus/base/time.h"
 
 namespace quorate::io {
@@ -30,6 +30,7 @@ namespace quorate::io {
 struct HandshakeLimits {
   uint32_t most = 0;  ///< connections of one tls::Party, in all loops of the process
   base::Duration timeout{};
+  size_t bytes = 32 * limits::kMiB;  ///< about the most for the input and OpenSSL, in this loop
 };
 
 class Handshakes {
@@ -58,7 +59,8 @@ class Handshakes {
 
   void on_event(Guest& guest);
   void count_input(Guest& guest);
-  void move(Guest& guest, Line* line);
+  void line_up(Guest& guest);
+  void leave_line(Guest& guest);
   Guest* next_to_step(base::Instant now);
   void step(Guest& guest);
   void fail(Guest& guest, const tls::Failure& failure);
@@ -74,8 +76,8 @@ class Handshakes {
   uv_idle_t* idle_ = nullptr;
   std::list<Guest> guests_;       // the oldest first
   Line new_;                      // these have a whole first record, and no state of OpenSSL
-  Line waiting_;                  // these have begun, and wait for the other end
-  Line ready_;                    // these have begun, and have a whole record
+  Line begun_;                    // these have that state; the oldest first
+  Line ready_;                    // those of begun_ that have a whole record
   size_t input_ = 0;              // the bytes that the guests hold
   base::Instant worked_until_{};  // zero unless the last turn has left work
   bool is_closed_ = false;

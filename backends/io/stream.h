@@ -51,8 +51,8 @@ class ReadBuffer {
 
 class Stream {
  public:
-  /// Receives a stream's events. Only libuv's callbacks call the listener, never a method of the
-  /// stream.
+  /// Receives a stream's events. Only libuv's callbacks call the listener, and deliver(). No other
+  /// method of the stream does.
   class Listener {
    public:
     virtual ~Listener() = default;

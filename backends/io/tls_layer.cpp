@@ -98,6 +98,9 @@ void TlsLayer::say_goodbye() {
   const uv_buf_t buffer{.base = alert, .len = records_->seal_goodbye(alert)};
   stream_.try_write_below(&buffer, 1);
   write_error_ = UV_EPIPE;
+  // The other end's close_notify may be unread. Closing would then reset the connection, and drop
+  // the replies that the kernel still has.
+  if (!records_->has_ended()) ::recv(stream_.descriptor(), alert, sizeof alert, MSG_DONTWAIT);
 }
 
 std::string TlsLayer::hand_over() {

@@ -60,11 +60,13 @@ void add_name(const GENERAL_NAME* name, Certificate& certificate) {
 
 }  // namespace
 
+std::chrono::sys_seconds end_of(const X509& x509) { return time_of(X509_get0_notAfter(&x509)); }
+
 Certificate Certificate::of(const X509& x509) {
   Certificate certificate{.subject = subject_text(X509_get_subject_name(&x509)),
                           .common_name = only_common_name(X509_get_subject_name(&x509)),
                           .not_before = time_of(X509_get0_notBefore(&x509)),
-                          .not_after = time_of(X509_get0_notAfter(&x509)),
+                          .not_after = end_of(x509),
                           .issuer = subject_text(X509_get_issuer_name(&x509))};
   const Owned<GENERAL_NAMES, GENERAL_NAMES_free> names(
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(&x509, NID_subject_alt_name, nullptr, nullptr)));

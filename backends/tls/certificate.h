@@ -23,4 +23,6 @@ struct Certificate {
   static Certificate of(const X509& x509);
 };
 
+std::chrono::sys_seconds end_of(const X509& x509);
+
 }  // namespace quorate::tls

@@ -87,11 +87,6 @@ Handshake::Handshake(const Choice& choice, Party party, std::string_view host)
   if (server_name_.empty()) server_name_ = "localhost";
 }
 
-Handshake::~Handshake() {
-  OPENSSL_cleanse(&keys_.reading, sizeof keys_.reading);
-  OPENSSL_cleanse(&keys_.writing, sizeof keys_.writing);
-}
-
 bool Handshake::can_step() const {
   return record_size(input_) <= input_.size() || (!keys_.is_server && !has_begun());
 }
@@ -116,7 +111,7 @@ bool Handshake::admit_records() {
                ? fail(Reason::kBadRecord, "a record has an invalid header")
                : fail(Reason::kNotTls, "the other end does not speak TLS");
   }
-  // Until TLS 1.2 is agreed, a client's plain handshake records have only hellos.
+  // Unless TLS 1.2 was chosen, each unencrypted handshake record of a client is a part of a hello.
   const bool expects_hello =
       keys_.is_server && (!has_begun() || SSL_version(ssl_.get()) == TLS1_3_VERSION);
   std::string_view rest = input_;

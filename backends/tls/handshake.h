@@ -32,7 +32,6 @@ class Handshake {
   Handshake(const Choice& choice, Party party, std::string_view host);
   Handshake(const Handshake&) = delete;
   Handshake& operator=(const Handshake&) = delete;
-  ~Handshake();
 
   /// Prepares a context, so that its handshakes can tell their keys.
   static void observe(SSL_CTX* context);

@@ -1,5 +1,6 @@
 #include "backends/tls/profile.h"
 
+#include <glob.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
@@ -70,6 +71,15 @@ Mistake unreadable_key(const Material& material) {
   }
   if (material.key_password.empty()) return {"key", "this key is encrypted: set key_password"};
   return {"key_password", "this password does not open the key"};
+}
+
+/// Debian has such a folder. Red Hat has only the file.
+bool has_folder_of_cas() {
+  glob_t found{};
+  const std::string pattern = std::string(X509_get_default_cert_dir()) + "/*.0";
+  const bool has_any = ::glob(pattern.c_str(), GLOB_NOSORT, nullptr, &found) == 0;
+  ::globfree(&found);
+  return has_any;
 }
 
 std::string sha256_text(const std::string& bytes) {
@@ -168,7 +178,7 @@ void Profile::use_authorities(const Material& material, std::vector<Mistake>& mi
   if (material.ca.empty()) {
     // OpenSSL reads a CA from the folder when it is needed. The file of all CAs takes megabytes.
     SSL_CTX_set_default_verify_dir(context_);
-    if (std::getenv(X509_get_default_cert_file_env()) != nullptr) {
+    if (std::getenv(X509_get_default_cert_file_env()) != nullptr || !has_folder_of_cas()) {
       SSL_CTX_set_default_verify_file(context_);
     }
     return;

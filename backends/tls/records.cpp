@@ -13,8 +13,7 @@ namespace {
 
 /// A shorter piece is copied, and encrypted with its neighbours: a call costs more than the copy.
 constexpr size_t kLongPiece = 1024;
-// These records cost time and carry nothing, so a flood of them ends the connection.
-constexpr uint8_t kMostWithoutData = 64;
+/// A new key costs as much as 20 records, so a flood of updates ends the connection.
 constexpr uint8_t kMostUpdatesAtOnce = 64;
 
 constexpr uint8_t kSavedFormat = 1;
@@ -39,7 +38,8 @@ void visit_saved(auto& keys, auto& progress, auto visit) {
   const auto each = [&visit](auto&... fields) { (visit(fields), ...); };
   each(keys.reading.secret, keys.reading.sequence, keys.writing.secret, keys.writing.sequence,
        keys.suite.version, keys.suite.cipher, keys.most_plain_bytes, keys.is_server,
-       progress.ticket_left, progress.message, progress.message_size, progress.owes_update);
+       progress.ticket_left, progress.message, progress.message_size, progress.owes_update,
+       progress.has_ended, progress.goodbye);
 }
 
 }  // namespace
@@ -76,7 +76,8 @@ std::string Records::save() const {
   visit_saved(keys, progress_, [&saved](const auto& field) {
     saved.append(reinterpret_cast<const char*>(&field), sizeof field);
   });
-  return saved + partial_;
+  saved += partial_;
+  return saved;
 }
 
 std::unique_ptr<Records> Records::restore(std::string_view saved) {
@@ -92,12 +93,16 @@ std::unique_ptr<Records> Records::restore(std::string_view saved) {
   const std::string_view partial = saved.substr(at);
   if (keys.suite.version > Version::k13 || keys.suite.cipher > Cipher::kChaCha20 ||
       keys.most_plain_bytes < 512 || keys.most_plain_bytes > kMostPlainBytes ||
-      progress.message_size >= progress.message.size() || record_size(partial) <= partial.size()) {
+      (progress.message_size >= progress.message.size() && !progress.has_ended) ||
+      record_size(partial) <= partial.size()) {
     return nullptr;
   }
   auto records = std::make_unique<Records>(keys);
   records->progress_ = progress;
   records->partial_ = partial;
+  if (progress.goodbye != SSL_AD_CLOSE_NOTIFY) {
+    records->fail(progress.goodbye, Reason::kBadRecord, "a record was refused before an upgrade");
+  }
   return records;
 }
 
@@ -126,9 +131,10 @@ Records::Sealed Records::seal(std::span<const iovec> pieces, size_t skip, char* 
 }
 
 size_t Records::seal_goodbye(char* out) {
-  const bool is_warning = goodbye_ == SSL_AD_CLOSE_NOTIFY || goodbye_ == SSL_AD_NO_RENEGOTIATION;
+  const bool is_warning =
+      progress_.goodbye == SSL_AD_CLOSE_NOTIFY || progress_.goodbye == SSL_AD_NO_RENEGOTIATION;
   const uint8_t alert[] = {static_cast<uint8_t>(is_warning ? SSL3_AL_WARNING : SSL3_AL_FATAL),
-                           goodbye_};
+                           progress_.goodbye};
   auto* const begin = reinterpret_cast<uint8_t*>(out);
   return static_cast<size_t>(seal_message(RecordType::kAlert, alert, begin) - begin);
 }
@@ -177,7 +183,7 @@ size_t Records::open(std::string_view input, char* out) {
   auto* const plain = reinterpret_cast<uint8_t*>(out);
   size_t opened = 0;
   updates_ = 0;
-  while (!has_ended_) {
+  while (!progress_.has_ended) {
     const size_t size = record_size(partial_.empty() ? input : std::string_view(partial_));
     if (size == 0) {
       fail(SSL_AD_DECODE_ERROR, Reason::kBadRecord, "a record has an invalid header");
@@ -196,6 +202,7 @@ size_t Records::open(std::string_view input, char* out) {
       break;
     }
   }
+  if (progress_.has_ended) partial_.clear();
   if (partial_.empty() && partial_.capacity() > std::string().capacity()) base::release(partial_);
   return opened;
 }
@@ -237,14 +244,11 @@ size_t Records::open_record(std::string_view record, uint8_t* out) {
     take_other(type, {out, size});
     return 0;
   }
-  progress_.without_data = 0;
   return size;
 }
 
 void Records::take_other(RecordType type, std::span<const uint8_t> content) {
-  if (++progress_.without_data > kMostWithoutData) {
-    fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "too many records have no data");
-  } else if (type == RecordType::kAlert) {
+  if (type == RecordType::kAlert) {
     take_alert(content);
   } else if (type == RecordType::kHandshake && suite_.version == Version::k12) {
     fail(SSL_AD_NO_RENEGOTIATION, Reason::kProtocol, "the other end wants a renegotiation");
@@ -262,9 +266,9 @@ void Records::take_alert(std::span<const uint8_t> content) {
   }
   const bool is_warning = suite_.version == Version::k12 && content[0] == SSL3_AL_WARNING;
   if (content[1] == SSL_AD_CLOSE_NOTIFY) {
-    has_ended_ = true;
+    progress_.has_ended = true;
   } else if (content[1] != SSL_AD_USER_CANCELLED && !is_warning) {
-    has_ended_ = true;
+    progress_.has_ended = true;
     failure_ = std::make_unique<Failure>(failure_of_alert(content[1]));
   }
 }
@@ -302,8 +306,8 @@ void Records::take_messages(std::span<const uint8_t> content) {
 }
 
 size_t Records::fail(uint8_t alert, Reason reason, const char* why) {
-  has_ended_ = true;
-  goodbye_ = alert;
+  progress_.has_ended = true;
+  progress_.goodbye = alert;
   failure_ = std::make_unique<Failure>(Failure{reason, why});
   return 0;
 }

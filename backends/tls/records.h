@@ -66,7 +66,7 @@ class Records {
   /// for `input` and kMostRecordBytes, and does not overlap `input`.
   size_t open(std::string_view input, char* out);
   /// Returns true after the other end's close_notify, and after a failure.
-  bool has_ended() const { return has_ended_; }
+  bool has_ended() const { return progress_.has_ended; }
   const Failure* failure() const { return failure_.get(); }
 
  private:
@@ -75,8 +75,9 @@ class Records {
     uint32_t ticket_left = 0;          // the bytes of a NewSessionTicket that are still to come
     std::array<uint8_t, 5> message{};  // a handshake message's header, and a KeyUpdate's one byte
     uint8_t message_size = 0;
-    uint8_t without_data = 0;  // records in a row
     bool owes_update = false;
+    bool has_ended = false;
+    uint8_t goodbye = 0;  // the description of the last alert to send
   };
   class Source;
 
@@ -96,8 +97,6 @@ class Records {
   const Suite suite_;
   const uint16_t most_plain_bytes_;
   const bool is_server_;
-  bool has_ended_ = false;
-  uint8_t goodbye_ = 0;  // the alert's description
   uint8_t updates_ = 0;  // in this open()
 };
 

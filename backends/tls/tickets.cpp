@@ -9,6 +9,7 @@
 #include <cstring>
 #include <span>
 
+#include "backends/tls/certificate.h"
 #include "consensus/base/assert.h"
 
 namespace quorate::tls {
@@ -46,14 +47,35 @@ int prepare_ticket(SSL* ssl, uint8_t* name, uint8_t* iv, EVP_CIPHER_CTX* cipher,
   return seals == 0 && renews ? 2 : 1;
 }
 
-/// A resumed handshake verifies no certificate. So a ticket must not outlive the client's.
+/// A resumed handshake verifies no certificate. So a ticket says when the first certificate of the
+/// client's chain ends. The later tickets of the client inherit that time.
+int note_end_of_chain(SSL* ssl, void*) {
+  const STACK_OF(X509)* chain = SSL_get0_verified_chain(ssl);
+  if (SSL_session_reused(ssl) == 1 || SSL_get0_peer_certificate(ssl) == nullptr) return 1;
+  auto end = std::chrono::sys_seconds::max();
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    end = std::min(end, end_of(*sk_X509_value(chain, i)));
+  }
+  return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &end, sizeof end);
+}
+
+bool has_valid_chain(SSL_SESSION* session) {
+  void* noted = nullptr;
+  size_t size = 0;
+  std::chrono::sys_seconds end;
+  if (SSL_SESSION_get0_ticket_appdata(session, &noted, &size) != 1 || size != sizeof end) {
+    return false;
+  }
+  std::memcpy(&end, noted, sizeof end);
+  return std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now()) < end;
+}
+
 SSL_TICKET_RETURN judge_ticket(SSL*, SSL_SESSION* session, const uint8_t*, size_t,
                                SSL_TICKET_STATUS status, void*) {
   if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW) {
     return SSL_TICKET_RETURN_IGNORE_RENEW;
   }
-  const X509* client = SSL_SESSION_get0_peer(session);
-  if (client != nullptr && X509_cmp_current_time(X509_get0_notAfter(client)) <= 0) {
+  if (SSL_SESSION_get0_peer(session) != nullptr && !has_valid_chain(session)) {
     return SSL_TICKET_RETURN_IGNORE_RENEW;
   }
   return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
@@ -96,7 +118,7 @@ void use_tickets(SSL_CTX* context) {
   SSL_CTX_set_num_tickets(context, 1);
   SSL_CTX_set_timeout(context, std::chrono::seconds(TicketKeys::kTicketLife).count());
   SSL_CTX_set_tlsext_ticket_key_evp_cb(context, &prepare_ticket);
-  SSL_CTX_set_session_ticket_cb(context, nullptr, &judge_ticket, nullptr);
+  SSL_CTX_set_session_ticket_cb(context, &note_end_of_chain, &judge_ticket, nullptr);
 }
 
 }  // namespace quorate::tls

@@ -1,8 +1,8 @@
 // TicketKeys: the keys that encrypt session tickets. All workers share them, so a client resumes at
 // any worker, also after a reload. The keys are random, and never leave the memory of the process.
 //
-// A key makes tickets for one hour, and opens them for two more. It is erased at the first
-// handshake after that.
+// A key makes tickets for one hour, and opens them for two more. It is erased when the next
+// ticket is made or opened after that.
 #pragma once
 
 #include <openssl/types.h>

@@ -47,8 +47,6 @@ TrafficKey::TrafficKey(Suite suite, const KeyState& state, bool seals)
   install();
 }
 
-TrafficKey::~TrafficKey() { OPENSSL_cleanse(&state_, sizeof state_); }
-
 void TrafficKey::install() {
   Secret key = state_.secret;
   if (suite_.version == Version::k13) {

@@ -6,6 +6,7 @@
 // Sources: RFC 8446 (5.3, 7.2, 7.3), RFC 5288 (3), RFC 7905 (2).
 #pragma once
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include <array>
@@ -43,12 +44,12 @@ struct KeyState {
   uint64_t sequence = 0;  ///< of the next record
 
   static constexpr size_t kIvOffset = 32;
+  ~KeyState() { OPENSSL_cleanse(secret.data(), secret.size()); }
 };
 
 class TrafficKey {
  public:
   TrafficKey(Suite suite, const KeyState& state, bool seals);
-  ~TrafficKey();
 
   const KeyState& state() const { return state_; }
   /// Changes to the next key. Only for TLS 1.3.

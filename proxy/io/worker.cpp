@@ -393,6 +393,7 @@ void Worker::ClientSide::on_end(Stream& stream, int status) {
 
 void Worker::ClientSide::on_written(Stream& stream, size_t count) {
   auto& session = *static_cast<Session*>(stream.owner);
+  session.is_flushing = false;
   worker_.relay_.on_client_sent(session, count, worker_.now());
   worker_.core_.turn.attend(session);
 }
@@ -578,7 +579,9 @@ void Worker::flush_session(Session& session) {
       relay_.on_client_sent(session, static_cast<size_t>(written), now());
     }
   }
-  if (session.must_close_now() && !stream.is_writing()) return close_session(session);
+  if (stream.is_writing()) [[unlikely]]
+    session.is_flushing = true;
+  if (session.must_close_now()) return close_session(session);
   stream.want_reading(session.wants_reading && !session.input_ended);
 }
 

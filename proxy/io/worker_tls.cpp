@@ -1,4 +1,5 @@
 // The worker's part in TLS: a client gets its session only after the handshake.
+#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -8,6 +9,20 @@
 #include "proxy/relay/certificate_user.h"
 
 namespace quorate::io {
+
+namespace {
+
+/// Strangers must not make the proxy shed its clients. So they get small parts of max_memory.
+HandshakeLimits within_memory(HandshakeLimits wanted, const relay::ProcessFacts& facts) {
+  constexpr size_t kSilentClientBytes = 2 * limits::kKiB;
+  const size_t memory = facts.memory.limit;
+  wanted.most =
+      static_cast<uint32_t>(std::min<size_t>(wanted.most, memory / 16 / kSilentClientBytes));
+  wanted.bytes = std::min(memory / 8 / facts.workers, 64 * limits::kMiB);
+  return wanted;
+}
+
+}  // namespace
 
 void Worker::shake_hands(Stream& stream, const ListenHandle& listener) {
   const relay::PoolPlan& plan = *core_.pools[listener.pool].plan;
@@ -25,7 +40,7 @@ void Worker::shake_hands(Stream& stream, const ListenHandle& listener) {
       relay::log_in_by_certificate(*pool, *session, *peer.certificate, user_from);
     }
   };
-  handshakes_.set_limits(listener.handshakes);
+  handshakes_.set_limits(within_memory(listener.handshakes, facts_));
   handshakes_.accept(stream, listener.tls, refusal, done);
 }
 

@@ -9,6 +9,7 @@
 
 #include "backends/tls/records.h"
 #include "proxy/control/where/where.h"
+#include "proxy/io/log.h"
 #include "proxy/io/worker.h"
 
 namespace quorate::io {
@@ -78,7 +79,9 @@ void Worker::welcome(Traveller& traveller) {
   const relay::PoolPlan* pool = control::pool_named(core_.pools.plan(), client.pool);
   if (pool == nullptr || pool->presence != relay::Presence::kServed) return;
   auto records = tls::Records::restore(client.tls);
-  if (records == nullptr && !client.tls.empty()) return;
+  if (records == nullptr && !client.tls.empty()) {
+    return log_warn("a TLS client of the old process cannot be served", {{"pool", client.pool}});
+  }
   const int socket = traveller.socket.number();
   const bool is_unix = is_unix_socket(socket);
   Stream* stream = is_unix ? Stream::pipe(&loop_, client_side_, buffer_)

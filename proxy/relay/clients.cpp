@@ -19,8 +19,7 @@ constexpr size_t kKeptLimitReports = 64;
 /// Returns true if the session's wait may last until its client reads, or leaves.
 bool waits_for_client(const Session& session) {
   if (session.wait == Wait::kBlocked || session.is_output_full()) return true;
-  return session.wait == Wait::kHandOver && session.slots.in_flight() == 0 &&
-         !session.output.empty();
+  return session.wait == Wait::kHandOver && session.slots.in_flight() == 0 && session.has_unsent();
 }
 
 }  // namespace

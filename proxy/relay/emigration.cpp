@@ -35,7 +35,7 @@ bool is_plain_client(const Session& session) {
 bool is_between_commands(const Session& session) {
   const bool has_begun_nothing = session.wait == Wait::kNone || session.wait == Wait::kHandOver ||
                                  session.wait == Wait::kPaused;
-  return has_begun_nothing && session.slots.in_flight() == 0 && session.output.empty();
+  return has_begun_nothing && session.slots.in_flight() == 0 && !session.has_unsent();
 }
 
 uint32_t whole_seconds_since(base::Instant then, base::Instant now) {

@@ -343,8 +343,9 @@ struct Session : link::Channel, Detours {
 
   bool must_close_now() const {
     return (closing || (input_ended && wait == Wait::kNone)) && slots.in_flight() == 0 &&
-           output.empty();
+           !has_unsent();
   }
+  bool has_unsent() const { return !output.empty() || is_flushing; }
 };
 
 }  // namespace quorate::session

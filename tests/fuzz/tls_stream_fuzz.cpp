@@ -99,7 +99,7 @@ class World final : io::Stream::Listener {
   }
 
   void move_stream() {
-    if (stream_->is_writing() || end_ != 0 || changes_ > 0) return;
+    if (stream_->is_writing() || end_ != 0) return;
     const std::string saved = stream_->hand_over();
     stream_->close();
     open(tls::Records::restore(saved));

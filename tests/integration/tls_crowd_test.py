@@ -1,6 +1,7 @@
 """Clients that shake hands slowly, never, or all at once harm nobody. TLS clients move to the new
 process of an upgrade."""
 
+import contextlib
 import re
 import resource
 import ssl
@@ -118,6 +119,20 @@ class Crowd(WithTls):
                 self.assertEqual(served.ask("PING"), b"PONG")
         self.assertEqual(self.client().ask("PING"), b"PONG")
         self.assertEqual(self.proxy.end(), 0)
+
+    def test_strangers_that_keep_their_handshakes_busy_keep_nobody_out(self):
+        self.start(top={"handshake_timeout": "10m"})
+        strangers = [self.stranger(b"\x16\x03\x01\x00\x04\x01\x00\x7f\x00") for _ in range(1100)]
+        newcomers = []
+
+        def one_is_answered():
+            for connection in strangers:
+                with contextlib.suppress(ConnectionError):
+                    connection.send(b"\x16\x03\x01\x00\x01\x00")
+            newcomers.append(self.stranger(hello_of(self.context)))
+            return self.failures("overload") > 0 and newcomers[-1].recv(1) == b"\x16"
+
+        wait_until(one_is_answered, "an answer to a newcomer")
 
     def test_unfinished_records_have_a_bound_in_sum(self):
         self.start(top={"handshake_timeout": "10m"})

@@ -76,7 +76,6 @@ TEST_CASE("an end that has the keys must still keep the rules of TLS 1.3") {
   CHECK(why_after({"\4\0\0\1x\x16"s}) == "a handshake message is unexpected");
   CHECK(why_after({"\0\0\0"s}) == "a record has an unexpected type");
   CHECK(why_after({"\1\x14"}) == "a record has an unexpected type");
-  CHECK(why_after({"\x17"}, 65) == "too many records have no data");
   CHECK(why_after({std::string(kMostPlainBytes + 1, 'x') + "\x17"}) == "a record is too long");
   CHECK(why_after({"\2\x74\x15"}).starts_with("the other end needs a client certificate"));
 }
@@ -105,6 +104,18 @@ TEST_CASE("a key of TLS 1.3 is replaced before it has sealed too much") {
     sizes.push_back(bytes.size());
   }
   CHECK(sizes == std::vector<size_t>{23, 27 + 23, 23});
+}
+
+TEST_CASE("a refused record ends the connection also in the next process") {
+  Records client(test_keys({}, false));
+  Records server(test_keys({}, true));
+  std::string bytes = sealed_by(client, "SET");
+  bytes += sealed_by(client, "SELECT");
+  bytes.back() ^= 1;
+  CHECK(opened_by(server, bytes) == "SET");
+  const auto moved = Records::restore(server.save());
+  CHECK(opened_by(*moved, sealed_by(client, "DEL")).empty());
+  CHECK(moved->failure() != nullptr);
 }
 
 TEST_CASE("a damaged saved state is refused") {
