@@ -466,6 +466,16 @@ class Test(unittest.TestCase):
             proxy.wait_until_ready()
         return proxy
 
+    def set_clock(self, name, seconds):
+        """Returns the environment of a process whose wall clock is ahead by `seconds` from now on."""
+        path = self.path(f"clock-{name}")
+        with open(path + ".new", "w") as file:
+            file.write(f"{seconds:+}\n")
+        os.replace(path + ".new", path)
+        return {"LD_PRELOAD": os.path.join(os.path.dirname(QUORATE), "libwrong_clock.so"),
+                "WRONG_CLOCK_FILE": path,
+                "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+
     def redis_pool(self, count=3, workers=2, **settings):
         """Returns (quorate, [redis-server …]) with one pool "p"."""
         servers = [self.redis() for _ in range(count)]

@@ -1,7 +1,6 @@
 """The building blocks of locks in a pool with consistency = "quorum": WATCH, scripts and
 transactions that publish, and expiry on machines with wrong clocks."""
 
-import os
 import time
 
 import harness
@@ -130,16 +129,6 @@ class NewerCommands(LocksTest):
 
 class Clocks(LocksTest):
     LEASE_MS = 600_000
-
-    def set_clock(self, name, seconds):
-        """Returns the environment of a process whose wall clock is ahead by `seconds` from now on."""
-        path = self.path(f"clock-{name}")
-        with open(path + ".new", "w") as file:
-            file.write(f"{seconds:+}\n")
-        os.replace(path + ".new", path)
-        return {"LD_PRELOAD": os.path.join(os.path.dirname(harness.QUORATE), "libwrong_clock.so"),
-                "WRONG_CLOCK_FILE": path,
-                "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
     def assert_held(self, members, keys):
         for client in map(self.connect, members):

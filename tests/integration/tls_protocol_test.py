@@ -306,6 +306,14 @@ class Tickets(ProtocolTest):
         self.reload(self.ca.ca, Authority(self.folder, "another CA").ca)
         self.assert_useless(tickets)
 
+    def test_a_ticket_does_not_outlast_an_intermediate_of_its_client(self):
+        self.env.update(self.set_clock("proxy", 0))
+        self.serve({"site": {"clients": "required"}})
+        tickets = self.tickets(certificate=self.ca.intermediate(days=(-1, 1)).issue("app"))
+        self.assertEqual(self.resumed(tickets), [True, True])
+        self.set_clock("proxy", 2 * 86400)  # OpenSSL reads time(), which does not move: a full handshake works
+        self.assertEqual(self.resumed(tickets), [False, False])
+
     def test_a_ticket_without_a_certificate_is_useless_once_one_is_required(self):
         self.serve({"site": {"clients": "optional"}})
         tickets = self.tickets()
