@@ -45,6 +45,16 @@ std::optional<Cipher> cipher_of(const SSL_CIPHER* suite) {
   }
 }
 
+void refuse_slow_groups(SSL_CTX* context) {
+  static const auto by_level = SSL_CTX_get_security_callback(context);
+  SSL_CTX_set_security_callback(context, [](const SSL* ssl, const SSL_CTX* own, int subject,
+                                            int bits, int nid, void* other, void* data) {
+    const bool is_group = (subject & SSL_SECOP_OTHER_TYPE) == SSL_SECOP_OTHER_CURVE;
+    if (is_group && nid >= NID_ffdhe2048 && nid <= NID_ffdhe8192) return 0;
+    return by_level(ssl, own, subject, bits, nid, other, data);
+  });
+}
+
 std::string choose_ciphers(SSL_CTX* context, const std::string& list) {
   std::string wanted_13;
   std::string wanted_12;

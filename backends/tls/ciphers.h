@@ -19,4 +19,8 @@ std::optional<Cipher> cipher_of(const SSL_CIPHER* suite);
 /// default. Returns an error message, or an empty string.
 std::string choose_ciphers(SSL_CTX* context, const std::string& list);
 
+/// Removes the finite-field groups from the groups that the system allows. A client could choose
+/// the largest one, and make a handshake a hundred times as expensive.
+void refuse_slow_groups(SSL_CTX* context);
+
 }  // namespace quorate::tls

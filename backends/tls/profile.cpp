@@ -121,6 +121,7 @@ base::Result<std::shared_ptr<const Profile>, std::vector<Mistake>> Profile::make
                                    SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_verify_depth(context, kLongestChain);
+  refuse_slow_groups(context);
   use_tickets(context);
   Handshake::observe(context);
 

@@ -1,9 +1,9 @@
 // Handshake and Records against a connection that OpenSSL makes alone, on both sides.
 #include <doctest/doctest.h>
-#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -240,6 +240,24 @@ TEST_CASE("a stranger makes OpenSSL allocate nothing before a whole, small hello
   Handshake slow(choice, Party::kClient);
   slow.add_input("\x16\x03\x01\x00\x04\x01"sv);
   CHECK(!slow.can_step());
+}
+
+TEST_CASE("a client cannot choose a finite-field group, even if the system allows it") {
+  const Choice choice = choice_from(self_signed());
+  SSL_CTX_set1_groups_list(choice.profile->context(), "ffdhe2048:P-256");
+  const auto outcome_for = [&choice](const char* group) {
+    const Owned<SSL_CTX, SSL_CTX_free> context(SSL_CTX_new(TLS_method()));
+    SSL_CTX_set_min_proto_version(context.get(), TLS1_3_VERSION);
+    REQUIRE(SSL_CTX_set1_groups_list(context.get(), group) == 1);
+    const Owned<SSL, SSL_free> client(SSL_new(context.get()));
+    SSL_set_bio(client.get(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    SSL_connect(client.get());
+    Handshake server(choice, Party::kClient);
+    server.add_input(all_of(SSL_get_wbio(client.get())));
+    return server.step();
+  };
+  CHECK(outcome_for("P-256") == Handshake::Outcome::kGoesOn);
+  CHECK(outcome_for("ffdhe2048") == Handshake::Outcome::kFailed);
 }
 
 TEST_CASE("members never trust the system's CAs") {
