@@ -3,7 +3,8 @@
 //   tls_load MODE port=P pid=PROXY tls=0|1 connections=N keys=N size=BYTES pipeline=N ms=N crowd=N
 //
 //   get                  a closed loop of GETs for `ms`
-//   silent, stall, shake the same beside `crowd` other connections. These send nothing; or a
+//   waves                all connections send at once, and decrypt when all replies have begun
+//   silent, stall, shake `get` beside `crowd` other connections. These send nothing; or a
 //                        ClientHello and no more; or a ClientHello, and begin again at the answer
 //   full, resumed        connections that shake hands, send one GET and close, for `ms`
 //   hold                 opens connections, sends one GET on each, and waits for the end of stdin
@@ -238,6 +239,26 @@ void reconnect(const Target& target, bool resumes) {
               (target.cpu_us() - cpu_before) / count);
 }
 
+/// The clients compute while the proxy rests. So the requests arrive in the same way with and
+/// without TLS, and the proxy wakes up equally often.
+void send_waves(const Target& target) {
+  std::deque<Client> clients;
+  open(target, clients, target.options.at("connections"));
+  const std::string requests = target.requests(0);
+  const auto end = Clock::now() + std::chrono::milliseconds(target.options.at("ms"));
+  const double cpu_before = target.cpu_us();
+  size_t count = 0;
+  for (; Clock::now() < end; count += clients.size() * target.options.at("pipeline")) {
+    for (Client& client : clients) client.ask(requests);
+    for (Client& client : clients) client.flush();
+    for (const Client& client : clients) client.wait_for_input();
+    for (Client& client : clients) {
+      while (!client.read()) client.wait_for_input();
+    }
+  }
+  std::printf("{\"proxy_us\": %f}\n", (target.cpu_us() - cpu_before) / static_cast<double>(count));
+}
+
 void hold(const Target& target) {
   std::deque<Client> clients;
   while (clients.size() < target.options.at("connections")) open(target, clients, kBatch);
@@ -354,6 +375,8 @@ int main(int count, char** words) {
   const Target target(options);
   if (mode == "hold") {
     hold(target);
+  } else if (mode == "waves") {
+    send_waves(target);
   } else if (mode == "full" || mode == "resumed") {
     reconnect(target, mode == "resumed");
   } else {

@@ -31,6 +31,7 @@ def cipher_us(size):
 def pipelines(stage):
     stage.fill(100)
     return {depth: {"rounds": stage.compare([TLS, HAPROXY, PLAIN], "get", pipeline=depth),
+                    "waves": stage.compare([TLS, PLAIN], "waves", pipeline=depth),
                     "cipher_us": (cipher_us(depth * REQUEST_BYTES) + cipher_us(depth * REPLY_BYTES)) / depth}
             for depth in (16, 64)}
 

@@ -67,13 +67,16 @@ def _get(_, it):
 
 def _pipelines(_, it):
     lines = ["The cipher's cost is that of `openssl speed -aead` for one record with the requests and one with "
-             "the replies.", ""]
+             "the replies. In the closed loop, a client with TLS is slower, so the proxy wakes up more often and "
+             "has smaller batches. In waves, all clients send at once and compute between the waves: the proxy "
+             "gets the same arrivals with and without TLS.", ""]
     rows = []
     for depth, found in it.pipelines.items():
         rounds, cipher = found["rounds"], found["cipher_us"]
         lines += [f"Pipeline {depth}; the cipher costs {cipher:.3f} µs per request:", "", *figures(rounds, REQUESTS)]
-        shares = [(ours - cipher) / plain for ours, plain in zip(rounds[TLS]["proxy_us"], rounds[PLAIN]["proxy_us"])]
-        rows.append(target(f"pipeline {depth}: (CPU − cipher) ÷ CPU without TLS", shares, "≤", 1.1))
+        for load, cpu in (("closed loop", rounds), ("waves", found["waves"])):
+            shares = [(ours - cipher) / plain for ours, plain in zip(cpu[TLS]["proxy_us"], cpu[PLAIN]["proxy_us"])]
+            rows.append(target(f"pipeline {depth}, {load}: (CPU − cipher) ÷ CPU without TLS", shares, "≤", 1.1))
     return lines + targets(*rows)
 
 
