@@ -186,7 +186,8 @@ void Profile::use_authorities(const Material& material, std::vector<Mistake>& mi
   }
   X509_STORE* const store = SSL_CTX_get_cert_store(context_);
   // An intermediate in `ca` is trusted without its root.
-  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+  X509_STORE_set_flags(
+      store, X509_V_FLAG_PARTIAL_CHAIN | (material.is_pinned ? X509_V_FLAG_NO_CHECK_TIME : 0));
   const auto trusted = read_certificates(material.ca, "ca", mistakes);
   for (const OwnedX509& one : trusted) {
     X509_STORE_add_cert(store, one.get());

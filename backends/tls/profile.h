@@ -29,6 +29,7 @@ struct Material {
   std::string server_name{};  ///< sent and expected when connecting; if empty, the address's host
   Verify verify = Verify::kFull;
   UserFrom user_from = UserFrom::kNone;
+  bool is_pinned = false;  ///< `ca` is the other end's own certificate, whatever its dates are
 };
 
 struct Mistake {

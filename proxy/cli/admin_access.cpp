@@ -128,6 +128,7 @@ base::Result<tls::Choice, std::string> admin_choice(TlsFlags flags,
   if (flags.cacert.empty() && note) {
     material.ca = note->served;
     material.verify = tls::Verify::kCa;
+    material.is_pinned = true;  // so that `reload` can replace a certificate that has expired
   } else if (flags.cacert.empty()) {
     if (profile) flags.cacert = profile->ca;
     if (flags.cacert.empty()) flags.cacert = variable_or_nothing("QUORATE_CACERT");

@@ -80,6 +80,7 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
         "this port speaks only TLS: use --cacert FILE or --config FILE, or run this as the proxy's "
         "user";
   }
+  if (problem.find("is not trusted") != std::string::npos) problem += "; name its CA with --cacert";
   if (!problem.empty()) {
     err << "quorate: " << admin << ": " << problem << "\n";
     return answer;

@@ -24,7 +24,7 @@ std::string BlockingTls::shake_hands(const tls::Choice& choice, tls::Party party
       tls::Tally::of_process().add_failure(party, handshake.failure(), host);
       return "TLS: " + handshake.failure().why;
     }
-    if (!problem.empty()) return "TLS: " + problem + " in the handshake; is this a TLS port?";
+    if (!problem.empty()) return "TLS: " + problem + " in the handshake";
   }
   tls::Tally::of_process().add_handshake(party, false);
   records_ = std::make_unique<tls::Records>(handshake.keys());

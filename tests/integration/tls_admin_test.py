@@ -6,7 +6,7 @@ import ssl
 
 import harness
 from certificates import Authority
-from harness import HOST, PATIENCE, QUORATE, Test, run
+from harness import HOST, PATIENCE, QUORATE, Test, run, wait_until
 from upgrades import upgrade
 
 
@@ -83,6 +83,20 @@ class AdminTls(Test):
         certificate.replace_with(self.ca.issue())
         upgrade(self, proxy).old.wait(60 * PATIENCE)
         self.ok("health", "--admin", proxy.admin)
+
+    def test_the_proxys_user_can_replace_a_certificate_that_has_expired(self):
+        certificate = self.ca.issue()
+        proxy = self.proxy(certificate.profile())
+        for seconds in (2, 4, 8, 16, 32, 64):  # on a slow machine, a certificate may expire before the reload
+            certificate.replace_with(self.ca.issue("brief", days=(-1, seconds / 86400)))
+            if proxy.reload().returncode == 0:
+                break
+        wait_until(lambda: proxy.events("certificate expired"), "the expiry", 20 + seconds)
+        self.fails(4, "has expired", "status", "--admin", proxy.admin, "--cacert", self.ca.ca)
+        self.ok("health", "--live", "--admin", proxy.admin)
+        certificate.replace_with(self.ca.issue())
+        self.ok("reload", "--admin", proxy.admin)
+        self.ok("status", "--admin", proxy.admin, "--cacert", self.ca.ca, env=self.stranger)
 
     def test_others_use_the_options_the_environment_or_the_file(self):
         proxy = self.proxy(self.ca.issue(names=("proxy.example.com",)).profile())

@@ -193,6 +193,7 @@ class Refusals(TlsTest):
                 wait_until(lambda: re.search(f"{server.address}.*TLS: .*({words})", proxy.log()), "the reason in the log")
                 self.assertRegex(checked[server.address][0], f"TLS: .*({words})")
         self.assertRegex(self.cli(proxy, "status").stdout, "TLS: .*expired")
+        wait_until(lambda: "correct the certificates" in self.cli(proxy, "status").stdout, "the advice")
 
     def test_check_online_shows_the_handshake_and_notices_the_wrong_kind_of_port(self):
         good, forgotten, plain = self.secured(*MUTUAL), self.secured(*MUTUAL), self.redis()

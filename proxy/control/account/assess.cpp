@@ -80,7 +80,13 @@ Finding lost_quorum(const Situation& situation) {
     incident.details.push_back(fmt::format("member {}  {}", name, reason));
   }
   incident.advice = "start the voters again, or mend the network";
-  if (voters != 0 && situation.map.find_member(sight.self) != nullptr) {
+  const auto is_about_certificate = [](const std::string& detail) {
+    return detail.find("certificate") != std::string::npos;
+  };
+  if (std::ranges::any_of(incident.details, is_about_certificate)) {
+    incident.advice = "correct the certificates or the ca of [cluster] tls, then";
+    incident.command = "quorate reload" + situation.admin_option;
+  } else if (voters != 0 && situation.map.find_member(sight.self) != nullptr) {
     incident.advice += "; if a majority is lost for good, stop this proxy and see the plan of";
     incident.command = "quorate member recover --config " + situation.config_file;
   }

@@ -98,6 +98,11 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
   } else if (failure.starts_with("does not speak")) {
     incident.advice = "correct the address, or the pool's protocol; to test the file";
     incident.command = "quorate check --online " + situation.config_file;
+  } else if (failure.find("TLS: ") != std::string::npos &&
+             failure.find("certificate") != std::string::npos) {
+    incident.advice =
+        "correct the certificates, or the ca or server_name of the profile; to test them";
+    incident.command = "quorate check --online " + situation.config_file;
   } else if (failure.starts_with("LOADING")) {
     incident.advice = "wait until the server has loaded its data";
   } else if (failure.starts_with("MISCONF")) {
