@@ -389,6 +389,20 @@ class Alone(harness.Test):
                 self.reload(found={**pool, "reads": "replica"})
                 wait_until(lambda: client.ask("GET", "k") is None and was_read(), "a read at the replica", 40)
 
+    def test_a_new_login_at_a_server_keeps_the_order_of_a_pipeline(self):
+        direct, client = Resp(self.home.address), Resp(self.address)
+        self.addCleanup(direct.close)
+        self.addCleanup(client.close)
+        direct.ask("ACL", "SETUSER", "other", "on", ">secret", "~*", "+@all")
+        self.reload(p={**self.pools["p"], "request_timeout": "60s"})
+        self.assertEqual(client.ask("SET", "k", "old"), b"OK")
+        request = encode("SET", "k", b"n" * 1_500_000)
+        client.send_raw(request[:700_000])
+        wait_until(lambda: self.proxy.metric("quorate_client_received_bytes_total") > 600_000, "half of the value")
+        self.reload(p={**self.pools["p"], "backends": [{"address": self.home.address, "user": "other", "password": "secret"}]})
+        client.send_raw(request[700_000:] + encode("STRLEN", "k"))
+        self.assertEqual([client.read(), client.read()], [b"OK", 1_500_000])
+
     def test_more_pools_than_any_table_holds_come_and_go(self):
         servers = [self.redis(), self.memcached()]
         listen = [free_address() for _ in range(5)]
