@@ -1,6 +1,8 @@
 #include "proxy/relay/relay.h"
 
 #include <algorithm>
+#include <set>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -15,6 +17,18 @@ constexpr size_t kSharedQueuesDivisor = 16;
 std::string_view users_text(const PoolPlan* plan) {
   if (plan == nullptr || plan->users == nullptr) return {};
   return plan->users->text;
+}
+
+/// Returns true if a server stays in the pool, but as another backend: with a new login, for
+/// example.
+bool renews_a_server(Backends& backends, const PoolPlan& before, const PoolPlan& after) {
+  if (before.members == after.members) return false;
+  std::set<std::string_view> former;
+  for (const cluster::BackendId id : before.members) {
+    if (backends[id].removed()) former.insert(backends[id].label());
+  }
+  return std::ranges::any_of(
+      after.members, [&](cluster::BackendId id) { return former.contains(backends[id].label()); });
 }
 
 }  // namespace
@@ -103,6 +117,9 @@ void Relay::adopt_pool(cluster::PoolId id, Leads::Changes& changes) {
   if (plan.epoch != (before != nullptr ? before->epoch : 0)) {
     if (plan.follows_servers) core_.clients.on_keys_moved(id);
     core_.receivers.notify(&Receiver::on_keys_moved, id);
+  }
+  if (before != nullptr && renews_a_server(core_.backends, *before, plan)) {
+    core_.clients.on_keys_moved(id);  // the new connections must not overtake the old ones
   }
   if (before != nullptr && plan.prefixes != before->prefixes) {
     core_.clients.on_prefixes_changed(plan);
