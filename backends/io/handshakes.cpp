@@ -21,10 +21,14 @@ constexpr size_t kStateBytes = 48 * limits::kKiB;
 /// An honest client seldom holds more input.
 constexpr size_t kUsualInput = 8 * limits::kKiB;
 /// If no more handshakes may begin, one that has lasted this long gives its place to a newcomer.
-constexpr base::Duration kGrace = 1s;
+/// Few places must change hands faster, or a trickle of strangers would keep them all.
+constexpr base::Duration grace_with(size_t places) {
+  return std::clamp<base::Duration>(static_cast<int64_t>(places) * 500us, 250ms, 1s);
+}
+
 /// A guest that has waited longer is part of a crowd. It only takes a free place, so that a crowd
 /// of honest but slow clients does not push itself out.
-constexpr base::Duration kNewcomer = 2 * kGrace;
+constexpr base::Duration kNewcomer = 2s;
 constexpr base::Duration kLongestWork = 5ms;
 constexpr uint64_t kTickMs = 100;
 
@@ -85,6 +89,12 @@ void Handshakes::accept(Stream& stream, const tls::Choice& choice, std::string_v
   // A loop keeps a few guests, also if the guests of other loops have reached the limit.
   const size_t kept = std::min(limits_.most / 16, 64U);
   while (guests_.size() > kept && guests_of(party_) >= limits_.most) {
+    fail(guests_.front(), overload());
+  }
+  // The kernel gives the lowest free number, so the number says how many descriptors are in use.
+  uv_os_fd_t number = -1;
+  uv_fileno(reinterpret_cast<uv_handle_t*>(stream.handle()), &number);
+  for (int i = 0; i < 2 && number >= limits_.high_descriptor && guests_.size() > kept; ++i) {
     fail(guests_.front(), overload());
   }
   ++guests_of(party_);
@@ -187,7 +197,8 @@ Handshakes::Guest* Handshakes::next_to_step(base::Instant now) {
   if (new_.empty()) return nullptr;
   if (begun_.size() > limits_.bytes / 4 * 3 / kStateBytes) {
     Guest& slowest = *begun_.front();
-    if (now - slowest.since < kGrace || now - new_.back()->since > kNewcomer) return nullptr;
+    if (now - slowest.since < grace_with(begun_.size()) || now - new_.back()->since > kNewcomer)
+      return nullptr;
     fail(slowest, overload());
   }
   return new_.back();

@@ -2,7 +2,9 @@
 // Their senders are strangers, so they get little:
 //
 // - Time: each has a deadline.
-// - Number: above the limit, the oldest connection is closed. So silent ones keep nobody out.
+// - Number: above the limit, or if descriptors are scarce, the oldest connection is closed. So
+// silent
+//   ones keep nobody out.
 // - Memory: OpenSSL's state is made only for a whole first record, and for few connections at once.
 // - CPU: a step of a handshake costs as much as 100 requests. A turn of the loop makes one step,
 //   and more steps only for as long as the rest of the turn took.
@@ -12,6 +14,7 @@
 
 #include <uv.h>
 
+#include <climits>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -31,6 +34,7 @@ struct HandshakeLimits {
   uint32_t most = 0;  ///< connections of one tls::Party, in all loops of the process
   base::Duration timeout{};
   size_t bytes = 32 * limits::kMiB;  ///< about the most for the input and OpenSSL, in this loop
+  int high_descriptor = INT_MAX;  ///< a socket with this number shows that descriptors are scarce
 };
 
 class Handshakes {

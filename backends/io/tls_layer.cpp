@@ -2,6 +2,7 @@
 
 #include <sys/socket.h>
 
+#include <cstdint>
 #include <utility>
 
 #include "backends/tls/tally.h"
@@ -13,6 +14,9 @@ static_assert(ReadBuffer::kRead >= tls::Records::kSealedBytes);
 static_assert(ReadBuffer::kSpare >= tls::kMostRecordBytes);
 
 namespace {
+
+thread_local std::list<TlsLayer*> with_partial_record;  // the oldest record first
+thread_local size_t most_partial_records = SIZE_MAX;
 
 std::span<const iovec> pieces_of(const uv_buf_t* buffers, unsigned count) {
   return {reinterpret_cast<const iovec*>(buffers), count};  // as libuv does
@@ -32,6 +36,8 @@ TlsLayer::TlsLayer(Stream& stream, std::unique_ptr<tls::Records> records, tls::P
       plain_(*std::exchange(stream.buffer_, &stream.buffer_->for_records())),
       records_(std::move(records)),
       party_(party) {}
+
+TlsLayer::~TlsLayer() { unlist_partial(); }
 
 // --- writing ---
 
@@ -113,6 +119,8 @@ std::string TlsLayer::hand_over() {
 void TlsLayer::on_read(Stream& stream, const char* bytes, size_t count) {
   const bool had_ended = records_->has_ended();
   const size_t size = records_->open({bytes, count}, plain_.read_begin());
+  if (is_listed_ || records_->has_partial()) [[unlikely]]
+    list_partial(size > 0);
   if (records_->has_ended()) [[unlikely]] {
     if (!had_ended) note_end();
     if (size == 0) {
@@ -121,6 +129,31 @@ void TlsLayer::on_read(Stream& stream, const char* bytes, size_t count) {
     }
   }
   if (size > 0) user_->on_read(stream, plain_.read_begin(), size);
+}
+
+void TlsLayer::limit_partial_records(size_t bytes) {
+  most_partial_records = 1 + bytes / tls::kMostRecordBytes;
+}
+
+void TlsLayer::list_partial(bool is_new) {
+  if (party_ != tls::Party::kClient || !records_->has_partial()) return unlist_partial();
+  auto& all = with_partial_record;
+  if (is_listed_) {
+    if (is_new) all.splice(all.end(), all, place_);
+    return;
+  }
+  while (all.size() >= most_partial_records) {
+    TlsLayer& oldest = *all.front();
+    oldest.unlist_partial();
+    oldest.records_->drop_partial();
+    oldest.note_end();
+  }
+  place_ = all.insert(all.end(), this);
+  is_listed_ = true;
+}
+
+void TlsLayer::unlist_partial() {
+  if (std::exchange(is_listed_, false)) with_partial_record.erase(place_);
 }
 
 void TlsLayer::note_end() {

@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include <cstddef>
+#include <list>
 #include <memory>
 #include <span>
 #include <string>
@@ -23,6 +24,11 @@ namespace quorate::io {
 class TlsLayer final : public Stream::Listener {
  public:
   TlsLayer(Stream& stream, std::unique_ptr<tls::Records> records, tls::Party party);
+  ~TlsLayer() override;
+
+  /// Bounds the unfinished records of this thread's clients, which no user of a stream can see.
+  /// Above the bound, the client whose record began first gets an error.
+  static void limit_partial_records(size_t bytes);
 
   void set_user(Stream::Listener& user) { user_ = &user; }
   const tls::Records& records() const { return *records_; }
@@ -50,6 +56,8 @@ class TlsLayer final : public Stream::Listener {
 
   size_t send_batch(std::span<const iovec> pieces, size_t skip, bool tries_first);
   void note_end();
+  void list_partial(bool is_new);
+  void unlist_partial();
 
   Stream& stream_;
   Stream::Listener* user_;
@@ -58,6 +66,8 @@ class TlsLayer final : public Stream::Listener {
   std::unique_ptr<Backlog> backlog_;
   int write_error_ = 0;  // final: a record is missing, so the later ones would be refused
   const tls::Party party_;
+  bool is_listed_ = false;
+  std::list<TlsLayer*>::iterator place_;  // among the thread's clients with an unfinished record
 };
 
 }  // namespace quorate::io

@@ -305,6 +305,12 @@ void Records::take_messages(std::span<const uint8_t> content) {
   }
 }
 
+void Records::drop_partial() {
+  base::release(partial_);
+  fail(SSL_AD_INTERNAL_ERROR, Reason::kOverload,
+       "too many records are unfinished: the oldest was dropped");
+}
+
 size_t Records::fail(uint8_t alert, Reason reason, const char* why) {
   progress_.has_ended = true;
   progress_.goodbye = alert;

@@ -67,6 +67,10 @@ class Records {
   size_t open(std::string_view input, char* out);
   /// Returns true after the other end's close_notify, and after a failure.
   bool has_ended() const { return progress_.has_ended; }
+  /// Returns true while the beginning of a record is kept: up to kMostRecordBytes.
+  bool has_partial() const { return !partial_.empty(); }
+  /// Frees that beginning, and so fails.
+  void drop_partial();
   const Failure* failure() const { return failure_.get(); }
 
  private:

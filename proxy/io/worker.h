@@ -151,6 +151,7 @@ class Worker {
 
   void accept(ListenHandle& listener);
   void shake_hands(Stream& stream, const ListenHandle& listener);
+  void bound_partial_records() const;
   /// Opens a session, or refuses the client and returns nullptr.
   relay::Session* admit(Stream& stream, cluster::PoolId pool, const std::string* address);
   relay::Session& open_session(Stream& stream, cluster::PoolId pool, uint64_t client_id,

@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "backends/io/tls_layer.h"
 #include "backends/tls/profile.h"
 #include "proxy/control/where/where.h"
 #include "proxy/io/worker.h"
@@ -18,11 +19,15 @@ HandshakeLimits within_memory(HandshakeLimits wanted, const relay::ProcessFacts&
   const size_t memory = facts.memory.limit;
   wanted.most =
       static_cast<uint32_t>(std::min<size_t>(wanted.most, memory / 16 / kSilentClientBytes));
-  wanted.bytes = std::min(memory / 8 / facts.workers, 64 * limits::kMiB);
+  wanted.bytes = std::min(memory / 8 / facts.workers, 256 * limits::kMiB);
   return wanted;
 }
 
 }  // namespace
+
+void Worker::bound_partial_records() const {
+  TlsLayer::limit_partial_records(facts_.memory.limit / 8 / facts_.workers);
+}
 
 void Worker::shake_hands(Stream& stream, const ListenHandle& listener) {
   const relay::PoolPlan& plan = *core_.pools[listener.pool].plan;
@@ -40,6 +45,7 @@ void Worker::shake_hands(Stream& stream, const ListenHandle& listener) {
       relay::log_in_by_certificate(*pool, *session, *peer.certificate, user_from);
     }
   };
+  bound_partial_records();
   handshakes_.set_limits(within_memory(listener.handshakes, facts_));
   handshakes_.accept(stream, listener.tls, refusal, done);
 }

@@ -90,6 +90,7 @@ void Worker::welcome(Traveller& traveller) {
                              : uv_tcp_open(reinterpret_cast<uv_tcp_t*>(stream->handle()), socket);
   if (status != 0) return stream->close();
   traveller.socket.release();
+  bound_partial_records();
   if (records != nullptr) stream->secure(std::move(records), tls::Party::kClient);
   facts_.pool_clients[pool->id].fetch_add(1, std::memory_order_relaxed);
   relay::Session& session =

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstring>
 #include <utility>
 
@@ -29,12 +30,14 @@ std::string cannot_listen(const io::ListenSpec& spec, int error) {
   return "cannot listen on " + spec.text + ": " + std::strerror(error);
 }
 
-/// Strangers may take at most half of the descriptors.
+/// Strangers may take at most half of the descriptors, and not the last eighth.
 io::HandshakeLimits handshake_limits(const config::Settings& settings) {
   rlimit files{.rlim_cur = RLIM_INFINITY, .rlim_max = RLIM_INFINITY};
   ::getrlimit(RLIMIT_NOFILE, &files);
-  return {static_cast<uint32_t>(std::min<rlim_t>(settings.max_handshakes, files.rlim_cur / 2)),
-          settings.handshake_timeout};
+  return {
+      .most = static_cast<uint32_t>(std::min<rlim_t>(settings.max_handshakes, files.rlim_cur / 2)),
+      .timeout = settings.handshake_timeout,
+      .high_descriptor = static_cast<int>(std::min<rlim_t>(files.rlim_cur / 8 * 7, INT_MAX))};
 }
 
 struct WantedSocket {

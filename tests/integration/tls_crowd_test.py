@@ -121,8 +121,8 @@ class Crowd(WithTls):
         self.assertEqual(self.proxy.end(), 0)
 
     def test_strangers_that_keep_their_handshakes_busy_keep_nobody_out(self):
-        self.start(top={"handshake_timeout": "10m"})
-        strangers = [self.stranger(b"\x16\x03\x01\x00\x04\x01\x00\x7f\x00") for _ in range(1100)]
+        self.start(top={"handshake_timeout": "10m", "max_memory": "1GiB"})  # room for 2,049
+        strangers = [self.stranger(b"\x16\x03\x01\x00\x04\x01\x00\x7f\x00") for _ in range(2100)]
         newcomers = []
 
         def one_is_answered():
@@ -134,12 +134,22 @@ class Crowd(WithTls):
 
         wait_until(one_is_answered, "an answer to a newcomer")
 
-    def test_unfinished_records_have_a_bound_in_sum(self):
-        self.start(top={"handshake_timeout": "10m"})
-        for _ in range(1100):
+    def test_unfinished_hellos_have_a_bound_in_sum(self):
+        self.start(top={"handshake_timeout": "10m", "max_memory": "1GiB"})  # room for 32 MiB
+        for _ in range(2200):
             self.stranger(b"\x16\x03\x01\x3f\xff" + bytes(16000))
         wait_until(lambda: self.failures("overload") > 0, "a closed stranger")
         self.assertEqual(self.client().ask("PING"), b"PONG")
+
+    def test_silent_strangers_leave_descriptors_to_the_clients(self):
+        self.start(top={"handshake_timeout": "10m"})
+        resource.prlimit(self.proxy.pid, resource.RLIMIT_NOFILE, (256, 256))
+        self.assertEqual(self.proxy.reload().returncode, 0)
+        served = [self.client() for _ in range(150)]
+        self.assertEqual(served[-1].ask("PING"), b"PONG")
+        for _ in range(200):
+            self.stranger()
+        self.assertEqual(self.client().ask("BLPOP", "list", 0.01), None)
 
     def test_a_served_request_goes_before_the_handshakes_of_a_crowd(self):
         self.start(top={"handshake_timeout": "10m"})
