@@ -86,17 +86,7 @@ void Handshakes::accept(Stream& stream, const tls::Choice& choice, std::string_v
     uv_idle_init(loop_, idle_ = new uv_idle_t);
     timer_->data = idle_->data = this;
   }
-  // A loop keeps a few guests, also if the guests of other loops have reached the limit.
-  const size_t kept = std::min(limits_.most / 16, 64U);
-  while (guests_.size() > kept && guests_of(party_) >= limits_.most) {
-    fail(guests_.front(), overload());
-  }
-  // The kernel gives the lowest free number, so the number says how many descriptors are in use.
-  uv_os_fd_t number = -1;
-  uv_fileno(reinterpret_cast<uv_handle_t*>(stream.handle()), &number);
-  for (int i = 0; i < 2 && number >= limits_.high_descriptor && guests_.size() > kept; ++i) {
-    fail(guests_.front(), overload());
-  }
+  make_room(stream);
   ++guests_of(party_);
   Guest& guest = guests_.emplace_back(*this, stream, choice);
   guest.plain_refusal = plain_refusal;
@@ -106,6 +96,25 @@ void Handshakes::accept(Stream& stream, const tls::Choice& choice, std::string_v
   uv_timer_start(
       timer_, [](uv_timer_t* timer) { static_cast<Handshakes*>(timer->data)->tick(); }, kTickMs,
       kTickMs);
+}
+
+void Handshakes::make_room(Stream& newcomer) {
+  // The kernel gives the lowest free number, so the number says how many descriptors are in use.
+  uv_os_fd_t number = -1;
+  uv_fileno(reinterpret_cast<uv_handle_t*>(newcomer.handle()), &number);
+  const base::Instant now = handshakes_now();
+  if (number >= limits_.high_descriptor) {
+    const auto excess = static_cast<size_t>(number - limits_.high_descriptor);
+    scarce_most_ = guests_.size() - std::min(guests_.size(), excess);
+    scarce_until_ = now + limits_.timeout;
+  }
+  const auto is_full = [&] {
+    return guests_of(party_) >= limits_.most ||
+           (now < scarce_until_ && guests_.size() >= scarce_most_);
+  };
+  // A loop keeps a few guests, also if others have used up a limit.
+  const size_t kept = std::min(limits_.most / 16, 64U);
+  while (guests_.size() > kept && is_full()) fail(guests_.front(), overload());
 }
 
 void Handshakes::close() {

@@ -61,6 +61,7 @@ class Handshakes {
   struct Guest;
   using Line = std::list<Guest*>;
 
+  void make_room(Stream& newcomer);
   void on_event(Guest& guest);
   void count_input(Guest& guest);
   void line_up(Guest& guest);
@@ -78,11 +79,13 @@ class Handshakes {
   HandshakeLimits limits_;
   uv_timer_t* timer_ = nullptr;  // both handles are made for the first connection
   uv_idle_t* idle_ = nullptr;
-  std::list<Guest> guests_;       // the oldest first
-  Line new_;                      // these have a whole first record, and no state of OpenSSL
-  Line begun_;                    // these have that state; the oldest first
-  Line ready_;                    // those of begun_ that have a whole record
-  size_t input_ = 0;              // the bytes that the guests hold
+  std::list<Guest> guests_;  // the oldest first
+  Line new_;                 // these have a whole first record, and no state of OpenSSL
+  Line begun_;               // these have that state; the oldest first
+  Line ready_;               // those of begun_ that have a whole record
+  size_t input_ = 0;         // the bytes that the guests hold
+  size_t scarce_most_ = 0;   // the most guests until scarce_until_, for lack of descriptors
+  base::Instant scarce_until_{};
   base::Instant worked_until_{};  // zero unless the last turn has left work
   bool is_closed_ = false;
 };

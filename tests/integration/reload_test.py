@@ -400,6 +400,7 @@ class Alone(harness.Test):
         client.send_raw(request[:700_000])
         wait_until(lambda: self.proxy.metric("quorate_client_received_bytes_total") > 600_000, "half of the value")
         self.reload(p={**self.pools["p"], "backends": [{"address": self.home.address, "user": "other", "password": "secret"}]})
+        direct.ask("CLIENT", "PAUSE", 500, "WRITE")  # only the SET has to wait
         client.send_raw(request[700_000:] + encode("STRLEN", "k"))
         self.assertEqual([client.read(), client.read()], [b"OK", 1_500_000])
 

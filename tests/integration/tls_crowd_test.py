@@ -144,6 +144,7 @@ class Crowd(WithTls):
     def test_silent_strangers_leave_descriptors_to_the_clients(self):
         self.start(top={"handshake_timeout": "10m"})
         resource.prlimit(self.proxy.pid, resource.RLIMIT_NOFILE, (256, 256))
+        self.rewrite(self.proxy, '"10m"', '"11m"')  # a reload reads the new limit
         self.assertEqual(self.proxy.reload().returncode, 0)
         served = [self.client() for _ in range(150)]
         self.assertEqual(served[-1].ask("PING"), b"PONG")

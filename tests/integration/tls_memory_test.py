@@ -10,8 +10,9 @@ class UnfinishedRecords(WithTls):
     def test_unfinished_records_have_a_bound_in_sum(self):
         self.start(top={"max_memory": "64MiB"})  # room for 504
         served = self.client()
-        holders = [ByHand(self.stranger(), self.context) for _ in range(520)]
-        for one in holders:
+        holders = []
+        for _ in range(520):
+            holders.append(one := ByHand(self.stranger(), self.context))
             one.tls.write(encode("PING"))
             self.assertEqual(one.finish(one.tls.read), b"+PONG\r\n")
         for one in holders:
