@@ -29,7 +29,8 @@ session::MovedClient client_with_every_field() {
           .library_version = "v",
           .no_evict = true,
           .follows_redirects = true,
-          .unread = "r"};
+          .unread = "r",
+          .tls = "t"};
 }
 
 std::string format_in_hex(const Message& message) {
@@ -69,7 +70,7 @@ TEST_CASE("handover format 1 stays as the releases before this one write it") {
         "090200000000000000010000000100000070030000000000000001");
   CHECK(format_in_hex(client_with_every_field()) ==
         "0b0100000070010000006c02000000000000000300000004000000010500010006010101010101"
-        "0100000075010000006e0100000062010000007601010100000072");
+        "0100000075010000006e01000000620100000076010101000000720100000074");
   CHECK(format_in_hex(Received{}) == "0c");
 }
 
