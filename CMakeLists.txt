@@ -166,7 +166,7 @@ quorate_library(quorate_storage consensus/storage)
 quorate_optimize_under_asan(quorate_storage)
 target_link_libraries(quorate_storage PUBLIC quorate_consensus)
 
-# TLS without sockets. Only OpenSSL and the tickets read a clock.
+# TLS without sockets. It is not pure: it reads the clock and the system's CAs.
 quorate_library(quorate_tls backends/tls)
 target_link_libraries(quorate_tls PUBLIC quorate_consensus OpenSSL::SSL)
 

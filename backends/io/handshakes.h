@@ -3,10 +3,9 @@
 //
 // - Time: each has a deadline.
 // - Number: above the limit, or if descriptors are scarce, the oldest connection is closed. So
-// silent
-//   ones keep nobody out.
+//   silent connections keep nobody out.
 // - Memory: OpenSSL's state is made only for a whole first record, and for few connections at once.
-// - CPU: a step of a handshake costs as much as 100 requests. A turn of the loop makes one step,
+// - CPU: a step of a handshake costs as much as many requests. A turn of the loop makes one step,
 //   and more steps only for as long as the rest of the turn took.
 //
 // Handshakes that have begun go first. Then the newest goes first: its client is still waiting.

@@ -2,9 +2,9 @@
 // there is no socket and no clock.
 //
 // OpenSSL makes the handshake and computes the ciphers, but the records are framed here, as in
-// kernel TLS. So a request needs no allocation and no copy, an idle connection holds only its keys,
-// and a connection can move to another process. There is no code for renegotiation, compression or
-// CBC.
+// kernel TLS. So a record that arrives whole needs no allocation, an idle connection holds only its
+// keys, and a connection can move to another process. There is no code for renegotiation,
+// compression or CBC.
 //
 // Invariants: no byte is returned before the tag of its record was checked. After an end, nothing
 // is opened.
