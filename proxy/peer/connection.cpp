@@ -77,7 +77,7 @@ void Connection::on_bytes(std::string_view bytes, base::Instant now) {
     }
   }
   if (!decoder_.broken()) return;
-  if (state_ == State::kHello && !has_tls() && bytes.starts_with(kStartOfTls)) {
+  if (state_ == State::kHello && !has_tls() && decoder_.unread().starts_with(kStartOfTls)) {
     return refuse("the peer speaks TLS, but this member has no [cluster] tls", now);
   }
   end("does not speak the peer protocol, or sent a frame that is too long");

@@ -34,7 +34,7 @@ void FrameDecoder::add(std::string_view bytes) {
 
 std::optional<Frame> FrameDecoder::next() {
   if (broken_) return std::nullopt;
-  base::ByteReader reader(std::string_view(buffer_).substr(taken_));
+  base::ByteReader reader(unread());
   const auto length = reader.get<uint32_t>();
   if (reader.failed()) return std::nullopt;
   if (length == 0 || length - 1 > limit_) {

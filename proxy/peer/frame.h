@@ -58,6 +58,8 @@ class FrameDecoder {
   std::optional<Frame> next();
   /// Returns true after an invalid length. The decoder then returns no more frames.
   bool broken() const { return broken_; }
+  /// Returns the bytes that next() has not consumed. They are valid until the next add().
+  std::string_view unread() const { return std::string_view(buffer_).substr(taken_); }
   size_t held_bytes() const { return buffer_.capacity(); }
   void set_limit(size_t payload_bytes) { limit_ = payload_bytes; }
 

@@ -100,10 +100,14 @@ TEST_CASE("inside TLS, certificates suffice without a secret, and a secret must 
   CHECK(lacking.listener.offence() == Offence::kSecret);
 }
 
-TEST_CASE("a listener without TLS says so to a dialer with TLS") {
-  Pair pair(member(1), member(2));
-  pair.listener.on_bytes(std::string_view("\x16\x03\x01\x02\x00\x01", 6), pair.now);
-  CHECK(pair.listener.problem() == "the peer speaks TLS, but this member has no [cluster] tls");
+TEST_CASE("a listener without TLS says so to a dialer with TLS, however the bytes are split") {
+  const std::string_view hello("\x16\x03\x01\x02\x00\x01", 6);
+  for (size_t split = 0; split < hello.size(); ++split) {
+    Pair pair(member(1), member(2));
+    pair.listener.on_bytes(hello.substr(0, split), pair.now);
+    pair.listener.on_bytes(hello.substr(split), pair.now);
+    CHECK(pair.listener.problem() == "the peer speaks TLS, but this member has no [cluster] tls");
+  }
 }
 
 }  // namespace quorate::peer
