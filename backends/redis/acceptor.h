@@ -158,6 +158,8 @@ struct Delta {
   int64_t now_us = 0;
   /// kNothing: the mark to record (lock_mark.h), or empty. Only a new lock needs memory.
   std::string_view mark;
+  /// A lock: the type of `base`, which it keeps. Its kOk has no meta: the proposer knows it.
+  Type base_type = Type::kNone;
 };
 /// Returns the letter that stands for `reply` in the arguments of a script.
 char letter_of(ReplyFrom reply);
@@ -322,8 +324,7 @@ struct Expected {
   enum class Question : uint8_t {
     kAdmit,
     kInstall,
-    kWrite,  ///< a batch of one string
-    kLock,   ///< a batch of one lock
+    kWrite,  ///< a batch of one write
     kFull,
     kDelta,
     kReadMeta,
@@ -359,7 +360,7 @@ Answer decode(const Expected& expected, std::string_view replies);
 // ---- Batches of writes. A batch costs the server a third of what the single requests cost. Each
 // request is answered in order, as if it had come alone.
 
-/// A batch of writes to one server: either plain strings, or locks and strings that end a lock.
+/// A batch of writes of one kind to one server.
 class Writes {
  public:
   static constexpr size_t kMost = 64;                ///< requests
@@ -368,24 +369,23 @@ class Writes {
     uint16_t slot = 0;
     uint64_t counter = 0;
   };
-  /// The facts about a batch that are needed to decode its answers.
-  struct Shape {
-    size_t size = 0;
-    uint64_t locks = 0;  ///< bit N: request N is a lock, whose answer brings the new meta
+  enum class Kind : uint8_t {
+    kStrings,
+    kLocks,
+    kConfirms,  ///< strings that end a lock
   };
 
   /// Returns true if `request` can be batched.
   static bool takes(const Request& request);
   /// Returns true if `request` can join the batch. Unless the batch is empty, the request must fit,
   /// be of the same kind, have the same pool, incarnation and term, and have a higher counter than
-  /// the last request. A batch about locks takes each key once. REQUIRES: takes(request).
+  /// the last request. Only kStrings takes a key twice. REQUIRES: takes(request).
   bool has_room_for(const Request& request) const;
   /// REQUIRES: takes(request) and has_room_for(request).
   void add(const Request& request);
-  size_t size() const { return shape_.size; }
-  Shape shape() const { return shape_; }
+  size_t size() const { return size_; }
   void clear() {
-    shape_ = {};
+    size_ = 0;
     bytes_.clear();
   }
 
@@ -396,23 +396,22 @@ class Writes {
   cluster::PoolSerial pool_{};
   cluster::Nonce incarnation_;
   Term term_;
-  bool is_about_locks_ = false;
-  Shape shape_;
+  Kind kind_ = Kind::kStrings;
+  size_t size_ = 0;
   std::array<Place, kMost> places_{};
-  std::array<size_t, kMost> key_hashes_{};  ///< only if is_about_locks_
+  std::array<size_t, kMost> key_hashes_{};  ///< unused for kStrings
   std::string bytes_;                       ///< the tail of the command
 };
 
-/// Iterates over the answers to Writes. Every answer is kBroken if the reply does not fit `shape`.
+/// Iterates over the answers to Writes. Every answer is kBroken if the reply does not fit `size`.
 class WriteAnswers {
  public:
-  WriteAnswers(std::string_view reply, Writes::Shape shape);
+  WriteAnswers(std::string_view reply, size_t size);
   Answer next();
 
  private:
   std::string_view rest_;  ///< the unread answers, if the reply has one per request
   Answer all_;             ///< otherwise the answer to all requests
-  uint64_t locks_;         ///< Shape::locks of the unread answers
 };
 
 /// Appends a meta in its stored form.

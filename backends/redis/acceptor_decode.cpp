@@ -126,7 +126,6 @@ class ScriptReply {
   Answer ok(Question question, Answer answer) {
     switch (question) {
       case Question::kInstall: return installed(answer);
-      case Question::kLock: answer.meta = meta(); return answer;
       case Question::kDelta:
         answer.meta = meta();
         if (left_ > 0) answer.reply = whole();
@@ -373,19 +372,17 @@ bool is_read(Question question) {
 
 }  // namespace
 
-WriteAnswers::WriteAnswers(std::string_view reply, Writes::Shape shape) : locks_(shape.locks) {
+WriteAnswers::WriteAnswers(std::string_view reply, size_t size) {
   RespCursor cursor(reply);
   RespElement head;
   if (!cursor.read(head)) return;
   if (head.is_error()) {
     all_ = refused(head.text);
   } else if (head.is_bulk()) {
-    if (head.text == "OK" && cursor.at_end() && locks_ == 0) all_.kind = AnswerKind::kOk;
+    if (head.text == "OK" && cursor.at_end()) all_.kind = AnswerKind::kOk;
   } else if (head.is_array() && cursor.rest().starts_with('$')) {
-    // One answer for all, such as NOFENCE. Only an answer of its own accepts a lock.
-    all_ = ScriptReply(reply).read(Question::kWrite);
-    if (locks_ != 0 && all_.kind != AnswerKind::kNoFence) all_ = broken();
-  } else if (head.is_array() && std::cmp_equal(head.count, shape.size)) {
+    all_ = ScriptReply(reply).read(Question::kWrite);  // one answer for all, such as NOFENCE
+  } else if (head.is_array() && std::cmp_equal(head.count, size)) {
     rest_ = cursor.rest();
   }
 }
@@ -395,13 +392,11 @@ Answer WriteAnswers::next() {
   RespCursor cursor(rest_);
   const std::string_view one = cursor.skip();
   rest_ = one.empty() ? std::string_view() : cursor.rest();
-  const bool is_lock = (std::exchange(locks_, locks_ >> 1) & 1) != 0;
-  return ScriptReply(one).read(is_lock ? Question::kLock : Question::kWrite);
+  return ScriptReply(one).read(Question::kWrite);
 }
 
 Answer decode(const Expected& expected, std::string_view replies) {
-  if (expected.question == Question::kWrite) return WriteAnswers(replies, {1, 0}).next();
-  if (expected.question == Question::kLock) return WriteAnswers(replies, {1, 1}).next();
+  if (expected.question == Question::kWrite) return WriteAnswers(replies, 1).next();
   if (is_read(expected.question)) return ReadReply(expected, replies).read();
   return ScriptReply(replies).read(expected.question);
 }

@@ -3,6 +3,7 @@
 #include <array>
 #include <charconv>
 #include <functional>
+#include <optional>
 #include <span>
 
 #include "backends/redis/acceptor.h"
@@ -86,30 +87,50 @@ class FenceKey {
   char* end_;
 };
 
-bool is_put(const Full& full) { return full.form == Form::kString && !full.is_about_lock; }
+constexpr size_t kLongestMetaHead = 64 + 3;
+constexpr size_t kLongestMetaFields = kLongestMetaHead + 20 + 2;
 
-/// Returns true for a string that ends a lock. It goes by the script `locking`, as a lock does.
-bool is_confirm(const Full& full) {
-  return full.form == Form::kString && full.is_about_lock && !full.recorded.starts_with('L');
+/// Writes "aT:S:C|t", and returns its end.
+char* write_meta_head(char* out, const Version& version, Type type) {
+  *out++ = 'a';
+  out = base::write_text(out, version);
+  *out++ = '|';
+  *out++ = static_cast<char>(type);
+  return out;
 }
 
-bool is_lock(const Delta& delta) {
-  return delta.mark.starts_with('L') && delta.base < delta.version;
+/// Writes "aT:S:C|t|exp|", the meta without its reply, and returns its end.
+char* write_meta_fields(char* out, const Meta& meta) {
+  out = write_meta_head(out, meta.version, meta.type);
+  *out++ = '|';
+  out = std::to_chars(out, out + 20, meta.expires_at_ms).ptr;
+  *out++ = '|';
+  return out;
 }
 
-/// The facts about a write that decide whether it can join a batch.
+/// The facts about a write that decide which batch it can join.
 struct Batchable {
-  const Version& version;
-  size_t size;
-  bool is_about_lock;
+  Writes::Kind kind;
+  Version version;
+  size_t size = 0;
 };
 
-/// REQUIRES: Writes::takes(request).
-Batchable batchable(const Request& request) {
-  if (const auto* full = std::get_if<Full>(&request.what)) {
-    return {full->version, full->payload.size(), full->is_about_lock};
-  }
-  return {std::get<Delta>(request.what).version, 0, true};
+std::optional<Batchable> batchable(const Full& it) {
+  if (it.form != Form::kString) return std::nullopt;
+  if (!it.is_about_lock) return Batchable{Writes::Kind::kStrings, it.version, it.payload.size()};
+  if (it.recorded.starts_with('L')) return std::nullopt;
+  return Batchable{Writes::Kind::kConfirms, it.version, it.payload.size()};
+}
+
+std::optional<Batchable> batchable(const Delta& it) {
+  if (!it.mark.starts_with('L') || it.base >= it.version) return std::nullopt;
+  return Batchable{Writes::Kind::kLocks, it.version};
+}
+
+std::optional<Batchable> batchable(const Request& request) {
+  if (const auto* full = std::get_if<Full>(&request.what)) return batchable(*full);
+  const auto* delta = std::get_if<Delta>(&request.what);
+  return delta != nullptr ? batchable(*delta) : std::nullopt;
 }
 
 class Encoder {
@@ -131,24 +152,17 @@ class Encoder {
     add(Digits(uint64_t{it.joined}));
   }
   void operator()(const Full& it) {
-    if (is_put(it)) {
-      const Writes::Place alone{target_.slot, it.version.counter};
-      begin_puts(it.version.term, {&alone, 1});
-      return put(it);
-    }
-    if (is_confirm(it)) {
-      begin_locking(it.version.term, 1);
-      return confirm(it);
-    }
+    if (const auto write = batchable(it)) return add_alone(*write, it);
     about_key(Script::kFull, 5);
     add_version(it.version);
     add(std::string_view(it.form == Form::kDeleted ? "D" : it.form == Form::kString ? "S" : "R"));
     add_rest_of_meta(it);
     add(it.payload);
   }
-  /// Begins a batch of strings. The arguments of one put() must follow for each place.
-  void begin_puts(const Term& term, std::span<const Writes::Place> places) {
-    begin(Script::kPut, 1, 4 + 7 * places.size());
+  /// Begins a batch. One add_write() must follow for each place.
+  void begin_batch(Writes::Kind kind, const Term& term, std::span<const Writes::Place> places) {
+    begin(kind == Writes::Kind::kStrings ? Script::kPut : Script::kLocking, 1,
+          4 + 7 * places.size());
     add(FenceKey(target_.pool));
     add(NonceText(target_.incarnation));
     add_term(term);
@@ -160,44 +174,20 @@ class Encoder {
       add_high_water({term, place.counter});
     }
   }
-  void put(const Full& it) {
+  void add_write(const Full& it) {
     add(target_.key);
     add(it.payload);
-    add_meta_key();
-    const VersionText version(it.version);
-    const Digits expiry(it.expires_at_ms);
-    const std::string_view text = version;
-    begin_bulk(2 + text.size() + rest_of_meta_size(it, expiry));
-    out_.append("a").append(text).append("|");
-    end_rest_of_meta(it, expiry);
+    add_meta({it.version, it.type, it.expires_at_ms, it.recorded});
   }
-  /// Begins a batch about locks. The arguments of `count` calls of lock() or confirm() must follow.
-  void begin_locking(const Term& term, size_t count) {
-    begin(Script::kLocking, 1, 2 + 6 * count);
-    add(FenceKey(target_.pool));
-    add(NonceText(target_.incarnation));
-    add_term(term);
-  }
-  void lock(const Delta& it) {
-    add_place(it.version);
-    add(VersionText(it.base));
-    const Digits digits(it.expires_at_ms);
-    const std::string_view expiry = digits;
-    begin_bulk(expiry.size() + 1 + it.mark.size());
-    out_.append(expiry).append("|").append(it.mark).append("\r\n");
-    add("");
-  }
-  void confirm(const Full& it) {
-    add_place(it.version);
-    add("");
-    add_rest_of_meta(it);
-    add(it.payload);
+  void add_write(const Delta& lock) {
+    add(target_.key);
+    char base[kLongestMetaHead];
+    add(std::string_view(base, write_meta_head(base, lock.base, lock.base_type)));
+    const int64_t expiry = lock.base_type == Type::kNone ? 0 : lock.expires_at_ms;
+    add_meta({lock.version, lock.base_type, expiry, lock.mark});
   }
   void operator()(const Delta& it) {
-    if (is_lock(it)) {
-      begin_locking(it.version.term, 1);
-      return lock(it);
-    }
+    if (const auto write = batchable(it)) return add_alone(*write, it);
     if (it.body == Body::kEffects) {
       begin_delta(Script::kReplay, it, 0);
       out_.append(it.arguments);
@@ -309,7 +299,19 @@ class Encoder {
   }
 
  private:
-  void add(std::string_view bulk) { wire::append_bulk(out_, bulk); }
+  /// Most bulks are short. For these, one append costs half as much as the four of append_bulk().
+  void add(std::string_view bulk) {
+    constexpr size_t kShort = 99;
+    if (bulk.size() > kShort) return wire::append_bulk(out_, bulk);
+    char text[kShort + 7];
+    char* end = text;
+    *end++ = '$';
+    if (bulk.size() >= 10) *end++ = static_cast<char>('0' + bulk.size() / 10);
+    *end++ = static_cast<char>('0' + bulk.size() % 10);
+    end = std::copy_n("\r\n", 2, end);
+    end = std::ranges::copy(bulk, end).out;
+    out_.append(text, static_cast<size_t>(std::copy_n("\r\n", 2, end) - text));
+  }
   void add_term(const Term& term) {
     char text[48];
     add({text, static_cast<size_t>(base::write_text(text, term) - text)});
@@ -318,10 +320,19 @@ class Encoder {
     add_term(version.term);
     add(Digits(version.counter));
   }
-  void add_place(const Version& version) {
-    add(Digits(uint64_t{target_.slot}));
-    add(target_.key);
-    add(Digits(version.counter));
+  template <class Write>
+  void add_alone(const Batchable& write, const Write& it) {
+    const Writes::Place place{target_.slot, write.version.counter};
+    begin_batch(write.kind, write.version.term, {&place, 1});
+    add_write(it);
+  }
+  /// Adds the meta's key, and the meta.
+  void add_meta(const Meta& meta) {
+    add_meta_key();
+    char text[kLongestMetaFields];
+    const std::string_view fields(text, write_meta_fields(text, meta));
+    begin_bulk(fields.size() + meta.reply.size());
+    out_.append(fields).append(meta.reply).append("\r\n");
   }
   /// `more`: the number of further arguments, besides Delta::arguments.
   void begin_delta(Script script, const Delta& it, size_t more) {
@@ -335,19 +346,11 @@ class Encoder {
   /// Adds "type|expiry|reply", the part of a meta after the version.
   template <class State>
   void add_rest_of_meta(const State& it) {
-    const Digits expiry(it.expires_at_ms);
-    begin_bulk(rest_of_meta_size(it, expiry));
-    end_rest_of_meta(it, expiry);
-  }
-  /// Appends "type|expiry|reply" and ends the open bulk.
-  template <class State>
-  void end_rest_of_meta(const State& it, std::string_view expiry) {
+    const Digits digits(it.expires_at_ms);
+    const std::string_view expiry = digits;
+    begin_bulk(3 + expiry.size() + it.recorded.size());
     out_.push_back(static_cast<char>(it.type));
     out_.append("|").append(expiry).append("|").append(it.recorded).append("\r\n");
-  }
-  template <class State>
-  static size_t rest_of_meta_size(const State& it, std::string_view expiry) {
-    return 3 + expiry.size() + it.recorded.size();
   }
   /// Adds "T:S|C", the form that the fence stores.
   void add_high_water(const Version& version) {
@@ -409,10 +412,10 @@ struct Questions {
   Question operator()(const Admit&) const { return Question::kAdmit; }
   Question operator()(const Install&) const { return Question::kInstall; }
   Question operator()(const Full& it) const {
-    return is_put(it) || is_confirm(it) ? Question::kWrite : Question::kFull;
+    return batchable(it) ? Question::kWrite : Question::kFull;
   }
   Question operator()(const Delta& it) const {
-    return is_lock(it) ? Question::kLock : Question::kDelta;
+    return batchable(it) ? Question::kWrite : Question::kDelta;
   }
   Question operator()(const Read& it) const {
     constexpr std::array kForms = {Question::kReadMeta, Question::kReadString,
@@ -456,63 +459,46 @@ bool only_reads(const Request& request) {
 }
 
 bool Writes::takes(const Request& request) {
-  if (const auto* full = std::get_if<Full>(&request.what)) {
-    return (is_put(*full) || is_confirm(*full)) && full->payload.size() <= kMostBytes;
-  }
-  const auto* delta = std::get_if<Delta>(&request.what);
-  return delta != nullptr && is_lock(*delta);
+  const auto write = batchable(request);
+  return write && write->size <= kMostBytes;
 }
 
 bool Writes::has_room_for(const Request& request) const {
-  const size_t count = size();
-  if (count == 0) return true;
-  const Batchable write = batchable(request);
+  if (size_ == 0) return true;
+  const Batchable write = *batchable(request);
   const auto has_key = [&] {
-    const auto hashes = std::span(key_hashes_).first(count);
+    const auto hashes = std::span(key_hashes_).first(size_);
     return std::ranges::count(hashes, std::hash<std::string_view>()(request.target.key)) != 0;
   };
-  return count < kMost && bytes_.size() + write.size <= kMostBytes &&
-         is_about_locks_ == write.is_about_lock && pool_ == request.target.pool &&
-         incarnation_ == request.target.incarnation && term_ == write.version.term &&
-         places_[count - 1].counter < write.version.counter && !(is_about_locks_ && has_key());
+  return size_ < kMost && bytes_.size() + write.size <= kMostBytes && kind_ == write.kind &&
+         pool_ == request.target.pool && incarnation_ == request.target.incarnation &&
+         term_ == write.version.term && places_[size_ - 1].counter < write.version.counter &&
+         (kind_ == Kind::kStrings || !has_key());
 }
 
 void Writes::add(const Request& request) {
-  const Batchable write = batchable(request);
-  const size_t index = shape_.size++;
+  const Batchable write = *batchable(request);
   pool_ = request.target.pool;
   incarnation_ = request.target.incarnation;
   term_ = write.version.term;
-  is_about_locks_ = write.is_about_lock;
-  places_[index] = {request.target.slot, write.version.counter};
+  kind_ = write.kind;
+  if (kind_ != Kind::kStrings)
+    key_hashes_[size_] = std::hash<std::string_view>()(request.target.key);
+  places_[size_++] = {request.target.slot, write.version.counter};
   Encoder encoder(request.target, bytes_);
-  if (!is_about_locks_) return encoder.put(std::get<Full>(request.what));
-  key_hashes_[index] = std::hash<std::string_view>()(request.target.key);
-  if (const auto* full = std::get_if<Full>(&request.what)) return encoder.confirm(*full);
-  shape_.locks |= uint64_t{1} << index;
-  encoder.lock(std::get<Delta>(request.what));
+  if (kind_ == Kind::kLocks) return encoder.add_write(std::get<Delta>(request.what));
+  encoder.add_write(std::get<Full>(request.what));
 }
 
 void Writes::encode(std::string& out) const {
   const Target target{pool_, 0, incarnation_, {}};
-  Encoder encoder(target, out);
-  if (is_about_locks_) {
-    encoder.begin_locking(term_, size());
-  } else {
-    encoder.begin_puts(term_, std::span(places_).first(size()));
-  }
+  Encoder(target, out).begin_batch(kind_, term_, std::span(places_).first(size_));
   out.append(bytes_);
 }
 
 void append_meta(const Meta& meta, std::string& out) {
-  out.push_back('a');
-  out.append(VersionText(meta.version));
-  out.push_back('|');
-  out.push_back(static_cast<char>(meta.type));
-  out.push_back('|');
-  out.append(Digits(meta.expires_at_ms));
-  out.push_back('|');
-  out.append(meta.reply);
+  char text[kLongestMetaFields];
+  out.append(std::string_view(text, write_meta_fields(text, meta))).append(meta.reply);
 }
 
 std::string to_text(const cluster::Nonce& nonce) { return std::string(NonceText(nonce)); }

@@ -119,21 +119,31 @@ def _verdict(value, target):
     return "" if target is None else f" ({target} {'reached' if value <= target else '**missed**'})"
 
 
+def _times_set(name, by_proxies):
+    """Returns the cells of one command: its p50, and how many times that of SET it is."""
+    cells = []
+    for p50 in by_proxies.values():
+        times = p50[name] / p50["SET"]
+        cells += [f"{p50[name]:.2f}", f"{times:.1f}{_verdict(times, TIMES_SET.get(name.split()[0]))}"]
+    return " | ".join(cells)
+
+
 def _transactions(_, it):
     found = it.transactions
-    lines = ["One client waits for each answer. With three proxies, it does not use the home, so "
+    columns = "one proxy: p50 ms | times SET | three proxies: p50 ms | times SET"
+    lines = ["One client sends each command as soon as it has the last answer. With three proxies, it does not use the home, so "
              "commands of several keys are forwarded; so are the scripts and two thirds of the SETs. "
              "The script sets one field. Round trips to the servers are counted until the answer, "
              "with one proxy whose servers answer 50 ms late. Targets are in brackets.", "",
-             "| command | round trips | one proxy: p50 ms | times SET | three proxies: p50 ms | times SET |",
-             "|---|---|---|---|---|---|"]
+             f"| command | round trips | {columns} |", "|---|---|---|---|---|---|"]
     for name, measured in found["round_trips"].items():
-        command, trips = name.split()[0], int(measured)  # the fraction is CPU time
-        cells = [name, f"{trips}{_verdict(trips, MSET_ROUND_TRIPS if command == 'MSET' else None)}"]
-        for p50 in found["p50"].values():
-            times = p50[name] / p50["SET"]
-            cells += [f"{p50[name]:.2f}", f"{times:.1f}{_verdict(times, TIMES_SET.get(command))}"]
-        lines.append(f"| {' | '.join(cells)} |")
+        trips = int(measured)  # the fraction is CPU time
+        verdict = _verdict(trips, MSET_ROUND_TRIPS if name.startswith("MSET") else None)
+        lines.append(f"| {name} | {trips}{verdict} | {_times_set(name, found['p50'])} |")
+    lines += ["", "MSET answers before its keys are confirmed, so above each one shares the cores with "
+              "the rest of the one before. Here the client pauses for 2 ms after each answer.", "",
+              f"| command | {columns} |", "|---|---|---|---|---|"]
+    lines += [f"| {name} | {_times_set(name, found['paused'])} |" for name in found["round_trips"]]
     lines += ["", "50 clients send MSETs of 10 out of 10,000 keys. One worker of one proxy, the home, "
               "runs them all.", "",
               "| proxies | MSET/s | p50 ms | p99 ms | CPU µs of proxies | CPU µs of servers |",

@@ -16,6 +16,7 @@ PAIRS = 100  # of keys for RENAME and for LMOVE
 SCRIPT = "return redis.call('HSET', KEYS[1], 'field', ARGV[1])"
 HASHES = {"100 bytes": 1, "10 kB": 100, "1 MB": 10_000, "20 MB": 200_000}  # fields
 DELAY = 0.05  # seconds that stand for one round trip
+PAUSE = 0.002  # seconds in which the work behind an answer ends
 TEXT = b"x" * VALUE
 
 
@@ -83,6 +84,7 @@ def prepare(client, tag, hashes):
         return f"{prefix}:{pair}:{lap % 2}", f"{prefix}:{pair}:{1 - lap % 2}"
     return {
         "SET": lambda: [("SET", *some(1), TEXT)],
+        "10 SETs in one pipeline": lambda: [("SET", key, TEXT) for key in some(10)],
         "MSET of 10 keys": lambda: mset(some(10)),
         "MSET of 10 new keys": lambda: mset(itertools.islice(new_keys, 10)),
         "MULTI with 2 SETs": lambda: [("MULTI",), *(("SET", key, TEXT) for key in some(2)), ("EXEC",)],
@@ -108,14 +110,16 @@ def round_trips(hashes, samples):
                 for name, case in cases.items()}
 
 
-def latencies(client, cases, rounds, seconds):
-    """Returns {name: p50 in ms}. The cases take turns."""
+def latencies(client, cases, rounds, seconds, pause=0):
+    """Returns {name: p50 in ms}. The cases take turns. The client pauses after each answer."""
     times = {name: [] for name in cases}
     for _ in range(rounds):
         for name, case in cases.items():
             end = time.monotonic() + seconds
             while time.monotonic() < end:
                 times[name].append(exchange(client, case()))
+                if pause:
+                    time.sleep(pause)
     return {name: 1000 * statistics.median(every) for name, every in times.items()}
 
 
@@ -128,9 +132,11 @@ def throughput(on, rounds, seconds):
 
 def measure(rounds, largest_fields):
     hashes = {size: fields for size, fields in HASHES.items() if fields <= largest_fields}
-    found = {"round_trips": round_trips(hashes, rounds + 2), "p50": {}, "msets": {}}
+    found = {"round_trips": round_trips(hashes, rounds + 2), "p50": {}, "paused": {}, "msets": {}}
     for proxies in (1, 3):
         with setting(proxies, Calm) as on, connect(on) as (client, tag):
-            found["p50"][proxies] = latencies(client, prepare(client, tag, hashes), rounds, 0.3)
+            cases = prepare(client, tag, hashes)
+            found["p50"][proxies] = latencies(client, cases, 3 * rounds, 0.1)
+            found["paused"][proxies] = latencies(client, cases, 3 * rounds, 0.1, PAUSE)
             found["msets"][proxies] = throughput(on, rounds, 1.5)
     return found

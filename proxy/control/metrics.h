@@ -78,7 +78,7 @@ inline constexpr ReplicationFigure kReplicationFigures[] = {
      &replicate::Counters::transactions},
     {"attempts_given_up", "Attempts of commands of several keys that had to begin again.",
      &replicate::Counters::attempts_given_up},
-    {"recovered_transactions", "Committed transactions that a later term has completed.",
+    {"recovered_transactions", "Records of committed transactions that a later term has found.",
      &replicate::Counters::recovered_transactions},
     {"lock_waits", "Operations that have met the lock of a transaction.",
      &replicate::Counters::lock_waits},

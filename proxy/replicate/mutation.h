@@ -57,6 +57,7 @@ enum class Mutation : uint8_t {
   // Transactions.
   kCommitUnderAnyTerm,
   kSettleWithoutWriting,
+  kSettleWithoutRenewal,
   kOutcomeBeforeSettling,
   kOutcomeByDeposedHome,
   kEndAnyLock,

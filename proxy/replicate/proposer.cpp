@@ -35,6 +35,18 @@ bool proposes_the_command(const Operation& operation) {
           operation.plan.kind == redis::Plan::Kind::kFull);
 }
 
+/// Sets the result of a proposal that determines its meta. The answers may then lack the meta.
+void expect(Operation& operation, acceptor::Type type, int64_t expires_at_ms,
+            std::string_view recorded) {
+  operation.result = {operation.proposal.version, type, expires_at_ms};
+  operation.result.mark = redis::mark_of(recorded);
+}
+
+void expect_state(Operation& operation) {
+  const StateCopy& state = operation.state;
+  expect(operation, state.type, state.expires_at_ms, state.recorded);
+}
+
 /// Returns true for exactly one RESP value. Any other count would shift the client's later replies.
 bool is_one_reply(std::string_view bytes) {
   wire::RespCursor cursor(bytes);
@@ -77,10 +89,8 @@ void Proposer::propose_full(Operation& operation, Purpose purpose) {
   Proposal& proposal = operation.proposal;
   proposal.kind = Proposal::Kind::kState;
   proposal.is_state_known = true;
-  operation.result = {{}, operation.state.type, operation.state.expires_at_ms};
-  operation.result.mark = redis::mark_of(operation.state.recorded);
   begin_proposal(operation, purpose);
-  operation.result.version = proposal.version;
+  expect_state(operation);
   for (uint8_t i = 0; i < operation.set.count; ++i) sender_.send(operation, i);
   judge(operation);
 }
@@ -92,6 +102,7 @@ void Proposer::propose_renewal(Operation& operation, const base::Version& base, 
   proposal.is_state_known = false;
   proposal.base = base;
   begin_proposal(operation, purpose);
+  expect_state(operation);
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     if ((behind & 1u << i) != 0) {
       operation.votes[i].kind = Vote::Kind::kLagging;
@@ -109,6 +120,9 @@ void Proposer::propose_delta(Operation& operation) {
   proposal.base = operation.key->base.version;
   if (!operation.key->is_known) proposal.base = {};
   begin_proposal(operation, Purpose::kClient);
+  if (const redis::Plan& plan = operation.plan; !plan.mark.empty()) {
+    expect(operation, operation.key->base.type, plan.expires_at_ms, plan.mark);
+  }
   if (sender_.may_run_on_all(operation)) {
     for (uint8_t i = 0; i < operation.set.count; ++i) sender_.send(operation, i);
   } else {
@@ -296,7 +310,7 @@ void Proposer::on_accepted(Operation& operation, uint8_t place, const acceptor::
     if (!effects.messages.empty()) operation.plan.messages = effects.messages;
     operation.plan.may_make_key |= effects.made_key;
   }
-  // The answer to a whole state contains no meta.
+  // The answer to a whole state or to a lock contains no meta.
   if (proposal.kind != Proposal::Kind::kState && answer.meta.version == proposal.version) {
     operation.result = {proposal.version, answer.meta.type, answer.meta.expires_at_ms};
     operation.result.mark = redis::mark_of(answer.meta.reply);

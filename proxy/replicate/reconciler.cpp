@@ -59,6 +59,7 @@ void Reconciler::reconcile(Operation& operation) {
     const Vote& other = operation.votes[i];
     if (other.kind == Vote::Kind::kRead && !hold_the_same(other, vote)) behind |= 1u << i;
   }
+  operation.state.type = vote.type;
   operation.state.expires_at_ms = vote.expires_at_ms;
   operation.state.recorded = mark;
   proposer_.propose_renewal(operation, vote.version, static_cast<PlaceMask>(behind),

@@ -275,11 +275,11 @@ class Comparison {
     std::string bytes;
     size_t replies = 0;
     Writes together;
-    std::vector<Writes::Shape> companies;  // the groups of requests that are sent together
+    std::vector<size_t> companies;  // the sizes of the groups that are sent together
     const auto send = [&] {
       if (together.size() == 0) return;
       together.encode(bytes);
-      companies.push_back(together.shape());
+      companies.push_back(together.size());
       together.clear();
       ++replies;
     };
@@ -303,7 +303,7 @@ class Comparison {
     check(asked, companies, server_.exchange(bytes, replies));
   }
 
-  void check(std::vector<Asked>& asked, const std::vector<Writes::Shape>& companies,
+  void check(std::vector<Asked>& asked, const std::vector<size_t>& companies,
              std::string_view received) {
     wire::RespCursor cursor(received);
     auto company = companies.begin();
@@ -312,7 +312,7 @@ class Comparison {
       if (Writes::takes(one.request)) {
         const std::string_view own = cursor.skip();
         WriteAnswers answers(own, *company);
-        for (size_t left = company++->size; left > 0; --left, ++i) {
+        for (size_t left = *company++; left > 0; --left, ++i) {
           compare(asked[i], answers.next(), model_.handle(asked[i].request), own);
         }
         continue;
@@ -344,6 +344,11 @@ class Comparison {
     const auto found = model_.metas().find(key);
     if (random_.chance_ppm(150'000)) return {some_term(), random_.below(50)};
     return found == model_.metas().end() ? Version{} : found->second.meta.version;
+  }
+  Type likely_type(const std::string& key) {
+    const auto found = model_.metas().find(key);
+    if (random_.chance_ppm(50'000)) return Type::kString;
+    return found == model_.metas().end() ? Type::kNone : found->second.meta.type;
   }
   Version next_version(uint16_t slot) {
     const Term term = likely_term(slot);
@@ -502,26 +507,27 @@ class Comparison {
     Version version =
         full != nullptr ? full->version : std::get<Delta>(before.request.what).version;
     version.counter = random_.chance_ppm(300'000) ? version.counter + 1 : ++counter_;
-    const bool is_about_lock = full == nullptr || full->is_about_lock;
-    if (is_about_lock && random_.chance_ppm(500'000)) {
+    if (full == nullptr) {
       asked.request.what = Delta{.version = version,
                                  .base = likely_base(asked.key),
                                  .expires_at_ms = random_.between(0, 1) * 1'900'000'000'123,
                                  .body = Body::kNothing,
-                                 .mark = kLock};
+                                 .mark = kLock,
+                                 .base_type = likely_type(asked.key)};
       return;
     }
     asked.payload = asked.other_payload = std::to_string(random_.below(1000));
     asked.request.what = Full{.version = version,
                               .form = Form::kString,
                               .type = Type::kString,
-                              .is_about_lock = is_about_lock};
+                              .is_about_lock = full->is_about_lock};
   }
   void draw_delta(Asked& asked) {
     Delta delta{.version = next_version(asked.request.target.slot), .base = likely_base(asked.key)};
     if (random_.chance_ppm(300'000)) delta.expires_at_ms = 1'900'000'000'123;
     if (random_.chance_ppm(250'000)) {
       delta.body = Body::kNothing;
+      delta.base_type = likely_type(asked.key);
       if (random_.chance_ppm(800'000)) delta.mark = random_.chance_ppm(700'000) ? kLock : kUnlock;
     } else {
       draw_write(asked);

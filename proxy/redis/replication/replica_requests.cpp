@@ -134,7 +134,6 @@ void ReplicaRequests::close_writes(ReplicatedPool& pool, Batch& batch) {
   const size_t begin = batch.bytes.size();
   batch.writes.encode(batch.bytes);
   AcceptorRequest& open = open_.emplace(pool.id);
-  open.shape = batch.writes.shape();
   batch.writes.clear();
   open.writes = std::exchange(batch.write_requests, take_list());
   batch.requests.push_back({open.id, 1, batch.bytes.size() - begin});
@@ -213,7 +212,7 @@ void ReplicaRequests::on_writes_answered(link::Link& link, AcceptorRequest& open
                                          std::string_view reply) {
   ReplicatedPool& pool = pools_[open.pool];
   auto requests = std::move(open.writes);
-  acceptor::WriteAnswers answers(reply, open.shape);
+  acceptor::WriteAnswers answers(reply, requests.size());
   open_.erase(open.id);
   bool is_fine = true;
   for (const replicate::RequestId request : requests) {

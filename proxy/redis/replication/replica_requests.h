@@ -59,7 +59,6 @@ class ReplicaRequests final : public Receiver {
     const cluster::PoolId pool;
     replicate::RequestId request{};
     std::vector<replicate::RequestId> writes{};  ///< replaces `request` for merged writes
-    acceptor::Writes::Shape shape{};             ///< of the merged writes
     base::SlabId listing{};                      ///< not set for a coordinator's request
     uint32_t tag = 0;
     acceptor::Expected expected;

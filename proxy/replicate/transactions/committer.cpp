@@ -54,6 +54,14 @@ void Committer::on_result(const StepResult& result) {
   }
 }
 
+void Committer::release_records() {
+  while (const auto lane = lanes_.take_for_release()) {
+    const uint64_t number = steps_.next_batch();
+    open_[number] = {.lane = *lane};
+    advance(number);
+  }
+}
+
 void Committer::on_tick() {
   for (auto it = open_.begin(); it != open_.end();) {
     const auto& [number, open] = *it++;
@@ -145,11 +153,14 @@ void Committer::advance(uint64_t number) {
   const bool is_awaited = command != nullptr && command->is<Transacting>();
   if (!lanes_.is_current(open.lane) && !is_awaited) {
     open_.erase(number);
-  } else if (open.due.empty()) {
+  } else if (open.confirms.empty()) {
     open.outstanding = 1;
     steps_.start(
         ReplicatedCommand::make_step({Step::Kind::kRelease, open.lane.id()}, {open.lane.key()}),
         {number});
+  } else if (open.due.empty()) {
+    lanes_.free_with_record(open.lane);
+    open_.erase(number);
   } else {
     open.outstanding = open.due.size();
     for (const uint32_t item : std::exchange(open.due, {})) {

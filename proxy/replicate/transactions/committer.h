@@ -3,7 +3,7 @@
 //
 //   commit    writes the record, under the transaction's term or not at all
 //   confirm   each locked key gets its change and loses its lock; repeated until all have succeeded
-//   release   deletes the record, and frees the lane
+//   release   deletes the record of an idle lane; in a busy lane the next commit replaces it
 //
 // The client gets its reply after the commit, or after the confirms if the reply needs theirs. When
 // the term ends, the rest is left to the next home.
@@ -39,11 +39,14 @@ class Committer {
 
   void commit(Prepared prepared);
   void on_result(const StepResult& result);
+  /// Starts the releases that are due.
+  void release_records();
   /// Repeats the steps that have failed.
   void on_tick();
-  bool is_idle() const { return open_.empty(); }
+  bool is_idle() const { return open_.empty() && !lanes_.has_spent_records(); }
 
  private:
+  /// A transaction, or a release if it has no confirms.
   struct Open {
     Lane lane;
     std::vector<redis::ReplicatedCommand> confirms{};  ///< the plan's changes, then the unlocks
@@ -58,7 +61,7 @@ class Committer {
   void on_release(uint64_t number, const StepResult& result);
   void on_settle(const StepResult& result);
   void begin_confirms(uint64_t number);
-  /// Starts the confirms that are due, or else the release. REQUIRES: no step is running.
+  /// Starts the steps that are due, or else frees the lane. REQUIRES: no step is running.
   void advance(uint64_t number);
   /// Replies to the client if it still waits. An empty `reply` means that the results are lost.
   void answer(const Open& open, std::string_view reply);

@@ -28,7 +28,7 @@ std::optional<TransactionId> Lanes::take(size_t weight) {
   if (weight_ != 0 && weight_ + weight > limits::kTransactionWeight) return std::nullopt;
   for (uint16_t number = 0; number < context_.options().lanes; ++number) {
     settle_if_unknown(number);
-    if (states_[number].stage != State::Stage::kFree) continue;
+    if (states_[number].stage != State::Stage::kFree || due_[number]) continue;
     const TransactionId id{term_, ++attempts_ * limits::kLanes + number};
     ASSERT(id.counter <= base::kMaxCounter);
     set(Lane::of(id), {State::Stage::kHeld, id, weight});
@@ -43,7 +43,31 @@ void Lanes::hold(const Lane& lane, const TransactionId& holder) {
 
 void Lanes::free(const Lane& lane) { set(lane, {State::Stage::kFree}); }
 
+void Lanes::free_with_record(const Lane& lane) {
+  if (lane.term != term_) return;
+  free(lane);
+  spent_[lane.number] = true;
+  // A home that is about to end waits for no tick.
+  due_[lane.number] = slots_[cluster::kHomeSlot].is_released || !context_.may_be_home();
+}
+
+std::optional<Lane> Lanes::take_for_release() {
+  if (due_.none() || !is_current({term_})) return std::nullopt;
+  size_t left = due_.count();  // the low lanes are used first, so the search ends early
+  for (uint16_t number = 0; left != 0; ++number) {
+    if (!due_[number]) continue;
+    --left;
+    if (states_[number].stage != State::Stage::kFree) continue;
+    spent_[number] = due_[number] = false;
+    hold({term_, number}, {});
+    return Lane{term_, number};
+  }
+  return std::nullopt;
+}
+
 void Lanes::doubt(const Lane& lane) {
+  if (lane.term != term_) return;
+  spent_[lane.number] = due_[lane.number] = false;  // settling finds the record again
   set(lane, {.settles_from = context_.now() + limits::kRetryDelay});
 }
 
@@ -63,6 +87,7 @@ void Lanes::follow_term() {
   term_ = slots_[cluster::kHomeSlot].term;
   states_.assign(limits::kLanes, {});
   weight_ = attempts_ = 0;
+  spent_ = due_ = {};
 }
 
 void Lanes::set(const Lane& lane, const State& state) {

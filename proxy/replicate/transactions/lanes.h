@@ -1,14 +1,19 @@
 // Lanes: the record keys of the pool, as this worker knows them while it is the home. A transaction
-// holds one lane from its first lock until its record is released, and its id names the lane. The
+// holds one lane from its first lock until its last confirm, and its id names the lane. The
 // keys are reused, so that transactions leave no growing heap of tombstones.
 //
 //   unknown ─ settle ─► settling ─► free ◄─► held
 //                           └── a record ────►┘
 //
-// All lanes are unknown when a term begins. A lane becomes free only by a tombstone that is chosen
-// under this term, so no commit of an earlier term can appear in it afterwards.
+// All lanes are unknown when a term begins. Settling chooses a new version of the lane's key under
+// this term, so no commit of an earlier term can appear in it afterwards.
+//
+// A record is spent when all its locks have ended. The next commit in the lane replaces it, which
+// saves a write. A spent record that is still there at a tick is released before the lane's next
+// use.
 #pragma once
 
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -53,8 +58,14 @@ class Lanes {
   std::optional<TransactionId> take(size_t weight);
   /// Records that the lane's key holds the record of `holder`.
   void hold(const Lane& lane, const TransactionId& holder);
-  /// Records that the lane's key certainly holds no record.
+  /// Frees the lane after a step that has certainly written no record.
   void free(const Lane& lane);
+  /// Frees the lane after the last confirm of its record.
+  void free_with_record(const Lane& lane);
+  /// Returns a free lane whose spent record is due for its release. The lane is held until free().
+  std::optional<Lane> take_for_release();
+  bool has_spent_records() const { return spent_.any() && is_current({term_}); }
+  void on_tick() { due_ = spent_; }
   /// Records that the state of the lane's key is not known.
   void doubt(const Lane& lane);
   /// Returns true if the transaction will never confirm another key: it has confirmed them all, or
@@ -82,6 +93,8 @@ class Lanes {
   std::vector<State> states_;  // empty until the first transaction
   size_t weight_ = 0;          // of all lanes
   uint64_t attempts_ = 0;
+  std::bitset<limits::kLanes> spent_;  // the lanes with a spent record
+  std::bitset<limits::kLanes> due_;    // those of them that had it at the last tick
 };
 
 }  // namespace quorate::replicate

@@ -35,7 +35,7 @@ class LockWaits {
 
   /// Ends a lock that a sweep has found, if its transaction is over.
   void ask_about(std::string_view key, const TransactionId& holder);
-  /// Lets the home finish the transaction, if `key` holds a record.
+  /// Lets the home finish and release the record, if `key` holds one.
   void ask_about_record(std::string_view key);
 
  private:

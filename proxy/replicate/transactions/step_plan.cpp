@@ -64,8 +64,8 @@ void plan_end_of_lock(const redis::ReplicatedCommand& command, const BaseState& 
   }
 }
 
-/// An absent record is deleted all the same. A minority may hold the commit of an earlier home,
-/// which a later home would adopt unless a higher version is chosen.
+/// The lane always gets a new version, with or without a record. A minority may hold a newer commit
+/// of an earlier home, which a later home would adopt unless a higher version is chosen.
 void plan_settle(const redis::ReplicatedCommand& command, const BaseState& base,
                  std::string_view read_reply, Plan& out) {
   if (!base.present()) {
@@ -77,6 +77,7 @@ void plan_settle(const redis::ReplicatedCommand& command, const BaseState& base,
     wire::append_bulk(out.arguments, command.key());
     out.argument_count = 2;
   } else {
+    if (!mutated(Mutation::kSettleWithoutRenewal)) plan_mark(base, {}, out);
     out.reply = read_reply;
   }
 }

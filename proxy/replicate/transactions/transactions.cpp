@@ -41,6 +41,7 @@ void Transactions::advance() {
       default: return committer_.on_result(result);
     }
   });
+  committer_.release_records();
   home_.begin_attempts();
   keep_ticking();
 }
@@ -51,6 +52,8 @@ void Transactions::on_time() {
   home_.on_tick();
   preparer_.on_tick();
   committer_.on_tick();
+  lanes_.on_tick();
+  committer_.release_records();
   keep_ticking();
 }
 

@@ -6,7 +6,7 @@
 //                       Preparer ── lock, look ──► a new version of the key, with a mark
 //                       Committer: record
 //   ◄── reply ───────── Committer ── confirm ────► the change, without the mark
-//                       Committer: release
+//                       Committer: release, if the lane stays idle
 //                       Lanes ◄───── ask ───────── LockWaits: a command has met an old lock
 //
 // The home is the owner of the slot of all records (cluster::kHomeSlot). Invariants:
@@ -15,7 +15,7 @@
 //  - A lock ends only by its transaction's confirm, or after the home has said that the transaction
 //    is over. Until then the key does not change or expire, and no command reads it.
 //  - A lock is sent once, so a transaction locks a key at most once, and changes it at most once.
-//  - A record is deleted only after all its locks have ended.
+//  - A record is deleted or replaced only after all its locks have ended.
 #pragma once
 
 #include "consensus/base/time.h"

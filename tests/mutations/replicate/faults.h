@@ -117,6 +117,8 @@ inline constexpr std::array kReplicateFaults = {
           "a home commits under a later term than that of its locks", "commits", 43),
     fault(replicate::Mutation::kSettleWithoutWriting, "settle_without_writing",
           "a new home finds no record, and writes no tombstone", "commits", 17),
+    fault(replicate::Mutation::kSettleWithoutRenewal, "settle_without_renewal",
+          "a new home finds an older record, and gives it no new version", "commits"),
     fault(replicate::Mutation::kOutcomeBeforeSettling, "outcome_before_settling",
           "a new home calls a transaction over before it has read the lane", "commits", 2),
     fault(replicate::Mutation::kOutcomeByDeposedHome, "outcome_by_deposed_home",

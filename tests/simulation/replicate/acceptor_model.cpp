@@ -214,22 +214,25 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
     case Form::kParts:
     case Form::kEffects: ASSERT(false);
   }
+  if (it.form == Form::kString && it.is_about_lock && !it.recorded.starts_with('L')) {
+    slots_[target.slot].locked_names.erase(key);  // a confirm does not look at the old meta
+  }
   commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded),
          is_put || mutated(replicate::Mutation::kCopyWithoutName));
   return of(AnswerKind::kOk);
 }
 
 Answer AcceptorModel::on(const Target& target, const Delta& it) {
-  // A batch makes all its checks before its first write.
-  const Answer refusal = redis::acceptor::Writes::takes({target, it})
-                             ? may_write(target, it.version)
-                             : begin_script(target, it.version);
+  // A lock checks its base before it writes.
+  const bool is_lock = redis::acceptor::Writes::takes({target, it});
+  const Answer refusal = is_lock ? may_write(target, it.version) : begin_script(target, it.version);
   if (refusal.kind != AnswerKind::kOk) return refusal;
   const Meta before = meta_of(target.key);
   const bool takes_any_base =
       mutated(replicate::Mutation::kNoBaseCheck) ||
       (it.body == Body::kEffects && mutated(replicate::Mutation::kEffectsOnAnyBase));
-  if (before.version != it.base && !takes_any_base) {
+  const bool has_base = before.version == it.base && (!is_lock || before.type == it.base_type);
+  if (!has_base && !takes_any_base) {
     Answer answer = of(AnswerKind::kNeedState);
     answer.version = before.version;
     return answer;
@@ -316,6 +319,7 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   const Type type = type_of(target.key);
   commit(target, it.version, type, type == Type::kNone ? 0 : expires_at_ms, recorded);
   Answer answer = of(AnswerKind::kOk);
+  if (is_lock) return answer;
   answer.meta = meta_of(target.key);
   answer.reply = text_;
   if (it.largest_whole != 0) bring_result(target, it, measured_before, effects, answer);
