@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/redis/waiting_command.h"
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_write.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/blocking/blocking_words.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/data/config_secrets.h"
 
@@ -134,6 +136,11 @@ void ExecReplies::run_own(Session& session, std::string_view raw) {
   const CommandSpec& spec = *wire::look_up_command(framed_.arguments).spec;
   // EXEC has ended the WATCH already.
   if (spec.id == wire::RedisCommand::kUnwatch) return relay_.output.reply(session, kOkReply);
+  if (waits(spec.id, framed_.arguments)) {  // it is queued here only for its invalid timeout
+    std::string error;
+    wire::append_error(error, timeout_error(spec.id, framed_.arguments));
+    return relay_.output.reply(session, error);
+  }
   const Progress progress = local_.run({session, spec, framed_.arguments, raw});
   ASSERT(progress.is_done());  // no command that waits is queued for the proxy
 }

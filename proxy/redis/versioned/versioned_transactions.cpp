@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "backends/redis/replicated_command.h"
+#include "backends/redis/waiting_command.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/blocking/blocking_words.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/queued_commands.h"
 #include "proxy/redis/versioned/versioned_commands.h"
@@ -30,7 +32,8 @@ constexpr std::string_view kWatchesTooMuch =
 bool is_answered_after_exec(const Command& command) {
   const RedisCommand id = command.spec.id;
   return id == RedisCommand::kPing || id == RedisCommand::kEcho || id == RedisCommand::kTime ||
-         id == RedisCommand::kUnwatch || ExecReplies::is_own(command);
+         id == RedisCommand::kUnwatch || ExecReplies::is_own(command) ||
+         (waits(id, command.arguments) && !timeout_of(id, command.arguments));
 }
 
 }  // namespace
