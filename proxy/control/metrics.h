@@ -80,6 +80,8 @@ inline constexpr ReplicationFigure kReplicationFigures[] = {
      &replicate::Counters::attempts_given_up},
     {"recovered_transactions", "Records of committed transactions that a later term has found.",
      &replicate::Counters::recovered_transactions},
+    {"withdrawals", "Writes that were withdrawn, because a majority of the servers had no room.",
+     &replicate::Counters::withdrawals},
     {"lock_waits", "Operations that have met the lock of a transaction.",
      &replicate::Counters::lock_waits},
     {"sweeps", "Completed sweeps over the keys of slots.", &replicate::Counters::sweeps},

@@ -1,6 +1,7 @@
 #include "proxy/replicate/executor.h"
 
 #include <cstdint>
+#include <utility>
 
 #include "consensus/base/version.h"
 #include "proxy/replicate/copy_watch.h"
@@ -126,6 +127,7 @@ void Executor::on_chosen(Operation& operation) {
   const PlaceMask lagging = operation.behind();
   if (operation.is_sweep()) return repairer_.start(operation, lagging);
   if (proposal.purpose != Purpose::kClient) {
+    if (operation.attempt.is_withdrawing_command) return on_withdrawn(operation);
     if (operation.caller.is_answered) return operations_.finish(operation);
     if (slots_.is_term_over(operation)) return give_up(operation);
     operation.attempt.has_touched = true;
@@ -152,6 +154,7 @@ void Executor::on_chosen(Operation& operation) {
 }
 
 void Executor::restart(Operation& operation) {
+  abandon_withdrawal(operation);
   const bool is_wanted = !operation.caller.is_answered || operation.is_sweep();
   if (operation.attempt.damage.torn != 0 && is_wanted) return touch_torn(operation);
   operation.key->is_known = false;
@@ -161,6 +164,7 @@ void Executor::restart(Operation& operation) {
 }
 
 void Executor::give_up(Operation& operation) {
+  abandon_withdrawal(operation);
   operations_.set_executing(operation, false);
   if (operation.caller.is_answered) return operations_.finish(operation);
   if (operation.proposal.purpose != Purpose::kClient || is_certainly_unapplied(operation)) {
@@ -171,8 +175,34 @@ void Executor::give_up(Operation& operation) {
   operations_.finish(operation);
 }
 
+void Executor::withdraw(Operation& operation, PlaceMask full) {
+  operation.key->is_known = false;
+  // Full replicas with different states would refuse each other's states without end.
+  if (std::exchange(operation.attempt.has_withdrawn, true)) return reroute(operation);
+  ++counters_.withdrawals;
+  operation.attempt.is_withdrawing_command = operation.proposal.purpose == Purpose::kClient;
+  owner_reader_.withdraw(operation, full);
+}
+
+void Executor::on_withdrawn(Operation& operation) {
+  if (!operation.caller.is_answered) operations_.fail(operation, operation.refusal);
+  ledger_.note_missed(operation.key->slot, operation.behind());
+  operations_.finish(operation);
+}
+
+void Executor::abandon_withdrawal(Operation& operation) {
+  if (!operation.attempt.is_withdrawing_command || operation.caller.is_answered) return;
+  // A lock that appears later changes no value, and whoever meets it ends it.
+  if (operation.command.step().kind == redis::Step::Kind::kLock) {
+    return operations_.fail(operation, operation.refusal);
+  }
+  operations_.answer_unknown(operation);
+}
+
 void Executor::reroute(Operation& operation) {
+  abandon_withdrawal(operation);
   operations_.set_executing(operation, false);
+  if (operation.caller.is_answered) return operations_.finish(operation);
   router_.route_later(operation);
 }
 

@@ -45,11 +45,16 @@ class Executor {
   void restart(Operation& operation);
   /// Ends a proposal whose term is over. Retries the command only if it was certainly not applied.
   void give_up(Operation& operation);
-  /// Routes the operation again after its term has ended.
+  /// Withdraws a proposal that the replicas `full`, a quorum, can never accept.
+  void withdraw(Operation& operation, PlaceMask full);
+  /// Routes the operation again after its term has ended, or after a read without a result.
   void reroute(Operation& operation);
 
  private:
   static bool is_base_cached(const Operation& operation);
+  void on_withdrawn(Operation& operation);
+  /// Answers the caller if the withdrawal of its write has begun, but will not succeed.
+  void abandon_withdrawal(Operation& operation);
   bool may_be_locked(const Key& key) const;
   void touch_torn(Operation& operation);
 

@@ -19,6 +19,7 @@ enum class Mutation : uint8_t {
   kReplyWithoutConfirmation,
   kErrorFromOne,
   kReplyFromAnyMember,
+  kWithdrawThoughMissing,
   kResultOfLostAnswer,
   // Owners.
   kKeepCache,      // M8

@@ -1,7 +1,8 @@
 // Operation: one command in progress (stages.h). Operations are reused and keep their buffers.
 //
 // If a replica may have accepted its proposal, an operation holds its key until the proposal is
-// chosen or the term ends. The client may have received its reply long before.
+// chosen, a quorum has refused it for good, or the term ends. The client may have received its
+// reply long before.
 #pragma once
 
 #include <array>
@@ -54,8 +55,10 @@ struct Operation {
   /// The owner's attempt to execute the command under one term.
   struct Attempt {
     base::Term term;
-    bool has_touched = false;   ///< a quorum has confirmed the key's state
-    bool is_plan_made = false;  ///< `plan` fits the current base state
+    bool has_touched = false;             ///< a quorum has confirmed the key's state
+    bool is_plan_made = false;            ///< `plan` fits the current base state
+    bool has_withdrawn = false;           ///< a withdrawal has begun (proposer.h)
+    bool is_withdrawing_command = false;  ///< so a minority may hold the command's own write
     Damage damage{};
   };
   /// The progress of a sweep's check.

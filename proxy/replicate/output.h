@@ -129,6 +129,7 @@ struct Counters {
   uint64_t failed_ends = 0;
   uint64_t transactions = 0;            ///< commands of several keys that this worker has committed
   uint64_t attempts_given_up = 0;       ///< attempts of such commands that had to begin again
+  uint64_t withdrawals = 0;             ///< proposals that only a minority had room for
   uint64_t recovered_transactions = 0;  ///< records that an earlier term had left
   uint64_t lock_waits = 0;              ///< operations that have met a transaction's lock
   uint64_t sweeps = 0;                  ///< completed passes

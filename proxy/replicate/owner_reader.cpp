@@ -9,6 +9,7 @@
 #include "proxy/replicate/key_table.h"
 #include "proxy/replicate/limits.h"
 #include "proxy/replicate/mutation.h"
+#include "proxy/replicate/newest.h"
 #include "proxy/replicate/operations.h"
 #include "proxy/replicate/proposer.h"
 #include "proxy/replicate/reconciler.h"
@@ -54,6 +55,14 @@ void OwnerReader::touch(Operation& operation, int preferred) {
   round.value_from = bit_of(round.value_place);
   for (uint8_t i = 0; i < set.count; ++i) ask(operation, i);
   if (set.count == 0) timers_.retry_later(operation);
+}
+
+void OwnerReader::withdraw(Operation& operation, PlaceMask full) {
+  operation.enter<Touching>().is_for_withdrawal = true;
+  operation.votes.fill({});
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if ((full & 1u << i) != 0) ask(operation, i);
+  }
 }
 
 void OwnerReader::ask(Operation& operation, uint8_t place) {
@@ -105,6 +114,7 @@ void OwnerReader::on_hedge(Operation& operation) {
 }
 
 void OwnerReader::judge(Operation& operation) {
+  if (operation.as<Touching>().is_for_withdrawal) return judge_for_withdrawal(operation);
   if (operation.is_sweep()) return checker_.judge(operation);
   if (slots_.is_term_over(operation)) return executor_.reroute(operation);  // nothing was proposed
   const PlaceMask read = operation.voted(Vote::Kind::kRead);
@@ -136,6 +146,21 @@ void OwnerReader::judge(Operation& operation) {
     operation.is_retry_armed = true;  // arm the timer only once per step
     timers_.arm(Timer::kHedge, operation, limits::kHedgeDelay);
   }
+}
+
+void OwnerReader::judge_for_withdrawal(Operation& operation) {
+  if (operation.outstanding() != 0) return;
+  if (!slots_.is_term_over(operation) &&
+      operation.set.is_read_quorum(operation.voted(Vote::Kind::kRead))) {
+    const Newest newest = newest_of(operation);
+    // A blank key gets no tombstone, because refused writes would then fill the servers further.
+    if (!newest.is_disputed && !operation.votes[newest.place].is_blank) {
+      return reconciler_.reconcile(operation);
+    }
+  }
+  // The key can be released, because a quorum will never accept the proposed version. A later read
+  // may still find its state and propose that again.
+  executor_.reroute(operation);
 }
 
 bool OwnerReader::checks_values(const Operation& operation) {

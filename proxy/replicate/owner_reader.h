@@ -35,6 +35,9 @@ class OwnerReader {
 
   /// Reads all replicas. `preferred` is the replica to ask for the value, or -1 for any replica.
   void touch(Operation& operation, int preferred = -1);
+  /// Reads only the replicas `full`, and proposes their state again, even if they agree.
+  /// REQUIRES: they are a quorum, and no proposal of this term can still reach them.
+  void withdraw(Operation& operation, PlaceMask full);
   void ask(Operation& operation, uint8_t place);
   void on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer);
   /// Stops waiting for slow replicas.
@@ -45,6 +48,7 @@ class OwnerReader {
  private:
   /// Returns true if every replica is asked whether its value exists: in a sweep of a moving slot.
   static bool checks_values(const Operation& operation);
+  void judge_for_withdrawal(Operation& operation);
   void on_torn_read(Operation& operation, uint8_t place);
   void conclude(Operation& operation, uint8_t place, PlaceMask agreeing);
 

@@ -32,6 +32,7 @@ struct Proposal {
   Purpose purpose = Purpose::kClient;
   bool is_state_known = false;  ///< Operation::state holds the proposed state
   bool has_reply = false;       ///< Operation::reply holds the command's result
+  bool is_repeated = false;     ///< replicas may accept the state under an earlier version, too
   uint8_t attempts = 0;         ///< the number of retries; a repair sets UINT8_MAX
   PlaceMask run_on = 0;         ///< Plan::kState: replicas that were asked to run the command
   PlaceMask tried_runners = 0;  ///< the first runner of this and of each earlier proposal

@@ -27,6 +27,27 @@ bool is_lasting(acceptor::Nack nack) {
          nack == acceptor::Nack::kNoReplicas || nack == acceptor::Nack::kNoPermission;
 }
 
+/// Returns the replicas that have refused the proposal for lack of memory.
+PlaceMask full_replicas(const Operation& operation) {
+  if (!operation.refusal.starts_with("OOM")) return 0;
+  return operation.proposal.refused_by & operation.voted(Vote::Kind::kRefused);
+}
+
+/// Returns a quorum of full replicas that no request of this proposal can still reach, or 0.
+PlaceMask full_quorum(const Operation& operation) {
+  const Proposal& proposal = operation.proposal;
+  if (proposal.is_repeated || proposal.copied_to != 0 || operation.attempt.damage.torn != 0)
+    return 0;
+  unsigned full = full_replicas(operation);
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if (operation.votes[i].may_have_accepted && !mutated(Mutation::kWithdrawThoughMissing)) {
+      full &= ~(1u << i);
+    }
+  }
+  return operation.set.is_read_quorum(static_cast<PlaceMask>(full)) ? static_cast<PlaceMask>(full)
+                                                                    : 0;
+}
+
 /// Returns false if the proposal only repeats an earlier state under a new version. The answers
 /// then do not contain the command's result.
 bool proposes_the_command(const Operation& operation) {
@@ -246,7 +267,9 @@ void Proposer::judge(Operation& operation) {
     if (operation.fetch().is_outstanding) return;
     if (holders != 0) return sender_.fetch(operation, holders);
   }
-  if (outstanding == 0) timers_.retry_later(operation);
+  if (outstanding != 0) return;
+  if (const PlaceMask full = full_quorum(operation)) return executor_.withdraw(operation, full);
+  timers_.retry_later(operation);
 }
 
 void Proposer::retry(Operation& operation) {
@@ -260,11 +283,13 @@ void Proposer::retry(Operation& operation) {
   const auto behind =
       static_cast<PlaceMask>(operation.behind() | operation.voted(Vote::Kind::kErrored));
   if (behind != 0 && is_certainly_unapplied(operation)) return executor_.restart(operation);
-  // The proposal is stuck if a quorum answers but no replica delivers the state. Only a read under
-  // a new term can then determine the key's state.
+  // The proposal is stuck if a quorum answers but no replica delivers the state, or if a full
+  // quorum may still get a lost request. Only a read under a new term can then determine the key's
+  // state.
   const bool is_waited_for = !operation.caller.is_answered && proposal.purpose == Purpose::kClient;
   const bool is_stuck = !is_waited_for && proposal.copied_to == 0 &&
-                        operation.set.is_read_quorum(static_cast<PlaceMask>(accepted | behind)) &&
+                        (operation.set.is_read_quorum(static_cast<PlaceMask>(accepted | behind)) ||
+                         operation.set.is_read_quorum(full_replicas(operation))) &&
                         proposal.attempts >= limits::kAttemptsBeforeSelfBump;
   if (is_stuck) {
     slots_.self_bump(operation.key->slot);
@@ -288,6 +313,7 @@ void Proposer::begin_proposal(Operation& operation, Purpose purpose) {
   ASSERT(slots_.counter() < base::kMaxCounter);
   proposal.purpose = purpose;
   proposal.attempts = 0;
+  proposal.is_repeated = false;
   proposal.effects = Proposal::Effects::kNone;
   proposal.copied_to = proposal.staged = proposal.refused_by = 0;
   operation.set.assign(context_.table(), operation.key->slot);
@@ -342,6 +368,7 @@ void Proposer::propose_again(Operation& operation) {
   const uint8_t attempts = proposal.attempts;
   propose_state(operation, purpose);
   proposal.attempts = attempts;
+  proposal.is_repeated = true;
   // If the earlier version may have been accepted, the write can no longer fail for certain.
   if (may_have && operation.is<Proposing>()) operation.votes[0].may_have_accepted = true;
 }

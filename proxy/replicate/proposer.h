@@ -7,6 +7,11 @@
 //   request lost      the identical request is sent again; a replica applies it only once
 //   STALE, nacks      the replica has certainly not accepted; if a majority is out of memory or
 //                     cannot save, the client receives the servers' error
+//
+// A proposal that only a minority has room for would hold its key for ever, even against a delete.
+// It is withdrawn instead: the state of the full majority gets a higher version, which needs no
+// memory where that state is stored. Once that version is chosen, the command has certainly failed.
+// Otherwise its outcome is unknown, but the key is released.
 #pragma once
 
 #include <cstdint>

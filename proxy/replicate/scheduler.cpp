@@ -135,6 +135,7 @@ void Scheduler::on_retry(Operation& operation) {
 
 void Scheduler::on_deadline(Operation& operation) {
   if (operation.caller.is_answered) return;
+  if (operation.attempt.is_withdrawing_command) return operations_.answer_unknown(operation);
   if (operation.is<Forwarded>()) return router_.on_forward_timeout(operation);
   if (operation.is<Proposing>()) return on_proposal_deadline(operation);
   if (operation.is<Transacting>()) return transactions_.home().on_deadline(operation);

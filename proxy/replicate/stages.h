@@ -5,7 +5,7 @@
 //     └─► Routing ◄───────┘
 //            ├─► Forwarded ─► Ready, or Routing again if certainly not applied
 //            └─► WaitingForSlot ─► Touching ─► Proposing ─► Repairing ─► Ready
-//                    │                │  └──◄─────┘ after a reconciliation or an expiry
+//                    │                │  └──◄─────┘ after a reconciliation or an expiry; to withdraw
 //                    │                └─► Blocked ─► Inconclusive     a transaction's lock
 //                    └─► Transacting ─► Ready, or Routing again       a command of several keys
 #pragma once
@@ -59,7 +59,8 @@ struct WaitingForSlot {};
 /// The owner reads a quorum under its term.
 struct Touching {
   ReadRound round;
-  bool is_patient = true;  ///< the owner waits for slow replicas before it reconciles
+  bool is_patient = true;          ///< the owner waits for slow replicas before it reconciles
+  bool is_for_withdrawal = false;  ///< see OwnerReader::withdraw()
 };
 /// The owner has proposed a version.
 struct Proposing {

@@ -55,6 +55,7 @@ MULTI | MSET new 1 n 2 new 3 | MGET new n | DEL s s other l | UNLINK h z | EXIST
 MULTI | MSET new 1 other | SET s 1 | EXEC | MULTI | MSET new 1 | DEL s | MGET s | EXEC
 MULTI | SET new 1 PXAT {LATER} | PERSIST n | PEXPIREAT l {LATER} | PEXPIREAT h 1 | EXISTS h | DEL one | RPUSH one y | EXEC
 MULTI | BLPOP l 0 | BRPOP new 0 | ZPOPMIN z | XADD x 2-1 f w | HINCRBYFLOAT h f 0.5 | SPOP single | EXEC
+MULTI | BLPOP l -1 | SET new 1 | BZPOPMIN z x | BLMOVE l new LEFT LEFT -1 | BLMPOP x 1 l LEFT | LLEN l | EXEC | MULTI | XREAD BLOCK -1 STREAMS x 0 | EXEC
 MULTI | SET new 1 | GET | SET other 1 | EXEC | MULTI | SET new 1 | SET other 1 | DISCARD | EXEC
 MULTI | PING | SET new 1 | ECHO x | UNWATCH | GET s | PING y | PING y z | CLIENT GETNAME | EXEC | EXEC
 MULTI | PING | EXEC | MULTI | ECHO x | INCR n | EXEC | MULTI | EXEC | MULTI | PING | NOSUCH | EXEC
@@ -292,6 +293,8 @@ class SeveralKeys(QuorumTest, ShardsTest):
         for _ in range(5):
             one.ask("RPUSH", "large", value)
         self.assertIn(b"8 MiB", one.ask("RENAME", "large", "new"))
+        one.ask_all([("RPUSH", "uneven", value[:MIB]), ("RPUSH", "uneven", *[b"x" * 100] * 5000)])
+        self.assertEqual(one.ask_all(parse("RENAME uneven moved | LLEN moved")), [b"OK", 5001])
         self.assertTrue(one.ask("RPOPLPUSH", "large", "new") == value)
         self.assertEqual(other.ask_all(parse("LLEN large | LLEN new")), [4, 1])
 
@@ -392,11 +395,19 @@ class SeveralKeys(QuorumTest, ShardsTest):
         keys = ["a", "b", "l", "m"]
         before = values(one, keys)
         servers = [self.connect(server.address) for server in self.servers]
-        for server in servers:
-            server.ask("CONFIG", "SET", "maxmemory", 1)
-        for line in ("MSET a 2 b 2", "COPY a b", "LMOVE l m LEFT LEFT", "MULTI | INCR a | INCR b | EXEC"):
-            self.assertIn(b"OOM", one.ask_all(parse(line))[-1], line)
-            self.assertEqual(values(other, keys), before, line)
+        # Two servers have room for the locks, but not for the record.
+        for server in servers[:2]:
+            used = int(server.ask("INFO", "memory").split(b"used_memory:")[1].split()[0])
+            server.ask("CONFIG", "SET", "maxmemory", used + 2 * MIB)
+        self.assertIn(b"OOM", one.ask("MSET", "a", b"x" * 3 * MIB, "b", b"x" * 3 * MIB))
+        self.assertEqual(values(other, keys), before)
+        for full in (servers[:2], servers):
+            for server in full:
+                server.ask("CONFIG", "SET", "maxmemory", 1)
+            for line in ("SET a 2", "MSET a 2 b 2", "COPY a b", "LMOVE l m LEFT LEFT",
+                         "MULTI | INCR a | INCR b | EXEC"):
+                self.assertIn(b"OOM", one.ask_all(parse(line))[-1], line)
+                self.assertEqual(values(other, keys), before, line)
         for server in servers:
             server.ask("CONFIG", "SET", "maxmemory", 0)
         self.assertEqual(one.ask("MSET", "a", 2, "b", 2), b"OK")

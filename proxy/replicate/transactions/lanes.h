@@ -9,8 +9,7 @@
 // this term, so no commit of an earlier term can appear in it afterwards.
 //
 // A record is spent when all its locks have ended. The next commit in the lane replaces it, which
-// saves a write. A spent record that is still there at a tick is released before the lane's next
-// use.
+// saves a write. After a tick, a free lane with a spent record is released before its next use.
 #pragma once
 
 #include <bitset>

@@ -42,6 +42,7 @@ enum class Count : uint8_t {
   kNeedState,
   kOldSequence,
   kTransfers,
+  kWithdrawals,
   kCopies,
   kExpiries,
   kLazyInstalls,
@@ -69,10 +70,10 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Count::kEnd)> 
     "readmissions", "acknowledged", "failed",          "unknown",        "direct_reads",
     "inconclusive", "hedged",       "forwards",        "takeovers",      "emergencies",
     "depositions",  "settlements",  "need_state",      "old_sequence",   "transfers",
-    "copies",       "expiries",     "lazy_installs",   "moves_ended",    "sweeps",
-    "mended",       "forgotten",    "purged",          "strikes",        "locks",
-    "commits",      "unlocks",      "locks_copied",    "records_copied", "nil_execs",
-    "published"};
+    "withdrawals",  "copies",       "expiries",        "lazy_installs",  "moves_ended",
+    "sweeps",       "mended",       "forgotten",       "purged",         "strikes",
+    "locks",        "commits",      "unlocks",         "locks_copied",   "records_copied",
+    "nil_execs",    "published"};
 
 struct Counts {
   std::array<uint64_t, static_cast<size_t>(Count::kEnd)> of{};

@@ -221,9 +221,14 @@ void World::fault() {
     case 12: return begin_move();
     default:
       ++counts_[Count::kOutOfMemory];
-      note("backend " + std::to_string(backend) + " is out of memory");
-      backends_[backend].server.set_out_of_memory(true);
-      at(for_some_time(), [this, backend] { backends_[backend].server.set_out_of_memory(false); });
+      // Half of the time this backend is the only one with room.
+      const bool are_others_full = random_.below(2) == 0;
+      for (uint32_t one = 0; one < backends_.size(); ++one) {
+        if ((one != backend) != are_others_full) continue;
+        note("backend " + std::to_string(one) + " is out of memory");
+        backends_[one].server.set_out_of_memory(true);
+        at(for_some_time(), [this, one] { backends_[one].server.set_out_of_memory(false); });
+      }
       return;
   }
 }

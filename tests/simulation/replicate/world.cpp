@@ -351,6 +351,7 @@ void World::add_counters() {
                                               {Count::kNeedState, c.need_state},
                                               {Count::kOldSequence, c.old_sequence},
                                               {Count::kTransfers, c.transfers},
+                                              {Count::kWithdrawals, c.withdrawals},
                                               {Count::kCopies, c.copies},
                                               {Count::kExpiries, c.expiries},
                                               {Count::kLazyInstalls, c.lazy_installs},

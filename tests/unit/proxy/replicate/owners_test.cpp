@@ -242,14 +242,103 @@ TEST_CASE("replicate: what a majority refuses for long is told at once, and was 
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 0; i < 3; ++i) scene.backend(i).set_nack(redis::acceptor::Nack::kOutOfMemory);
   CHECK(scene.call(0, {"set", "{k}", "w"}) == "failed -OOM full");
-  // The outcome is unknown if one replica may have accepted the write.
-  scene.backend(2).set_nack(redis::acceptor::Nack::kNone);
+  CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
+}
+
+void fill_majority(Scene& scene, acceptor::Nack nack = acceptor::Nack::kOutOfMemory) {
+  for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(nack);
+}
+
+TEST_CASE("replicate: a write that only a minority has room for fails, and frees its key") {
+  for (unsigned variant = 0; variant < 4; ++variant) {
+    CAPTURE(variant);
+    const bool is_deleted = (variant & 1) != 0;
+    Scene scene(1);
+    REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+    fill_majority(scene);
+    CHECK(scene.call(0, {(variant & 2) != 0 ? "set" : "append", "{k}", "x"}) == "failed -OOM full");
+    if (is_deleted) CHECK(scene.call(0, {"del", "{k}"}) == "ok :1");
+    fill_majority(scene, acceptor::Nack::kNone);
+    scene.cut(0, 0);  // so the read needs the replica that had accepted the write
+    const uint64_t read = scene.submit(0, {"get", "{k}"});
+    scene.pass(100ms);
+    CHECK(scene.end_of(read) == (is_deleted ? "ok _" : "ok $1 v"));
+  }
+}
+
+TEST_CASE("replicate: a refused write of a new key leaves nothing on the full servers") {
+  Scene scene(1);
+  fill_majority(scene);
+  CHECK(scene.call(0, {"set", "{k}", "x"}).starts_with("unknown "));
+  const uint64_t id = scene.submit(0, {"del", "{k}"});
+  scene.pass(3s);
+  CHECK(scene.end_of(id) == "ok :0");
+  CHECK(scene.backend(0).metas().empty());
+}
+
+TEST_CASE("replicate: full servers with three states of a key do not keep its owner busy") {
+  Scene scene(1);
+  REQUIRE(scene.call(0, {"set", "{k}", "u"}) == "ok +OK");
+  scene.backend(0).set_nack(acceptor::Nack::kOutOfMemory);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  fill_majority(scene);
+  scene.hold(0, 0);
   const uint64_t id = scene.submit(0, {"set", "{k}", "x"});
-  scene.pass(2s);
+  scene.backend(2).set_nack(acceptor::Nack::kOutOfMemory);
+  scene.flow(0, 0);
   CHECK(scene.end_of(id).starts_with("unknown "));
-  for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(redis::acceptor::Nack::kNone);
+  CHECK(scene.counters(0).withdrawals == 1);
+}
+
+TEST_CASE("replicate: a new owner withdraws the write of a minority that full servers refuse") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  for (uint32_t i = 0; i < 2; ++i) scene.cut(0, i);
+  scene.submit(0, {"set", "{k}", "x"});
+  fill_majority(scene);
+  scene.give_to(1);
+  scene.tell_all();
+  scene.hold(1, 0);  // so the new owner reads the minority's write
+  const uint64_t id = scene.submit(1, {"getdel", "{k}"});
+  scene.pass(50ms);
+  scene.flow(1, 0);
+  scene.pass(50ms);
+  CHECK(scene.end_of(id) == "ok $1 v");
+}
+
+TEST_CASE("replicate: a write is not withdrawn while a lost request may still arrive") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  fill_majority(scene);
+  scene.hold(0, 1);
+  const uint64_t id = scene.submit(0, {"set", "{k}", "x"});
+  scene.cut(0, 1, Fate::kLate);
+  scene.flow(0, 1);
+  scene.pass(300ms);
+  CHECK(scene.counters(0).withdrawals == 0);
+  scene.pass(1s);
+  CHECK(scene.end_of(id).starts_with("unknown "));
+  const uint64_t pop = scene.submit(0, {"getdel", "{k}"});  // a new term has freed the key
   scene.pass(100ms);
-  CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 x");
+  CHECK(scene.end_of(pop) == "ok $1 v");
+}
+
+TEST_CASE("replicate: a write ends unknown if its withdrawal is not chosen") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  fill_majority(scene);
+  scene.hold(0, 0);
+  const uint64_t id = scene.submit(0, {"set", "{k}", "x"});
+  scene.let_one(0, 0);  // the refusal; the read for the withdrawal is held
+  SUBCASE("the replica is silent") {}
+  SUBCASE("the read is lost") { scene.cut(0, 0); }
+  SUBCASE("the term ends") {
+    scene.give_to(1);
+    scene.tell_all();
+    scene.flow(0, 0);
+  }
+  scene.pass(1s);
+  CHECK(scene.end_of(id).starts_with("unknown "));
 }
 
 TEST_CASE("replicate: servers that are full get another owner, who can delete") {
