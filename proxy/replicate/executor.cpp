@@ -177,6 +177,7 @@ void Executor::give_up(Operation& operation) {
 
 void Executor::withdraw(Operation& operation, PlaceMask full) {
   operation.key->is_known = false;
+  ledger_.note_missed(operation.key->slot, full);  // a sweep ends what the withdrawal leaves
   // Full replicas with different states would refuse each other's states without end.
   if (std::exchange(operation.attempt.has_withdrawn, true)) return reroute(operation);
   ++counters_.withdrawals;

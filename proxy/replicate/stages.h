@@ -5,7 +5,7 @@
 //     └─► Routing ◄───────┘
 //            ├─► Forwarded ─► Ready, or Routing again if certainly not applied
 //            └─► WaitingForSlot ─► Touching ─► Proposing ─► Repairing ─► Ready
-//                    │                │  └──◄─────┘ after a reconciliation or an expiry; to withdraw
+//                    │                │  └──◄─────┘ after a reconciliation or expiry; to withdraw
 //                    │                └─► Blocked ─► Inconclusive     a transaction's lock
 //                    └─► Transacting ─► Ready, or Routing again       a command of several keys
 #pragma once

@@ -268,12 +268,16 @@ TEST_CASE("replicate: a write that only a minority has room for fails, and frees
 
 TEST_CASE("replicate: a refused write of a new key leaves nothing on the full servers") {
   Scene scene(1);
+  scene.pass(5s);  // the first sweep ends
   fill_majority(scene);
   CHECK(scene.call(0, {"set", "{k}", "x"}).starts_with("unknown "));
   const uint64_t id = scene.submit(0, {"del", "{k}"});
   scene.pass(3s);
   CHECK(scene.end_of(id) == "ok :0");
   CHECK(scene.backend(0).metas().empty());
+  fill_majority(scene, acceptor::Nack::kNone);
+  scene.pass(30s);
+  CHECK(scene.backend(0).value_of("{k}") == scene.backend(2).value_of("{k}"));
 }
 
 TEST_CASE("replicate: full servers with three states of a key do not keep its owner busy") {
