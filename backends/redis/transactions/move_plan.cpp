@@ -21,11 +21,8 @@ using Task = TransactionPlan::Task;
 constexpr std::string_view kOfWrongType =
     "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 constexpr std::string_view kTooLargeToMove =
-    "-ERR a pool whose consistency is \"quorum\" moves at most 8 MiB from one key to another, and "
-    "no collection that takes more than 16 MiB of a server's memory; a pool with consistency = "
-    "\"all\" has no such limit\r\n";
-/// A collection takes more memory than its dump, often much more.
-constexpr uint64_t kMostMemory = 2 * kLargestTransaction;
+    "-ERR a pool whose consistency is \"quorum\" moves at most 8 MiB from one key to another; a "
+    "pool with consistency = \"all\" has no such limit\r\n";
 /// With the server's default of 5 samples, one large element makes the estimate far too high.
 constexpr std::string_view kSamples = "10000";
 
@@ -119,7 +116,7 @@ Decision MovePlan::copy_value(const Findings& findings) const {
   if (!is_string && replies.size() == 1) {  // DUMP of a large value would block the server
     const auto size = base::parse_integer<uint64_t>(text_in(replies[0], ':').value_or(""));
     if (!size) return after_failed_read(replies[0]);
-    if (*size > kMostMemory) return without_change(kTooLargeToMove);
+    if (*size > kLargestTransaction) return without_change(kTooLargeToMove);
     return reading(kSource, {"DUMP", words_[1]});
   }
   const auto found = text_in(replies.back(), '$');
