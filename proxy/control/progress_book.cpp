@@ -92,8 +92,10 @@ double ProgressBook::Track::writes_at(double offset) const {
   auto after = std::ranges::find_if(
       samples, [&](const Sample& sample) { return real(sample.offset) >= offset; });
   if (after == samples.end()) return real(samples.back().writes);
-  // Before the first sample, writes are taken to be as long as in all samples.
-  const Sample& low = after == samples.begin() ? samples.front() : *(after - 1);
+  // Before the first sample, writes are taken to be as long as in all samples. If the samples show
+  // no write, the mean since the server's start has to do.
+  const Sample origin = samples.front().writes < samples.back().writes ? samples.front() : Sample{};
+  const Sample& low = after == samples.begin() ? origin : *(after - 1);
   const Sample& high = after == samples.begin() ? samples.back() : *after;
   if (high.offset == low.offset) return real(low.writes);
   return real(low.writes) + (offset - real(low.offset)) * real(high.writes - low.writes) /

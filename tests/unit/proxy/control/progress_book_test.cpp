@@ -78,6 +78,16 @@ TEST_CASE("a former primary that answers again after a long silence has written 
   CHECK(findings.bytes == 50'000);
 }
 
+TEST_CASE("writes that were all made before the first look are estimated, too") {
+  BusyShard shard;
+  shard.book = {};
+  shard.saw(shard.primary, 0, 500'000);
+  CHECK(shard.loss_after(100'000).writes == 4000);
+  shard.saw(shard.primary, 100, 500'014);  // a ping
+  CHECK(shard.loss_after(100'000).writes == 4000);
+  CHECK(shard.loss_after(500'000).writes == 0);
+}
+
 TEST_CASE("the estimate survives a restart of the primary, and many later looks") {
   BusyShard shard;
   for (uint64_t ms = 1100; ms <= 100'000; ms += 100) shard.saw(shard.primary, ms, ms * 1000);
