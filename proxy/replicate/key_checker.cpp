@@ -1,5 +1,6 @@
 #include "proxy/replicate/key_checker.h"
 
+#include "consensus/cluster/record_keys.h"
 #include "proxy/replicate/agreement.h"
 #include "proxy/replicate/copier.h"
 #include "proxy/replicate/key_table.h"
@@ -112,6 +113,8 @@ void KeyChecker::conclude(Operation& operation, uint8_t newest, PlaceMask in_syn
   } else if (vote.type != acceptor::Type::kNone) {
     schedule_.expect_expiry(vote.expires_at_ms);
     lock_waits_.ask_about_record(operation.key->name);
+    // The home may fail to settle the lane, and tries again only if it is asked again.
+    if (cluster::is_record_key(operation.key->name)) schedule_.want_pass_soon();
   } else {
     tombstones_.add(*operation.key, vote.version);
   }
