@@ -32,8 +32,9 @@ void Tombstones::add(const Key& key, const base::Version& version) {
   // A tombstone that was written during this pass is left to the next pass.
   if (version > ledger_[key.slot].floor) return schedule_.want_pass_soon();
   ledger_.note_tombstone(key.slot);
+  // The rest is left to the next pass. note_partial() would double the pause before each pass.
   if (found_.size() >= limits::kTombstones || found_bytes_ > context_.options().cache_bytes)
-    return ledger_.note_partial();
+    return schedule_.want_pass_soon();
   found_bytes_ += sizeof(Tombstone) + key.name.size();
   found_.push_back({key.slot, key.name});
 }

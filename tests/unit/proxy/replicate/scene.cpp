@@ -18,7 +18,8 @@ cluster::BackendSerial serial_of(uint32_t backend) { return cluster::BackendSeri
 
 }  // namespace
 
-Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t part_size)
+Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t part_size,
+             size_t cache_bytes)
     : backends_(backends), proxies_(proxies), links_(size_t{proxies} * backends) {
   map_.cluster = kCluster;
   cluster::Pool pool;
@@ -63,6 +64,7 @@ Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t pa
     options.pool = kPool;
     options.sweep_pause = 1s;
     options.part_size = part_size;
+    options.cache_bytes = cache_bytes;
     proxy.coordinator = std::make_unique<replicate::Coordinator>(options);
     cluster::Session session;
     session.id = proxy.session;

@@ -69,6 +69,19 @@ TEST_CASE("replicate: a delete that a pass has brought to a member is forgotten 
   for (uint32_t i = 0; i < 3; ++i) CHECK(scene.backend(i).metas().empty());
 }
 
+TEST_CASE("replicate: passes keep their pace while there are more tombstones than one can drop") {
+  Scene scene(1, 3, 3, replicate::limits::kPartSize, 100);  // room for about two tombstones
+  for (int i = 0; i < 30; ++i) {
+    const std::string key = "{k}" + std::to_string(i);
+    REQUIRE(scene.call(0, {"set", key, "v"}) == "ok +OK");
+    REQUIRE(scene.call(0, {"del", key}) == "ok :1");
+  }
+  scene.pass(3s);
+  REQUIRE_FALSE(scene.backend(0).metas().empty());
+  scene.pass(40s);
+  for (uint32_t i = 0; i < 3; ++i) CHECK(scene.backend(i).metas().empty());
+}
+
 TEST_CASE("replicate: a member that has an older state, unnoticed, gets the newest in a while") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
