@@ -53,6 +53,13 @@ void LockAudit::note_members(const cluster::ReplicaTable& table, uint16_t slot) 
       quorum.members.insert(table.backends()[place.backend].serial);
     }
   }
+  for (auto& [name, key] : keys_) {
+    if (key.slot != slot) continue;
+    for (const auto& [version, accepted] : key.accepted) {
+      if (version <= key.chosen.version || !is_chosen(slot, accepted)) continue;
+      choose(name, key, accepted.state);
+    }
+  }
 }
 
 void LockAudit::note_accepted(cluster::BackendSerial backend, uint16_t slot,
@@ -60,9 +67,14 @@ void LockAudit::note_accepted(cluster::BackendSerial backend, uint16_t slot,
   Key& key = keys_[name];
   if (state.version <= key.chosen.version) return;
   if (!key.chosen.holder.is_zero()) check_successor_of_lock(name, key, state);
-  Backends& accepted = key.accepted[state.version];
-  accepted.insert(backend);
-  if (!is_chosen(slot, state.version, accepted)) return;
+  key.slot = slot;
+  Accepted& accepted = key.accepted[state.version];
+  accepted.state = state;
+  accepted.by.insert(backend);
+  if (is_chosen(slot, accepted)) choose(name, key, state);
+}
+
+void LockAudit::choose(const std::string& name, Key& key, const State& state) {
   const State before = std::exchange(key.chosen, state);
   key.has_lock_ended = false;
   if (cluster::is_record_key(name)) check_record(before, state);
@@ -70,13 +82,17 @@ void LockAudit::note_accepted(cluster::BackendSerial backend, uint16_t slot,
   ++counts_[state.holder == before.holder ? Count::kLocksCopied : Count::kLocks];
 }
 
-bool LockAudit::is_chosen(uint16_t slot, const base::Version& version,
-                          const Backends& accepted) const {
-  const std::vector<Quorum>& quorums = quorums_.at({slot, version.term.configuration()});
-  return std::ranges::all_of(quorums, [&](const Quorum& quorum) {
-    const auto has_accepted = [&](cluster::BackendSerial one) { return accepted.contains(one); };
+bool LockAudit::is_chosen(uint16_t slot, const Accepted& accepted) const {
+  const auto has_accepted = [&](cluster::BackendSerial one) { return accepted.by.contains(one); };
+  const auto is_met = [&](const Quorum& quorum) {
     return std::ranges::count_if(quorum.members, has_accepted) >= quorum.majority;
-  });
+  };
+  const uint32_t configuration = accepted.state.version.term.configuration();
+  const std::vector<Quorum>& quorums = quorums_.at({slot, configuration});
+  if (std::ranges::all_of(quorums, is_met)) return true;
+  // Once a move has ended, a version of its joint phase needs no majority of the former members.
+  const auto next = quorums_.find({slot, configuration + 1});
+  return quorums.size() == 2 && next != quorums_.end() && std::ranges::all_of(next->second, is_met);
 }
 
 void LockAudit::check_successor_of_lock(const std::string& name, Key& key, const State& next) {

@@ -35,7 +35,7 @@ class LockAudit {
 
   explicit LockAudit(Counts& counts) : counts_(counts) {}
 
-  /// Notes the members of the slot's configuration, unless they are known.
+  /// Notes the members of the slot's configuration, unless they are known. May throw a Violation.
   void note_members(const cluster::ReplicaTable& table, uint16_t slot);
   /// May throw a Violation.
   void note_accepted(cluster::BackendSerial backend, uint16_t slot, const std::string& key,
@@ -47,13 +47,19 @@ class LockAudit {
     Backends members;
     uint32_t majority = 0;
   };
+  struct Accepted {
+    State state;
+    Backends by;
+  };
   struct Key {
+    uint16_t slot = 0;
     State chosen;
     bool has_lock_ended = false;  ///< some backend has accepted the end of the chosen lock
-    std::map<base::Version, Backends> accepted;
+    std::map<base::Version, Accepted> accepted;
   };
 
-  bool is_chosen(uint16_t slot, const base::Version& version, const Backends& accepted) const;
+  bool is_chosen(uint16_t slot, const Accepted& accepted) const;
+  void choose(const std::string& name, Key& key, const State& state);
   void check_successor_of_lock(const std::string& name, Key& key, const State& next);
   void check_record(const State& before, const State& now);
 

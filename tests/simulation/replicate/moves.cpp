@@ -222,6 +222,15 @@ std::string World::state_at(uint32_t backend, const std::string& key) const {
   return meta.present() ? version + " " + model.value_of(key) : version + " (deleted)";
 }
 
+/// Returns true if the backend has a tombstone of the key, and the other members have nothing. A
+/// late request can leave such a tombstone behind the last pass. The next regular pass drops it.
+bool World::is_forgotten_elsewhere(uint32_t backend, const std::string& key) const {
+  for (uint32_t i = 0; i < backends_.size(); ++i) {
+    if (i != backend && is_member(i, key) && state_at(i, key) != "nothing") return false;
+  }
+  return state_at(backend, key).ends_with(" (deleted)");
+}
+
 void World::check_members(bool are_forgotten) {
   for (const Key& key : keys_) {
     const cluster::SlotView& view = table_->slot(table_->slot_of(key.name));
@@ -236,16 +245,17 @@ void World::check_members(bool are_forgotten) {
     for (uint32_t i = 0; i < backends_.size(); ++i) {
       if (is_damaged(i)) continue;
       const std::string state = state_at(i, key.name);
+      const auto stray = strays_.find({i, key.name});
+      const bool is_stray = stray != strays_.end() && stray->second == version_at(i, key.name);
       if (!is_member(i, key.name)) {
         // A write that reaches a former replica after the move stays until a pass finds it. No pass
         // can wait for such a write, and no proxy reads that server.
-        const auto stray = strays_.find({i, key.name});
-        const bool is_stray = stray != strays_.end() && stray->second == version_at(i, key.name);
         if (state != "nothing" && !is_stray) {
           throw wrong("is still on backend " + std::to_string(i));
         }
         continue;
       }
+      if (is_stray && is_forgotten_elsewhere(i, key.name)) continue;
       if (!common) common = state;
       if (state != *common) throw wrong("is " + *common + ", and elsewhere " + state);
     }

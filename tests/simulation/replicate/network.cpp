@@ -134,7 +134,7 @@ void World::arrive(const Journey& journey, bool is_late) {
   const std::string key(request->request.target.key);
   const base::Version before = version_at(backend, key);
   const auto answer = std::make_shared<OwnedAnswer>(to.server.handle(request->request));
-  if (version_at(backend, key) != before && !is_member(backend, key)) {
+  if (version_at(backend, key) != before && (is_late || !is_member(backend, key))) {
     strays_[{backend, key}] = version_at(backend, key);
   }
   if (verbose_) {

@@ -234,6 +234,7 @@ class World {
   base::Version version_at(uint32_t backend, const std::string& key) const;
   bool is_member(uint32_t backend, const std::string& key) const;
   std::string state_at(uint32_t backend, const std::string& key) const;
+  bool is_forgotten_elsewhere(uint32_t backend, const std::string& key) const;
   void check_members(bool are_forgotten);
 
   base::Random random_;
@@ -263,8 +264,9 @@ class World {
   cluster::ClusterMap map_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   bool group_down_ = false;
-  std::map<std::string, std::string> states_;                         // by key and version
-  std::map<std::pair<uint32_t, std::string>, base::Version> strays_;  // on former replicas
+  std::map<std::string, std::string> states_;  // by key and version
+  // Writes that no pass can wait for: on former replicas, or from connections that were cut.
+  std::map<std::pair<uint32_t, std::string>, base::Version> strays_;
 };
 
 }  // namespace quorate::replicate_simulation
