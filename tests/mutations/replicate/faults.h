@@ -150,7 +150,7 @@ inline constexpr std::array kReplicateFaults = {
     fault(replicate::Mutation::kNoSecondLook, "no_second_look",
           "keys that are read or watched get only one look", "watches", 22),
     fault(replicate::Mutation::kSecondLookNotCompared, "second_look_not_compared",
-          "the second look accepts any version", "snapshots", 3),
+          "the second look accepts any version", "snapshots", 2),
     fault(replicate::Mutation::kExpireLockedKey, "expire_locked_key", "a locked key expires",
           "absences", 16),
     fault(replicate::Mutation::kStepsWaitInQueue, "steps_wait_in_queue",
