@@ -140,8 +140,9 @@ def _transactions(_, it):
         trips = int(measured)  # the fraction is CPU time
         verdict = _verdict(trips, MSET_ROUND_TRIPS if name.startswith("MSET") else None)
         lines.append(f"| {name} | {trips}{verdict} | {_times_set(name, found['p50'])} |")
-    lines += ["", "MSET answers before its keys are confirmed, so above each one shares the cores with "
-              "the rest of the one before. Here the client pauses for 2 ms after each answer.", "",
+    lines += ["", "MSET answers before its keys are confirmed. So in the table above, each MSET shares "
+              "the cores with the confirms of the last one. Below, the client pauses for 2 ms after "
+              "each answer. A pause also makes SET slower, which lowers all ratios.", "",
               f"| command | {columns} |", "|---|---|---|---|---|"]
     lines += [f"| {name} | {_times_set(name, found['paused'])} |" for name in found["round_trips"]]
     lines += ["", "50 clients send MSETs of 10 out of 10,000 keys. One worker of one proxy, the home, "

@@ -32,7 +32,8 @@ void Tombstones::add(const Key& key, const base::Version& version) {
   // A tombstone that was written during this pass is left to the next pass.
   if (version > ledger_[key.slot].floor) return schedule_.want_pass_soon();
   ledger_.note_tombstone(key.slot);
-  // The rest is left to the next pass. note_partial() would double the pause before each pass.
+  // A full list leaves the tombstone to the next pass. That pass comes soon: the growing pause of
+  // note_partial() is meant for servers that fail.
   if (found_.size() >= limits::kTombstones || found_bytes_ > context_.options().cache_bytes)
     return schedule_.want_pass_soon();
   found_bytes_ += sizeof(Tombstone) + key.name.size();

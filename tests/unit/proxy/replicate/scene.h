@@ -36,7 +36,8 @@ enum class Fate : uint8_t {
 class Scene {
  public:
   /// The first `replicas` backends hold the slot. All proxies know that proxy 0 owns it.
-  /// `part_size` and `cache_bytes` are the Options. Every collection has the size kMemoryOfValue.
+  /// `part_size` and `cache_bytes` go into each proxy's replicate::Options. Every collection has
+  /// the size kMemoryOfValue.
   explicit Scene(uint32_t proxies = 2, uint32_t backends = 3, uint32_t replicas = 3,
                  uint64_t part_size = replicate::limits::kPartSize,
                  size_t cache_bytes = replicate::Options{}.cache_bytes);
