@@ -216,6 +216,7 @@ class Backend {
   ServerDescription description;  ///< redis: from a handshake
   base::Instant described{};      ///< the last time at which the description was read or asked for
   std::string last_refusal;       ///< the error that ended the last handshake
+  uint32_t known_fence = 0;       ///< for cluster::MarkCheck::judge()
 
   bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately

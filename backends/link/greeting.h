@@ -15,11 +15,14 @@ struct Credentials {
   std::string_view password;
   uint16_t database = 0;  ///< redis: the server's database that clients see as 0
   bool readonly = false;  ///< redis: send READONLY, so that a cluster's replica answers reads
+  /// redis: the connection's name. A named connection also asks for the server's mark.
+  std::string_view name{};
 };
 
 struct Greeting {
   std::string bytes;
   uint32_t replies = 0;
+  uint32_t mark_reply = 0;  ///< the number of the reply with the server's mark, from 1; or 0
 };
 
 /// The meaning of one reply in the handshake.

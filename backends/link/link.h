@@ -107,6 +107,11 @@ class Link : public Channel {
   uint64_t opening() const { return opening_; }
   uint32_t greeting_replies_left() const { return greeting_replies_left_; }
   void greeting_answered() { --greeting_replies_left_; }
+  /// Notes that the server's mark is the reply at which `left` replies are still due; 0 for none.
+  void expect_mark(uint32_t left) { left_at_mark_ = left; }
+  bool awaits_mark() const {
+    return state_ == LinkState::kHandshake && greeting_replies_left_ == left_at_mark_;
+  }
 
   /// Returns true if the link is open or connecting, and is not full.
   bool has_room() const {
@@ -251,6 +256,7 @@ class Link : public Channel {
   LinkState state_ = LinkState::kClosed;
   bool partly_delivered_ = false;
   uint32_t greeting_replies_left_ = 0;
+  uint32_t left_at_mark_ = 0;
   uint32_t popped_ = 0;
   uint32_t most_commands_ = limits::kPendingPerLink;
   size_t most_bytes_ = SIZE_MAX;

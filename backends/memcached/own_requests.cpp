@@ -137,22 +137,24 @@ std::optional<std::string_view> value_in(std::string_view reply) {
   return take_until(reply, "\r\n");
 }
 
-std::string process_in(std::string_view reply) {
-  std::optional<uint32_t> pid;
-  std::optional<uint32_t> time;
-  std::optional<uint32_t> uptime;
+std::optional<uint64_t> stat_in(std::string_view reply, std::string_view name) {
   while (!reply.empty()) {
     std::optional<Packet> stat = take_packet(reply);
     if (!stat) {
       std::string_view line = take_until(reply, "\r\n");
       take_until(line, " ");
-      const std::string_view name = take_until(line, " ");
-      stat = Packet{.key = name, .value = line};
+      const std::string_view key = take_until(line, " ");
+      stat = Packet{.key = key, .value = line};
     }
-    if (stat->key == "pid") pid = base::parse_integer<uint32_t>(stat->value);
-    if (stat->key == "time") time = base::parse_integer<uint32_t>(stat->value);
-    if (stat->key == "uptime") uptime = base::parse_integer<uint32_t>(stat->value);
+    if (stat->key == name) return base::parse_integer<uint64_t>(stat->value);
   }
+  return std::nullopt;
+}
+
+std::string process_in(std::string_view reply) {
+  const auto pid = stat_in(reply, "pid");
+  const auto time = stat_in(reply, "time");
+  const auto uptime = stat_in(reply, "uptime");
   if (!pid || !time || !uptime) return {};
   // The server computes both numbers from one reading of its clock, so the difference is steady.
   return std::to_string(*pid) + '@' + std::to_string(*time - *uptime);

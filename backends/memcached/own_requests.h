@@ -26,6 +26,9 @@ constexpr link::Flavor flavor_of(Speech speech) {
 /// Returns the speech of a server that answers in text. `version` is its reply to "version".
 Speech speech_of(std::string_view version);
 
+/// The item with the server's cluster::DataMark.
+inline constexpr std::string_view kOriginMark = "~q:origin";
+
 /// Returns true if classic commands can name the key.
 bool is_plain_key(std::string_view key);
 /// Returns false for a key of the binary protocol that is too long in base64.
@@ -48,6 +51,8 @@ bool is_done(std::string_view reply);
 std::optional<std::string_view> value_in(std::string_view reply);
 /// Returns "pid@start time" from the reply to append_stats(), or "" if the reply lacks these.
 std::string process_in(std::string_view reply);
+/// Returns the number with that name in the reply to append_stats().
+std::optional<uint64_t> stat_in(std::string_view reply, std::string_view name);
 
 // --- meta commands ---
 

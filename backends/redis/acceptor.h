@@ -90,6 +90,8 @@ struct Admit {
   cluster::Nonce next;
   bool keeps = false;  ///< keeps the data, to recover slots that have lost their quorum
 };
+/// The reply of a server that is emptied in steps, because it lacks FLUSHDB: send Admit again.
+inline constexpr std::string_view kAdmitAgain = "*1\r\n$4\r\nMORE\r\n";
 /// Raises the slot's fence to `term`.
 struct Install {
   Term term;

@@ -1,7 +1,9 @@
 #include "backends/redis/handshake.h"
 
 #include <utility>
+#include <vector>
 
+#include "backends/redis/shard_look.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
@@ -92,16 +94,16 @@ link::ServerDescription description_in(std::string_view reply) {
 
 link::Greeting greeting(link::Flavor flavor, const link::Credentials& credentials) {
   const bool resp3 = flavor == link::Flavor::kResp3;
+  const bool is_named = !credentials.name.empty();
   const std::string_view user = credentials.user.empty() ? "default" : credentials.user;
   link::Greeting result;
-  const auto add = [&result](std::initializer_list<std::string_view> command) {
+  const auto add = [&result](const std::vector<std::string_view>& command) {
     wire::append_command(result.bytes, command);
     ++result.replies;
   };
+  std::vector<std::string_view> hello = {"HELLO", resp3 ? "3" : "2"};
   if (resp3 && !credentials.password.empty()) {
-    add({"HELLO", "3", "AUTH", user, credentials.password});
-  } else if (resp3) {
-    add({"HELLO", "3"});
+    hello.insert(hello.end(), {"AUTH", user, credentials.password});
   } else if (!credentials.password.empty()) {
     if (credentials.user.empty()) {
       add({"AUTH", credentials.password});
@@ -109,13 +111,23 @@ link::Greeting greeting(link::Flavor flavor, const link::Credentials& credential
       add({"AUTH", user, credentials.password});
     }
   }
+  if (is_named) hello.insert(hello.end(), {"SETNAME", credentials.name});
+  if (resp3 || is_named) add(hello);
+  if (is_named) {
+    ask_for_mark(result.bytes);
+    result.mark_reply = ++result.replies;
+  }
   if (credentials.database != 0) {
     append_select(result.bytes, credentials.database);
     ++result.replies;
   }
   if (credentials.readonly) add({"READONLY"});
-  if (!resp3) add({"HELLO"});
+  if (!resp3 && !is_named) add({"HELLO"});
   return result;
+}
+
+void append_rename(std::string& out, link::Flavor flavor, std::string_view name) {
+  wire::append_command(out, {"HELLO", flavor == link::Flavor::kResp3 ? "3" : "2", "SETNAME", name});
 }
 
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply) {

@@ -14,8 +14,12 @@
 
 namespace quorate::redis {
 
+/// With a name, the question for the mark comes behind HELLO, and only SELECT and READONLY follow.
+/// HELLO sets the name, because a server takes it from every user, also while it is busy.
 /// REQUIRES: a RESP flavor.
 link::Greeting greeting(link::Flavor flavor, const link::Credentials& credentials);
+/// Appends the request that gives a connection a new name.
+void append_rename(std::string& out, link::Flavor flavor, std::string_view name);
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply);
 
 /// Adds the question for the server's process to the handshake of a shard's server.

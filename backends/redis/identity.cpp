@@ -4,6 +4,7 @@
 
 #include "backends/redis/acceptor.h"
 #include "backends/redis/handshake.h"
+#include "backends/redis/server_progress.h"
 #include "backends/redis/server_release.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
@@ -56,6 +57,7 @@ Identity read_identity(std::string_view info) {
   identity.release = release_in(field(info, "redis_version"));
   identity.evicted_keys = number_in(field(info, "evicted_keys"));
   identity.keys = keys_in(field(info, "db0"));
+  identity.all_keys = read_progress(info).keys;
   identity.loading = field(info, "loading") == "1";
   return identity;
 }

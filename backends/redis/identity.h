@@ -29,7 +29,8 @@ struct Identity {
   std::string eviction_policy;
   uint32_t release = 0;  ///< 700 for "7.0.15"; older releases may not read this server's dumps
   uint64_t evicted_keys = 0;
-  uint64_t keys = 0;  ///< the number of keys in database 0
+  uint64_t keys = 0;      ///< the number of keys in database 0
+  uint64_t all_keys = 0;  ///< in all databases
   bool loading = false;
 };
 

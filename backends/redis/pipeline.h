@@ -2,26 +2,31 @@
 // of their error replies. The code does no I/O.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <initializer_list>
+#include <iterator>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "backends/redis/command_names.h"
 #include "backends/wire/resp_write.h"
 
 namespace quorate::redis {
 
 struct Pipeline {
-  std::string bytes;
-  std::vector<std::string> names;  ///< the first word of each command, in capitals
+  std::string bytes{};
+  std::vector<std::string> names{};       ///< the usual name of each command, in capitals
+  const CommandNames* renamed = nullptr;  ///< must outlive the calls of add()
 
-  void add(std::initializer_list<std::string_view> command) {
+  void add(std::vector<std::string_view> command) {
+    std::ranges::transform(command.front(), std::back_inserter(names.emplace_back()),
+                           base::ascii_upper);
+    if (renamed != nullptr) command.front() = (*renamed)(command.front());
     wire::append_command(bytes, command);
-    for (char& c : names.emplace_back(*command.begin())) {
-      if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    }
   }
+  void add(std::initializer_list<std::string_view> command) { add(std::vector(command)); }
   size_t count() const { return names.size(); }
 };
 

@@ -8,6 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "backends/redis/fencing.h"
+#include "backends/redis/server_progress.h"
+#include "backends/redis/server_release.h"
+#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/text.h"
 
@@ -18,32 +22,35 @@ using Fields = std::map<std::string_view, std::string_view>;
 using ReplyKind = wire::RespTree::Kind;
 
 // Redis 6.2 takes only one section in INFO, and only one name in CONFIG GET.
-constexpr std::array<std::string_view, 5> kSections = {"server", "cluster", "persistence",
-                                                       "replication", "keyspace"};
-constexpr std::array<std::string_view, 10> kSettingNames = {"maxmemory",
-                                                            "maxmemory-policy",
-                                                            "masteruser",
-                                                            "masterauth",
-                                                            "min-replicas-to-write",
-                                                            "min-replicas-max-lag",
-                                                            "replica-serve-stale-data",
-                                                            "repl-diskless-sync-delay",
-                                                            "repl-backlog-size",
-                                                            "client-output-buffer-limit"};
+constexpr auto kSections = std::to_array<std::string_view>(
+    {"server", "cluster", "persistence", "stats", "replication", "modules", "keyspace"});
+constexpr auto kSettingNames = std::to_array<std::string_view>(
+    {"maxmemory", "maxmemory-policy", "masteruser", "masterauth", "min-replicas-to-write",
+     "min-replicas-max-lag", "replica-serve-stale-data", "repl-diskless-sync-delay",
+     "repl-backlog-size", "client-output-buffer-limit", "replica-read-only",
+     "replica-ignore-maxmemory", "replica-priority", "databases"});
 
-/// Returns the text up to the first `separator`, and removes both from `rest`.
-std::string_view cut_at(std::string_view& rest, char separator) {
-  const std::string_view part = rest.substr(0, rest.find(separator));
-  rest.remove_prefix(std::min(rest.size(), part.size() + 1));
-  return part;
+using base::cut_at;
+
+/// Returns "5" for the name "ver" in "name=a,ver=5,api=1".
+std::string_view value_named(std::string_view list, std::string_view name) {
+  while (!list.empty()) {
+    std::string_view value = cut_at(list, ',');
+    if (cut_at(value, '=') == name) return value;
+  }
+  return {};
 }
 
-void add_fields(Fields& fields, std::string_view info) {
+void add_fields(Fields& fields, cluster::Software& software, std::string_view info) {
+  constexpr size_t kMaxModules = 64;
   while (!info.empty()) {
     std::string_view line = cut_at(info, '\n');
     if (line.ends_with('\r')) line.remove_suffix(1);
     const std::string_view name = cut_at(line, ':');
     fields.try_emplace(name, line);
+    if (name != "module" || software.modules.size() == kMaxModules) continue;
+    software.modules[tamed(value_named(line, "name"))] =
+        base::parse_integer<int64_t>(value_named(line, "ver")).value_or(0);
   }
 }
 
@@ -66,11 +73,14 @@ void take_info(cluster::Sighting& seen, Fields info) {
   seen.is_cluster = info["cluster_enabled"] == "1";
   seen.is_loading = info["loading"] == "1" || info["async_loading"] == "1";
   seen.appends = info["aof_enabled"] == "1";
-  const auto databases = std::ranges::count_if(info, [](const auto& field) {
-    return field.first.starts_with("db") && field.second.starts_with("keys=");
-  });
-  seen.has_keys = databases > 0;
-  seen.has_only_view = seen.view != 0 && databases == 1 && info["db0"].starts_with("keys=1,");
+  for (const auto& [name, value] : info) {
+    if (name.starts_with("db")) seen.keys += number_or_zero<uint64_t>(value_named(value, "keys"));
+  }
+  if (seen.mark.origin && seen.keys != 0) --seen.keys;
+  seen.software.is_valkey = !info["valkey_version"].empty();
+  seen.software.release =
+      release_in(info[seen.software.is_valkey ? "valkey_version" : "redis_version"]);
+  seen.apply_errors = number_or_zero<uint64_t>(info["unexpected_error_replies"]);
   seen.is_replica = info["role"] != "master";
   if (seen.is_replica) {
     seen.source = tamed(info["master_host"]) + ':' + tamed(info["master_port"]);
@@ -110,10 +120,20 @@ cluster::Settings settings_in(Fields values) {
   limits.sync_delay_s = number_or_zero<uint32_t>(values["repl-diskless-sync-delay"]);
   limits.backlog_bytes = number_or_zero<uint64_t>(values["repl-backlog-size"]);
   take_output_limits(limits, values["client-output-buffer-limit"]);
+  limits.is_read_only = values["replica-read-only"] != "no";
+  limits.ignores_max_memory = values["replica-ignore-maxmemory"] != "no";
+  settings.priority =
+      base::parse_integer<uint32_t>(values["replica-priority"]).value_or(settings.priority);
+  settings.databases =
+      base::parse_integer<uint32_t>(values["databases"]).value_or(settings.databases);
   return settings;
 }
 
-constexpr size_t kDigitsOfView = 10;
+/// A client's script may have stored a value that is too large to be read whole.
+std::vector<std::string_view> mark_question() {
+  static_assert(cluster::kMaxMarkBytes == 512);
+  return {"gETRANGE", cluster::kViewKey, "0", "511"};
+}
 
 /// Reads the replies of a look in their order, and keeps the first complaint.
 class LookReader {
@@ -160,19 +180,28 @@ class LookReader {
 
 }  // namespace
 
-Pipeline commands_of(const cluster::Look& look) {
-  Pipeline commands;
+void ask_for_mark(std::string& out) { wire::append_command(out, mark_question()); }
+
+std::optional<cluster::DataMark> mark_in(std::string_view reply) {
+  wire::RespElement value;
+  if (!wire::RespCursor(reply).read(value) || !value.is_bulk()) return std::nullopt;
+  return cluster::parse_mark(value.text);
+}
+
+Pipeline commands_of(const cluster::Look& look, const CommandNames& names) {
+  Pipeline commands{.renamed = &names};
   // An empty transaction ends the last WATCH. It also shows that the server accepts MULTI: if not,
   // the server would execute the commands of an order without their condition.
   commands.add({"mULTI"});
   commands.add({"eXEC"});
   commands.add({"wATCH", cluster::kViewKey});
-  // A client's script may have stored a value that is too large for a look.
-  commands.add({"gETRANGE", cluster::kViewKey, "0", std::to_string(kDigitsOfView)});
+  commands.add(mark_question());
   if (look.publishes) commands.add({"pUBLISH", cluster::kLeaderChannel, "0"});
   for (const std::string_view section : kSections) commands.add({"iNFO", section});
   commands.add({"pUBSUB", "NUMSUB", "__sentinel__:hello"});
   for (const std::string_view name : kSettingNames) commands.add({"CONFIG", "GET", name});
+  if (look.counts_writes) commands.add({"iNFO", "commandstats"});
+  if (look.fence != 0) commands.add({"cLIENT", "LIST", "TYPE", "normal"});
   return commands;
 }
 
@@ -188,17 +217,16 @@ base::Result<Seen, std::string> read_look(const cluster::Look& look,
   cluster::Sighting& sighting = seen.sighting;
   const wire::RespTree view = reader.next();
   sighting.hides_view = view.kind == ReplyKind::kError && !view.text.starts_with("WRONGTYPE");
-  if (view.kind == ReplyKind::kText && view.text.size() <= kDigitsOfView) {
-    sighting.view = number_or_zero<uint32_t>(view.text);
+  if (view.kind == ReplyKind::kText) {
+    sighting.mark = cluster::parse_mark(view.text).value_or(cluster::DataMark());
   }
-  if (sighting.view > cluster::kMaxShardNumber) sighting.view = 0;
   if (look.publishes) reader.next_accepted();
 
   Fields info;
   for (size_t section = 0; section < kSections.size(); ++section) {
     const wire::RespTree reply = reader.next();
     if (reply.kind == ReplyKind::kError) return base::Failure{complaint_about("INFO", reply.text)};
-    add_fields(info, reply.text);
+    add_fields(info, sighting.software, reply.text);
   }
   // A server whose list of databases is missing must not be taken for an empty one.
   const bool is_complete = info.contains("role") && info.contains("# Keyspace");
@@ -212,6 +240,11 @@ base::Result<Seen, std::string> read_look(const cluster::Look& look,
   for (const std::string_view name : kSettingNames) values[name] = reader.next_value().text;
   sighting.settings = settings_in(std::move(values));
   sighting.complaint = reader.complaint();
+  if (look.counts_writes) sighting.writes = read_progress(reader.next().text).writes;
+  if (look.fence == 0) return seen;
+  if (const wire::RespTree clients = reader.next(); clients.kind == ReplyKind::kText) {
+    sighting.outdated = outdated_connections(clients.text, look.fence);
+  }
   return seen;
 }
 

@@ -5,8 +5,10 @@
 // them.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "backends/redis/pipeline.h"
 #include "consensus/base/result.h"
@@ -21,10 +23,16 @@ struct Seen {
 };
 
 /// Returns the commands of a look, without the prompt.
-Pipeline commands_of(const cluster::Look& look);
-/// Returns what the replies to commands_of(look) show, or why they show nothing.
+Pipeline commands_of(const cluster::Look& look, const CommandNames& names = {});
+/// Returns what the replies to commands_of(look) show, or why they show nothing. The sighting has
+/// no capabilities.
 base::Result<Seen, std::string> read_look(const cluster::Look& look,
                                           std::span<const std::string> replies);
+
+/// Appends the command whose reply mark_in() reads. It must run in database 0.
+void ask_for_mark(std::string& out);
+/// Returns nullopt if the reply is an error, or if the key holds no mark.
+std::optional<cluster::DataMark> mark_in(std::string_view reply);
 
 /// Returns the commands that make a follower tell its offset to its primary. Only a refusal and the
 /// last command get a reply, so the commands need a connection of their own.

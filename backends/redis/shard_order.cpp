@@ -33,13 +33,15 @@ struct DeedWriter {
   }
 
   void operator()(const cluster::WriteView& deed) const {
-    commands.add({"sET", cluster::kViewKey, std::to_string(deed.view)});
+    commands.add({"sET", cluster::kViewKey, to_text(deed.mark)});
   }
   void operator()(const cluster::SetLimits& deed) const {
     const cluster::ServerLimits& limits = deed.limits;
     set("min-replicas-max-lag", limits.max_lag_s);
     set("min-replicas-to-write", limits.min_replicas);
     set("replica-serve-stale-data", limits.serves_stale ? "yes" : "no");
+    set("replica-read-only", limits.is_read_only ? "yes" : "no");
+    set("replica-ignore-maxmemory", limits.ignores_max_memory ? "yes" : "no");
     set("repl-diskless-sync-delay", limits.sync_delay_s);
     set("repl-backlog-size", limits.backlog_bytes);
     set("client-output-buffer-limit", "replica " + std::to_string(limits.hard_bytes) + ' ' +
@@ -71,6 +73,9 @@ struct DeedWriter {
     set("masterauth", "");
     announce({});
   }
+  void operator()(const cluster::KillClients& deed) const {
+    for (const uint64_t id : deed.ids) commands.add({"CLIENT", "KILL", "ID", std::to_string(id)});
+  }
 };
 
 /// A server may repeat a part of a command in its error, and errors are logged.
@@ -88,10 +93,6 @@ OrderResult refusal_of(const cluster::Order& order, std::string_view command, st
 
 }  // namespace
 
-bool is_conditional(const cluster::Order& order) {
-  return !std::holds_alternative<cluster::SetLimits>(order.deed);
-}
-
 cluster::BackendSerial other_server_of(const cluster::Order& order) {
   if (const auto* follow = std::get_if<cluster::Follow>(&order.deed)) return follow->primary;
   if (const auto* hand_over = std::get_if<cluster::HandOver>(&order.deed)) return hand_over->heir;
@@ -99,10 +100,10 @@ cluster::BackendSerial other_server_of(const cluster::Order& order) {
 }
 
 Pipeline commands_of(const cluster::Order& order, const ReplicationAddress& own,
-                     const ReplicationAddress& other) {
-  Pipeline commands;
+                     const ReplicationAddress& other, const CommandNames& names) {
+  Pipeline commands{.renamed = &names};
   const DeedWriter writer{commands, own, other};
-  if (!is_conditional(order)) {
+  if (!is_conditional(order.deed)) {
     std::visit(writer, order.deed);
     return commands;
   }

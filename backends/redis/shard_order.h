@@ -22,14 +22,12 @@ struct OrderResult {
   std::string error{};  ///< for kRefused; never has the order's password
 };
 
-/// Returns true if the order needs the WATCH of a look.
-bool is_conditional(const cluster::Order& order);
 /// Returns the other server that the order names, or 0.
 cluster::BackendSerial other_server_of(const cluster::Order& order);
 
 /// `own` is the address of the receiver, and `other` that of other_server_of(order).
 Pipeline commands_of(const cluster::Order& order, const ReplicationAddress& own,
-                     const ReplicationAddress& other);
+                     const ReplicationAddress& other, const CommandNames& names = {});
 OrderResult read_order(const cluster::Order& order, const Pipeline& commands,
                        std::span<const std::string> replies);
 

@@ -1,6 +1,7 @@
 // Small text helpers over views: numbers parsed strictly, ASCII case folded without a locale.
 #pragma once
 
+#include <algorithm>
 #include <charconv>
 #include <concepts>
 #include <cstdint>
@@ -12,6 +13,10 @@ namespace quorate::base {
 
 constexpr char ascii_lower(char c) {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
+}
+
+constexpr char ascii_upper(char c) {
+  return c >= 'a' && c <= 'z' ? static_cast<char>(c & ~0x20) : c;
 }
 
 inline std::string lower(std::string_view text) {
@@ -35,6 +40,20 @@ constexpr bool is_name_character(char c) {
 }
 /// Works like isspace() in the C locale.
 constexpr bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+
+/// Returns true for "has 12 keys" and "has 9 keys".
+inline bool differ_only_in_digits(std::string one, std::string other) {
+  std::erase_if(one, is_digit);
+  std::erase_if(other, is_digit);
+  return one == other;
+}
+
+/// Returns the text up to the first `separator`, and removes both from `rest`.
+constexpr std::string_view cut_at(std::string_view& rest, char separator) {
+  const std::string_view part = rest.substr(0, rest.find(separator));
+  rest.remove_prefix(std::min(rest.size(), part.size() + 1));
+  return part;
+}
 
 template <std::integral T>
 void append_number(std::string& out, T value, int base = 10) {

@@ -3,8 +3,8 @@
 //
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
 // slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot members.
-// shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. pool_rules.cpp: the validation
-// of settings.
+// shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
+// pool_rules.cpp: the validation of settings.
 #pragma once
 
 #include <optional>
@@ -52,6 +52,7 @@ Verdict check(const ClusterMap& map, const SetShard& change);
 Verdict check(const ClusterMap& map, const RemoveShard& change);
 Verdict check(const ClusterMap& map, const NoteLoss& change);
 Verdict check(const ClusterMap& map, const NoteObstacle& change);
+Verdict check(const ClusterMap& map, const AdoptServers& change);
 Verdict check(const ClusterMap& map, const BeginDrill& change);
 Verdict check(const ClusterMap& map, const BeginFault& change);
 Verdict check(const ClusterMap& map, const EndDrill& change);
@@ -92,6 +93,7 @@ Applied carry_out(ClusterMap& map, const SetShard& change);
 Applied carry_out(ClusterMap& map, const RemoveShard& change);
 Applied carry_out(ClusterMap& map, const NoteLoss& change);
 Applied carry_out(ClusterMap& map, const NoteObstacle& change);
+Applied carry_out(ClusterMap& map, const AdoptServers& change);
 Applied carry_out(ClusterMap& map, const BeginDrill& change);
 Applied carry_out(ClusterMap& map, const BeginFault& change);
 Applied carry_out(ClusterMap& map, const EndDrill& change);
@@ -165,12 +167,16 @@ std::optional<std::string> shards_problem(const PoolRules& rules,
 /// Creates the shards that new backends name, led by the oldest of them. Forgets removed followers,
 /// and shards whose primary is removed.
 void settle_shards(const ClusterMap& map, Pool& pool);
+/// Begins to fence the proxies that do not know the pool as it is now. Does nothing unless the pool
+/// has Redis shards with replicas.
+void raise_fences(Pool& pool);
 void raise_views(Pool& pool, uint32_t by);
 
 // ---- Losses (loss_changes.cpp).
 
 /// Appends a Loss to the pool if `next` has another primary than `before`, and not by plan.
 void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next);
+void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change);
 
 // ---- Text.
 

@@ -116,6 +116,9 @@ class Describer {
   std::string operator()(const RemoveShard& c) const {
     return "remove shard " + c.name + " from " + name_of(c.pool);
   }
+  std::string operator()(const AdoptServers& c) const {
+    return "adopt the data of " + plain(c.backends.size()) + " servers of " + name_of(c.pool);
+  }
   std::string operator()(const NoteLoss& c) const {
     return "note what failover " + plain(c.number) + " of " + name_of(c.pool) + " lost";
   }

@@ -220,8 +220,16 @@ struct NoteRelease {  ///< sets Member::release
 /// Replaces the shard of the same name, and raises its index. The change is refused unless
 /// `next.index` is the shard's current index. A new primary that is not the heir leaves a Loss.
 struct SetShard {
+  /// Writes that a server has taken outside the shard. They leave a Loss, too.
+  struct OutsideWrites {
+    ShardServer server{};  ///< no backend if there are none
+    uint64_t count = 0;
+    std::string stream{};  ///< see LossFindings
+    uint64_t offset = 0;
+  };
   PoolSerial pool{};
   Shard next;
+  OutsideWrites outside{};
 };
 /// Deletes a shard with all its servers. Its keys belong to other shards from then on.
 struct RemoveShard {
@@ -237,6 +245,12 @@ struct NoteLoss {
 struct NoteObstacle {  ///< sets Backend::obstacle
   BackendSerial backend{};
   Obstacle obstacle;
+};
+
+/// Makes a pool agree with the marks of its foreign servers (Obstacle::foreign): see adoption.h.
+struct AdoptServers {
+  PoolSerial pool{};
+  std::vector<BackendSerial> backends;  ///< ascending; refused unless these are the foreign servers
 };
 
 // ---- Drills.
@@ -268,7 +282,7 @@ using Change =
                  RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
                  ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle,
-                 BeginDrill, BeginFault, EndDrill>;
+                 BeginDrill, BeginFault, EndDrill, AdoptServers>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

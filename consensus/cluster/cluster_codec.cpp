@@ -20,7 +20,7 @@ struct Format {
   static void fields(auto& io, Is<BackendState> auto& m) { io.choice(m, BackendState::kRemoved); }
   static void fields(auto& io, Is<SlotPhase> auto& m) { io.choice(m, SlotPhase::kJoint); }
   static void fields(auto& io, Is<FollowerStage> auto& m) { io.choice(m, FollowerStage::kCounts); }
-  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kGivenUp); }
+  static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kRejoin); }
   static void fields(auto& io, Is<LossStage> auto& m) { io.choice(m, LossStage::kHarmless); }
   static void fields(auto& io, Is<LeaseKind> auto& m) { io.choice(m, LeaseKind::kFault); }
   static void fields(auto& io, Is<SessionEnd> auto& m) { io.choice(m, SessionEnd::kExpired); }
@@ -66,18 +66,29 @@ struct Format {
     for (auto& place : m.places) io(place);
   }
   static void fields(auto& io, Is<ShardServer> auto& m) { io(m.backend, m.run_id); }
-  static void fields(auto& io, Is<Follower> auto& m) { io(m.server, m.stage); }
+  static void fields(auto& io, Is<Follower> auto& m) { io(m.server, m.stage, m.is_promotable); }
   static void fields(auto& io, Is<ServerLimits> auto& m) {
-    io(m.min_replicas, m.max_lag_s, m.serves_stale, m.sync_delay_s);
+    io(m.min_replicas, m.max_lag_s, m.serves_stale, m.sync_delay_s, m.is_read_only,
+       m.ignores_max_memory);
     io.unbounded(m.backlog_bytes, m.hard_bytes, m.soft_bytes, m.soft_s);
   }
+  static void fields(auto& io, Is<Origin> auto& m) { io(m.cluster, m.serial, m.pool, m.part); }
+  static void fields(auto& io, Is<DataMark> auto& m) {
+    io(m.view, m.fence, m.origin);
+    io.unbounded(m.layout);
+  }
+  static void fields(auto& io, Is<Checkpoint> auto& m) {
+    io(m.is_set);
+    io.unbounded(m.writes, m.offset);
+  }
   static void fields(auto& io, Is<Enlisted> auto& m) {
-    io(m.server, m.address, m.own, m.spared_above);
-    io.unbounded(m.spared_after);
+    io(m.server, m.address, m.own, m.spared_above, m.fence, m.has_diverged, m.released,
+       m.removed_shard);
+    io.unbounded(m.spared_after, m.apply_errors);
   }
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted,
-       m.veterans);
+       m.fence, m.is_fencing, m.is_new, m.unseen);
   }
   static void fields(auto& io, Is<LossFindings> auto& m) {
     io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,
@@ -90,7 +101,9 @@ struct Format {
   static void fields(auto& io, Is<Losses> auto& m) {
     io(m.records, m.count, m.counted_writes, m.counted_bytes, m.estimated_writes);
   }
-  static void fields(auto& io, Is<Obstacle> auto& m) { io(m.text, m.failed_joins, m.next_attempt); }
+  static void fields(auto& io, Is<Obstacle> auto& m) {
+    io(m.text, m.failed_joins, m.next_attempt, m.foreign, m.warning);
+  }
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.rules, m.epoch, m.slots, m.member_sets);
     if (io.version() >= 3) io(m.shards, m.losses);
@@ -102,7 +115,7 @@ struct Format {
   static void fields(auto& io, Is<Backend> auto& m) {
     io(m.serial, m.pool, m.rules, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
-    if (io.version() >= 3) io(m.obstacle);
+    if (io.version() >= 3) io(m.obstacle, m.adopted);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -171,7 +184,11 @@ struct Format {
   static void fields(auto& io, Is<ThawSlots> auto& m) { io(m.pool, m.returned); }
   static void fields(auto& io, Is<RaiseRules> auto& m) { io(m.rules); }
   static void fields(auto& io, Is<NoteRelease> auto& m) { io(m.member, m.release); }
-  static void fields(auto& io, Is<SetShard> auto& m) { io(m.pool, m.next); }
+  static void fields(auto& io, Is<SetShard::OutsideWrites> auto& m) {
+    io(m.server, m.count, m.stream, m.offset);
+  }
+  static void fields(auto& io, Is<SetShard> auto& m) { io(m.pool, m.next, m.outside); }
+  static void fields(auto& io, Is<AdoptServers> auto& m) { io(m.pool, m.backends); }
   static void fields(auto& io, Is<RemoveShard> auto& m) { io(m.pool, m.name); }
   static void fields(auto& io, Is<NoteLoss> auto& m) { io(m.pool, m.number, m.findings); }
   static void fields(auto& io, Is<NoteObstacle> auto& m) { io(m.backend, m.obstacle); }

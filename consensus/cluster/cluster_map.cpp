@@ -253,7 +253,7 @@ bool has_unread_writes(const Pool& pool, const ShardServer& server) {
 
 bool has_successor(const ClusterMap& map, const Shard& shard) {
   return std::ranges::any_of(shard.followers, [&](const Follower& follower) {
-    return follower.stage == FollowerStage::kCounts &&
+    return follower.stage == FollowerStage::kCounts && follower.is_promotable &&
            map.backends.at(follower.server.backend).state != BackendState::kEjected;
   });
 }

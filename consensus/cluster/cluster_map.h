@@ -216,6 +216,7 @@ struct Backend {
   BackendSerial stands_in_for{};  ///< the backend that this spare replaces, or 0
   uint32_t flaps = 0;             ///< ejections without a steady time between them
   Obstacle obstacle{};
+  Origin adopted{};  ///< data of this origin counts as the backend's own (AdoptServers)
 
   bool operator==(const Backend&) const = default;
 };
@@ -291,7 +292,8 @@ bool leads(const ClusterMap& map, const Backend& backend);
 bool is_in_service(const ClusterMap& map, const Backend& backend);
 /// Returns the servers of a shard, ascending by serial, without the removed ones.
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool, const Shard& shard);
-/// Returns true if a follower counts and is not ejected, so that the shard survives its primary.
+/// Returns true if a replica is in sync, promotable and not ejected, so that the shard can fail
+/// over.
 bool has_successor(const ClusterMap& map, const Shard& shard);
 /// Returns true if `server` is a former primary whose unshipped writes have not been read back yet.
 /// Such a server must not join, because a join deletes these writes.

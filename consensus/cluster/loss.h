@@ -25,6 +25,8 @@ enum class LossCause : uint8_t {
   kTakeover,  ///< a follower that counted took the lead
   kRestart,   ///< the primary restarted, and no follower could take the lead
   kGivenUp,   ///< a server that did not count took the lead
+  kDemotion,  ///< somebody else made the primary a replica, and no follower could take the lead
+  kRejoin,    ///< a server took writes while it was out of the shard, and joins again
 };
 
 enum class LossStage : uint8_t { kNew, kUnread, kEstimated, kCounted, kHarmless };
@@ -32,7 +34,7 @@ enum class LossStage : uint8_t { kNew, kUnread, kEstimated, kCounted, kHarmless 
 struct LossFindings {
   LossStage stage = LossStage::kNew;
   uint64_t unix_seconds = 0;  ///< when the leader noted the change; 0 until then
-  bool has_size = false;      ///< false if the three figures below are unknown
+  bool has_size = false;      ///< false if the three figures below are only lower bounds
   uint64_t writes = 0;
   uint64_t bytes = 0;
   uint64_t keys = 0;  ///< whole keys that are gone; not known after a takeover
@@ -74,11 +76,13 @@ struct Losses {
   bool operator==(const Losses&) const = default;
 };
 
-/// Why a server of a shard does not follow its primary. The record only informs the operator.
+/// Why a server is not used. The record only informs the operator and the operator's commands.
 struct Obstacle {
   std::string text;           ///< empty if nothing is in the way
   uint32_t failed_joins = 0;  ///< in a row
   uint64_t next_attempt = 0;  ///< in seconds since the Unix epoch; 0 if no time is set
+  DataMark foreign{};         ///< the mark of a foreign server
+  std::string warning{};      ///< what will fail later, although the server can be used
 
   bool operator==(const Obstacle&) const = default;
 };

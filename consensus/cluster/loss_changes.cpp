@@ -5,6 +5,7 @@
 
 #include "consensus/base/fields.h"
 #include "consensus/cluster/change_steps.h"
+#include "consensus/cluster/succession/mutation.h"
 
 namespace quorate::cluster::steps {
 namespace {
@@ -19,6 +20,7 @@ bool is_valid(const LossFindings& findings) {
 void add_to_sum(uint64_t& sum, uint64_t more) { sum = std::min(sum + more, base::kMaxFieldNumber); }
 
 LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
+  if (primary == before.primary) return LossCause::kDemotion;
   if (primary.backend == before.primary.backend) return LossCause::kRestart;
   const Follower* follower = before.find_follower(primary.backend);
   const bool counted = follower != nullptr && follower->server == primary &&
@@ -26,10 +28,12 @@ LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
   return counted ? LossCause::kTakeover : LossCause::kGivenUp;
 }
 
-/// A cache may forget any key, and each acknowledged write of `all` is at the follower.
-bool is_harmless(const PoolRules& rules, LossCause cause) {
+/// A cache may forget any key. Each acknowledged write of `all` is at the follower, once no proxy
+/// can acknowledge by an older consistency.
+bool is_harmless(const PoolRules& rules, const Shard& shard, LossCause cause) {
   const bool all_keys_wait =
       rules.consistency == Consistency::kAll &&
+      (!shard.is_fencing || mutated(ShardMutation::kHarmlessBeforeFence)) &&
       std::ranges::count(rules.prefixes, Consistency::kAsync, &PrefixRule::consistency) == 0;
   return rules.protocol == Protocol::kMemcached || (cause == LossCause::kTakeover && all_keys_wait);
 }
@@ -48,7 +52,9 @@ void drop_old_losses(Pool& pool) {
 }  // namespace
 
 void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next) {
-  if (before.primary == next.primary || before.primary.run_id.empty()) return;
+  const bool goes_on = before.primary == next.primary &&
+                       (before.since == next.since || pool.rules.protocol != Protocol::kRedis);
+  if (goes_on || before.primary.run_id.empty()) return;
   const LossCause cause = cause_of_change(before, next.primary);
   // A memcached primary that drains needs no heir, because no command waits for the hand-over.
   const bool is_planned =
@@ -66,9 +72,41 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
        .successor = next.primary.backend,
        .former_address = map.backends.at(before.primary.backend).rules.address,
        .successor_address = map.backends.at(next.primary.backend).rules.address});
-  if (is_harmless(pool.rules, cause)) {
-    pool.losses.records.back().findings.stage = LossStage::kHarmless;
+  LossFindings& findings = pool.losses.records.back().findings;
+  const Enlisted* successor = before.find_enlisted(next.primary.backend);
+  if (successor != nullptr && successor->has_diverged) {
+    // Its offset covers the commands that it has skipped, so no count can find them.
+    findings = {.stage = LossStage::kEstimated,
+                .remark = "the new primary had failed to apply replicated commands"};
+  } else if (cause == LossCause::kDemotion) {
+    findings = {.stage = LossStage::kEstimated,
+                .remark = "the primary has been a replica, so its data may have been replaced"};
+  } else if (is_harmless(pool.rules, before, cause)) {
+    findings.stage = LossStage::kHarmless;
   }
+  drop_old_losses(pool);
+}
+
+void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change) {
+  const SetShard::OutsideWrites& outside = change.outside;
+  if (outside.server.backend == BackendSerial{}) return;
+  const BackendSerial primary = change.next.primary.backend;
+  add_to_sum(pool.losses.count, 1);
+  add_to_sum(pool.losses.estimated_writes, outside.count);
+  pool.losses.records.push_back(
+      {.number = pool.losses.count,
+       .shard = change.next.name,
+       .view = change.next.view,
+       .cause = LossCause::kRejoin,
+       .former = outside.server,
+       .successor = primary,
+       .former_address = map.backends.at(outside.server.backend).rules.address,
+       .successor_address = map.backends.at(primary).rules.address,
+       .findings = {.stage = LossStage::kUnread,
+                    .has_size = true,
+                    .writes = outside.count,
+                    .stream = outside.stream,
+                    .offset = outside.offset}});
   drop_old_losses(pool);
 }
 
@@ -81,10 +119,10 @@ Verdict check(const ClusterMap& map, const NoteLoss& change) {
   if (!is_valid(change.findings)) return refuse(RefusalKind::kInvalid, "the findings are too long");
   const LossFindings& known = loss->findings;
   const LossStage stage = change.findings.stage;
+  const bool adds_time =
+      stage == known.stage && known.unix_seconds == 0 && stage != LossStage::kNew;
   const bool advances =
-      known.stage == LossStage::kHarmless
-          ? stage == LossStage::kHarmless && known.unix_seconds == 0
-          : !known.is_final() && stage > known.stage && stage != LossStage::kHarmless;
+      adds_time || (!known.is_final() && stage > known.stage && stage != LossStage::kHarmless);
   if (!advances) return refuse(RefusalKind::kConflict, "the failover has newer findings");
   return std::nullopt;
 }
@@ -105,8 +143,10 @@ Applied carry_out(ClusterMap& map, const NoteLoss& change) {
 
 Verdict check(const ClusterMap& map, const NoteObstacle& change) {
   if (!map.backends.contains(change.backend)) return no_such("backend");
-  if (change.obstacle.text.size() > kMaxTextBytes ||
-      change.obstacle.next_attempt > base::kMaxFieldNumber) {
+  const Obstacle& obstacle = change.obstacle;
+  if (std::max(obstacle.text.size(), obstacle.warning.size()) > kMaxTextBytes ||
+      obstacle.next_attempt > base::kMaxFieldNumber || !fits(obstacle.foreign.origin.pool) ||
+      !fits(obstacle.foreign.origin.part)) {
     return refuse(RefusalKind::kInvalid, "the obstacle is too long");
   }
   return std::nullopt;

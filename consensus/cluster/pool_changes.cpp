@@ -282,13 +282,28 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
   return std::nullopt;
 }
 
+/// Returns true if some key has another owner in `after`.
+bool moves_keys(const PoolView& before, const PoolView& after) {
+  const auto ring_of = [](const PoolView& view) {
+    std::vector<std::pair<std::string_view, uint32_t>> ring;
+    for (const BackendView& one : view.members) {
+      if (one.member.on_ring) ring.emplace_back(one.member.name, one.member.weight);
+    }
+    return ring;
+  };
+  return !before.members.empty() &&
+         (before.rules != after.rules || ring_of(before) != ring_of(after));
+}
+
 }  // namespace
 
 uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before) {
   Pool& pool = map.pools.at(serial);
   settle_shards(map, pool);
   assign_spares(map, serial);
-  if (view_of(map, pool) == before || mutated(Mutation::kForgetEpoch)) return pool.epoch;
+  const PoolView after = view_of(map, pool);
+  if (after == before || mutated(Mutation::kForgetEpoch)) return pool.epoch;
+  if (moves_keys(before, after)) raise_fences(pool);
   pool.epoch = mutated(Mutation::kEpochOfPoolOnly) ? pool.epoch + 1 : map.epoch + 1;
   map.epoch = std::max(map.epoch, pool.epoch);
   return pool.epoch;
@@ -333,6 +348,9 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
   }
   // A replicated pool's backends count only once they are admitted.
   const bool first_up = created && !change.rules.versioned();
+  const PoolRules& before = map.pools.at(serial).rules;
+  const bool is_stronger =
+      change.rules.consistency > before.consistency || change.rules.prefixes != before.prefixes;
   const uint64_t epoch = change_ring(map, serial, [&] {
     map.pools.at(serial).rules = change.rules;
     std::set<std::string_view> named;
@@ -351,7 +369,13 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
              !named.contains(backend.rules.name);
     });
   });
-  if (created && change.rules.versioned()) lay_out_slots(map, map.pools.at(serial));
+  Pool& pool = map.pools.at(serial);
+  if (created && change.rules.versioned()) lay_out_slots(map, pool);
+  for (Shard& shard : pool.shards) {
+    // Without replicas a shard is never opened, and serves at once.
+    shard.is_new = (created || shard.is_new) && has_followers(change.rules.consistency);
+  }
+  if (is_stronger) raise_fences(pool);
   return {number(serial), epoch};
 }
 

@@ -9,6 +9,7 @@
 //   3       0.3.0     shards: Consistency::kAsync and kAll, SetShard, RemoveShard, Pool::shards,
 //                     BackendRules::shard and replicate_from, PoolRules::bounded_loss and prefixes
 //                     NoteLoss, Pool::losses, NoteObstacle, Backend::obstacle
+//                     marks in the servers' data (data_mark.h), AdoptServers, Backend::adopted
 //                     drills: BeginDrill, BeginFault, EndDrill, Lease::drill, drill lines between
 //                     proxies (proxy/member/drills), the zones of members and sessions
 //                     transactions: marks in metas, records, forwarded steps

@@ -4,16 +4,18 @@
 // that name the shard (shard_name_of). A server that is neither primary nor follower waits for its
 // turn. Only SetShard changes who leads and who follows.
 //
-// Invariants: primary and followers are different servers of this shard; since <= view; the index
-// and the view never go back.
+// Invariants: primary and followers are different servers of this shard; since <= view and
+// fence <= view; the index, the view and the fence never go back.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "consensus/cluster/data_mark.h"
 #include "consensus/cluster/topology.h"
 
 namespace quorate::cluster {
@@ -24,8 +26,6 @@ inline constexpr size_t kMaxShardServers = 4;
 /// The largest index and the largest view of a shard.
 inline constexpr uint32_t kMaxShardNumber = UINT32_MAX - 1;
 
-/// The key in database 0 of a Redis primary that holds the shard's view, in decimal.
-inline constexpr std::string_view kViewKey = "~q:view";
 /// The beginning of the channels on which proxies publish at a primary and listen at a follower.
 inline constexpr std::string_view kEchoPrefix = "~q:e:";
 
@@ -55,6 +55,7 @@ constexpr const char* to_string(FollowerStage stage) {
 struct Follower {
   ShardServer server;
   FollowerStage stage = FollowerStage::kJoining;
+  bool is_promotable = true;  ///< false with replica-priority 0
 
   bool operator==(const Follower&) const = default;
 };
@@ -69,8 +70,19 @@ struct ServerLimits {
   uint64_t hard_bytes = 0;     ///< client-output-buffer-limit replica HARD SOFT SECONDS
   uint64_t soft_bytes = 0;
   uint32_t soft_s = 0;
+  bool is_read_only = true;        ///< replica-read-only
+  bool ignores_max_memory = true;  ///< replica-ignore-maxmemory
 
   bool operator==(const ServerLimits&) const = default;
+};
+
+/// How far a server had come when the cluster last knew all its writes.
+struct Checkpoint {
+  bool is_set = false;
+  uint64_t writes = 0;  ///< the calls of write commands, from INFO commandstats
+  uint64_t offset = 0;  ///< in the server's own replication stream
+
+  bool operator==(const Checkpoint&) const = default;
 };
 
 /// A Redis server that the group has changed, and must change back when the server leaves.
@@ -80,8 +92,7 @@ struct Enlisted {
   /// The value of `spared_after` if no server can have more of that view than the primary.
   static constexpr uint64_t kHasAllOfView = UINT64_MAX;
 
-  /// The process that was admitted last. The backend may be gone. The run_id is empty for a server
-  /// of a removed shard, which this shard only releases.
+  /// The process that was admitted last. The backend may be gone.
   ShardServer server;
   std::string address;  ///< outlives the backend
   ServerLimits own;     ///< the operator's settings
@@ -90,6 +101,14 @@ struct Enlisted {
   uint32_t spared_above = kNotSpared;
   /// The offset of that data. It decides about a server that holds the very same view.
   uint64_t spared_after = kHasAllOfView;
+  /// Not 0 while this process is a former primary that proxies with an older view may still use.
+  uint32_t fence = 0;
+  /// The unexpected_error_replies of this process that say nothing about its present data.
+  uint64_t apply_errors = 0;
+  /// True if the server has failed to apply a replicated command. It needs a full resync.
+  bool has_diverged = false;
+  Checkpoint released{};        ///< set when this process may take writes again outside the shard
+  std::string removed_shard{};  ///< the shard of a server that this shard only releases
 
   bool operator==(const Enlisted&) const = default;
 };
@@ -111,8 +130,16 @@ struct Shard {
   /// Redis only: the primary's replication id when a follower last began to count.
   std::string history{};
   std::vector<Enlisted> enlisted{};  ///< Redis only
-  /// Redis only: the backends that have ever been enlisted. A view in their data is this shard's.
-  std::vector<BackendSerial> veterans{};
+  /// Redis only: the view of the last change that no proxy may miss, which is a new primary, a
+  /// stronger consistency, or other owners of keys. The servers refuse proxies with an older view.
+  uint32_t fence = 0;
+  /// True until every proxy obeys the pool's consistency, rules and ring, or is fenced at the
+  /// primary, and the replicas have all that was written before.
+  bool is_fencing = false;
+  /// True if the shard has served no client yet. Its commands wait until it is open.
+  bool is_new = false;
+  /// The servers that have not been seen empty since the shard was opened with an empty primary.
+  std::vector<BackendSerial> unseen{};
 
   bool is_open() const { return view != 0; }
   const Follower* find_follower(BackendSerial backend) const {
@@ -124,6 +151,9 @@ struct Shard {
     const auto found = std::ranges::find_if(
         enlisted, [&](const Enlisted& one) { return one.server.backend == backend; });
     return found == enlisted.end() ? nullptr : &*found;
+  }
+  Enlisted* find_enlisted(BackendSerial backend) {
+    return const_cast<Enlisted*>(std::as_const(*this).find_enlisted(backend));
   }
   bool operator==(const Shard&) const = default;
 };

@@ -1,7 +1,9 @@
 // Changes of shards: who leads and who follows (SetShard), and which shards a pool has.
 #include <algorithm>
 #include <set>
+#include <utility>
 
+#include "consensus/base/fields.h"
 #include "consensus/cluster/change_steps.h"
 
 namespace quorate::cluster::steps {
@@ -28,23 +30,36 @@ bool forget_removed_servers(const ClusterMap& map, const Pool& pool, Shard& shar
 
 /// Lets other shards release the servers of a shard that goes, as far as their lists have room.
 void bequeath_enlisted(Pool& pool, const std::string& name) {
-  for (Enlisted one : pool.find_shard(name)->enlisted) {
+  const Shard& removed = *pool.find_shard(name);
+  for (Enlisted one : removed.enlisted) {
     const auto other = std::ranges::find_if(pool.shards, [&](const Shard& shard) {
       return shard.name != name && shard.enlisted.size() < kMaxEnlisted &&
              shard.index < kMaxShardNumber;
     });
     if (other == pool.shards.end()) return;
-    one.server.run_id.clear();
+    if (one.removed_shard.empty()) one.removed_shard = name;
+    if (one.server == removed.primary) one.fence = removed.view + 1;
     other->enlisted.push_back(std::move(one));
     ++other->index;
   }
+}
+
+/// A new primary needs a fence, because proxies with an old map would go on using the former one.
+void fence_former_primary(const Shard& before, Shard& next) {
+  if (next.since == before.since) return;
+  next.fence = std::max(next.fence, next.since);
+  Enlisted* former = next.find_enlisted(before.primary.backend);
+  if (former != nullptr && former->server == before.primary) former->fence = next.fence;
+  if (Enlisted* primary = next.find_enlisted(next.primary.backend)) primary->fence = 0;
 }
 
 }  // namespace
 
 std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
                                         const Shard& shard) {
-  if (shard.since > shard.view) return "a reign cannot begin after the view";
+  if (std::max(shard.since, shard.fence) > shard.view) {
+    return "a reign or a fence cannot begin after the view";
+  }
   if (shard.index > kMaxShardNumber || shard.view > kMaxShardNumber) {
     return "the numbers of the shard are used up";
   }
@@ -61,10 +76,10 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
     return "only a follower can take over the lead";
   }
   const auto is_short = [](const Enlisted& one) {
-    return fits(one.server.run_id) && fits(one.address);
+    return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard);
   };
   if (!fits(shard.history) || shard.enlisted.size() > kMaxEnlisted ||
-      shard.veterans.size() > kMaxShardServers || !std::ranges::all_of(shard.enlisted, is_short)) {
+      shard.unseen.size() > kMaxShardServers || !std::ranges::all_of(shard.enlisted, is_short)) {
     return "the notes about the servers of the shard are too long";
   }
   return std::nullopt;
@@ -105,8 +120,20 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
     const std::string& name = shard_name_of(backend.rules);
-    if (pool.find_shard(name) == nullptr)
-      pool.shards.push_back({.name = name, .primary = {serial}});
+    if (pool.find_shard(name) != nullptr) continue;
+    const bool is_new =
+        has_followers(pool.rules.consistency) && backend.state == BackendState::kJoining;
+    pool.shards.push_back({.name = name, .primary = {serial}, .is_new = is_new});
+  }
+}
+
+void raise_fences(Pool& pool) {
+  if (pool.rules.protocol != Protocol::kRedis || !has_followers(pool.rules.consistency)) return;
+  for (Shard& shard : pool.shards) {
+    if (shard.is_new || std::max(shard.index, shard.view) >= kMaxShardNumber) continue;
+    ++shard.index;
+    shard.is_fencing = true;
+    if (shard.is_open()) shard.fence = ++shard.view;
   }
 }
 
@@ -132,11 +159,18 @@ Verdict check(const ClusterMap& map, const SetShard& change) {
   if (next.index >= kMaxShardNumber) {
     return refuse(RefusalKind::kLimit, "the numbers of the shard are used up");
   }
-  if (next.view < shard->view || next.since < shard->since) {
+  if (next.view < shard->view || next.since < shard->since || next.fence < shard->fence) {
     return refuse(RefusalKind::kInvalid, "the view of a shard cannot go back");
   }
   if (auto problem = problem_with(map, pool->second, next)) {
     return refuse(RefusalKind::kInvalid, *problem);
+  }
+  const SetShard::OutsideWrites& outside = change.outside;
+  if (outside.server.backend != BackendSerial{} &&
+      (!is_server_of(map, pool->second, next, outside.server.backend) ||
+       !fits(outside.server.run_id) || !fits(outside.stream) ||
+       std::max(outside.count, outside.offset) > base::kMaxFieldNumber)) {
+    return refuse(RefusalKind::kInvalid, "the writes outside the shard are not valid");
   }
   return std::nullopt;
 }
@@ -146,7 +180,12 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
     Shard& shard =
         *std::ranges::find(map.pools.at(change.pool).shards, change.next.name, &Shard::name);
     record_loss(map, map.pools.at(change.pool), shard, change.next);
-    shard = change.next;
+    record_outside_writes(map, map.pools.at(change.pool), change);
+    const Shard before = std::exchange(shard, change.next);
+    if (map.pools.at(change.pool).rules.protocol == Protocol::kRedis) {
+      fence_former_primary(before, shard);
+    }
+    if (shard.is_open()) shard.is_new = false;
     ++shard.index;
   });
   return {number(change.pool), epoch};

@@ -7,6 +7,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/drained.h"
 #include "proxy/cli/follow_moves.h"
+#include "proxy/cli/follow_proxies.h"
 #include "proxy/cli/follow_shard.h"
 #include "proxy/cli/strays_command.h"
 #include "proxy/exit_code.h"
@@ -161,7 +162,11 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
 /// Waits for the slots or the servers that `done`, the reply to a change, names. Returns the exit
 /// code.
 int follow_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
-  if (done.contains("awaits")) return follow_shard(options.admin, done, err);
+  if (done.contains("awaits")) {
+    const int followed = follow_shard(options.admin, done, err);
+    const bool goes_on = followed == kExitOk && done.at("awaits").value("obedience", false);
+    return goes_on ? follow_proxies(options.admin, done, err) : followed;
+  }
   if (!done.contains("moves_slots_of")) return kExitOk;
   return follow_moves({.admin = options.admin,
                        .pool = at(done, "moves_slots_of"),

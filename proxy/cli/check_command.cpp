@@ -129,14 +129,17 @@ std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
 
 Inspection inspect(const Visit& visit) {
   const config::PoolSettings& pool = *visit.pool;
-  if (pool.protocol != config::Protocol::kRedis) {
-    return inspect_memcached(visit.backend, pool.limits.connect_timeout);
-  }
   if (pool.discovery != config::Discovery::kNone && !visit.named_as) {
     return inspect_seed(pool, visit.backend.address);
   }
+  const base::Duration timeout = pool.limits.connect_timeout;
   const RedisRole role = pool.has_shards() ? RedisRole::kShardServer : RedisRole::kPrimary;
-  return inspect_redis(visit.backend, visit.named_as.value_or(role), pool.limits.connect_timeout);
+  Inspection found = pool.protocol == config::Protocol::kRedis
+                         ? inspect_redis(visit.backend, visit.named_as.value_or(role), timeout)
+                         : inspect_memcached(visit.backend, timeout);
+  if (found.ok() && (pool.has_shards() || pool.versioned()))
+    inspect_replica(pool, visit.backend, found);
+  return found;
 }
 
 /// A server that has not answered in time would not answer further questions either.
@@ -208,7 +211,8 @@ void write_lines(const std::vector<Row>& rows, std::ostream& out) {
   }
 }
 
-int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out) {
+int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out,
+                 std::ostream& err) {
   std::vector<Visit> visits = visits_of(settings);
   inspect_all(visits);
   compare_shards(visits);
@@ -222,6 +226,10 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
   if (has_tls && options.table) rows.front().insert(rows.front().end() - 1, "TLS");
   for (const Visit& visit : visits) {
     Row& row = rows.emplace_back(row_of(visit));
+    if (!visit.found.note.empty()) {
+      err << options.file << ": note: " << row[1] << " " << config::printable(visit.found.note)
+          << "\n";
+    }
     // Programs find the state in the sixth field, with or without TLS.
     if (has_tls) row.insert(row.end() - (options.table ? 1 : 0), tls_text(visit.found.peer));
   }
@@ -248,7 +256,7 @@ int run_check(const CheckOptions& options, std::ostream& out, std::ostream& err)
   if (options.print) out << config::to_toml(settings);
   // Programs read the output of --print and --online.
   if (!options.print) note_scripts(settings, options, options.online ? err : out);
-  if (options.online) return check_online(settings, options, out);
+  if (options.online) return check_online(settings, options, out, err);
   if (!options.print) out << options.file << ": " << verdict(settings) << "\n";
   return kExitOk;
 }

@@ -259,6 +259,10 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   recover->add_option("--without", change.without,
                       "backends that are lost permanently, with their data; a transaction that "
                       "loses a write may stay half done");
+  add_change(pool, "adopt",
+             "use the data of servers that have swapped addresses,\nor whose cluster is lost", true,
+             change, result)
+      ->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   add_change(pool, "remove", "make the cluster forget a pool that no configuration file has", true,
              change, result)
       ->add_option("-p,--pool", change.pool, "the pool")

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/follow_proxies.h"
 
 namespace quorate::cli {
 
@@ -37,16 +38,13 @@ std::string use_of_drained(const std::string& admin, const std::string& pool,
     }
     index = status.body.at("cluster").value("applied", uint64_t{0});
   }
-  const AdminAnswer table = admin_get(admin, "/api/v1/members", ignored);
-  if (!table.body.is_object() || table.body.at("members").empty()) return "no leader answers";
+  const auto lagging = proxies_without(admin, index);
+  if (!lagging) return "no leader answers";
   absent.clear();
-  for (const Json& member : table.body.at("members")) {
-    const Json applied = member.value("applied", Json());
-    if (applied.is_number() && applied.get<uint64_t>() >= index) continue;
-    if (!member.contains("down_seconds"))
-      return "proxy " + at(member, "name") + " lacks the change";
-    absent += (absent.empty() ? "; a proxy that is down does not know it yet: " : ", ") +
-              at(member, "name");
+  for (const LaggingProxy& proxy : *lagging) {
+    if (!proxy.is_down) return "proxy " + proxy.name + " lacks the change";
+    absent +=
+        (absent.empty() ? "; a proxy that is down does not know it yet: " : ", ") + proxy.name;
   }
   return {};
 }

@@ -84,6 +84,8 @@ Outstanding ask_for_outstanding(const std::string& admin, const Json& done) {
   for (const Json& pool : answer.body.at("pools")) {
     if (pool.at("name") == done.at("pool")) return outstanding_in(pool, done.at("awaits"));
   }
+  const Json& awaits = done.at("awaits");
+  if (awaits.at("counting").empty() && awaits.value("not_leading", "").empty()) return {};
   return {.text = admin + " does not serve the pool"};
 }
 

@@ -10,6 +10,7 @@
 
 #include "backends/tls/peer.h"
 #include "consensus/base/time.h"
+#include "consensus/cluster/succession/sighting.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery.h"
 
@@ -17,17 +18,15 @@ namespace quorate::cli {
 
 /// What decides whether a Redis server can follow another one.
 struct ShardFacts {
-  bool has_keys = false;          ///< in any database
-  bool has_view = false;          ///< the server is or was part of a shard
-  uint64_t max_memory = 0;        ///< bytes; 0 for no limit
-  std::string history;            ///< master_replid: equal on a primary and its replicas
-  bool follows_with_tls = false;  ///< tls-replication
+  std::optional<cluster::Sighting> seen;  ///< not empty if Inspection::ok()
+  bool follows_with_tls = false;          ///< tls-replication
   /// Whether the port has TLS at which others follow this server. Unknown with `replicate_from`.
   std::optional<bool> leads_with_tls;
 };
 
 struct Inspection {
   std::string problem;            ///< empty if the server can serve this pool
+  std::string note;               ///< what the operator should know all the same
   std::string version;            ///< empty if the server was not reached
   std::string role;               ///< redis: "master", "slave", "sentinel"
   std::string eviction_policy;    ///< redis: "noeviction", "allkeys-lru", …
@@ -49,6 +48,10 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
 /// `timeout` bounds the connect and each answer.
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
                          base::Duration timeout);
+/// Goes on with a server of a shard or of a quorum pool, in which the first inspection found no
+/// problem.
+void inspect_replica(const config::PoolSettings& pool, const config::BackendSettings& backend,
+                     Inspection& inspection);
 Inspection inspect_memcached(const config::BackendSettings& backend, base::Duration timeout);
 
 /// Returns advice if the server has TLS and `address` has none, or the reverse. Otherwise returns

@@ -6,9 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "backends/redis/requirements.h"
 #include "backends/wire/resp_write.h"
-#include "consensus/base/text.h"
-#include "consensus/cluster/shard.h"
 #include "proxy/cli/inspect_backend.h"
 #include "proxy/io/blocking_socket.h"
 
@@ -100,57 +99,6 @@ bool shake_hands(Conversation& conversation, const config::BackendSettings& back
   return conversation.ask({"PING"}) != nullptr;
 }
 
-/// Returns the orders of a shard that the server does not know or does not allow, or "". Redis
-/// checks both when it queues a command, so a discarded transaction finds them and executes none.
-std::string refused_orders(Conversation& conversation) {
-  struct Order {
-    const char* name;
-    std::vector<std::string> words;
-  };
-  const std::vector<Order> orders = {
-      {"REPLICAOF", {"REPLICAOF", "NO", "ONE"}},
-      {"FAILOVER", {"FAILOVER", "ABORT"}},
-      {"CONFIG GET", {"CONFIG", "GET", "maxmemory"}},
-      {"CONFIG SET", {"CONFIG", "SET", "no-such-setting", ""}},
-      {"ACL SETUSER", {"ACL", "SETUSER", "quorate-follower"}},
-      {"CLIENT KILL", {"CLIENT", "KILL", "ID", "0"}},
-      {"REPLCONF", {"REPLCONF", "capa", "eof"}},
-      {"PUBLISH", {"PUBLISH", std::string(cluster::kEchoPrefix) + "check", ""}}};
-  if (!conversation.ask({"MULTI"})) return {};
-  std::string refused;
-  for (const Order& order : orders) {
-    const Reply reply = conversation.exchange(order.words);
-    if (reply && reply->type != REDIS_REPLY_ERROR) continue;
-    refused.append(refused.empty() ? "" : ", ").append(order.name);
-  }
-  return conversation.ask({"DISCARD"}) ? refused : "";
-}
-
-void inspect_shard_server(Conversation& conversation, std::string_view info,
-                          const config::BackendSettings& backend, Inspection& inspection) {
-  inspection.shard = {
-      .has_keys = info.find(":keys=") != std::string_view::npos,
-      .max_memory = base::parse_integer<uint64_t>(field(info, "maxmemory")).value_or(0),
-      .history = field(info, "master_replid")};
-  if (!backend.replicate_from)
-    inspection.shard.leads_with_tls = static_cast<bool>(backend.address.tls);
-  const Reply setting = conversation.exchange({"CONFIG", "GET", "tls-replication"});
-  inspection.shard.follows_with_tls =
-      setting && setting->elements == 2 && text_in(*setting->element[1]) == "yes";
-  if (backend.db != 0 && !conversation.ask({"SELECT", "0"})) return;
-  const Reply view = conversation.ask({"EXISTS", std::string(cluster::kViewKey)});
-  if (!view) return;
-  inspection.shard.has_view = view->integer == 1;
-  if (field(info, "master_failover_state").empty()) {
-    inspection.problem = "is too old: a shard needs Redis 6.2 or newer";
-  } else if (const std::string refused = refused_orders(conversation); !refused.empty()) {
-    inspection.problem = "refuses " + refused + ", with which the cluster controls replication";
-  } else if (const Reply hello = conversation.ask({"PUBSUB", "NUMSUB", "__sentinel__:hello"});
-             hello && hello->elements == 2 && hello->element[1]->integer > 0) {
-    inspection.problem = "is managed by Sentinel, which would undo failovers: SENTINEL REMOVE it";
-  }
-}
-
 }  // namespace
 
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
@@ -186,8 +134,9 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
     inspection.problem = is_sentinel ? "is a sentinel: the pool needs discovery = \"sentinel\""
                                      : "is not a sentinel";
   }
-  if (needed == RedisRole::kShardServer && inspection.ok()) {
-    inspect_shard_server(conversation, info, backend, inspection);
+  if (needed == RedisRole::kPrimary && inspection.ok() &&
+      field(info, "min_slaves_good_slaves") == "0") {
+    inspection.problem = redis::kNeedsReplicas;
   }
   return inspection;
 }

@@ -4,24 +4,10 @@
 #include <optional>
 #include <string>
 
+#include "consensus/cluster/succession/admission.h"
+
 namespace quorate::cli {
 namespace {
-
-std::string why_it_cannot_follow(const Inspection& server, const Inspection& primary) {
-  const ShardFacts& own = server.shard;
-  const bool has_primarys_data = own.has_view || own.history == primary.shard.history;
-  if (own.has_keys && !has_primarys_data) {
-    return "has keys of its own, which following would delete: a new follower must be empty";
-  }
-  const uint64_t needed = primary.shard.max_memory;
-  if (own.max_memory != 0 && (needed == 0 || own.max_memory < needed)) {
-    return "has a smaller maxmemory than the primary: it would lose keys when it leads";
-  }
-  if (own.max_memory != 0 && server.eviction_policy != primary.eviction_policy) {
-    return "has another maxmemory-policy than the primary";
-  }
-  return {};
-}
 
 /// Each server of a shard may have to follow each other one.
 std::string why_tls_differs(const Inspection& server, std::span<Inspection* const> shard) {
@@ -35,24 +21,62 @@ std::string why_tls_differs(const Inspection& server, std::span<Inspection* cons
   return {};
 }
 
+/// Returns the server that is the primary, or would be the first one.
+Inspection& primary_among(std::span<Inspection* const> servers) {
+  Inspection* primary = servers.front();
+  for (Inspection* one : servers) {
+    if (!one->shard.seen || one->shard.seen->is_replica) continue;
+    const cluster::Sighting& seen = *one->shard.seen;
+    const std::optional<cluster::Sighting>& best = primary->shard.seen;
+    const bool is_better = best && !best->is_replica
+                               ? seen.view > best->view || (!best->has_data() && seen.keys != 0)
+                               : seen.view != 0;
+    if (is_better) primary = one;
+  }
+  return *primary;
+}
+
+/// After a failover the two servers have each other's role.
+void compare_backwards(Inspection& primary, Inspection& replica) {
+  const cluster::Sighting& promoted = *replica.shard.seen;
+  const cluster::Sighting& former = *primary.shard.seen;
+  if (promoted.settings.priority == 0) {
+    replica.note = "has replica-priority 0, and is never promoted";
+    return;
+  }
+  const std::string after = "would be the only copy after a failover, as the other server then ";
+  if (auto words = objection_to_memory(promoted.settings, former.settings); !words.empty()) {
+    replica.problem = after + words;
+  } else if (words = objection_to_software(promoted, former); !words.empty()) {
+    replica.note = after + words;  // this is the right order of an upgrade
+  }
+}
+
 }  // namespace
 
 void compare_servers_of_shard(std::span<Inspection* const> servers) {
   for (Inspection* server : servers) {
     if (server->ok()) server->problem = why_tls_differs(*server, servers);
   }
-  // The first server leads a new shard. In a shard that runs already, another one may lead by now.
-  const auto leader = std::ranges::find_if(
-      servers, [](const Inspection* one) { return one->role == "master" && one->shard.has_view; });
-  Inspection& primary = leader != servers.end() ? **leader : *servers.front();
-  if (primary.version.empty()) return;
-  if (primary.ok() && primary.role != "master" && !primary.shard.has_view) {
+  Inspection& primary = primary_among(servers);
+  if (!primary.shard.seen) return;
+  cluster::Sighting source = *primary.shard.seen;
+  if (primary.ok() && source.is_replica && source.view == 0) {
     primary.problem = "is a replica: list the primary first in its shard";
     return;
   }
+  // The primary's own line tells its problems.
+  source.capabilities.refusal = source.complaint = {};
+  source.has_sentinel = source.is_cluster = false;
+  const cluster::Shard shard{.view = cluster::kMaxShardNumber};
   for (Inspection* server : servers) {
-    if (server != &primary && server->ok())
-      server->problem = why_it_cannot_follow(*server, primary);
+    if (server == &primary || !server->ok()) continue;
+    const cluster::Origin& found = server->shard.seen->mark.origin;
+    server->problem = found && source.mark.origin && found != source.mark.origin
+                          ? "has the data of " + to_string(found, source.mark.origin.cluster) +
+                                ", unlike its primary"
+                          : objection_to_join(shard, source, {}, *server->shard.seen);
+    if (server->ok() && primary.ok()) compare_backwards(primary, *server);
   }
 }
 

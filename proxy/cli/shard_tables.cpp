@@ -35,7 +35,8 @@ std::string followers_text(const Json& shard) {
 std::string shard_note(const Json& shard) {
   if (shard.contains("heir")) return at(shard, "heir") + " takes over";
   if (shard.at("copies") == 0) return "does not serve";
-  return shard.value("only_one_copy", false) ? "only one copy" : "-";
+  if (shard.value("only_one_copy", false)) return "only one copy";
+  return shard.value("fencing", false) ? "fences proxies with an old map" : "-";
 }
 
 std::string utc_text(const Json& unix_seconds) {

@@ -14,7 +14,7 @@ constexpr std::string_view kRedacted = "\"${redacted}\"";
 /// Returns one value as TOML. Redacts a substituted (`secret`) value and any non-empty password.
 template <class T>
 std::string shown(const T& value, const KeyTraits& traits, bool secret) {
-  if constexpr (std::is_same_v<T, std::string>) secret |= traits.secret && !value.empty();
+  if constexpr (requires { value.empty(); }) secret |= traits.secret && !value.empty();
   return secret ? std::string(kRedacted) : toml_of(value);
 }
 

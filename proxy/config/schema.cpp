@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/redis/command_names.h"
 #include "backends/wire/acl.h"
 #include "proxy/config/host_pattern.h"
 
@@ -76,6 +77,14 @@ std::string credential(std::string_view text) {
   constexpr size_t kLongest = 4096;
   if (text.size() > kLongest) return "must have at most 4096 bytes";
   if (text.find('\0') != std::string_view::npos) return "cannot contain a NUL byte";
+  return {};
+}
+
+std::string renamed_command(std::string_view text) {
+  if (!redis::may_be_renamed(base::cut_at(text, ' ')) || text.empty() || text.starts_with(' ')) {
+    return "must be CONFIG, REPLICAOF, FAILOVER, ACL or CLIENT, one blank, and the command's new "
+           "name";
+  }
   return {};
 }
 
@@ -185,7 +194,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 52> kPoolKeys{{
+constexpr std::array<Key<P>, 53> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -197,6 +206,9 @@ constexpr std::array<Key<P>, 52> kPoolKeys{{
     {"password_hosts",
      &P::password_hosts,
      {.reload = Reload::kDrain, .rule = problem_with_host_pattern}},
+    {"rename_commands",
+     &P::rename_commands,
+     {.rule = renamed_command, .may_be_empty = true, .secret = true, .only = Protocol::kRedis}},
     {"resolve", &P::resolve, {.moves_keys = true}},
     {"resolve_interval", &P::resolve_interval, live(between(100ms, 1h))},
     {"unix_mode", &P::unix_mode, live({0, 0777})},

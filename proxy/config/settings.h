@@ -130,6 +130,8 @@ struct PoolSettings {
   tls::Choice backend_tls{};
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
   std::vector<std::string> password_hosts{};
+  /// Redis only: "COMMAND NEW-NAME" for each command that the servers know by another name.
+  std::vector<std::string> rename_commands{};
   Resolve resolve = Resolve::kOne;
   Duration resolve_interval = 5s;
   std::vector<RuleSettings> rules{};

@@ -148,6 +148,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     one.label = label_of(map, backend);
     one.run_id = run_id_of(map, backend);
     if (agreed.rules.versioned()) one.database = 0;
+    if (is_in_cluster_) one.mark_check = cluster::mark_check_of(map, backend);
     ids[serial] = add(plan, std::move(one), backend.rules.name);
   }
   const cluster::PoolView view = cluster::view_of(map, agreed);
@@ -301,6 +302,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const std::map<std::string, FoundServers>& found, cluster::SessionId session,
     const relay::DrillPlan& drill) {
   auto plan = std::make_shared<relay::ServingPlan>();
+  is_in_cluster_ = settings.cluster.grouped();
   plan->drill = drill;
   plan->session = session;
   plan->rules = map.rules;

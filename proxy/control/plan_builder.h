@@ -65,6 +65,7 @@ class PlanBuilder {
   void find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool);
 
   uint64_t version_ = 0;
+  bool is_in_cluster_ = false;
   /// A pool's last ring, cached because rings are expensive to build. The cluster, the generation
   /// and the epoch together identify a ring.
   struct Placed {

@@ -108,17 +108,19 @@ base::Duration ProgressBook::Track::pause() const {
   return samples.back().asked - samples[samples.size() - 2].asked;
 }
 
-void ProgressBook::estimate_tail(const cluster::ShardServer& former,
+/// Returns true if the process was seen until it ended. A killed process closes its connections at
+/// once. A server that fell silent may be frozen, or may take writes beyond a cut.
+bool ProgressBook::Track::has_ended() const { return missed < samples.back().asked + 2 * pause(); }
+
+bool ProgressBook::estimate_tail(const cluster::ShardServer& former,
                                  cluster::LossFindings& findings, bool has_seen_end) const {
   const Track* track = track_of(former);
-  if (track == nullptr || track->newest.stream != findings.stream) return;
+  if (track == nullptr || track->newest.stream != findings.stream) return false;
   const Sample& last = track->samples.back();
   auto first = track->samples.end() - 1;
   while (first != track->samples.begin() && last.asked - first->asked < kRateWindow) --first;
-  // A killed process closes its connections at once. A server that fell silent did so at any time
-  // before the next look.
-  const bool is_end_known = track->missed < last.asked + 2 * track->pause();
-  const base::Duration unseen = is_end_known ? track->missed - last.asked : track->pause() / 2;
+  const bool is_end_known = track->has_ended();
+  const base::Duration unseen = is_end_known ? track->missed - last.asked : base::Duration();
   const double share = !has_seen_end && first->asked < last.asked
                            ? seconds_in(unseen) / seconds_in(last.asked - first->asked)
                            : 0;
@@ -133,10 +135,11 @@ void ProgressBook::estimate_tail(const cluster::ShardServer& former,
     // The link worked after the last look, so a smaller rest is only the error of the guess.
     writes = unseen_writes * bytes / unseen_bytes;
   }
-  findings.has_size = true;
+  findings.has_size = is_end_known || has_seen_end;
   findings.writes = rounded(std::min(writes, bytes / kShortestWriteBytes));
   if (findings.writes == 0) bytes = 0;  // the stream also carries pings and echoes
   findings.bytes = rounded(bytes);
+  return true;
 }
 
 void ProgressBook::estimate_keys(const cluster::ShardServer& former, uint64_t successor_keys,
@@ -147,7 +150,7 @@ void ProgressBook::estimate_keys(const cluster::ShardServer& former, uint64_t su
   const uint64_t had = std::max<uint64_t>(track->newest.keys, 1) - 1;
   const uint64_t has = std::max<uint64_t>(successor_keys, 1) - 1;
   // Equal numbers of keys do not show that the values are the same.
-  findings.has_size = had > has || had == 0;
+  findings.has_size = (had > has || had == 0) && track->has_ended();
   if (had <= has) return;
   findings.writes = findings.keys = had - has;
   findings.bytes = rounded(real(track->newest.data_bytes) * real(had - has) / real(had));

@@ -35,10 +35,11 @@ class ProgressBook {
   std::optional<cluster::Lag> lag_of(const cluster::Shard& shard,
                                      cluster::BackendSerial backend) const;
 
-  /// Estimates the part of the former primary's stream from `findings.offset` on. Leaves the
-  /// findings as they are if the former primary was not seen with `findings.stream`.
-  /// `has_seen_end` is true if no write can have followed the last look.
-  void estimate_tail(const cluster::ShardServer& former, cluster::LossFindings& findings,
+  /// Returns false if the former primary was not seen with `findings.stream`. Otherwise estimates
+  /// the part of that stream from `findings.offset` on. The figures are only lower bounds if the
+  /// server may have run on after the last look; `has_seen_end` is true if it has taken no write
+  /// since.
+  bool estimate_tail(const cluster::ShardServer& former, cluster::LossFindings& findings,
                      bool has_seen_end = false) const;
   /// Estimates by the number of keys, for a successor that has not copied the former primary.
   void estimate_keys(const cluster::ShardServer& former, uint64_t successor_keys,
@@ -57,6 +58,7 @@ class ProgressBook {
 
     double writes_at(double offset) const;
     base::Duration pause() const;
+    bool has_ended() const;
   };
   struct Server {
     Track current;

@@ -66,9 +66,12 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
                                 copies_warning(map, failing, shard)));
   }
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.obstacle.text.empty()) continue;
-    lines.push_back(fmt::format("pool {}: {}: {}", pool.rules.name, backend.rules.address,
-                                obstacle_text(backend.obstacle, unix_seconds)));
+    if (backend.pool != pool.serial) continue;
+    for (const std::string& text :
+         {obstacle_text(backend.obstacle, unix_seconds), backend.obstacle.warning}) {
+      if (text.empty()) continue;
+      lines.push_back(fmt::format("pool {}: {}: {}", pool.rules.name, backend.rules.address, text));
+    }
   }
   return lines;
 }
@@ -91,6 +94,8 @@ const char* cause_text(cluster::LossCause cause) {
     case cluster::LossCause::kTakeover: return "takeover";
     case cluster::LossCause::kRestart: return "restart";
     case cluster::LossCause::kGivenUp: return "given up";
+    case cluster::LossCause::kDemotion: return "demotion";
+    case cluster::LossCause::kRejoin: return "rejoin";
   }
   return "?";
 }
@@ -104,8 +109,11 @@ std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
                : "no acknowledged write";
   }
   std::string text = "an unknown amount";
-  if (found.has_size) {
-    text = fmt::format("{}{} ({})", found.stage == cluster::LossStage::kCounted ? "" : "about ",
+  if (found.has_size || found.writes != 0) {
+    text = fmt::format("{}{} ({})",
+                       found.stage == cluster::LossStage::kCounted ? ""
+                       : found.has_size                            ? "about "
+                                        : "an unknown amount, at least about ",
                        found.keys > 0 ? counted(found.keys, "key") : counted(found.writes, "write"),
                        counted(found.bytes, "byte"));
   }

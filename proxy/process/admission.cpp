@@ -5,6 +5,8 @@
 
 #include "backends/redis/acceptor.h"
 #include "backends/redis/identity.h"
+#include "consensus/base/text.h"
+#include "consensus/cluster/adoption.h"
 #include "consensus/cluster/hash.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
@@ -16,6 +18,7 @@ namespace quorate::process {
 namespace {
 
 using namespace std::chrono_literals;
+using Action = AdmitOrder::Action;
 
 constexpr base::Duration kTimeout = 1s;
 /// Time between two checks of a backend. The leader uses kSoon until the backend is admitted.
@@ -57,31 +60,37 @@ void Admission::on_tick(member::Membership& membership,
     }
     Seen& seen = seen_[serial];
     if (seen.proposing || now < seen.next_check) continue;
-    check(*map, backend, false);
+    check(*map, backend,
+          backend.incarnation || seen.tried_as == backend.run_id ? Action::kRead : Action::kTry);
   }
 }
 
-/// Checks the backend. With `admits`, also writes a new marker, which makes the server an acceptor.
 void Admission::check(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                      bool admits) {
+                      Action action) {
   const auto plan = std::ranges::find_if(plan_->backends, [&](const auto& one) {
     return one != nullptr && one->serial == backend.serial;
   });
   if (plan == plan_->backends.end()) return;
   Seen& seen = seen_[backend.serial];
-  const bool is_urgent = !backend.incarnation && membership_->standing().leads;
+  const bool is_urgent =
+      !backend.incarnation && membership_->standing().leads && seen.refused.empty();
   const base::Instant now = io::monotonic_now();
   seen.next_check = now + (is_urgent ? kSoon : kPoll);
   if (admitter_.is_asking(backend.serial)) return;
   const bool keeps = must_keep_data(map, backend);
-  seen.asked = {.at = now, .expected = backend.incarnation, .next = {}, .keeps = keeps};
-  if (admits) seen.asked.next = keeps ? marker_of(backend) : member::random_nonce();
+  seen.asked = {
+      .at = now, .expected = backend.incarnation, .next = {}, .keeps = keeps, .action = action};
+  if (action == Action::kAdmit)
+    seen.asked.next = keeps ? marker_of(backend) : member::random_nonce();
   admitter_.ask({.backend = *plan,
                  .pool = backend.pool,
                  .cluster = map.cluster,
+                 .action = action,
                  .process = backend.run_id,
+                 .origin = seen.origin,
                  .next = seen.asked.next,
                  .keeps = keeps,
+                 .mark = action >= Action::kMark ? quorum_mark(map, backend) : cluster::DataMark(),
                  .timeout = kTimeout});
 }
 
@@ -97,24 +106,39 @@ void Admission::on_result(const AdmitResult& result) {
   const bool holds = is_known && !is_other && backend.incarnation &&
                      result.marker == redis::acceptor::to_text(backend.incarnation);
   seen.held_at = holds ? seen.asked.at : base::Instant{};
-  const bool returned = is_known && !is_other && !holds && !result.marker.empty() && who.keys > 1;
-  if (!returned) {
+  seen.origin = result.mark.origin;
+  const uint64_t marks = result.mark.origin ? 1 : 0;
+  const bool has_data = is_known && !holds && !result.marker.empty() && who.keys > 1 + marks;
+  if (!has_data || is_other) {
     seen.returned_as.clear();
   } else if (seen.returned_as != backend.run_id) {
     seen.returned_as = backend.run_id;
     seen.returned_at = io::monotonic_now();
   }
+  const bool is_foreign = !holds && this->is_foreign(*map, backend, result, seen);
+  if (result.failure.empty()) seen.foreign = is_foreign ? result.mark : cluster::DataMark();
+  const bool has_acted = seen.asked.action != Action::kRead && result.failure.empty();
+  if (has_acted || holds) seen.refused = holds ? std::string() : result.objection;
+  if (has_acted && seen.asked.action == Action::kTry && result.objection.empty()) {
+    seen.tried_as = who.process;
+  }
+  const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
+  const uint64_t keys = who.all_keys - std::min(who.all_keys, marks);
   const std::string twin = holds ? std::string() : twin_of(*map, backend, who.run_id);
   std::string objection = !result.failure.empty() ? result.failure : result.objection;
-  if (result.failure.empty() && !twin.empty()) {
+  if (is_foreign) {
+    objection = refusal_of_foreign(*map, backend, result.mark.origin, keys, who.run_id);
+  } else if (result.failure.empty() && !twin.empty()) {
     objection = "is the same server as " + twin +
                 ", whose keys would be deleted: remove that backend, or restart this server";
-  } else if (objection.empty() && is_known && !holds && result.marker.empty() && who.keys != 0) {
+  } else if (objection.empty() && is_known && !holds && result.marker.empty() && who.keys > marks &&
+             !result.is_being_emptied && !is_adopted) {
     // The server would refuse admission anyway. This check lets every voter show the reason.
-    objection = "its database is not empty: run FLUSHALL on the server if the data is not needed";
+    objection =
+        "its database is not empty: use an empty server, or " + cluster::advice_to_flush(keys);
   }
-  const bool waits =
-      returned && !must_keep_data(*map, backend) && !may_empty(*map, backend, seen.returned_at);
+  const bool waits = !seen.returned_as.empty() && !must_keep_data(*map, backend) &&
+                     !may_empty(*map, backend, seen.returned_at);
   // The warning waits until all other backends have been checked again.
   if (waits && objection.empty() && io::monotonic_now() > seen.returned_at + kPoll + kTimeout) {
     objection =
@@ -122,7 +146,7 @@ void Admission::on_result(const AdmitResult& result) {
         "of the other replicas answers; see `quorate pool recover`";
   }
   seen.has_failed = !result.failure.empty();
-  log_objection(backend, seen, objection);
+  log_objection(backend, seen, objection.empty() ? seen.refused : objection);
   if (!result.failure.empty() || !membership_->standing().leads) return;
   const bool follows = !who.role.empty() && who.role != "master";
   if ((who.evicted_keys != 0 || follows) && backend.incarnation && !is_other) {
@@ -133,15 +157,41 @@ void Admission::on_result(const AdmitResult& result) {
     return propose(cluster::NoteIdentity{backend.serial, backend.run_id, who.process},
                    backend.serial);
   }
-  if (!objection.empty() || waits) return;
-  if (!result.admitted) {
-    if (!holds) check(*map, backend, true);
-  } else if (seen.asked.keeps == must_keep_data(*map, backend)) {
+  if (objection.empty() && !waits) go_on(*map, backend, result, holds);
+}
+
+bool Admission::is_foreign(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                           const AdmitResult& result, const Seen& seen) const {
+  const cluster::Origin& found = result.mark.origin;
+  if (!cluster::is_foreign(map, backend, found, result.who.all_keys > 1 ? 1 : 0)) return false;
+  if (found.cluster != map.cluster || found.serial != backend.pool) return true;
+  // The server of a backend that an operator replaces may come back at the new backend's address.
+  return !std::ranges::all_of(backends_of(map, found), [&](const cluster::Backend* former) {
+    return former->state == cluster::BackendState::kDraining && !seen.returned_as.empty() &&
+           may_empty(map, *former, seen.returned_at);
+  });
+}
+
+void Admission::go_on(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                      const AdmitResult& result, bool holds) {
+  const Seen& seen = seen_[backend.serial];
+  const bool keeps = must_keep_data(map, backend);
+  if (result.admitted && seen.asked.keeps == keeps) {
     propose(cluster::AdmitBackend{backend.serial, seen.asked.expected, seen.asked.next},
             backend.serial);
-  } else if (!seen.asked.keeps) {
+  } else if (result.admitted ? !seen.asked.keeps : result.is_being_emptied && keeps) {
     // The server was emptied just when a recovery decided to use its data.
     propose(cluster::DismissBackend{backend.serial, {}, true}, backend.serial);
+  } else if (result.admitted || seen.asked.action >= Action::kMark) {
+    return;  // the next check shows the result
+  } else if (holds) {
+    if (map.rules >= 3 && result.mark != quorum_mark(map, backend))
+      check(map, backend, Action::kMark);
+  } else if (seen.tried_as != result.who.process) {
+    check(map, backend, Action::kTry);
+  } else {
+    const bool is_adopted = result.mark.origin && result.mark.origin == backend.adopted;
+    check(map, backend, is_adopted ? Action::kTakeOver : Action::kAdmit);
   }
 }
 
@@ -170,6 +220,7 @@ std::vector<cluster::ThawSlots::Returned> Admission::returned(
     const auto found = map.backends.find(serial);
     if (found == map.backends.end() || found->second.incarnation) continue;
     if (seen.returned_as.empty() || seen.returned_as != found->second.run_id) continue;
+    if (seen.origin && seen.origin != origin_of(map, found->second)) continue;  // other slots
     backends.push_back({serial, seen.returned_as});
   }
   return backends;
@@ -205,11 +256,18 @@ void Admission::propose(const cluster::Change& change, cluster::BackendSerial ba
 
 void Admission::log_objection(const cluster::Backend& backend, Seen& seen,
                               const std::string& objection) {
-  if (std::exchange(seen.objection, objection) == objection || objection.empty()) return;
+  const std::string before = std::exchange(seen.objection, objection);
+  if (objection.empty() || base::differ_only_in_digits(before, objection)) return;
   if (seen.has_failed) return;  // the health checks tell of a server that does not answer
   io::log_warn(
       "backend holds no replicas",
       {{"backend", backend.rules.name}, {"address", backend.rules.address}, {"why", objection}});
+}
+
+cluster::ServerReport Admission::report_of(cluster::BackendSerial backend) const {
+  const auto found = seen_.find(backend);
+  if (found == seen_.end() || !found->second.foreign.origin || found->second.has_failed) return {};
+  return {.obstacle = found->second.objection, .foreign = found->second.foreign};
 }
 
 std::string Admission::standing_objection(cluster::BackendSerial backend) const {

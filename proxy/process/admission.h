@@ -8,6 +8,7 @@
 //                                     replicas is intact: the server may have the only copy
 //   the server evicted keys, or       DismissBackend: the server's data no longer counts
 //     replicates another server
+//   the server is foreign             no change: its data is neither used nor deleted (data_mark.h)
 //   the server is unfit for replicas  no change; the operator sees the reason
 //   two backends are one server       no change: admission would delete the other backend's keys
 //
@@ -24,6 +25,7 @@
 #include <vector>
 
 #include "consensus/cluster/cluster_change.h"
+#include "consensus/cluster/succession/report.h"
 #include "proxy/member/membership.h"
 #include "proxy/process/admitter.h"
 
@@ -42,6 +44,8 @@ class Admission {
   std::string objection_to(cluster::BackendSerial backend) const;
   /// Like objection_to(), but returns "" if the last check has only got no answer.
   std::string standing_objection(cluster::BackendSerial backend) const;
+  /// Returns an empty report unless the server is foreign.
+  cluster::ServerReport report_of(cluster::BackendSerial backend) const;
   /// Returns the backends that restarted with stored data and were not emptied, in ascending order.
   std::vector<cluster::ThawSlots::Returned> returned(const cluster::ClusterMap& map) const;
 
@@ -52,22 +56,33 @@ class Admission {
     cluster::Nonce expected;
     cluster::Nonce next;  ///< the marker to write; none for a read-only check
     bool keeps = false;
+    AdmitOrder::Action action{};
   };
   struct Seen {
     base::Instant next_check{};
     std::string objection;
     bool has_failed = false;  ///< true if the last check has got no answer
-    Asked asked;              ///< the latest check
+    cluster::DataMark foreign;
+    cluster::Origin origin;  ///< of the last answer
+    std::string tried_as;    ///< the process that has all commands that the pool needs
+    std::string refused;     ///< why a try or an admission has failed; it stands until the next one
+    Asked asked;             ///< the latest check
     bool proposing = false;
     base::Instant held_at{};  ///< start of the latest check if the marker was right, else 0
     std::string returned_as;  ///< the process that had a fence and keys of a former incarnation
     base::Instant returned_at{};
   };
 
-  void check(const cluster::ClusterMap& map, const cluster::Backend& backend, bool admits);
+  void check(const cluster::ClusterMap& map, const cluster::Backend& backend,
+             AdmitOrder::Action action);
   static std::string twin_of(const cluster::ClusterMap& map, const cluster::Backend& backend,
                              const std::string& run_id);
   void on_result(const AdmitResult& result);
+  bool is_foreign(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                  const AdmitResult& result, const Seen& seen) const;
+  /// Takes the next step at a server to which nothing objects. REQUIRES: this member leads.
+  void go_on(const cluster::ClusterMap& map, const cluster::Backend& backend,
+             const AdmitResult& result, bool holds);
   /// Returns true if the backend may be emptied: a majority of each of its slots was found intact
   /// after `since`. An older check does not count, because servers can lose power together.
   bool may_empty(const cluster::ClusterMap& map, const cluster::Backend& backend,

@@ -157,6 +157,30 @@ std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const 
   return lines;
 }
 
+std::vector<std::string> describe_adoption(const cluster::ClusterMap& before,
+                                           const cluster::ClusterMap& after,
+                                           cluster::PoolSerial pool) {
+  std::vector<std::string> lines;
+  bool is_of_other_cluster = false;
+  for (const auto& [serial, is] : after.backends) {
+    if (is.pool != pool) continue;
+    const cluster::Backend& was = before.backends.at(serial);
+    if (was.rules.address != is.rules.address) {
+      lines.push_back(
+          fmt::format("backend {} is at {} from now on", is.rules.name, is.rules.address));
+    }
+    if (was.adopted == is.adopted || !was.obstacle.foreign.origin) continue;
+    lines.push_back(fmt::format("{} serves the data of {}", is.rules.address,
+                                to_string(is.adopted, after.cluster)));
+    is_of_other_cluster = is_of_other_cluster || is.adopted.cluster != after.cluster;
+  }
+  if (is_of_other_cluster) {
+    lines.emplace_back("no proxy of the other cluster may ever run again");
+  }
+  lines.emplace_back("quorate pool export then shows the backends for the configuration file");
+  return lines;
+}
+
 RecoveryDescription describe_recovery(const cluster::Pool& before, const cluster::Pool& after) {
   const RecoveredSlots slots = count_recovered(before, after);
   RecoveryDescription description;

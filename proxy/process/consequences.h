@@ -30,6 +30,11 @@ std::string describe_rule_changes(const cluster::PoolRules& before,
 std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const cluster::Pool& pool,
                                           cluster::Consistency next);
 
+/// Returns what AdoptServers changes in the pool.
+std::vector<std::string> describe_adoption(const cluster::ClusterMap& before,
+                                           const cluster::ClusterMap& after,
+                                           cluster::PoolSerial pool);
+
 struct RecoveryDescription {
   std::string text;                 ///< "recover 823 slots of …"
   std::vector<std::string> losses;  ///< one line for each kind of loss

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/adoption.h"
 #include "consensus/cluster/slot_members.h"
 #include "proxy/config/address.h"
 #include "proxy/process/consequences.h"
@@ -54,6 +55,7 @@ class Planner {
     if (noun == "pool" && verb == "replicas") problem = set_replicas();
     if (noun == "pool" && verb == "set") problem = set_rules();
     if (noun == "pool" && verb == "recover") problem = recover();
+    if (noun == "pool" && verb == "adopt") problem = adopt();
     if (noun == "pool" && verb == "remove") problem = remove_pool();
     if (!problem.empty()) return Failure{problem};
     return std::move(command_);
@@ -178,8 +180,22 @@ class Planner {
     command_.consequences.emplace_back(
         "no proxy serves the pool any more; a member whose file still has it creates it anew");
     command_.consequences.emplace_back(
-        rules.versioned() ? "the keys stay on the servers, but no new pool can use them"
-                          : "the keys stay on the servers");
+        keeps_copies(rules.consistency)
+            ? "the keys stay on the servers; a new pool uses them only after quorate pool adopt"
+            : "the keys stay on the servers");
+    return {};
+  }
+
+  std::string adopt() {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    const cluster::PoolSerial serial = pool.value()->serial;
+    const auto after = cluster::adopt_servers(map_, serial);
+    if (!after.ok()) return after.error();
+    command_.text = "adopt the servers of pool " + pool.value()->rules.name;
+    command_.consequences = describe_adoption(map_, after.value(), serial);
+    command_.steps.emplace_back(
+        cluster::Change(cluster::AdoptServers{serial, cluster::foreign_servers(map_, serial)}));
     return {};
   }
 
@@ -286,6 +302,10 @@ class Planner {
       return fmt::format("min_up is {}, but the pool has {} {}", rules.min_up, regular,
                          pool.value()->shards.empty() ? "backends" : "shards");
     }
+    // A repeated command waits again, if the first one has given up.
+    command_.pool = rules.name;
+    command_.awaits.obedience = !request_.consistency.empty() && has_followers(rules.consistency) &&
+                                rules.consistency >= pool.value()->rules.consistency;
     const std::string differences = describe_rule_changes(pool.value()->rules, rules);
     if (differences.empty()) {
       command_.text = "pool " + rules.name + " already has these settings";

@@ -35,6 +35,10 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
       found.push_back(&backend);
     }
   }
+  // After `pool adopt`, one backend's address may be the name of another one in its pool.
+  if (found.size() == 2 && found[0]->pool == found[1]->pool) {
+    std::erase_if(found, [&](const cluster::Backend* one) { return one->rules.address != name; });
+  }
   if (found.size() == 1) return found.front();
   if (found.empty()) return base::Failure{"there is no backend \"" + name + "\""};
   return base::Failure{"\"" + name + "\" matches " + std::to_string(found.size()) +

@@ -379,7 +379,8 @@ std::string outcome_json(const OperatorCommand& command, const std::string& outc
   if (!command.moves_slots_of.empty()) body["moves_slots_of"] = command.moves_slots_of;
   if (command.awaits.any()) {
     body["awaits"] = {{"counting", command.awaits.counting},
-                      {"not_leading", command.awaits.not_leading}};
+                      {"not_leading", command.awaits.not_leading},
+                      {"obedience", command.awaits.obedience}};
   }
   if (command.hides_keys) body["hides_keys"] = true;
   if (!command.then.empty()) body["then"] = Json::parse(command.then);

@@ -53,6 +53,8 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
     return base::Failure{std::move(problem)};
   }
   command.text = "pool " + pool.rules.name + ": " + text;
+  command.pool = pool.rules.name;
+  command.awaits.obedience = true;
   const std::string& from = pool_of_prefix(pool.rules, request.prefix);
   const std::string& to = pool_of_prefix(definition.rules, request.prefix);
   if (from == to) {

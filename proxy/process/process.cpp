@@ -122,13 +122,15 @@ Process::Process(RunOptions options)
                   }),
       evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_, accountant_),
       upkeep_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
-      shard_watch_(&loop_, buffer_, settings_, topology_, facts_,
-                   [this](cluster::BackendSerial server) {
-                     cluster::ServerReport report = following_->report_of(server);
-                     if (report.obstacle.empty())
-                       report.obstacle = cache_following_.objection_to(server);
-                     return report;
-                   }),
+      shard_watch_(
+          &loop_, buffer_, settings_, topology_, facts_,
+          [this](cluster::BackendSerial server) {
+            const cluster::ClusterMap& map = topology_.map();
+            const cluster::PoolRules& pool = map.pools.at(map.backends.at(server).pool).rules;
+            if (pool.versioned()) return upkeep_.admission().report_of(server);
+            return pool.protocol == cluster::Protocol::kRedis ? following_->report_of(server)
+                                                              : cache_following_.report_of(server);
+          }),
       pages_({phase_, settings_, facts_, topology_, imitations_, evidence_.health(), discoverer_,
               upkeep_.admission(), upkeep_.copy_alarms(), accountant_, shard_watch_.progress(),
               admin_gate_, drills_, figures_},

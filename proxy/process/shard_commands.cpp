@@ -80,6 +80,7 @@ class ShardPlanner {
     if (!line) return;
     tell(*line + " to other shards, without their data");
     command_.hides_keys = follows();
+    command_.awaits.obedience = follows() && pool_.rules.protocol == cluster::Protocol::kRedis;
   }
 
   void note_copies_without(const Shard& shard, const Backend& server) {
@@ -230,7 +231,9 @@ class ShardPlanner {
   std::string give_up(const Shard& shard, const Backend& primary) {
     const auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
     const auto heir = std::ranges::find_if(servers, [&](const Backend* one) {
-      return one->serial != primary.serial &&
+      const cluster::Follower* replica = shard.find_follower(one->serial);
+      return one->serial != primary.serial && !one->obstacle.foreign.origin &&
+             (replica == nullptr || replica->is_promotable) &&
              (one->state == BackendState::kUp || one->state == BackendState::kJoining);
     });
     if (!request_.force || heir == servers.end()) {

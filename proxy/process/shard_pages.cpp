@@ -37,6 +37,7 @@ Json shard_json(const ShardPages& pages, const cluster::Pool& pool, const cluste
     add_lag(pages, shard, follower.server.backend, one);
     json["followers"].push_back(std::move(one));
   }
+  if (shard.is_fencing && has_followers(pool.rules.consistency)) json["fencing"] = true;
   if (shard.heir != cluster::BackendSerial{}) json["heir"] = address_of(shard.heir);
   return json;
 }
@@ -98,6 +99,7 @@ void ShardPages::describe(const cluster::Backend& backend, Json& json) const {
   add_lag(*this, *shard, backend.serial, json);
   const cluster::Obstacle& obstacle = backend.obstacle;
   if (!obstacle.text.empty()) json["objection"] = control::obstacle_text(obstacle, unix_seconds);
+  if (!obstacle.warning.empty()) json["warning"] = obstacle.warning;
   if (obstacle.failed_joins != 0) json["failed_joins"] = obstacle.failed_joins;
   if (obstacle.next_attempt > unix_seconds) {
     json["next_attempt_seconds"] = obstacle.next_attempt - unix_seconds;

@@ -9,7 +9,8 @@ bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   const auto before = std::exchange(map_, std::move(next));
   // The plan does not depend on members. Sessions matter only as owners of slots.
   return before->pools != map_->pools || before->backends != map_->backends ||
-         before->rules != map_->rules || (before->sessions != map_->sessions && has_replicas());
+         before->rules != map_->rules || before->cluster != map_->cluster ||
+         (before->sessions != map_->sessions && has_replicas());
 }
 
 bool Topology::renew_canary_pass(base::WallTime now) {

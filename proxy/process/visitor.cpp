@@ -33,6 +33,7 @@ struct Visitor::Visit {
   std::string reply;  // the pieces of the current reply
   Replies replies;    // the replies to the first question
   size_t held = 0;    // the bytes in `reply` and `replies`
+  size_t max_held = kMaxVisitBytes;
 };
 
 Visitor::Visitor(uv_loop_t* loop, io::ReadBuffer& buffer)
@@ -83,6 +84,10 @@ void Visitor::listen(VisitId id, OnBytes on_reply) {
 
 void Visitor::listen_to_bytes(VisitId id, OnBytes on_bytes) {
   if (Visit* visit = find(id)) visit->on_bytes = std::move(on_bytes);
+}
+
+void Visitor::set_max_bytes(VisitId id, size_t bytes) {
+  if (Visit* visit = find(id)) visit->max_held = bytes;
 }
 
 void Visitor::set_timeout(VisitId id, base::Duration timeout) {
@@ -185,7 +190,7 @@ void Visitor::on_read(io::Stream& stream, const char* bytes, size_t count) {
 
 void Visitor::take(Visit& visit, const link::ReplyPiece& piece) {
   visit.held += piece.size;
-  if (visit.held > kMaxVisitBytes) return fail(visit, "sends a reply that is too long");
+  if (visit.held > visit.max_held) return fail(visit, "sends a reply that is too long");
   visit.reply.append(piece.view());
   if (!piece.last) return;
   std::string reply = std::exchange(visit.reply, {});

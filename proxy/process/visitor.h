@@ -6,7 +6,7 @@
 // the requests and judges the replies. Runs on the control loop.
 //
 // Invariants: no callback runs within a call of this class, or after its visit has ended; a
-// callback may call any method; a visit holds at most kMaxVisitBytes of replies; the id of a visit
+// callback may call any method; a visit holds a bounded number of bytes; the id of a visit
 // that has ended is ignored, and is never used again.
 #pragma once
 
@@ -58,6 +58,8 @@ class Visitor final : private io::Stream::Listener {
   void listen(VisitId id, OnBytes on_reply);
   /// `on_bytes` gets all bytes behind the last reply that was asked for, as they arrive.
   void listen_to_bytes(VisitId id, OnBytes on_bytes);
+  /// The visit fails if the replies to one question exceed `bytes`; kMaxVisitBytes at first.
+  void set_max_bytes(VisitId id, size_t bytes);
   /// The visit fails `timeout` from now.
   void set_timeout(VisitId id, base::Duration timeout);
   /// Closes the connection. OnFailure is not called.

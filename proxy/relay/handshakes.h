@@ -1,5 +1,7 @@
 // Handshakes: sends the dialect's greeting on a new connection and checks the replies. Queued
 // requests leave only after the handshake, so a failed handshake executes no command.
+//
+// In a cluster, the handshake also checks the server's mark (consensus/cluster/mark_check.h).
 #pragma once
 
 #include "consensus/base/byte_chain.h"
@@ -10,6 +12,7 @@
 #include "proxy/relay/links.h"
 #include "proxy/relay/losses.h"
 #include "proxy/relay/receiver.h"
+#include "proxy/relay/requests.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -17,7 +20,8 @@ namespace quorate::relay {
 class Handshakes {
  public:
   Handshakes(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
-             Backends& backends, Clients& clients, Links& links, Losses& losses, Leads& leads)
+             Backends& backends, Clients& clients, Links& links, Losses& losses, Leads& leads,
+             Requests& requests, uint64_t worker_id)
       : chunks_(chunks),
         dialects_(dialects),
         receivers_(receivers),
@@ -26,14 +30,21 @@ class Handshakes {
         clients_(clients),
         links_(links),
         losses_(losses),
-        leads_(leads) {}
+        leads_(leads),
+        requests_(requests),
+        worker_id_(worker_id) {}
 
   /// Sends the greeting on a link whose socket has connected.
   void begin(link::Link& link);
   /// Checks one reply. A refusal closes the link, and the last reply makes the link ready.
   void on_reply(link::Link& link, const link::ReplyPiece& piece);
+  /// Reacts to a new plan of the backend: tries a refused server again, and shows a primary that is
+  /// being fenced that this worker knows the change.
+  void on_new_view(link::Backend& backend, uint32_t former_fence);
 
  private:
+  /// Returns why the server must not be used, or "".
+  std::string judge_mark(link::Backend& backend, const link::Link& link, std::string_view reply);
   void on_ready(link::Backend& backend, link::Link& link);
 
   base::ChunkPool& chunks_;
@@ -45,6 +56,8 @@ class Handshakes {
   Links& links_;
   Losses& losses_;
   Leads& leads_;
+  Requests& requests_;
+  const uint64_t worker_id_;  // random
 };
 
 }  // namespace quorate::relay

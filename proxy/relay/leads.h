@@ -70,6 +70,11 @@ class Leads {
   /// Like resume_soon(), for a session whose command has several steps.
   void schedule_soon(const Session& session);
 
+  /// The backend has refused this worker, but may accept it after the next plan. Its commands wait.
+  void expect_plan(const link::Backend& backend) {
+    if (!is_in_shard(backend)) return;
+    seats_[backend.number()].new_until = turn_.now() + backend.limits().wait_limit();
+  }
   /// A link to the backend has finished its handshake.
   void on_ready(const link::Backend& backend);
   void on_time();

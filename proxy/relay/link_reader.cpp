@@ -73,7 +73,7 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
           link, may_be_broken_by_client(link) ? LinkLoss::kUnwanted : LinkLoss::kProtocol);
     }
     if (link.state() == LinkState::kHandshake) [[unlikely]] {
-      count_errors(link, piece);
+      if (!link.awaits_mark()) count_errors(link, piece);  // the user may lack the right to it
       handshakes_.on_reply(link, piece);
     } else if (link.framer.piece_is_push() || link.pendings().empty()) [[unlikely]] {
       // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.

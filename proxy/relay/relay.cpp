@@ -45,7 +45,8 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
       timeouts_(core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
                 core_.links, core_.losses, core_.lent, core_.leads),
       handshakes_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
-                  core_.clients, core_.links, core_.losses, core_.leads),
+                  core_.clients, core_.links, core_.losses, core_.leads, core_.requests,
+                  base::Random(seed + 2).next()),
       guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
              core_.joins, core_.links, core_.losses, core_.delivery),
       echoes_(core_, base::Random(seed + 1).next()),
@@ -85,6 +86,15 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     for (Session* canary : core_.clients.on_drill_changed()) core_.clients.kill(*canary);
   }
   failover_.on_leads_changed(changes);
+  for (const auto& server : plan->backends) {
+    if (server == nullptr || former == nullptr || server->id >= former->backends.size()) continue;
+    const auto& before = former->backends[server->id];
+    if (before == nullptr || (before->mark_check.view == server->mark_check.view &&
+                              before->mark_check.fence == server->mark_check.fence)) {
+      continue;
+    }
+    handshakes_.on_new_view(core_.backends[server->id], before->mark_check.fence);
+  }
   for (link::Backend* removed : removed_from_shards) failover_.on_removed(*removed);
   for (cluster::PoolId id = 0; former != nullptr && id < former->pools.size(); ++id) {
     const bool stays = id < plan->pools.size() && plan->pools[id] != nullptr;

@@ -19,6 +19,7 @@
 #include "backends/wire/acl.h"
 #include "consensus/base/time.h"
 #include "consensus/cluster/consistency.h"
+#include "consensus/cluster/mark_check.h"
 #include "consensus/cluster/placement.h"
 #include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/replica_table.h"
@@ -46,6 +47,7 @@ struct BackendPlan {
   cluster::BackendState state{};
   /// Identifies the server process that the group admitted, or that a shard names. May be empty.
   std::string run_id;
+  cluster::MarkCheck mark_check{};  ///< only in a cluster
 
   bool is_nobody() const { return serial == cluster::BackendSerial{}; }
 };

@@ -34,7 +34,7 @@ constexpr size_t kBytesForBypass = 512 * limits::kKiB;
 std::optional<uint32_t> view_in_reply(std::string_view reply) {
   wire::RespElement value;
   if (!wire::RespCursor(reply).read(value) || !value.is_bulk()) return std::nullopt;
-  return base::parse_integer<uint32_t>(value.text);
+  return base::parse_integer<uint32_t>(base::cut_at(value.text, ' '));
 }
 
 }  // namespace

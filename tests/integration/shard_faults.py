@@ -36,6 +36,16 @@ def setting(server, name):
     return ask(server, "CONFIG", "GET", name)[1].decode()
 
 
+def view_at(server):
+    """Returns the view in the server's mark, or 0."""
+    return int((ask(server, "GET", VIEW) or b"0").split()[0])
+
+
+def mark_with_view(server, view):
+    """Returns the server's mark with another view."""
+    return b"%d %s" % (view, ask(server, "GET", VIEW).split(b" ", 1)[1])
+
+
 def restart_empty(server):
     server.kill()
     for file in glob.glob(os.path.join(server.folder, "*.rdb")):

@@ -3,7 +3,7 @@
 
 import harness
 from harness import run, wait_until
-from shard_faults import VIEW, FaultsTest, ask, info, restart_empty, setting
+from shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, restart_empty, setting, view_at
 
 
 class Failing(FaultsTest):
@@ -17,7 +17,7 @@ class Failing(FaultsTest):
             old.kill()
             adder.goes_on()
             self.assertEqual(self.stage(member, new), "primary")
-            self.assertGreater(int(ask(new, "GET", VIEW)), view)
+            self.assertGreater(view_at(new), view)
             old.start()
         self.wait_until_follows(member, second, first)
         self.assert_nothing_lost(member, adder)
@@ -269,7 +269,7 @@ class LosingTheLeader(FaultsTest):
         leader.kill()
         old.kill()
         self.assertEqual(ask(new, "REPLICAOF", "NO", "ONE"), b"OK")
-        self.assertEqual(ask(new, "SET", VIEW, view + 1), b"OK")
+        self.assertEqual(ask(new, "SET", VIEW, mark_with_view(new, view + 1)), b"OK")
         for one in others:
             one.proxy.thaw()
         self.wait_for_stage(others[0], new, "primary")
@@ -288,10 +288,10 @@ class LosingTheLeader(FaultsTest):
         self.wait_until_follows(others[0], new, old)
         for one in others:
             one.kill()
-        missed = int(ask(old, "GET", VIEW))
+        missed = view_at(old)
         self.ok(run(harness.QUORATE, "member", "recover", "--force", "--config", survivor.config))
         survivor.start()
-        wait_until(lambda: int(ask(new, "GET", VIEW) or 0) > missed, "a higher view")
+        wait_until(lambda: view_at(new) > missed, "a higher view")
         self.wait_until_follows(survivor, new, old)
         self.assertEqual(self.through(survivor, "GET", "k7"), b"7")
         self.through(survivor, "SET", "k", "v")

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import harness
 from harness import HOST, free_port, newer_redis, valkey, wait_until
 from resp import Error, Resp
-from shard_faults import VIEW, FaultsTest, ask, info, setting
+from shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, setting, view_at
 
 RIGHTS = ("+@all", "-@admin", "+config|get", "+config|set", "+replicaof", "+failover",
-          "+replconf", "+psync", "+acl|setuser", "+client|kill", "~*", "&*")
+          "+replconf", "+psync", "+acl|setuser", "+client|kill", "+client|list", "~*", "&*")
 
 
 class Joining(FaultsTest):
@@ -20,7 +20,7 @@ class Joining(FaultsTest):
         self.assertEqual(ask(follower, "GET", "k"), b"v")
         self.assertEqual(setting(follower, "masteruser"), "quorate-follower")
         wait_until(lambda: setting(follower, "masterauth") == "forgotten", "the password to be forgotten")
-        wait_until(lambda: int(ask(follower, "GET", VIEW)) == self.shards(member)[0]["view"],
+        wait_until(lambda: view_at(follower) == self.shards(member)[0]["view"],
                    "the view of the map")
         self.assertNotRegex(member.proxy.log(), "\\b[0-9a-f]{32}\\b")
 
@@ -133,6 +133,7 @@ class Refusing(FaultsTest):
 
     def test_a_server_with_keys_in_any_database_joins_only_after_flushall(self):
         (primary, other), = self.shard_servers()
+        ask(primary, "SET", "k", "v")
         with Resp(other.address) as client:
             client.ask_all([("SELECT", 5), ("SET", "precious", 1)])
             member = self.refused(primary, other, "keys")
@@ -143,8 +144,8 @@ class Refusing(FaultsTest):
     def test_a_server_with_the_keys_of_another_shard_is_refused(self):
         (primary, other), = self.shard_servers()
         ask(primary, "SET", "k", "v")
-        ask(other, "MSET", VIEW, 1, "precious", 1)
-        self.refused(primary, other, "keys")
+        ask(other, "MSET", VIEW, f"1 0 0 {1:032} 1 p other", "precious", 1)
+        self.refused(primary, other, "has the data of other of pool p of another cluster")
         self.assertEqual(ask(other, "GET", "precious"), b"1")
 
     def test_two_shards_do_not_fight_for_one_server_with_two_addresses(self):
@@ -219,7 +220,7 @@ class Meddling(FaultsTest):
 
     def test_a_follower_that_an_operator_has_given_another_primary_does_not_lead(self):
         stranger = self.shard_server()
-        ask(stranger, "SET", VIEW, self.shards(self.proxy)[0]["view"])
+        ask(stranger, "SET", VIEW, ask(self.primary, "GET", VIEW))
         self.proxy.proxy.freeze()
         ask(self.follower, "CONFIG", "SET", "masteruser", "", "masterauth", "")
         ask(self.follower, "REPLICAOF", HOST, stranger.port)
@@ -238,14 +239,15 @@ class Meddling(FaultsTest):
         self.wait_for_copies(self.proxy, [[self.primary, self.follower]])
 
     def wait_for_view(self, least):
-        wait_until(lambda: int(ask(self.primary, "GET", VIEW) or 0) >= least, "the view to return")
+        wait_until(lambda: view_at(self.primary) >= least, "the view to return")
 
     def test_a_view_that_swapdb_has_taken_away_or_set_back_is_written_again(self):
-        view = int(ask(self.primary, "GET", VIEW))
+        view = view_at(self.primary)
         with Resp(self.primary.address) as client:
             self.assertEqual(client.ask("SWAPDB", 0, 1), b"OK")
             self.wait_for_view(view)
-            client.ask_all([("SELECT", 1), ("SET", VIEW, view - 1), ("SWAPDB", 0, 1)])
+            older = mark_with_view(self.primary, view - 1)
+            client.ask_all([("SELECT", 1), ("SET", VIEW, older), ("SWAPDB", 0, 1)])
         self.wait_for_view(view)
         self.assert_mended()
         self.assert_filled(self.follower)
@@ -254,7 +256,7 @@ class Meddling(FaultsTest):
         for one in (self.primary, self.follower):
             ask(one, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory-eviction-tenacity", 100)
         for _ in range(3):
-            view = int(ask(self.primary, "GET", VIEW))
+            view = view_at(self.primary)
             with Resp(self.primary.address) as client:
                 client.ask_all([("CONFIG", "SET", "maxmemory", 1), ("GET", VIEW),
                                 ("CONFIG", "SET", "maxmemory", 0)])

@@ -181,8 +181,9 @@ class Checking(ShardsTest):
                              "default", "on", "nopass", "~*", "&*", "+@all", "-replicaof", "-client|kill")
         small = self.redis("--maxmemory", "32mb")
         used = self.redis("--maxmemory", "64mb")
-        with Resp(used.address) as client:
-            client.ask_all([("SELECT", "5"), ("SET", "k", "v")])
+        for server in (primary, used):
+            with Resp(server.address) as client:
+                client.ask_all([("SELECT", "5"), ("SET", "k", "v")])
         code, states = self.check(primary, managed, small, used)
         self.assertEqual((code, states[0]), (1, "ok"))
         self.assertRegex(states[1], "REPLICAOF.*CONFIG SET.*CLIENT KILL")

@@ -7,17 +7,14 @@
 namespace quorate::cluster {
 namespace {
 
-std::string objection_to_memory(const Settings& primary, const Settings& server) {
-  if (server.max_memory == 0) return {};
-  if (primary.max_memory == 0 || server.max_memory < primary.max_memory) {
-    return "has a smaller maxmemory (" + std::to_string(server.max_memory) +
-           ") than its primary (" +
-           (primary.max_memory == 0 ? "no limit" : std::to_string(primary.max_memory)) +
-           "), so it could not keep all keys";
-  }
-  if (server.policy == primary.policy) return {};
-  return "has another maxmemory-policy (" + server.policy + ") than its primary (" +
-         primary.policy + ")";
+/// Servers that were sized by their machines' memory differ a little.
+constexpr uint64_t kMemoryTolerancePercent = 1;
+/// Valkey descends from this release of Redis.
+constexpr uint32_t kCommonRelease = 702;
+
+std::string name_of(const Software& software) {
+  return (software.is_valkey ? "Valkey " : "Redis ") + std::to_string(software.release / 100) +
+         '.' + std::to_string(software.release % 100);
 }
 
 /// Returns true if the data of one server has come from the other, or both from a third.
@@ -28,25 +25,38 @@ bool are_related(const Sighting& one, const Sighting& other) {
   return is_shared(one.history) || is_shared(one.former_history);
 }
 
+std::string advice_to_empty(const Sighting& server) {
+  const bool needs_replicas = server.settings.limits.min_replicas != 0;
+  return std::string(server.is_replica ? "send it REPLICAOF NO ONE, " : "") +
+         (needs_replicas ? "set min-replicas-to-write to 0, " : "") + advice_to_flush(server.keys);
+}
+
 std::string objection_to_data(const Shard& shard, const Sighting& primary, BackendSerial backend,
                               const Sighting& server) {
-  if (!server.has_keys) return {};
+  if (server.keys == 0) return {};
+  const std::string flush = advice_to_empty(server);
   const Enlisted* known = shard.find_enlisted(backend);
   if (known != nullptr && is_spared(*known, server)) {
-    return "has keys that its primary lost in a restart: save what you need, then empty it "
-           "(REPLICAOF NO ONE, FLUSHALL)";
+    return "has keys that its primary lost in a restart: " + flush;
   }
-  if (known != nullptr && (server.view != 0 || known->server.run_id == server.run_id)) return {};
+  if (known != nullptr && (has_data_of_shard(*known, server) ||
+                           (!known->released.is_set && are_related(primary, server)))) {
+    return {};
+  }
   if (server.is_replica && server.history == primary.history) return {};
   if (server.view > shard.view) {
     return "has keys of a newer view than this shard has reached, so they may be newer than the "
-           "primary's: save what you need, then empty it (FLUSHALL)";
+           "primary's: " +
+           flush;
   }
-  // Every shard has a view, so a view alone does not show whose keys these are.
-  const bool is_of_shard =
-      std::ranges::count(shard.veterans, backend) > 0 || are_related(primary, server);
-  if ((server.view != 0 && is_of_shard) || mutated(ShardMutation::kAdmitStranger)) return {};
-  return "has other keys, which a join would delete: use an empty server, or empty it (FLUSHALL)";
+  const bool came_late = std::ranges::count(shard.unseen, backend) > 0;
+  if ((server.view != 0 && !came_late) || mutated(ShardMutation::kAdmitStranger)) return {};
+  if (primary.keys == 0) {
+    return "has " + std::to_string(server.keys) +
+           " keys, and its primary has none: to serve these "
+           "keys, remove the primary with quorate backend remove --force";
+  }
+  return "has other keys, which a join would delete: use an empty server, or " + flush;
 }
 
 }  // namespace
@@ -58,15 +68,80 @@ uint64_t offset_of_data(const Sighting& server) {
 }
 
 bool is_spared(const Enlisted& known, const Sighting& server) {
-  if (known.spared_above == Enlisted::kNotSpared || !server.has_keys || server.has_only_view) {
-    return false;
-  }
+  if (known.spared_above == Enlisted::kNotSpared || server.keys == 0) return false;
   if (server.view == 0 || server.view > known.spared_above) return true;
   if (server.view < known.spared_above || known.spared_after == Enlisted::kHasAllOfView) {
     return false;
   }
   const uint64_t offset = offset_of_data(server);
   return offset == 0 ? server.appends : offset > known.spared_after;
+}
+
+bool has_data_of_shard(const Enlisted& known, const Sighting& server) {
+  // A released server may have been emptied and used for something else.
+  return server.view != 0 || (server.run_id == known.server.run_id && !known.released.is_set);
+}
+
+bool has_apply_errors(const Enlisted* known, const Sighting& server) {
+  if (mutated(ShardMutation::kIgnoreApplyErrors)) return false;
+  if (known != nullptr && known->server.run_id == server.run_id) {
+    return server.apply_errors > known->apply_errors;
+  }
+  return server.is_replica && server.apply_errors != 0;
+}
+
+std::string objection_to_software(const Sighting& primary, const Sighting& server) {
+  constexpr const char* kEffect = ", so it could not apply all that the primary sends";
+  const Software& needed = primary.software;
+  const Software& own = server.software;
+  const bool is_compatible = own.release >= needed.release && (own.is_valkey == needed.is_valkey ||
+                                                               needed.release <= kCommonRelease);
+  if (!is_compatible && !mutated(ShardMutation::kOlderReplicaJoins)) {
+    return "runs " + name_of(own) + ", and its primary " + name_of(needed) + kEffect +
+           ": give it the primary's release";
+  }
+  for (const auto& [name, version] : needed.modules) {
+    const auto module = own.modules.find(name);
+    if (module != own.modules.end() && module->second >= version) continue;
+    return (module == own.modules.end() ? "lacks" : "has an older version of") +
+           std::string(" its primary's module ") + name + kEffect;
+  }
+  const auto& lacked = server.capabilities.unknown_writes;
+  if (const auto& unused = primary.capabilities.unknown_writes; lacked && unused) {
+    for (const std::string& command : *lacked) {
+      if (std::ranges::binary_search(*unused, command)) continue;
+      return "does not know " + command + " (rename-command), unlike its primary" + kEffect;
+    }
+  }
+  if (server.settings.databases < primary.settings.databases) {
+    return "has fewer databases (" + std::to_string(server.settings.databases) +
+           ") than its primary (" + std::to_string(primary.settings.databases) + ")" + kEffect;
+  }
+  return {};
+}
+
+std::string objection_to_age(const Pool& pool, const Shard& shard, BackendSerial backend,
+                             const Sighting& server) {
+  if (server.keys == 0 || server.view == 0 || shard.find_enlisted(backend) != nullptr) return {};
+  const bool is_from_before = std::ranges::any_of(pool.losses.records, [&](const Loss& loss) {
+    return loss.shard == shard.name && loss.cause == LossCause::kRestart && loss.view > server.view;
+  });
+  if (!is_from_before) return {};
+  return "has keys that its primary may have lost in a restart: " + advice_to_empty(server);
+}
+
+std::string objection_to_memory(const Settings& primary, const Settings& server) {
+  if (server.max_memory == 0) return {};
+  const uint64_t needed = primary.max_memory - primary.max_memory / 100 * kMemoryTolerancePercent;
+  if (primary.max_memory == 0 || server.max_memory < needed) {
+    return "has a smaller maxmemory (" + std::to_string(server.max_memory) +
+           ") than its primary (" +
+           (primary.max_memory == 0 ? "no limit" : std::to_string(primary.max_memory)) +
+           "), so it could not keep all keys";
+  }
+  if (server.policy == primary.policy) return {};
+  return "has another maxmemory-policy (" + server.policy + ") than its primary (" +
+         primary.policy + ")";
 }
 
 std::string objection_to_twin(const ClusterMap& map, BackendSerial backend,
@@ -99,10 +174,20 @@ std::string objection_to_join(const Shard& shard, const Sighting& primary, Backe
                               const Sighting& server) {
   if (server.run_id == primary.run_id) return "is the same server as its primary";
   if (auto words = objection_to_role(server); !words.empty()) return words;
+  if (!server.capabilities.refusal.empty()) return server.capabilities.refusal;
   if (!server.complaint.empty()) return "refuses " + server.complaint;
   if (auto words = objection_to_role(primary); !words.empty()) return "has a primary that " + words;
+  if (const std::string& words = primary.capabilities.refusal; !words.empty()) {
+    return "has a primary that " + words;
+  }
   if (!primary.complaint.empty()) return "has a primary that refuses " + primary.complaint;
   if (auto words = objection_to_data(shard, primary, backend, server); !words.empty()) return words;
+  if (auto words = objection_to_software(primary, server); !words.empty()) return words;
+  if (server.is_replica && has_apply_errors(shard.find_enlisted(backend), server)) {
+    return "has skipped replicated commands that it could not run (unexpected_error_replies in "
+           "INFO; its log names them): remove the cause, then restart it or send it CONFIG "
+           "RESETSTAT";
+  }
   return objection_to_memory(primary.settings, server.settings);
 }
 

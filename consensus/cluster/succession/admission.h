@@ -24,7 +24,25 @@ std::string objection_to_role(const Sighting& server);
 /// Objects if another backend names the same process under another address.
 std::string objection_to_twin(const ClusterMap& map, BackendSerial backend, const Sighting& server);
 
-/// Objects if the server must not become a follower of `primary`.
+/// Returns true if `server` is the process of `known`, or has the shard's mark.
+bool has_data_of_shard(const Enlisted& known, const Sighting& server);
+
+/// Returns true if the server has skipped a replicated command that it could not run. Redis then
+/// advances the offset all the same. `known` may be nullptr.
+bool has_apply_errors(const Enlisted* known, const Sighting& server);
+
+/// Objects if the server could not apply every command that `primary` may send.
+std::string objection_to_software(const Sighting& primary, const Sighting& server);
+
+/// Objects if the server has never joined, but has the shard's data from before a restart of the
+/// primary. That happens when it has changed addresses with the primary.
+std::string objection_to_age(const Pool& pool, const Shard& shard, BackendSerial backend,
+                             const Sighting& server);
+
+/// Objects if the server could not keep all keys of a primary with the settings `primary`.
+std::string objection_to_memory(const Settings& primary, const Settings& server);
+
+/// Objects if the server must not become a follower of `primary`. REQUIRES: it is not foreign.
 std::string objection_to_join(const Shard& shard, const Sighting& primary, BackendSerial backend,
                               const Sighting& server);
 

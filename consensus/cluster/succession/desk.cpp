@@ -31,11 +31,27 @@ void Desk::open(const ClusterMap& map, const Pool& pool, const Shard& shard, bas
   shard_ = &shard;
   output_ = &output;
   now_ = now;
-  view_ = shard.view;
   if (std::exchange(matched_, map.index) != map.index) match_servers();
   for (auto& [backend, post] : posts_) {
     if (now - post.watch.refused_at >= kRefusalIsNews) post.watch.refusal.clear();
+    if (post.watch.seen) judge_mark(backend, *post.watch.seen);
   }
+}
+
+void Desk::judge_mark(BackendSerial backend, Sighting& seen) const {
+  const Origin& found = seen.mark.origin;
+  Origin expected = mark(0, 0).origin;
+  const Enlisted* known = shard_->find_enlisted(backend);
+  if (known != nullptr && !known->removed_shard.empty()) expected.part = known->removed_shard;
+  const auto named = map_->backends.find(backend);
+  const bool is_named = named != map_->backends.end();
+  const bool is_own = found && (found == expected || (is_named && found == named->second.adopted) ||
+                                mutated(ShardMutation::kIgnoreOrigin));
+  seen.is_foreign =
+      found && !is_own && (!is_named || is_foreign(*map_, named->second, found, seen.keys));
+  const bool is_usable =
+      is_own && seen.mark.view <= kMaxShardNumber && !is_absurd_view(seen.mark.view, shard_->view);
+  seen.view = is_usable ? seen.mark.view : 0;
 }
 
 void Desk::match_servers() {
@@ -54,7 +70,10 @@ void Desk::match_servers() {
     output_->finished.push_back(entry.first);
     return true;
   });
-  for (const auto& [backend, address] : wanted) posts_[backend].address = address;
+  for (const auto& [backend, address] : wanted) {
+    Post& post = posts_[backend];
+    if (post.address != address) post = {.address = std::string(address)};
+  }
 }
 
 bool Desk::notice_reign() {
@@ -98,6 +117,8 @@ void Desk::look(BackendSerial backend, Post& post) {
   const bool publishes = backend == shard_->primary.backend && !shard_->followers.empty() &&
                          shard_->heir == BackendSerial{} && sound_primary() != nullptr &&
                          state_of(backend) != BackendState::kEjected;
+  const bool counts_writes =
+      backend != shard_->primary.backend && !(post.watch.seen && post.watch.seen->is_replica);
   post.errand = moment();
   post.errand_at = now_;
   post.deed.reset();
@@ -107,7 +128,8 @@ void Desk::look(BackendSerial backend, Post& post) {
                               pool_->serial,
                               backend,
                               post.address,
-                              Look{publishes, std::exchange(post.prompts, false)}});
+                              Look{publishes, std::exchange(post.prompts, false), counts_writes,
+                                   std::exchange(post.fence, 0)}});
 }
 
 // ---- Answers.
@@ -125,7 +147,6 @@ BackendSerial Desk::saw(Moment errand, Sighting sighting, base::Instant now) {
   if (found == posts_.end()) return {};
   Post& post = found->second;
   Watch& watch = post.watch;
-  if (is_absurd_view(sighting.view, view_)) sighting.view = 0;
   if (sighting.run_id != watch.run_id) watch = {.run_id = sighting.run_id, .moved_at = now};
   if (std::exchange(watch.offset, sighting.offset) != sighting.offset) watch.moved_at = now;
   if (sighting.is_linked) watch.linked_offset = sighting.offset;
@@ -202,7 +223,8 @@ const Sighting* Desk::seen(BackendSerial backend, Moment after) const {
 const Sighting* Desk::sound_primary(Moment after) const {
   const Sighting* primary = seen(primary_.backend, after);
   const bool is_sound = primary != nullptr && primary->run_id == primary_.run_id &&
-                        !primary->is_replica && !primary->is_loading && !primary->is_handing_over;
+                        !primary->is_replica && !primary->is_loading && !primary->is_handing_over &&
+                        !primary->is_foreign;
   return is_sound ? primary : nullptr;
 }
 
@@ -218,8 +240,20 @@ void Desk::prompt(BackendSerial backend) {
   if (const auto found = posts_.find(backend); found != posts_.end()) found->second.prompts = true;
 }
 
+bool Desk::list_clients(BackendSerial backend, uint32_t fence) {
+  const auto found = posts_.find(backend);
+  if (found == posts_.end() || found->second.errand != 0) return false;
+  found->second.fence = fence;
+  hurry(backend);
+  return true;
+}
+
+DataMark Desk::mark(uint32_t view, uint32_t fence) const {
+  return {view, fence, {map_->cluster, pool_->serial, pool_->rules.name, shard_->name}};
+}
+
 bool Desk::can_order(BackendSerial backend, const Post& post) const {
-  return post.errand == 0 && post.watch.seen && proposal_ == 0 &&
+  return post.errand == 0 && post.watch.seen && !post.watch.seen->is_foreign && proposal_ == 0 &&
          !has_unread_writes(*pool_, {backend, post.watch.run_id});
 }
 
@@ -228,7 +262,8 @@ bool Desk::clear(BackendSerial backend) {
   const Sighting* sighting = seen(backend);
   if (sighting == nullptr || !can_order(backend, found->second)) return false;
   const uint32_t view = sighting->view;
-  if ((view != 0 && view <= shard_->view) || found->second.is_vouched) return true;
+  const bool is_older = view != 0 && std::max(view, sighting->mark.fence) <= shard_->view;
+  if (is_older || found->second.is_vouched) return true;
   if (mutated(view == 0 ? ShardMutation::kRewriteViewAtOnce
                         : ShardMutation::kOrderWithoutCondition)) {
     return true;
@@ -245,6 +280,17 @@ bool Desk::clear(BackendSerial backend) {
   return false;
 }
 
+bool Desk::vouch(BackendSerial backend) {
+  const auto found = posts_.find(backend);
+  if (found == posts_.end() || !can_order(backend, found->second)) return false;
+  if (found->second.is_vouched) return true;
+  const Watch& known = found->second.watch;
+  if (!known.refusal.empty() && now_ - known.refused_at < kAfterRefusedOrder) return false;
+  propose(*shard_);
+  pinned_ = backend;
+  return false;
+}
+
 Moment Desk::order(BackendSerial backend, const Deed& deed) {
   const Sighting* sighting = seen(backend);
   if (sighting == nullptr) return 0;
@@ -255,7 +301,7 @@ Moment Desk::order(BackendSerial backend, const Deed& deed) {
   if (rests || !can_order(backend, post)) return 0;
 
   Order order{deed};
-  if (sighting->complaint.empty() && !std::holds_alternative<SetLimits>(deed)) {
+  if (sighting->complaint.empty() && is_conditional(deed)) {
     order.max_memory = sighting->settings.max_memory;
     if (std::holds_alternative<WriteView>(deed)) {
       order.min_replicas = sighting->settings.limits.min_replicas;
@@ -280,12 +326,13 @@ bool Desk::is_done(BackendSerial backend, Moment order) const {
   return order != 0 && found != posts_.end() && std::ranges::count(found->second.done, order) > 0;
 }
 
-void Desk::propose(Shard next) {
+void Desk::propose(Shard next, SetShard::OutsideWrites outside) {
   if (proposal_ != 0) return;
   proposal_ = moment();
   proposed_index_ = next.index;
   pinned_ = {};
-  output_->proposals.push_back({{number_, proposal_}, {pool_->serial, std::move(next)}});
+  output_->proposals.push_back(
+      {{number_, proposal_}, {pool_->serial, std::move(next), std::move(outside)}});
 }
 
 }  // namespace quorate::cluster

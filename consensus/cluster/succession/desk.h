@@ -7,6 +7,8 @@
 //   - a proposal of this leader was applied after the look, so its map was the newest then.
 // Whoever lets a server count or lead afterwards must first write a higher view there. That write
 // breaks the look's WATCH, and the order does nothing.
+//
+// A foreign server (data_mark.h) gets no order at all.
 #pragma once
 
 #include <array>
@@ -93,15 +95,22 @@ class Desk {
   void hurry(BackendSerial backend, base::Duration pause = {});
   /// Makes the next look at the server prompt it (Look::prompts).
   void prompt(BackendSerial backend);
+  /// Returns false while an errand is open. Otherwise asks for a look with this Look::fence.
+  bool list_clients(BackendSerial backend, uint32_t fence);
   /// Returns true if the fence lets an order to the server pass. Otherwise it may propose.
   bool clear(BackendSerial backend);
+  /// Returns true if a proposal of this leader was applied after the look. Otherwise it may
+  /// propose.
+  bool vouch(BackendSerial backend);
+  /// Returns the mark that the shard's data should have in `view`.
+  DataMark mark(uint32_t view, uint32_t fence) const;
   /// Returns the order's moment, or 0 if the server cannot take the order now.
   Moment order(BackendSerial backend, const Deed& deed);
   bool is_open(BackendSerial backend, Moment order) const;
   /// Returns true if `order` is the last order of its kind that the server has carried out.
   bool is_done(BackendSerial backend, Moment order) const;
   /// Proposes `next`, unless a proposal is open.
-  void propose(Shard next);
+  void propose(Shard next, SetShard::OutsideWrites outside = {});
 
  private:
   struct Post {
@@ -113,10 +122,12 @@ class Desk {
     std::array<Moment, std::variant_size_v<Deed>> done{};
     base::Instant look_at{};
     bool prompts = false;
+    uint32_t fence = 0;
     bool is_vouched = false;  // a proposal of this leader was applied after the look
   };
 
   void match_servers();
+  void judge_mark(BackendSerial backend, Sighting& seen) const;
   bool can_order(BackendSerial backend, const Post& post) const;
   void look(BackendSerial backend, Post& post);
   std::map<BackendSerial, Post>::iterator find_errand(Moment errand);
@@ -134,7 +145,6 @@ class Desk {
   std::vector<BackendSerial> servers_;
   std::map<BackendSerial, Post> posts_;
 
-  uint32_t view_ = 0;  // of the last step
   uint32_t since_ = 0;
   ShardServer primary_;
   Moment reign_seen_ = 0;

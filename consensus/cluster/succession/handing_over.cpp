@@ -1,6 +1,7 @@
 #include "consensus/cluster/succession/handing_over.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "consensus/cluster/succession/admission.h"
@@ -18,7 +19,7 @@ constexpr std::chrono::seconds kLongestAttempt{4};
 constexpr std::chrono::milliseconds kWhileHandingOver{2};
 
 bool can_inherit(const Desk& desk, const Follower& follower, const Sighting& seen) {
-  return follower.stage == FollowerStage::kCounts && seen.is_linked &&
+  return follower.stage == FollowerStage::kCounts && seen.is_linked && is_promotable(seen) &&
          desk.state_of(follower.server.backend) == BackendState::kUp &&
          is_fit_to_lead(desk, follower, seen) && objection_to_role(seen).empty();
 }
@@ -35,12 +36,16 @@ void HandingOver::consider(Desk& desk) {
   const Sighting* primary = desk.sound_primary();
   if (primary == nullptr || primary->view != shard.view || desk.now() < next_attempt_) return;
   Shard next = shard;
-  uint64_t most = 0;
   for (const Follower& follower : shard.followers) {
     const Sighting* seen = desk.seen(follower.server.backend);
-    if (seen == nullptr || !can_inherit(desk, follower, *seen) || seen->offset < most) continue;
-    most = seen->offset;
-    next.heir = follower.server.backend;
+    if (seen == nullptr || !can_inherit(desk, follower, *seen)) continue;
+    // No write is lost here, so the others' ability to follow the new primary comes before offsets.
+    const auto rank = [](const Sighting& one) {
+      return std::tuple(one.settings.priority, one.software.release, ~one.offset);
+    };
+    if (next.heir == BackendSerial{} || rank(*seen) <= rank(*desk.seen(next.heir))) {
+      next.heir = follower.server.backend;
+    }
   }
   if (next.heir != BackendSerial{}) desk.propose(std::move(next));
 }

@@ -33,7 +33,9 @@ void withdraw(Desk& desk, BackendSerial backend) {
 
 /// REQUIRES: the primary is sound.
 std::string objection_of(const Desk& desk, BackendSerial backend, const Sighting& seen) {
+  if (seen.is_foreign) return "is foreign";  // Steward::report_of() says more
   std::string words = objection_to_join(desk.shard(), *desk.sound_primary(), backend, seen);
+  if (words.empty()) words = objection_to_age(desk.pool(), desk.shard(), backend, seen);
   return words.empty() ? objection_to_twin(desk.map(), backend, seen) : words;
 }
 
@@ -47,6 +49,30 @@ bool needs_its_link(const Desk& desk, BackendSerial backend, const Sighting& see
          primary.offset - seen.offset > primary.settings.limits.backlog_bytes / 2 &&
          watch.asked_at - std::max(watch.moved_at, since) < kLinkAtRest &&
          desk.now() - since < kLongestCatchUp;
+}
+
+/// Returns true if the server can be overwritten now, because the cluster knows all its writes.
+/// Otherwise it may propose the record that makes the leader read them back.
+bool are_writes_known(Desk& desk, BackendSerial backend, const Sighting& seen) {
+  const Enlisted* known = desk.shard().find_enlisted(backend);
+  if (known == nullptr || seen.is_replica || mutated(ShardMutation::kLiftBeforeReplicaOf))
+    return true;
+  if (seen.keys == 0) return refuses_writes(seen);
+  if (!has_data_of_shard(*known, seen)) return true;
+  if (!refuses_writes(seen) || !seen.writes) return false;
+  const bool has_restarted = seen.run_id != known->server.run_id;
+  const Checkpoint last = has_restarted ? Checkpoint{true, 0, seen.former_end} : known->released;
+  if (!last.is_set || *seen.writes == last.writes || *seen.writes == 0 ||
+      mutated(ShardMutation::kOverwriteOutsideWrites)) {
+    return true;
+  }
+  Shard next = desk.shard();
+  next.view = std::max(next.view, seen.view) + 1;
+  enlist(desk, next, backend, seen);
+  // CONFIG RESETSTAT may have lowered the count.
+  const uint64_t count = *seen.writes - (*seen.writes > last.writes ? last.writes : 0);
+  desk.propose(std::move(next), {{backend, seen.run_id}, count, seen.history, last.offset + 1});
+  return false;
 }
 
 }  // namespace
@@ -104,13 +130,15 @@ void Joining::admit(Desk& desk, bool may_begin) {
     const Enlisted* known = shard.find_enlisted(backend);
     if (seen->is_syncing && known != nullptr && known->spared_above != Enlisted::kNotSpared)
       continue;
+    if (!are_writes_known(desk, backend, *seen)) continue;
     // A replica joins quickly, and until then a primary that comes back empty would empty it.
     if (first == BackendSerial{} || (seen->is_replica && !desk.seen(first)->is_replica))
       first = backend;
   }
   if (first == BackendSerial{}) return;
   Shard next = shard;
-  next.followers.push_back({{first, desk.seen(first)->run_id}});
+  next.followers.push_back({.server = {first, desk.seen(first)->run_id},
+                            .is_promotable = desk.seen(first)->settings.priority != 0});
   enlist(desk, next, first, *desk.seen(first));
   desk.propose(std::move(next));
 }
@@ -167,6 +195,14 @@ void Joining::connect(Desk& desk, Attempt& attempt, const Sighting& seen) {
   const BackendSerial backend = attempt.server.backend;
   const BackendSerial primary = desk.shard().primary.backend;
   if (!objection_of(desk, backend, seen).empty()) return withdraw(desk, backend);
+  const Enlisted* known = desk.shard().find_enlisted(backend);
+  if (known != nullptr && known->has_diverged && !desk.is_done(backend, attempt.detached) &&
+      !mutated(ShardMutation::kPartialResyncAfterErrors)) {
+    // A server takes a new replication id when it is detached, and then gets a full resync.
+    if (refuses_writes(seen) && desk.clear(backend))
+      attempt.detached = desk.order(backend, Detach{});
+    return;
+  }
   if (attempt.followed == 0 && needs_its_link(desk, backend, seen, attempt.began_at)) {
     attempt.progress_at = desk.now();
     return;
@@ -213,6 +249,7 @@ void Joining::count_echoes(Desk& desk, Attempt& attempt, const Sighting& seen) {
     if (!mutated(ShardMutation::kAwaitInSameView)) next.view = std::max(next.view, seen.view) + 1;
     std::ranges::find(next.followers, attempt.server, &Follower::server)->stage =
         FollowerStage::kAwaited;
+    if (Enlisted* known = next.find_enlisted(backend)) known->has_diverged = false;
     return desk.propose(std::move(next));
   }
   if (attempt.round == 0) attempt.round = desk.moment();

@@ -3,6 +3,9 @@
 //   admitted ─► SetShard: joining ─► Invite at the primary ─► Follow ─► link up ─► Lock (upkeep.h)
 //            ─► five quick echoes ─► SetShard: awaited, in a new view ─► (Retinue lets it count)
 //
+// A join overwrites the server. So a server with the shard's data must refuse writes first, and
+// writes that it has taken outside the shard are recorded and read back.
+//
 // The password is new for each attempt and lives only here, so a new leader begins again at Invite.
 // A follower whose link has broken comes this way, too; Redis then resumes from its backlog.
 #pragma once
@@ -36,6 +39,7 @@ class Joining {
     base::Instant progress_at{};
     Moment invited = 0;
     Moment followed = 0;
+    Moment detached = 0;  // only for a server that has diverged
     bool has_synced = false;
     bool is_loading = false;  // at the last look
     uint32_t loads = 0;       // since `followed`

@@ -1,11 +1,13 @@
 #include "consensus/cluster/succession/leading.h"
 
 #include <algorithm>
+#include <iterator>
 #include <tuple>
 #include <utility>
 
 #include "consensus/cluster/succession/admission.h"
 #include "consensus/cluster/succession/mutation.h"
+#include "consensus/cluster/succession/retinue.h"
 #include "consensus/cluster/succession/upkeep.h"
 
 namespace quorate::cluster {
@@ -15,6 +17,9 @@ namespace {
 constexpr std::chrono::milliseconds kChoosingTime{300};
 constexpr std::chrono::milliseconds kOffsetAtRest{50};
 constexpr std::chrono::milliseconds kWhileChoosing{10};
+constexpr const char* kNotPromotable =
+    "has the newest data of its shard, but its replica-priority is 0: the shard waits for its "
+    "primary, or until you run CONFIG SET replica-priority 100 here";
 
 bool may_succeed(const Follower& follower) {
   return follower.stage == FollowerStage::kCounts || mutated(ShardMutation::kJoiningFollowerLeads);
@@ -27,12 +32,17 @@ bool shares_history(const Shard& shard, const Sighting& seen) {
 
 void propose_reign(Desk& desk, BackendSerial backend, const Sighting& seen, uint32_t view) {
   Shard next = desk.shard();
+  if (next.is_new && seen.keys == 0) {
+    std::ranges::copy_if(desk.servers(), std::back_inserter(next.unseen),
+                         [&](BackendSerial one) { return one != backend; });
+  }
   next.view = next.since = view;
   next.primary = {backend, seen.run_id};
   next.followers.clear();
   next.heir = {};
   next.history.clear();
   if (has_followers(desk.pool().rules.consistency)) enlist(desk, next, backend, seen);
+  if (Enlisted* known = next.find_enlisted(backend)) known->has_diverged = false;
   desk.propose(std::move(next));
 }
 
@@ -42,8 +52,10 @@ bool is_better(const Desk& desk, BackendSerial one, BackendSerial other) {
   const bool have_views = desk.seen(one)->view != 0 && desk.seen(other)->view != 0;
   const auto rank = [&](BackendSerial backend) {
     const Sighting& seen = *desk.seen(backend);
-    return std::tuple(desk.watch(backend).refusal.empty(), have_views ? seen.view : 0, seen.offset,
-                      desk.state_of(backend) == BackendState::kUp);
+    // An older release comes first, because the other replicas can follow it.
+    return std::tuple(desk.watch(backend).refusal.empty(), have_views ? seen.view : 0,
+                      ~seen.settings.priority, seen.offset,
+                      desk.state_of(backend) == BackendState::kUp, ~seen.software.release);
   };
   return rank(one) > rank(other);
 }
@@ -51,7 +63,7 @@ bool is_better(const Desk& desk, BackendSerial one, BackendSerial other) {
 /// Returns the view of the server's data. A primary that was made a replica has the newest data
 /// until its full resync, also if eviction has taken the key.
 uint32_t view_of_data(const Shard& shard, const Sighting& seen) {
-  const bool has_lost_key = seen.view == 0 && seen.has_keys && !seen.is_linked;
+  const bool has_lost_key = seen.view == 0 && seen.keys != 0 && !seen.is_linked;
   return has_lost_key && seen.run_id == shard.primary.run_id ? shard.view : seen.view;
 }
 
@@ -72,7 +84,7 @@ bool has_forgotten_reign(const Desk& desk) {
 bool is_fit_to_lead(const Desk& desk, const Follower& follower, const Sighting& seen) {
   if (seen.run_id != follower.server.run_id && !mutated(ShardMutation::kIgnoreProcess))
     return false;
-  if (seen.is_loading || seen.hides_view) return false;
+  if (seen.is_loading || seen.hides_view || seen.is_foreign) return false;
   if (mutated(ShardMutation::kFlushedFollowerLeads)) return true;
   if (follower.stage == FollowerStage::kCounts && !shares_history(desk.shard(), seen)) return false;
   if (seen.view != 0) return seen.view >= desk.shard().since;
@@ -81,12 +93,19 @@ bool is_fit_to_lead(const Desk& desk, const Follower& follower, const Sighting& 
   return seen.offset > 1 && seen.offset >= desk.watch(follower.server.backend).linked_offset;
 }
 
+bool is_promotable(const Sighting& seen) {
+  // A server whose CONFIG fails tells no priority.
+  return seen.settings.priority != 0 || !seen.complaint.empty() ||
+         mutated(ShardMutation::kPromotePriorityZero);
+}
+
 void crown(Desk& desk, BackendSerial backend, const Sighting& seen) {
   const uint32_t view = desk.shard().view;
   if (!seen.is_replica && seen.view > view) return propose_reign(desk, backend, seen, seen.view);
   if (!desk.clear(backend)) return;
   // A replica refuses to queue a write, so these are two orders.
-  desk.order(backend, seen.is_replica ? Deed{Detach{}} : Deed{WriteView{view + 1}});
+  desk.order(backend,
+             seen.is_replica ? Deed{Detach{}} : Deed{WriteView{desk.mark(view + 1, view + 1)}});
 }
 
 bool Leading::step(Desk& desk) {
@@ -97,7 +116,10 @@ bool Leading::step(Desk& desk) {
     // Nothing fails over, but proxies accept only the process that the map names.
     *this = {};
     const Sighting* seen = desk.seen(primary);
-    if (!shard.is_open() || seen == nullptr || seen->run_id == shard.primary.run_id) return false;
+    if (!shard.is_open() || seen == nullptr || seen->is_foreign ||
+        seen->run_id == shard.primary.run_id) {
+      return false;
+    }
     if (seen->is_replica && seen->settings.is_ours) {
       crown(desk, primary, *seen);
     } else {
@@ -109,6 +131,7 @@ bool Leading::step(Desk& desk) {
   const bool is_lost = is_primary_lost(desk);
   if (!is_lost && desk.state_of(primary) != BackendState::kEjected && !has_forgotten_reign(desk)) {
     began_ = 0;
+    review_unseen(desk);
     return false;
   }
   if (began_ == 0) {
@@ -122,9 +145,16 @@ bool Leading::step(Desk& desk) {
   const Search search = is_lost && mutated(ShardMutation::kRestartedPrimaryStays)
                             ? Search::kNoCandidate
                             : promote_follower(desk);
-  if (search == Search::kNoCandidate && is_lost) begin_again(desk);
-  if (search == Search::kNoCandidate && desk.watch(primary).miss) {
-    hinder(primary, "does not answer, and no follower counts that could take the lead");
+  if (search == Search::kNoCandidate) {
+    const Watch& watch = desk.watch(primary);
+    if (watch.miss) {
+      hinder(primary, "does not answer, and no follower counts that could take the lead");
+    }
+    if (watch.miss || (watch.seen && watch.seen->is_foreign)) {
+      drop_unfit(desk);
+    } else if (is_lost) {
+      begin_again(desk);
+    }
   }
   return is_lost || search == Search::kBusy;
 }
@@ -136,7 +166,7 @@ bool Leading::is_primary_lost(const Desk& desk) {
     const bool has_foreign_data = !seen->is_loading && seen->view < shard.since &&
                                   !shares_history(shard, *seen) &&
                                   std::ranges::any_of(shard.followers, may_succeed);
-    is_demoted_ = seen->is_replica || has_foreign_data;
+    is_demoted_ = seen->is_replica || seen->is_foreign || has_foreign_data;
   }
   const bool has_restarted = !watch.run_id.empty() && watch.run_id != shard.primary.run_id;
   return shard.primary.run_id.empty() || has_restarted || is_demoted_ || begins_again_;
@@ -184,7 +214,7 @@ Leading::Search Leading::promote_follower(Desk& desk) {
           "or until it is removed");
     } else if (seen->run_id == follower.server.run_id && (seen->is_loading || seen->hides_view)) {
       search = Search::kBlocked;
-    } else if (!is_fit_to_lead(desk, follower, *seen)) {
+    } else if (!is_fit_to_lead(desk, follower, *seen) || !is_promotable(*seen)) {
       continue;
     } else if (desk.state_of(backend) == BackendState::kEjected) {
       block("has the newest data of its shard, but is ejected");
@@ -221,8 +251,8 @@ bool Leading::has_seen_all(Desk& desk) const {
       desk.hurry(backend);
       if (desk.now() - began_at_ < kChoosingTime) has_seen = false;
     } else if (watch.seen) {
-      const bool matters =
-          backend == desk.shard().primary.backend || desk.shard().find_enlisted(backend) != nullptr;
+      const bool matters = backend == desk.shard().primary.backend || !desk.shard().is_open() ||
+                           desk.shard().find_enlisted(backend) != nullptr;
       if (matters && (watch.seen->is_loading || watch.seen->is_handing_over)) has_seen = false;
     } else if (!watch.miss) {
       has_seen = false;  // an order is on its way
@@ -232,18 +262,31 @@ bool Leading::has_seen_all(Desk& desk) const {
 }
 
 void Leading::open_shard(Desk& desk) {
-  const BackendSerial first = desk.shard().primary.backend;
+  const Shard& shard = desk.shard();
+  const BackendSerial first = shard.primary.backend;
   const Sighting* named = desk.seen(first);
-  if (!has_seen_all(desk) || named == nullptr) return;
+  if (!has_seen_all(desk) || named == nullptr || named->is_foreign) return;
   // The servers may have been a shard of another group, or a primary and its replica.
   BackendSerial backend = first;
   const Sighting* best = named;
+  // Clients may be writing to the first server of a shard that is not new.
+  const bool needs_keys = shard.is_new && !mutated(ShardMutation::kEmptyPrimaryOpens);
+  BackendSerial with_keys{};
   for (const BackendSerial other : desk.servers()) {
     const Sighting* seen = desk.seen(other);
-    if (seen == nullptr || seen->is_replica || other == first) continue;
-    const bool is_source = best->is_replica && best->history == seen->history;
-    const bool is_newer = seen->view > best->view && (named->view != 0 || !named->has_keys);
-    if (is_source || is_newer) std::tie(backend, best) = std::pair(other, seen);
+    if (seen == nullptr || other == first) continue;
+    if (seen->keys != 0) with_keys = other;
+    if (seen->is_foreign || (seen->is_replica && (seen->view == 0 || !seen->settings.is_ours))) {
+      continue;
+    }
+    const bool is_source = best->is_replica && !seen->is_replica && best->history == seen->history;
+    const bool is_newer = std::pair(seen->view, offset_of_data(*seen)) >
+                              std::pair(best->view, offset_of_data(*best)) &&
+                          seen->view != 0 && (named->view != 0 || named->keys == 0) &&
+                          (seen->view > best->view || seen->is_replica == best->is_replica);
+    const bool is_fuller =
+        needs_keys && best->keys == 0 && seen->keys != 0 && seen->view >= best->view;
+    if (is_source || is_newer || is_fuller) std::tie(backend, best) = std::pair(other, seen);
   }
   if (best->is_cluster) return hinder(backend, objection_to_role(*best));
   if (best->is_replica && !best->settings.is_ours) {
@@ -251,7 +294,56 @@ void Leading::open_shard(Desk& desk) {
                                ", so it cannot lead: name its primary first, or send it REPLICAOF "
                                "NO ONE");
   }
+  if (backend != first && !is_promotable(*best)) return hinder(backend, kNotPromotable);
+  if (needs_keys && !best->has_data() && with_keys != BackendSerial{}) {
+    const Sighting& other = *desk.seen(with_keys);
+    if (other.is_foreign) return;  // its own report says what to do
+    return hinder(with_keys,
+                  "has keys, so the empty server beside it does not become the primary; "
+                  "but it is a replica of " +
+                      other.source + ": send it REPLICAOF NO ONE, or remove it");
+  }
   crown(desk, backend, *best);
+}
+
+/// A server that was slow to start may have the keys that the empty primary lacks.
+void Leading::review_unseen(Desk& desk) {
+  const Shard& shard = desk.shard();
+  const Sighting* primary = desk.sound_primary();
+  if (shard.unseen.empty() || primary == nullptr) return;
+  Shard next = shard;
+  std::erase_if(next.unseen, [&](BackendSerial backend) {
+    const Sighting* seen = desk.seen(backend);
+    return desk.state_of(backend) == BackendState::kRemoved ||
+           (seen != nullptr && seen->is_replica && seen->history == primary->history) ||
+           (seen != nullptr && !seen->is_loading && seen->keys == 0);
+  });
+  for (const BackendSerial backend : next.unseen) {
+    const Sighting* seen = desk.seen(backend);
+    if (primary->keys != 0 || seen == nullptr || seen->is_loading || seen->is_foreign ||
+        seen->is_replica || !is_promotable(*seen) || !objection_to_role(*seen).empty() ||
+        !objection_to_twin(desk.map(), backend, *seen).empty()) {
+      continue;
+    }
+    // begin_again() goes on from here. It spares what clients write to the old primary meanwhile.
+    next.primary = {backend};
+    next.followers.clear();
+    next.since = ++next.view;
+    next.unseen.clear();
+    break;
+  }
+  if (next != shard) desk.propose(std::move(next));
+}
+
+/// The map must not promise a failover that cannot come: an operator may have to give the data up.
+void Leading::drop_unfit(Desk& desk) const {
+  for (const Follower& follower : desk.shard().followers) {
+    const Sighting* seen = desk.seen(follower.server.backend, began_);
+    if (seen != nullptr && may_succeed(follower) && !seen->is_loading &&
+        seen->run_id != follower.server.run_id) {
+      return drop_follower(desk, follower.server.backend);
+    }
+  }
 }
 
 void Leading::begin_again(Desk& desk) {
@@ -265,26 +357,46 @@ void Leading::begin_again(Desk& desk) {
   const auto has_log = [&](BackendSerial serial, const Sighting& seen) {
     return serial == shard.primary.backend && seen.appends && !is_demoted_;
   };
+  const auto has_diverged = [&](BackendSerial serial) {
+    const Enlisted* known = shard.find_enlisted(serial);
+    return known != nullptr && known->has_diverged;
+  };
   const auto rank = [&](BackendSerial serial, const Sighting& seen) {
-    return std::tuple(view_of_data(shard, seen), seen.has_keys, has_log(serial, seen), seen.appends,
-                      seen.has_keys ? seen.offset : 0);
+    return std::tuple(view_of_data(shard, seen), seen.has_data(), has_log(serial, seen),
+                      !has_diverged(serial), seen.appends, seen.has_data() ? seen.offset : 0);
   };
   // Without a process in the map, an operator has chosen the server.
   const bool is_given =
       shard.primary.run_id.empty() || mutated(ShardMutation::kRestartedPrimaryStays);
+  BackendSerial forbidden{};
   for (const BackendSerial other : desk.servers()) {
     const Sighting* seen = desk.seen(other, began_);
     const Enlisted* known = shard.find_enlisted(other);
-    if (is_given || seen == nullptr || known == nullptr || is_spared(*known, *seen)) continue;
+    if (is_given || seen == nullptr || seen->is_foreign) continue;
+    if (known != nullptr ? is_spared(*known, *seen) : seen->view == 0) continue;
     if (desk.map().backends.at(other).by_operator || !objection_to_role(*seen).empty()) continue;
-    if (seen->view == 0 && !shares_history(shard, *seen)) continue;  // not the shard's keys
-    if (rank(other, *seen) > rank(backend, *best)) std::tie(backend, best) = std::pair(other, seen);
+    // Keys without a mark may be the shard's, unless they are known to come from elsewhere.
+    if (seen->view == 0 && !shares_history(shard, *seen) &&
+        (known->released.is_set || seen->run_id == known->server.run_id || seen->is_replica)) {
+      continue;
+    }
+    if (rank(other, *seen) <= rank(backend, *best)) continue;
+    if (is_promotable(*seen)) {
+      std::tie(backend, best) = std::pair(other, seen);
+    } else {
+      forbidden = other;
+    }
+  }
+  if (forbidden != BackendSerial{} &&
+      rank(forbidden, *desk.seen(forbidden)) > rank(backend, *best)) {
+    return hinder(forbidden, kNotPromotable);
   }
   if (best->is_replica && best->has_sentinel) return hinder(backend, objection_to_role(*best));
 
   // This is recorded first, because the next order overwrites the view that the data has.
   Shard next = shard;
-  const uint32_t view = view_of_data(shard, *best);
+  // Any other copy may have the writes that a diverged server has skipped.
+  const uint32_t view = has_diverged(backend) ? 0 : view_of_data(shard, *best);
   const std::pair data(view,
                        has_log(backend, *best) ? Enlisted::kHasAllOfView : offset_of_data(*best));
   for (Enlisted& one : next.enlisted) {

@@ -19,6 +19,9 @@ namespace quorate::cluster {
 /// Returns true if `seen` shows the process that counted, with the data that made it count.
 bool is_fit_to_lead(const Desk& desk, const Follower& follower, const Sighting& seen);
 
+/// Returns false if the server's replica-priority forbids its promotion.
+bool is_promotable(const Sighting& seen);
+
 /// Takes the next step towards making `backend` the primary. REQUIRES: `seen` is its sighting.
 void crown(Desk& desk, BackendSerial backend, const Sighting& seen);
 
@@ -41,6 +44,8 @@ class Leading {
   bool has_come_to_rest(Desk& desk, BackendSerial backend, const Sighting& seen) const;
   bool has_seen_all(Desk& desk) const;
   void open_shard(Desk& desk);
+  void review_unseen(Desk& desk);
+  void drop_unfit(Desk& desk) const;
   void begin_again(Desk& desk);
   void hinder(BackendSerial backend, std::string words);
 

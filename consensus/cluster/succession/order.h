@@ -17,17 +17,18 @@
 
 #include <cstdint>
 #include <variant>
+#include <vector>
 
 #include "consensus/cluster/shard.h"
 
 namespace quorate::cluster {
 
-/// SET ~q:view VIEW
+/// SET ~q:view MARK
 struct WriteView {
-  uint32_t view = 0;
+  DataMark mark;
 };
 
-/// CONFIG SET for each field. This deed alone is sent without MULTI and without the lines around
+/// CONFIG SET for each field. This deed is sent without MULTI and without the lines around
 /// it, because the settings may be what makes the server refuse MULTI.
 struct SetLimits {
   ServerLimits limits;
@@ -66,8 +67,18 @@ struct AbortHandOver {};
 /// CONFIG SET replica-announce-ip "" · CONFIG SET replica-announce-port 0
 struct Release {};
 
+/// CLIENT KILL ID for each connection. It needs no condition, and is sent like SetLimits.
+struct KillClients {
+  std::vector<uint64_t> ids;
+};
+
 using Deed = std::variant<WriteView, SetLimits, Invite, Follow, Lock, Detach, HandOver,
-                          AbortHandOver, Release>;
+                          AbortHandOver, Release, KillClients>;
+
+/// Returns true if the deed needs the WATCH of a look.
+inline bool is_conditional(const Deed& deed) {
+  return !std::holds_alternative<SetLimits>(deed) && !std::holds_alternative<KillClients>(deed);
+}
 
 struct Order {
   Deed deed;

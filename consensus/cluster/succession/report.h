@@ -6,6 +6,7 @@
 #include <string>
 
 #include "consensus/base/time.h"
+#include "consensus/cluster/data_mark.h"
 
 namespace quorate::cluster {
 
@@ -20,7 +21,9 @@ struct ServerReport {
   std::string obstacle;
   uint32_t failed_joins = 0;                  ///< in a row
   base::Instant next_attempt = base::kNever;  ///< kNever unless a failed join waits
-  std::optional<Lag> lag;                     ///< only for a follower whose link is up
+  DataMark foreign{};                         ///< see Obstacle
+  std::string warning{};
+  std::optional<Lag> lag{};  ///< only for a follower whose link is up
 };
 
 }  // namespace quorate::cluster

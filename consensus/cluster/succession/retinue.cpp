@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/succession/admission.h"
 #include "consensus/cluster/succession/mutation.h"
 
 namespace quorate::cluster {
@@ -24,18 +25,20 @@ bool has_fallen_away(const Desk& desk, const Trail& trail, const Follower& follo
   if (!watch.seen) return false;
   const Sighting& seen = *watch.seen;
   const Sighting* primary = desk.sound_primary();
-  return seen.run_id != follower.server.run_id || seen.is_loading || !seen.is_linked ||
-         (primary != nullptr && seen.history != primary->history) ||
+  const bool is_unable = primary != nullptr && (seen.history != primary->history ||
+                                                !objection_to_software(*primary, seen).empty());
+  return seen.run_id != follower.server.run_id || seen.is_loading || !seen.is_linked || is_unable ||
          trail.lag_of(seen.offset, watch.asked_at).time >= kLongestEcho;
 }
 
-void drop_follower(Desk& desk, BackendSerial backend) {
+Shard without_follower(const Desk& desk, BackendSerial backend) {
   Shard next = desk.shard();
+  if (next.heir == backend) next.heir = {};
   std::erase_if(next.followers, [&](const Follower& one) { return one.server.backend == backend; });
   // The new view marks the primary's data as newer than the follower's.
   const Sighting* seen = desk.seen(backend);
   next.view = std::max(next.view, seen == nullptr ? 0 : seen->view) + 1;
-  desk.propose(std::move(next));
+  return next;
 }
 
 /// A proxy that knows this view waits for the follower. Any other proxy is stopped by the view in
@@ -57,6 +60,40 @@ void let_count(Desk& desk, const Follower& follower) {
 }
 
 }  // namespace
+
+void drop_follower(Desk& desk, BackendSerial backend) {
+  desk.propose(without_follower(desk, backend));
+}
+
+bool note_fitness(Desk& desk) {
+  const Shard& shard = desk.shard();
+  for (const Enlisted& one : shard.enlisted) {
+    const BackendSerial backend = one.server.backend;
+    const Sighting* seen = desk.seen(backend);
+    if (seen == nullptr || seen->is_foreign || backend == shard.primary.backend) continue;
+    const Follower* follower = shard.find_follower(backend);
+    const bool has_errors = has_apply_errors(&one, *seen) && has_data_of_shard(one, *seen);
+    const bool is_promotable = seen->settings.priority != 0;
+    const bool is_reset =
+        seen->run_id == one.server.run_id && seen->apply_errors < one.apply_errors;
+    const bool has_new_priority =
+        follower != nullptr && seen->complaint.empty() && follower->is_promotable != is_promotable;
+    if (has_errors && (!one.has_diverged || follower != nullptr)) {
+      Shard next = follower != nullptr ? without_follower(desk, backend) : shard;
+      next.find_enlisted(backend)->has_diverged = true;
+      desk.propose(std::move(next));
+      return true;
+    }
+    if (!is_reset && !has_new_priority) continue;
+    Shard next = shard;
+    if (is_reset) next.find_enlisted(backend)->apply_errors = 0;
+    if (has_new_priority)
+      std::ranges::find(next.followers, *follower)->is_promotable = is_promotable;
+    desk.propose(std::move(next));
+    return true;
+  }
+  return false;
+}
 
 void Retinue::step(Desk& desk, const Trail& trail) {
   const Shard& shard = desk.shard();

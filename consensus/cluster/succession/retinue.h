@@ -13,6 +13,14 @@
 
 namespace quorate::cluster {
 
+/// Returns true if it has proposed. Records in the map what decides whether a replica may be
+/// promoted: its replica-priority, and commands that it has skipped. Such a replica is dropped at
+/// once, also if its primary is dead.
+bool note_fitness(Desk& desk);
+
+/// Proposes the shard without the follower, in a new view.
+void drop_follower(Desk& desk, BackendSerial backend);
+
 class Retinue {
  public:
   void step(Desk& desk, const Trail& trail);

@@ -2,19 +2,22 @@
 //
 // The leader keeps one connection to each server, in database 0. A look is one pipeline:
 //
-//   UNWATCH · WATCH ~q:view · GETRANGE ~q:view 0 10
+//   UNWATCH · WATCH ~q:view · GETRANGE ~q:view 0 511
 //   PUBLISH ~q:e:leader 0            only if `publishes`
 //   REPLCONF GETACK *                only if `prompts`; this command has no reply
 //   INFO · PUBSUB NUMSUB __sentinel__:hello · CONFIG GET (each setting of Settings)
+//   CLIENT LIST                      only with a `fence`
 //
 // The WATCH stays, and guards the order that may follow (order.h). An error reply to a command
 // other than INFO is part of the sighting, and does not end the look.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "consensus/cluster/shard.h"
 
@@ -30,6 +33,8 @@ inline constexpr std::string_view kNoPassword = "forgotten";
 struct Look {
   bool publishes = false;
   bool prompts = false;  ///< makes a follower tell its primary its offset now, not within a second
+  bool counts_writes = false;  ///< asks for Sighting::writes
+  uint32_t fence = 0;          ///< if not 0, asks for Sighting::outdated
 
   bool operator==(const Look&) const = default;
 };
@@ -41,20 +46,44 @@ struct Settings {
   std::string policy{};     ///< maxmemory-policy
   bool is_ours = false;     ///< masteruser is kFollowerUser
   bool is_locked = false;   ///< is_ours, and masterauth is kNoPassword
+  uint32_t priority = 100;  ///< replica-priority: the lowest is promoted first, and 0 never
+  uint32_t databases = 16;
 
   bool operator==(const Settings&) const = default;
 };
 
+/// What decides whether one server can apply the commands that another one sends.
+struct Software {
+  bool is_valkey = false;
+  uint32_t release = 700;                    ///< 704 for 7.4.7; patches add no commands
+  std::map<std::string, int64_t> modules{};  ///< the version of each module, by name
+
+  bool operator==(const Software&) const = default;
+};
+
+/// What a server has answered when its commands were tried (backends/redis/requirements.h).
+struct Capabilities {
+  std::string refusal{};  ///< why the server can be no copy; the words continue its name
+  std::string warning{};  ///< what else will fail; likewise
+  /// The write commands that the server does not know, in ascending order; nullopt if it is
+  /// unknown.
+  std::optional<std::vector<std::string>> unknown_writes{};
+
+  bool operator==(const Capabilities&) const = default;
+};
+
 struct Sighting {
   std::string run_id;
-  bool is_cluster = false;     ///< cluster_enabled:1
-  bool is_loading = false;     ///< loading:1 or async_loading:1
-  bool appends = false;        ///< aof_enabled:1
-  bool has_keys = false;       ///< INFO keyspace lists any database
-  bool has_only_view = false;  ///< kViewKey is the server's only key
+  bool is_cluster = false;  ///< cluster_enabled:1
+  bool is_loading = false;  ///< loading:1 or async_loading:1
+  bool appends = false;     ///< aof_enabled:1
+  uint64_t keys = 0;        ///< in all databases, without the mark
 
-  /// The number in kViewKey. 0 if the key is missing, or holds no number up to kMaxShardNumber.
+  DataMark mark{};  ///< without an origin if kViewKey is missing, or holds no mark
+  /// The desk sets these two by the map. `view` is that of the mark, or 0 unless that is the
+  /// shard's.
   uint32_t view = 0;
+  bool is_foreign = false;
   /// True if GETRANGE was refused (-LOADING, -MASTERDOWN, -NOPERM), but not for -WRONGTYPE.
   bool hides_view = false;
 
@@ -67,6 +96,13 @@ struct Sighting {
   std::string former_history{};  ///< master_replid2; empty if it is all zeros
   uint64_t offset = 0;           ///< slave_repl_offset of a replica, else master_repl_offset
   uint64_t former_end = 0;       ///< the last offset of `former_history`: second_repl_offset - 1
+  uint64_t apply_errors = 0;     ///< unexpected_error_replies: commands that a replica has skipped
+  std::optional<uint64_t> writes{};  ///< the calls of write commands since the start
+  /// The connections of the workers that know no view from Look::fence on. The mark was read first.
+  std::optional<std::vector<uint64_t>> outdated{};
+
+  Software software{};
+  Capabilities capabilities{};
 
   bool has_sentinel = false;  ///< NUMSUB is not 0
   Settings settings{};
@@ -74,6 +110,7 @@ struct Sighting {
   /// not -LOADING or -MASTERDOWN. `settings` means nothing unless this is empty.
   std::string complaint{};
 
+  bool has_data() const { return keys != 0 || view != 0; }
   bool operator==(const Sighting&) const = default;
 };
 

@@ -3,9 +3,20 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/succession/mutation.h"
 #include "consensus/cluster/succession/upkeep.h"
 
 namespace quorate::cluster {
+namespace {
+
+/// A primary serves although it refuses what a copy needs. `is_used` keeps that from being told
+/// twice.
+std::string warning_of(const Sighting& seen, bool is_used) {
+  const Capabilities& tried = seen.capabilities;
+  return is_used && !tried.refusal.empty() ? tried.refusal : tried.warning;
+}
+
+}  // namespace
 
 void Steward::step(const ClusterMap& map, base::Instant now, Succession::Output& output) {
   if (std::exchange(stepped_, map.index) != map.index || now >= due_) {
@@ -21,14 +32,16 @@ void Steward::step(const ClusterMap& map, base::Instant now, Succession::Output&
 }
 
 void Steward::decide() {
+  if (note_fitness(desk_)) return;
   const bool hands_over = desk_.shard().heir != BackendSerial{};
   if (hands_over) reign_.handing_over.step(desk_);
   if (hands_over || reign_.leading.step(desk_)) return keep_servers(desk_, reign_.trail);
   reign_.retinue.step(desk_, reign_.trail);
   keep_view(desk_);
   keep_servers(desk_, reign_.trail);
+  reign_.fencing.step(desk_);
   if (!has_followers(desk_.pool().rules.consistency)) {
-    reign_ = {};
+    reign_ = {.fencing = std::move(reign_.fencing)};
     return;
   }
   reign_.handing_over.consider(desk_);
@@ -44,7 +57,7 @@ bool Steward::serves(BackendSerial backend) const {
   return std::ranges::count(desk_.servers(), backend) > 0;
 }
 
-ServerReport Steward::report_of(BackendSerial backend) const {
+ServerReport Steward::report_of(const ClusterMap& map, BackendSerial backend) const {
   ServerReport report = reign_.joining.report_of(backend);
   const Watch& watch = desk_.watch(backend);
   if (auto words = reign_.leading.obstacle_of(backend); !words.empty()) {
@@ -54,6 +67,15 @@ ServerReport Steward::report_of(BackendSerial backend) const {
   }
   if (report.obstacle.empty() && !watch.refusal.empty()) {
     report.obstacle = "refuses an order of the group: " + watch.refusal;
+  }
+  if (watch.seen) report.warning = warning_of(*watch.seen, report.obstacle.empty());
+  const auto named = map.backends.find(backend);
+  if (watch.seen && named != map.backends.end() &&
+      is_foreign(map, named->second, watch.seen->mark.origin, watch.seen->keys) &&
+      !mutated(ShardMutation::kIgnoreOrigin)) {
+    report.foreign = watch.seen->mark;
+    report.obstacle = refusal_of_foreign(map, named->second, report.foreign.origin,
+                                         watch.seen->keys, watch.seen->run_id);
   }
   if (backend != primary_ && watch.seen && watch.seen->is_linked) {
     report.lag = reign_.trail.lag_of(watch.seen->offset, watch.asked_at);

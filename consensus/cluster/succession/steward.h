@@ -1,12 +1,13 @@
 // Steward: the succession of one shard. It asks its parts in the order of urgency: who leads
-// (HandingOver, Leading), who is waited for (Retinue), the servers' state (upkeep.h), and who joins
-// (Joining). All parts begin anew with each reign.
+// (HandingOver, Leading), who is waited for (Retinue), the servers' state (upkeep.h), who joins
+// (Joining), and which proxies must be kept out (Fencing). All parts begin anew with each reign.
 #pragma once
 
 #include <functional>
 #include <string>
 
 #include "consensus/cluster/succession/desk.h"
+#include "consensus/cluster/succession/fencing.h"
 #include "consensus/cluster/succession/handing_over.h"
 #include "consensus/cluster/succession/joining.h"
 #include "consensus/cluster/succession/leading.h"
@@ -32,7 +33,7 @@ class Steward {
   }
 
   bool serves(BackendSerial backend) const;
-  ServerReport report_of(BackendSerial backend) const;
+  ServerReport report_of(const ClusterMap& map, BackendSerial backend) const;
 
  private:
   struct Reign {
@@ -41,6 +42,7 @@ class Steward {
     HandingOver handing_over;
     Retinue retinue;
     Joining joining;
+    Fencing fencing;
   };
 
   void decide();

@@ -51,9 +51,9 @@ void Succession::settled(Ticket ticket, bool is_applied, base::Instant now) {
   if (Steward* steward = find(ticket)) steward->wake().settled(ticket.serial, is_applied, now);
 }
 
-ServerReport Succession::report_of(BackendSerial backend) const {
+ServerReport Succession::report_of(const ClusterMap& map, BackendSerial backend) const {
   for (const auto& [number, steward] : stewards_) {
-    if (steward->serves(backend)) return steward->report_of(backend);
+    if (steward->serves(backend)) return steward->report_of(map, backend);
   }
   return {};
 }

@@ -76,7 +76,7 @@ class Succession {
   void settled(Ticket ticket, bool is_applied, base::Instant now);
 
   /// Returns an empty report for a backend that is not a Redis server of a shard.
-  ServerReport report_of(BackendSerial backend) const;
+  ServerReport report_of(const ClusterMap& map, BackendSerial backend) const;
 
  private:
   void match_shards(const ClusterMap& map, Output& output);

@@ -15,10 +15,10 @@ constexpr uint64_t kMostBacklog = uint64_t{1} << 30;
 constexpr uint64_t kMostReplicaBuffer = uint64_t{2} << 30;
 /// min-replicas-max-lag under bounded_loss.
 constexpr uint32_t kBoundedLagSeconds = 3;
-/// min-replicas-to-write of a former primary whose lost writes were read back.
+/// min-replicas-to-write of a server that must take no writes.
 constexpr uint32_t kNoWriteReplicas = 99;
 
-/// A former primary stays read-only this long, for proxies that have not heard of the new one.
+/// A former primary stays a replica this long, so that its subscribers can move without a gap.
 constexpr std::chrono::seconds kBeforeRelease{2};
 /// A removed server that does not answer for this long keeps the group's settings.
 constexpr std::chrono::seconds kGiveUpRelease{60};
@@ -26,35 +26,59 @@ constexpr std::chrono::seconds kGiveUpRelease{60};
 constexpr std::chrono::seconds kLongestHandOver{3};
 constexpr std::chrono::milliseconds kFirstLookAtFollowers{300};
 
-/// Returns `seen`, with the operator's rule for writes in place of one that the group has set.
-ServerLimits without_write_bound(ServerLimits seen, const ServerLimits& own) {
-  const bool is_bounded = seen.max_lag_s == kBoundedLagSeconds &&
-                          seen.min_replicas == std::max<uint32_t>(own.min_replicas, 1);
-  if (is_bounded || seen.min_replicas == kNoWriteReplicas) {
-    seen.min_replicas = own.min_replicas;
-    seen.max_lag_s = own.max_lag_s;
-  }
-  return seen;
+ServerLimits without_writes(ServerLimits limits) {
+  limits.min_replicas = kNoWriteReplicas;
+  if (limits.max_lag_s == 0) limits.max_lag_s = ServerLimits().max_lag_s;  // 0 turns the rule off
+  return limits;
+}
+
+/// Returns true if a write at the server would be acknowledged, and then lost.
+bool must_refuse_writes(const Shard& shard, const Enlisted& one, const Sighting& seen) {
+  if (one.server.backend == shard.primary.backend) return false;
+  const Follower* follower = shard.find_follower(one.server.backend);
+  if (follower != nullptr && follower->stage != FollowerStage::kJoining) return false;
+  if (follower != nullptr && one.has_diverged && !seen.is_syncing) return true;  // it is detached
+  if (seen.is_replica || mutated(ShardMutation::kLiftBeforeReplicaOf)) return false;
+  // A restart takes the fence along with the keys. An operator must be able to empty a spared
+  // server.
+  return one.fence != 0 || seen.keys == 0 ||
+         (has_data_of_shard(one, seen) && !is_spared(one, seen));
+}
+
+void set_limits(Desk& desk, BackendSerial backend, const Sighting& seen,
+                const ServerLimits& limits) {
+  if (limits == seen.settings.limits) return;
+  // A former leader must not let a former primary take writes again.
+  const bool lifts = refuses_writes(seen) && limits.min_replicas != kNoWriteReplicas;
+  if (lifts && !seen.is_replica && !desk.vouch(backend)) return;
+  desk.order(backend, SetLimits{limits});
 }
 
 ServerLimits limits_in_service(const Desk& desk, const Trail& trail, const Enlisted& one,
-                               const Settings& seen) {
-  const auto has = [&](FollowerStage stage) {
-    return std::ranges::count(desk.shard().followers, stage, &Follower::stage) > 0;
+                               const Sighting& server) {
+  const Settings& seen = server.settings;
+  const auto count = [&](FollowerStage stage) {
+    return static_cast<uint32_t>(
+        std::ranges::count(desk.shard().followers, stage, &Follower::stage));
   };
   const bool leads = one.server.backend == desk.shard().primary.backend;
-  ServerLimits limits = without_write_bound(seen.limits, one.own);
-  const PoolRules& rules = desk.pool().rules;
-  if (leads && rules.bounded_loss && has(FollowerStage::kCounts)) {
-    limits.min_replicas = std::max<uint32_t>(one.own.min_replicas, 1);
-    limits.max_lag_s = kBoundedLagSeconds;
-  }
+  ServerLimits limits = seen.limits;
+  // The operator's rule holds for as many replicas as are in sync. So a primary that is cut off
+  // stops, and one that the cluster knows to be alone goes on.
+  const bool is_bounded = desk.pool().rules.bounded_loss;
+  const uint32_t wanted = std::max<uint32_t>(one.own.min_replicas, is_bounded ? 1 : 0);
+  limits.min_replicas = leads ? std::min(wanted, count(FollowerStage::kCounts)) : 0;
+  limits.max_lag_s =
+      is_bounded && limits.min_replicas != 0 ? kBoundedLagSeconds : one.own.max_lag_s;
+  if (must_refuse_writes(desk.shard(), one, server)) limits = without_writes(limits);
   limits.serves_stale = true;  // else a follower whose primary is dead hides its view
   limits.sync_delay_s = 0;
+  limits.is_read_only = true;        // else a former primary acknowledges writes as a replica
+  limits.ignores_max_memory = true;  // else a replica evicts keys that its primary keeps
 
   // The primary must keep all that is written while a follower is filled. Powers of two keep a
   // changing rate from causing many orders.
-  const bool fills = leads && has(FollowerStage::kJoining);
+  const bool fills = leads && count(FollowerStage::kJoining) > 0;
   const uint64_t rate = std::bit_ceil(fills ? std::min(trail.bytes_per_second(), kMostBacklog) : 0);
   uint64_t backlog = std::clamp(rate * 8, kLeastBacklog, kMostBacklog);
   if (seen.max_memory != 0) backlog = std::min(backlog, seen.max_memory / 16);  // it evicts keys
@@ -77,7 +101,7 @@ void strike_off(Desk& desk, const Enlisted& one) {
 bool pass_on_address(Desk& desk, const Enlisted& one) {
   for (const auto& [serial, other] : desk.map().backends) {
     if (other.state == BackendState::kRemoved || other.rules.address != one.address) continue;
-    if (one.server.run_id.empty() || shard_of(desk.map(), other) != &desk.shard() ||
+    if (!one.removed_shard.empty() || shard_of(desk.map(), other) != &desk.shard() ||
         desk.shard().find_enlisted(serial)) {
       strike_off(desk, one);
       return true;
@@ -95,28 +119,38 @@ void release_server(Desk& desk, const Enlisted& one) {
   const bool is_removed = desk.state_of(backend) == BackendState::kRemoved;
   if (is_removed && pass_on_address(desk, one)) return;
   const Sighting* seen = desk.seen(backend);
-  if (seen == nullptr || !seen->complaint.empty() || !desk.watch(backend).refusal.empty()) {
-    const bool is_hopeless =
-        seen != nullptr || desk.watch(backend).silent_from <= desk.now() - kGiveUpRelease;
+  // A server that has refused a write, as with a full disk, may still accept its settings.
+  const Watch& watch = desk.watch(backend);
+  const bool refuses = !watch.refusal.empty() && watch.refused_deed != Deed{WriteView{}}.index();
+  if (seen == nullptr || seen->is_foreign || !seen->complaint.empty() || refuses) {
+    const bool is_hopeless = seen != nullptr || watch.silent_from <= desk.now() - kGiveUpRelease;
     if (is_removed && is_hopeless) strike_off(desk, one);
     return;
   }
-  if (seen->is_loading || desk.now() - desk.reign_seen_at() < kBeforeRelease) return;
-  if (has_unread_writes(desk.pool(), {backend, seen->run_id})) return;
-  const bool has_restarted = !one.server.run_id.empty() && seen->run_id != one.server.run_id;
-  const bool is_untouched = !seen->settings.is_ours && seen->settings.limits.sync_delay_s != 0;
+  if (seen->is_loading || has_unread_writes(desk.pool(), {backend, seen->run_id})) return;
+  const bool has_restarted = seen->run_id != one.server.run_id;
+  const bool is_untouched =
+      !seen->settings.is_ours && seen->settings.limits.sync_delay_s != 0 && !refuses_writes(*seen);
   if (is_removed && has_restarted && is_untouched) return strike_off(desk, one);
+  // A restart has ended all connections, and proxies refuse a process that their map does not name.
+  const bool needs_checkpoint =
+      !has_restarted && !one.released.is_set && backend != desk.shard().primary.backend;
+  if (needs_checkpoint && !refuses_writes(*seen)) {
+    return set_limits(desk, backend, *seen, without_writes(seen->settings.limits));
+  }
+  if (desk.now() - desk.reign_seen_at() < kBeforeRelease) return;
   if (seen->settings.is_ours) {
     if (desk.clear(backend)) desk.order(backend, Release{});
     return;
   }
-  const ServerLimits rule = without_write_bound(seen->settings.limits, one.own);
-  ServerLimits limits = one.own;
-  limits.min_replicas = rule.min_replicas;
-  limits.max_lag_s = rule.max_lag_s;
-  if (limits != seen->settings.limits && !mutated(ShardMutation::kKeepLimits)) {
-    desk.order(backend, SetLimits{limits});
-    return;
+  if (needs_checkpoint) {
+    if (one.fence != 0 || (!seen->is_replica && !seen->writes)) return;
+    Shard next = desk.shard();
+    next.find_enlisted(backend)->released = {true, seen->writes.value_or(0), seen->offset};
+    return desk.propose(std::move(next));
+  }
+  if (one.own != seen->settings.limits && !mutated(ShardMutation::kKeepLimits)) {
+    return set_limits(desk, backend, *seen, one.own);
   }
   // A drained server stays on the list, because it may have to be spared.
   const bool copies = has_followers(desk.pool().rules.consistency);
@@ -152,23 +186,23 @@ void keep_server(Desk& desk, const Trail& trail, const Enlisted& one) {
   } else if (has_left) {
     release_server(desk, one);
   } else if (is_usable) {
-    const ServerLimits limits = limits_in_service(desk, trail, one, seen->settings);
-    if (limits != seen->settings.limits) desk.order(backend, SetLimits{limits});
+    set_limits(desk, backend, *seen, limits_in_service(desk, trail, one, *seen));
   }
 }
 
 }  // namespace
 
 void enlist(const Desk& desk, Shard& next, BackendSerial backend, const Sighting& seen) {
-  std::erase_if(next.veterans, [&](BackendSerial one) {
-    return one == backend || std::ranges::count(desk.servers(), one) == 0;
-  });
-  next.veterans.push_back(backend);
-  for (Enlisted& one : next.enlisted) {
-    if (one.server.backend != backend) continue;
-    one.server.run_id = seen.run_id;
-    one.spared_above = Enlisted::kNotSpared;
-    one.spared_after = Enlisted::kHasAllOfView;
+  if (Enlisted* one = next.find_enlisted(backend)) {
+    if (one->server.run_id != seen.run_id) {
+      one->fence = 0;
+      one->apply_errors = 0;
+    }
+    if (!seen.is_replica) one->apply_errors = seen.apply_errors;
+    one->server.run_id = seen.run_id;
+    one->spared_above = Enlisted::kNotSpared;
+    one->spared_after = Enlisted::kHasAllOfView;
+    one->released = {};
     return;
   }
   if (!seen.complaint.empty()) return;
@@ -179,8 +213,15 @@ void enlist(const Desk& desk, Shard& next, BackendSerial backend, const Sighting
   }
   ServerLimits own = seen.settings.limits;
   if (own.min_replicas == kNoWriteReplicas) own.min_replicas = 0;
-  next.enlisted.push_back(
-      {{backend, seen.run_id}, desk.map().backends.at(backend).rules.address, own});
+  next.enlisted.push_back({.server = {backend, seen.run_id},
+                           .address = desk.map().backends.at(backend).rules.address,
+                           .own = own,
+                           .apply_errors = seen.is_replica ? 0 : seen.apply_errors});
+}
+
+bool refuses_writes(const Sighting& seen) {
+  const ServerLimits& limits = seen.settings.limits;
+  return limits.min_replicas == kNoWriteReplicas && limits.max_lag_s != 0;
 }
 
 void keep_view(Desk& desk) {
@@ -194,13 +235,15 @@ void keep_view(Desk& desk) {
     enlist(desk, next, backend, *primary);
     return desk.propose(std::move(next));
   }
-  if (primary->view == shard.view || (primary->view == 0 && !copies)) return;
+  const DataMark mark = desk.mark(shard.view, shard.fence);
+  if (primary->mark == mark || (primary->view == 0 && !copies)) return;
   // After `member recover` the old view tells whether a follower has taken the lead (Leading).
   const bool is_early = desk.now() - desk.reign_seen_at() < kFirstLookAtFollowers;
   for (const Follower& follower : shard.followers) {
-    if (is_early && desk.watch(follower.server.backend).asked == 0) return;
+    const Watch& watch = desk.watch(follower.server.backend);
+    if (is_early && !watch.seen && !watch.miss) return;
   }
-  if (desk.clear(backend)) desk.order(backend, WriteView{shard.view});
+  if (desk.clear(backend)) desk.order(backend, WriteView{mark});
 }
 
 void keep_servers(Desk& desk, const Trail& trail) {

@@ -11,6 +11,9 @@ namespace quorate::cluster {
 /// Records in `next` that the process `seen` is admitted, with its own settings if it is new.
 void enlist(const Desk& desk, Shard& next, BackendSerial backend, const Sighting& seen);
 
+/// Returns true if the server has the setting by which the cluster makes it refuse all writes.
+bool refuses_writes(const Sighting& seen);
+
 /// Writes the map's view at the primary, or raises the map's view to the primary's.
 void keep_view(Desk& desk);
 

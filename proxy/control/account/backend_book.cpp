@@ -72,6 +72,15 @@ Duty duty_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   return pool.rules.versioned() && !is_admitted ? Duty::kWaits : Duty::kServes;
 }
 
+bool is_barred(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  if (backend.obstacle.foreign.origin) return true;
+  const cluster::Shard* shard = shard_of(map, backend);
+  if (shard == nullptr || !shard->is_new || !leads(map, backend)) return false;
+  return std::ranges::any_of(
+      servers_of(map, map.pools.at(backend.pool), *shard),
+      [](const cluster::Backend* one) { return !one->obstacle.text.empty(); });
+}
+
 bool has_frozen_slots(const cluster::Pool& pool) {
   return std::ranges::any_of(pool.slots, [&pool](const auto& run) { return is_frozen(pool, run); });
 }
@@ -120,6 +129,7 @@ std::string BackendSight::reason() const {
   if (is_missing()) return failure;
   if (in_use) return {};
   if (!objection.empty()) return objection;
+  if (is_barred) return "is empty, and waits because another server of its shard has keys";
   switch (duty) {
     case Duty::kEjected:
       return by_operator                ? "ejected by an operator"
@@ -159,6 +169,7 @@ void BackendBook::on_plan(const cluster::ClusterMap& map, const relay::ServingPl
     }
     sight.serial = backend->serial;
     sight.by_operator = is_agreed && agreed->second.by_operator;
+    sight.is_barred = is_agreed && is_barred(map, agreed->second);
     sight.lacks_source =
         duty == Duty::kFills && has_frozen_slots(map.pools.at(agreed->second.pool));
     entry.agreed_run_id = backend->run_id;

@@ -46,6 +46,8 @@ struct BackendSight {
   std::string objection;  ///< why the server is not admitted, or is not filled
   /// True if the server has restarted, and the map still names its former process.
   bool is_stranger = false;
+  /// True if the server is foreign, or is the first of a new shard that the leader cannot open.
+  bool is_barred = false;
   bool lacks_source = false;  ///< true if its pool has slots that no majority can fill
   bool in_use = false;
   bool is_away = false;           ///< true from the beginning of an outage until it is in use again
@@ -55,7 +57,9 @@ struct BackendSight {
   uint64_t drill = 0;             ///< the drill that has caused the outage, or 0
 
   /// Returns true if commands that need this server cannot succeed.
-  bool is_unable() const { return reach == Reach::kFails || duty == Duty::kEjected || is_stranger; }
+  bool is_unable() const {
+    return reach == Reach::kFails || duty == Duty::kEjected || is_stranger || is_barred;
+  }
   bool is_missing() const { return reach == Reach::kFails || reach == Reach::kSilent; }
   /// Returns since when reason() holds. A server may fail again before it is in use.
   uint64_t trouble_since_ms() const { return is_missing() ? missing_since_ms : since_ms; }

@@ -21,6 +21,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"one_copy", "only one copy", "second copy counts"},
     {"fewer_copies", "pool lacks copies", "pool has all copies again"},
     {"damage", "backend has damaged data", "damage is mended"},
+    {"server_setup", "servers are not set up for the pool", "servers are set up for the pool"},
     {"silent", "pool waits for a backend", "pool waits no longer"},
     {"backends_out", "pool lacks backends", "pool lacks no more backends"},
     {"commands_fail", "commands fail", "commands succeed again"},

@@ -49,6 +49,7 @@ void PoolAssessment::run() {
     assess_members();
   }
   assess_write_errors();
+  assess_setup();
   assess_other_backends();
   assess_failed_commands();
 }
@@ -124,6 +125,11 @@ PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
   blockers.insert(server);
   for (const cluster::BackendId follower : shard.followers) {
     if (is_unable(follower)) blockers.insert(follower);
+  }
+  for (const auto& [id, backend] : backends_) {
+    // The reason for which no server becomes the primary may lie at any server of the shard.
+    const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
+    if (!backend->objection.empty() && shard_name_of(rules) == shard.name) blockers.insert(id);
   }
   return blockers;
 }
@@ -270,6 +276,29 @@ void PoolAssessment::assess_write_errors() {
   incident.command.clear();
 }
 
+void PoolAssessment::assess_setup() {
+  if (!pool_.has_followers()) return;
+  Causes causes;
+  for (const auto& [id, backend] : backends_) {
+    const cluster::Backend& agreed = situation_.map.backends.at(backend->serial);
+    if (!backend->in_use) continue;
+    const cluster::Shard& shard = *shard_of(situation_.map, agreed);
+    if (!agreed.obstacle.warning.empty()) {
+      causes.push_back({backend, agreed.obstacle.warning});
+    } else if (shard.find_follower(agreed.serial) != nullptr &&
+               std::ranges::none_of(shard.followers, &cluster::Follower::is_promotable)) {
+      causes.push_back(
+          {backend, "has replica-priority 0, and its shard has no replica to promote"});
+    }
+  }
+  if (causes.empty()) return;
+  Finding& finding = add(IncidentKind::kServerSetup, Severity::kDegraded,
+                         "has servers that are not set up for it", causes);
+  finding.certainty = Certainty::kAgreed;
+  finding.incident.advice = "change the servers' configuration; to test it";
+  finding.incident.command = "quorate check --online " + situation_.config_file;
+}
+
 /// Reports the troubled backends that cost no key its service, and no copy.
 void PoolAssessment::assess_other_backends() {
   Ids silent;
@@ -341,6 +370,7 @@ Causes PoolAssessment::causes_of(const Ids& ids) const {
     const BackendSight* backend = backends_.at(id);
     causes.push_back(
         {backend, backend->in_use ? situation_.workers.connection_problem(id) : backend->reason()});
+    if (causes.back().reason.empty()) causes.back().reason = backend->objection;
   }
   return causes;
 }

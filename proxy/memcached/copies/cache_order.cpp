@@ -4,6 +4,17 @@
 
 namespace quorate::memcached {
 
+size_t append_data_question(std::string& out, Speech speech) {
+  append_stats(out, speech);
+  append_get(out, speech, kOriginMark);
+  return 2;
+}
+
+CacheData read_data(std::span<const std::string> replies) {
+  return {cluster::parse_mark(value_in(replies[1]).value_or("")).value_or(cluster::DataMark()),
+          stat_in(replies[0], "curr_items").value_or(0)};
+}
+
 size_t append_order(std::string& out, Speech speech, const CacheOrder& order) {
   append_stats(out, speech);
   if (order.flushes) append_flush(out, speech, 0);
@@ -13,10 +24,12 @@ size_t append_order(std::string& out, Speech speech, const CacheOrder& order) {
     append_delete(out, speech, kLicenceMark);
   }
   if (order.view != 0) append_set(out, speech, kViewMark, std::to_string(order.view), kMarkSeconds);
+  if (!order.mark.empty()) append_set(out, speech, kOriginMark, order.mark, 0);
   for (const cluster::BackendSerial follower : order.reports) {
     append_get(out, speech, report_mark(follower));
   }
-  return 2 + (order.flushes ? 1 : 0) + (order.view != 0 ? 1 : 0) + order.reports.size();
+  return 2 + (order.flushes ? 1 : 0) + (order.view != 0 ? 1 : 0) + (order.mark.empty() ? 0 : 1) +
+         order.reports.size();
 }
 
 CacheSight read_sight(const CacheOrder& order, std::span<const std::string> replies) {

@@ -92,6 +92,7 @@ void CacheSuccession::on_sight(BackendSerial serial, const CacheSight& sight, ba
   const std::optional<CacheOrder> order = std::exchange(server.order, std::nullopt);
   if (!order) return;
   server.failure = sight.failure;
+  server.foreign = sight.foreign;
   if (order->flushes) server.flush_failure = sight.failure;
   if (!sight.failure.empty() || sight.run_id != server.run_id) {
     server.answers_since = server.flushed_at = server.fenced_at = base::kNever;
@@ -118,10 +119,12 @@ void CacheSuccession::on_sight(BackendSerial serial, const CacheSight& sight, ba
   }
 }
 
-std::string CacheSuccession::objection_to(BackendSerial server) const {
+cluster::ServerReport CacheSuccession::report_of(BackendSerial server) const {
   const auto found = servers_.find(server);
   if (found == servers_.end()) return {};
-  return found->second.failure.empty() ? found->second.flush_failure : found->second.failure;
+  const Server& known = found->second;
+  return {.obstacle = known.failure.empty() ? known.flush_failure : known.failure,
+          .foreign = known.foreign};
 }
 
 // --- what is the case ---
@@ -150,6 +153,7 @@ void CacheSuccession::observe(Scene& scene) {
 }
 
 bool CacheSuccession::is_replaced(const cluster::ShardServer& server) {
+  if (servers_[server.backend].foreign.origin) return true;
   const std::string& seen = servers_[server.backend].run_id;
   return !seen.empty() && !server.run_id.empty() && seen != server.run_id &&
          !mutated(Mutation::kIgnoreRestart);

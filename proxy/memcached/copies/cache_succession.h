@@ -9,8 +9,9 @@
 //          then one that counts leads. An ejected primary without one yields to a flushed server
 //   flush  a proxy has reported that it could not tell a follower about a write
 //
-// Invariants: a server that was away is flushed before it counts or leads; a server has one order
-// at a time. The object serves one term of the group's leader, and starts from the map alone.
+// Invariants: a foreign server (data_mark.h) neither leads nor follows; a server that was away is
+// flushed before it counts or leads; a server has one order at a time. The object serves one term
+// of the group's leader, and starts from the map alone.
 #pragma once
 
 #include <chrono>
@@ -24,6 +25,7 @@
 #include "consensus/base/time.h"
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/cluster_map.h"
+#include "consensus/cluster/succession/report.h"
 #include "proxy/memcached/copies/cache_order.h"
 
 namespace quorate::memcached {
@@ -43,8 +45,8 @@ class CacheSuccession {
   void on_sight(cluster::BackendSerial server, const CacheSight& sight, base::Instant now);
   /// Returns true if the last step has found a shard whose lead is moving.
   bool has_vacancy() const { return has_vacancy_; }
-  /// Returns why the last order to the server has failed, or "".
-  std::string objection_to(cluster::BackendSerial server) const;
+  /// Returns why the last order to the server has failed.
+  cluster::ServerReport report_of(cluster::BackendSerial server) const;
 
  private:
   /// What is known about a server. A time is kNever while its event has not happened.
@@ -53,6 +55,7 @@ class CacheSuccession {
     base::Instant ordered_at = base::kNever;
     std::string run_id;
     std::string failure;                         ///< of the last order
+    cluster::DataMark foreign;                   ///< of the last order
     std::string flush_failure;                   ///< of the last order with a flush
     base::Instant answers_since = base::kNever;  ///< as this process, without a failure
     base::Instant joins_since = base::kNever;

@@ -64,7 +64,8 @@ bool AccountPages::is_whole(const relay::PoolPlan& pool) const {
   return backends.is_whole(pool.id) &&
          std::ranges::all_of(account.incidents, [&pool](const control::Incident& one) {
            return one.pool != pool.name || one.kind == control::IncidentKind::kOneCopy ||
-                  one.kind == control::IncidentKind::kCommandsFail;
+                  one.kind == control::IncidentKind::kCommandsFail ||
+                  one.kind == control::IncidentKind::kServerSetup;
          });
 }
 

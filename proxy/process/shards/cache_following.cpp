@@ -25,6 +25,7 @@ void CacheFollowing::step(member::Membership& membership) {
   }
   if (!succession_) succession_.emplace();
   const auto map = membership.map();
+  if (!map->cluster) return;  // the marks name the cluster
   std::erase_if(lines_, [&](const auto& entry) {
     return !map->backends.contains(entry.first) && !visitor_.is_open(entry.second.visit);
   });
@@ -36,8 +37,8 @@ void CacheFollowing::step(member::Membership& membership) {
   }
 }
 
-std::string CacheFollowing::objection_to(cluster::BackendSerial server) const {
-  return succession_ ? succession_->objection_to(server) : std::string();
+cluster::ServerReport CacheFollowing::report_of(cluster::BackendSerial server) const {
+  return succession_ ? succession_->report_of(server) : cluster::ServerReport();
 }
 
 void CacheFollowing::close() {
@@ -56,8 +57,27 @@ void CacheFollowing::give(const memcached::CacheOrder& order) {
   if (!visitor_.is_open(line.visit)) dial(*topology_.plan().backends[*id], line);
   line.has_order = true;
   std::string requests;
-  const size_t count = memcached::append_order(requests, line.speech, order);
+  const size_t count = memcached::append_data_question(requests, line.speech);
   visitor_.set_timeout(line.visit, kCacheOrderTimeout);
+  visitor_.ask(line.visit, requests, count, [this, order](const Visitor::Replies& replies) {
+    send(order, memcached::read_data(replies));
+  });
+}
+
+void CacheFollowing::send(memcached::CacheOrder order, const memcached::CacheData& data) {
+  const Line& line = lines_[order.server];
+  const auto map = membership_->map();
+  const auto backend = map->backends.find(order.server);
+  if (backend == map->backends.end()) return fail(order.server, "it was removed");
+  if (is_foreign(*map, backend->second, data.mark.origin, data.items)) {
+    return end_order(order.server, {.failure = refusal_of_foreign(*map, backend->second,
+                                                                  data.mark.origin, data.items, ""),
+                                    .foreign = data.mark});
+  }
+  const cluster::DataMark own{.origin = origin_of(*map, backend->second)};
+  if (order.flushes || data.mark != own) order.mark = to_text(own);
+  std::string requests;
+  const size_t count = memcached::append_order(requests, line.speech, order);
   visitor_.ask(line.visit, requests, count, [this, order](const Visitor::Replies& replies) {
     visitor_.set_timeout(lines_[order.server].visit, kCacheLineIdle);
     end_order(order.server, memcached::read_sight(order, replies));

@@ -1,5 +1,6 @@
 // CacheFollowing: carries out what memcached::CacheSuccession decides, while this member leads the
-// group. Each server has one connection, which ends at its first failure.
+// group. Each server has one connection, which ends at its first failure. Before each order, the
+// same connection shows whose data the server has.
 //
 // Runs on the control loop. Process calls step() ten times a second.
 #pragma once
@@ -24,8 +25,8 @@ class CacheFollowing {
       : visitor_(loop, buffer), topology_(topology) {}
 
   void step(member::Membership& membership);
-  /// Returns why the server cannot lead or follow, or "". Only the group's leader knows that.
-  std::string objection_to(cluster::BackendSerial server) const;
+  /// Returns why the server cannot lead or follow. Only the group's leader knows that.
+  cluster::ServerReport report_of(cluster::BackendSerial server) const;
   void close();
 
  private:
@@ -38,6 +39,8 @@ class CacheFollowing {
   };
 
   void give(const memcached::CacheOrder& order);
+  /// Sends the order, unless `data` shows a foreign server.
+  void send(memcached::CacheOrder order, const memcached::CacheData& data);
   void dial(const relay::BackendPlan& server, Line& line);
   void fail(cluster::BackendSerial server, const std::string& why);
   void end_order(cluster::BackendSerial server, const memcached::CacheSight& sight);

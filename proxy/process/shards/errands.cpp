@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "backends/redis/requirements.h"
 #include "backends/redis/shard_look.h"
 #include "proxy/config/address.h"
 #include "proxy/config/login.h"
@@ -20,11 +21,14 @@ using cluster::OrderEnd;
 constexpr base::Duration kPatience = std::chrono::seconds(1);
 /// A connection without errands is closed after this time.
 constexpr base::Duration kLongestRest = std::chrono::minutes(1);
+constexpr base::Duration kBetweenTrials = std::chrono::seconds(1);
+/// Enough for the CLIENT LIST of 100,000 connections.
+constexpr size_t kMaxLookBytes = size_t{64} << 20;
 
 /// The meaning of each deed, for the log.
 struct DeedText {
   std::string operator()(const cluster::WriteView& deed) const {
-    return "write view " + std::to_string(deed.view);
+    return "write view " + std::to_string(deed.mark.view);
   }
   std::string operator()(const cluster::SetLimits& deed) const {
     return "set the limits of replication; min-replicas-to-write is " +
@@ -37,6 +41,9 @@ struct DeedText {
   std::string operator()(const cluster::HandOver&) const { return "hand the lead over"; }
   std::string operator()(const cluster::AbortHandOver&) const { return "keep the lead"; }
   std::string operator()(const cluster::Release&) const { return "leave the shard"; }
+  std::string operator()(const cluster::KillClients& deed) const {
+    return "close " + std::to_string(deed.ids.size()) + " connections of proxies with an old map";
+  }
 };
 
 redis::ReplicationAddress replication_address(const cluster::ClusterMap& map,
@@ -78,8 +85,29 @@ void Errands::run(const cluster::Errand& errand, const cluster::ClusterMap& map)
   if (!visitor_.is_open(server.visit)) {
     server.visit = visitor_.open_redis(
         server.plan, kPatience, [this, &server](const auto& why) { on_failure(server, why); });
+    visitor_.set_max_bytes(server.visit, kMaxLookBytes);
+    server.next_trial = {};
   }
-  look(server, std::get<cluster::Look>(errand.what));
+  const auto& asked = std::get<cluster::Look>(errand.what);
+  io::monotonic_now() >= server.next_trial ? try_commands(server, asked) : look(server, asked);
+}
+
+void Errands::try_commands(Server& server, const cluster::Look& asked) {
+  const auto go_on = [this, &server, asked](cluster::Capabilities found) {
+    const bool is_fine = found.refusal.empty() && found.warning.empty();
+    server.next_trial = is_fine ? base::kNever : io::monotonic_now() + kBetweenTrials;
+    server.capabilities = std::move(found);
+    look(server, asked);
+  };
+  visitor_.set_timeout(server.visit, kPatience);
+  visitor_.ask(server.visit, redis::kBeginTrial, 1, [this, &server, go_on](const auto& begun) {
+    if (auto refusal = redis::refusal_of_trial(begun[0]); !refusal.empty()) return go_on({refusal});
+    // `async` and `all` need the same, because one command turns one into the other.
+    constexpr auto kMode = cluster::Consistency::kAll;
+    const redis::Pipeline commands = redis::trial_commands(kMode, server.names);
+    visitor_.ask(server.visit, commands.bytes, commands.count(),
+                 [go_on](const auto& replies) { go_on(redis::read_trial(kMode, replies)); });
+  });
 }
 
 void Errands::forget(cluster::BackendSerial backend) {
@@ -112,20 +140,22 @@ void Errands::find_server(Server& server, const cluster::Errand& errand,
   if (own == settings_.pools.end()) plan.tls = config::tls_of_unknown_pool(settings_);
   if (plan.tls != server.plan.tls) visitor_.end(server.visit);
   server.plan = std::move(plan);
+  if (own != settings_.pools.end()) server.names.lines = own->rename_commands;
 }
 
 void Errands::look(Server& server, const cluster::Look& look) {
   if (look.prompts) prompt(server);
   server.is_watched = false;
-  const redis::Pipeline commands = redis::commands_of(look);
+  const redis::Pipeline commands = redis::commands_of(look, server.names);
   visitor_.set_timeout(server.visit, kPatience);
   visitor_.ask(server.visit, commands.bytes, commands.count(),
                [this, &server, look](const Visitor::Replies& replies) {
                  auto seen = redis::read_look(look, replies);
                  if (!seen.ok()) return on_failure(server, seen.error());
                  server.is_watched = seen.value().is_watched;
-                 succession_->saw(end_errand(server), std::move(seen).value().sighting,
-                                  io::monotonic_now());
+                 cluster::Sighting sighting = std::move(seen).value().sighting;
+                 sighting.capabilities = server.capabilities;
+                 succession_->saw(end_errand(server), std::move(sighting), io::monotonic_now());
                  on_answer_();
                });
 }
@@ -137,7 +167,7 @@ void Errands::prompt(const Server& server) {
 }
 
 void Errands::order(Server& server, const cluster::Order& order, const cluster::ClusterMap& map) {
-  const bool is_conditional = redis::is_conditional(order);
+  const bool is_conditional = cluster::is_conditional(order.deed);
   if (!visitor_.is_open(server.visit) || (is_conditional && !server.is_watched)) {
     return end_order(server, {OrderEnd::kOvertaken});
   }
@@ -148,8 +178,8 @@ void Errands::order(Server& server, const cluster::Order& order, const cluster::
                               "the other server has no host and port: set its replicate_from"});
   }
   if (is_conditional) server.is_watched = false;  // EXEC ends the WATCH
-  const redis::Pipeline commands =
-      redis::commands_of(order, replication_address(map, server.errand.backend), other);
+  const redis::Pipeline commands = redis::commands_of(
+      order, replication_address(map, server.errand.backend), other, server.names);
   visitor_.set_timeout(server.visit, kPatience);
   visitor_.ask(server.visit, commands.bytes, commands.count(),
                [this, &server, order, commands](const Visitor::Replies& replies) {
@@ -169,12 +199,14 @@ void Errands::on_failure(Server& server, const std::string& why) {
 }
 
 void Errands::end_order(Server& server, const redis::OrderResult& result) {
-  const std::string text =
-      std::visit(DeedText(), std::get<cluster::Order>(server.errand.what).deed);
+  const cluster::Deed& deed = std::get<cluster::Order>(server.errand.what).deed;
+  const std::string text = std::visit(DeedText(), deed);
   if (result.end == OrderEnd::kDone) {
     server.last_failure.clear();
-    io::log_debug("server obeyed",
-                  {{"pool", server.pool}, {"backend", server.address}, {"order", text}});
+    const bool fences = std::holds_alternative<cluster::KillClients>(deed);
+    (fences ? io::log_warn : io::log_debug)(
+        fences ? "proxies fenced" : "server obeyed",
+        {{"pool", server.pool}, {"backend", server.address}, {"order", text}});
   } else if (result.end != OrderEnd::kOvertaken &&
              std::exchange(server.last_failure, result.error) != result.error) {
     io::log_warn(result.end == OrderEnd::kRefused ? "server refused an order"

@@ -4,6 +4,9 @@
 // last look, under the WATCH of that look, or not at all. So an order reaches only the process that
 // was seen, and only while the view is the one that was seen.
 //
+// The first look on a connection also tries the commands that a shard needs (requirements.h), and
+// so do later ones while the server refuses any.
+//
 // Each errand is answered once, within kPatience, unless its server is forgotten first. Runs on the
 // control loop. Called by Following.
 #pragma once
@@ -41,7 +44,10 @@ class Errands {
     std::string pool;
     std::string address;
     relay::BackendPlan plan;
+    redis::CommandNames names;
     VisitId visit{};
+    cluster::Capabilities capabilities;
+    base::Instant next_trial{};
     bool is_watched = false;  ///< the WATCH of the last look still stands
     bool is_asked = false;    ///< `errand` has no answer yet
     cluster::Errand errand;
@@ -49,6 +55,7 @@ class Errands {
   };
 
   void find_server(Server& server, const cluster::Errand& errand, const cluster::ClusterMap& map);
+  void try_commands(Server& server, const cluster::Look& look);
   void look(Server& server, const cluster::Look& look);
   void prompt(const Server& server);
   void order(Server& server, const cluster::Order& order, const cluster::ClusterMap& map);

@@ -40,7 +40,8 @@ void Following::close() {
 }
 
 cluster::ServerReport Following::report_of(cluster::BackendSerial backend) const {
-  return succession_ ? succession_->report_of(backend) : cluster::ServerReport();
+  return succession_ ? succession_->report_of(*membership_.map(), backend)
+                     : cluster::ServerReport();
 }
 
 bool Following::follow_term() {
@@ -56,6 +57,7 @@ bool Following::follow_term() {
 void Following::step() {
   if (!follow_term()) return;
   const auto map = membership_.map();
+  if (!map->cluster) return;  // the marks name the cluster
   const base::Instant now = io::monotonic_now();
   const cluster::Succession::Output output = succession_->step(*map, now);
   if (output.wake != base::kNever) {

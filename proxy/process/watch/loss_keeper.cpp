@@ -54,9 +54,12 @@ void LossKeeper::on_tick(member::Membership& membership, base::Instant now, uint
       inquiries_.insert(earlier.extract(key));
       Inquiry& inquiry = inquiries_.try_emplace(key, Inquiry{now, now}).first->second;
       if (now < inquiry.next_proposal) continue;
-      Findings findings = known.stage == LossStage::kNew      ? estimate(loss, inquiry, now)
-                          : known.stage == LossStage::kUnread ? count(pool, loss, inquiry)
-                                                              : known;
+      const bool is_dated = known.unix_seconds != 0;  // the name of a file needs the time
+      Findings findings =
+          known.stage == LossStage::kNew
+              ? estimate(loss, inquiry, !membership.unreached_members().empty(), now)
+          : known.stage == LossStage::kUnread && is_dated ? count(pool, loss, inquiry)
+                                                          : known;
       if (!findings) continue;
       if (findings->unix_seconds == 0) findings->unix_seconds = unix_seconds;
       if (!findings->file.empty()) findings->member = membership.standing().member;
@@ -101,7 +104,7 @@ void LossKeeper::collect_reading(base::Instant now) {
 
 /// Returns nullopt while the new primary has not said how much it has.
 LossKeeper::Findings LossKeeper::estimate(const cluster::Loss& loss, const Inquiry& inquiry,
-                                          base::Instant now) const {
+                                          bool is_proxy_away, base::Instant now) const {
   const redis::ServerProgress* successor = progress_.seen_since(loss.successor, inquiry.began);
   if (successor == nullptr || !successor->is_primary || successor->is_loading) {
     if (now - inquiry.began < kWaitForSuccessor) return std::nullopt;
@@ -110,13 +113,14 @@ LossKeeper::Findings LossKeeper::estimate(const cluster::Loss& loss, const Inqui
   cluster::LossFindings findings{.stage = LossStage::kUnread,
                                  .stream = successor->former_stream,
                                  .offset = successor->former_end};
-  progress_.estimate_tail(loss.former, findings);
   // A follower that counted has copied the former primary, also if this proxy has not seen that.
-  const bool has_copied =
-      findings.has_size || (loss.cause == cluster::LossCause::kTakeover && findings.offset != 0);
+  const bool has_copied = progress_.estimate_tail(loss.former, findings) ||
+                          (loss.cause == cluster::LossCause::kTakeover && findings.offset != 0);
   const bool has_restarted = loss.cause == cluster::LossCause::kRestart;
   const uint64_t keys = has_restarted ? successor->loaded_keys : successor->keys;
   if (!has_copied) progress_.estimate_keys(loss.former, keys, findings);
+  // A cut can reset connections as a crash does, and a proxy beyond it may have gone on writing.
+  if (is_proxy_away && !has_restarted && findings.writes == 0) findings.has_size = false;
   if (has_restarted) {
     return estimate_stands(findings, keys > 1
                                          ? "the primary has restarted with the data of its disk"
@@ -146,9 +150,12 @@ LossKeeper::Findings LossKeeper::count(const cluster::Pool& pool, const cluster:
   if (seen == nullptr || !id || reading_.valid()) return std::nullopt;
   const auto file = std::filesystem::path(settings_.cluster.data_dir) / control::kLostFolder /
                     lost_file_name(pool, loss);
+  const auto own = std::ranges::find(settings_.pools, pool.rules.name, &config::PoolSettings::name);
+  redis::CommandNames names;
+  if (own != settings_.pools.end()) names.lines = own->rename_commands;
   std::packaged_task<ReadBack(std::stop_token)> task(
-      [server = *topology_.find_backend(*id), loss, file](const std::stop_token& stop) {
-        return read_back(server, loss, file, stop);
+      [server = *topology_.find_backend(*id), names, loss, file](const std::stop_token& stop) {
+        return read_back(server, names, loss, file, stop);
       });
   being_read_ = {pool.serial, loss.number};
   reading_ = task.get_future();
@@ -161,7 +168,9 @@ cluster::LossFindings LossKeeper::conclude(const cluster::Pool& pool, const clus
   cluster::LossFindings findings = estimate_stands(loss.findings, result.problem);
   if (result.end != ReadBack::End::kRead) {
     // The server has answered looks again, so they now show the end of its stream.
-    progress_.estimate_tail(loss.former, findings, /*has_seen_end=*/true);
+    if (loss.cause != cluster::LossCause::kRejoin) {
+      progress_.estimate_tail(loss.former, findings, /*has_seen_end=*/true);
+    }
     return findings;
   }
   findings.stage = LossStage::kCounted;

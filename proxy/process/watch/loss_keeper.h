@@ -51,7 +51,8 @@ class LossKeeper {
   using Findings = std::optional<cluster::LossFindings>;
 
   void collect_reading(base::Instant now);
-  Findings estimate(const cluster::Loss& loss, const Inquiry& inquiry, base::Instant now) const;
+  Findings estimate(const cluster::Loss& loss, const Inquiry& inquiry, bool is_proxy_away,
+                    base::Instant now) const;
   Findings count(const cluster::Pool& pool, const cluster::Loss& loss, const Inquiry& inquiry);
   cluster::LossFindings conclude(const cluster::Pool& pool, const cluster::Loss& loss,
                                  const ReadBack& result) const;

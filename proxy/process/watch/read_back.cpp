@@ -7,8 +7,7 @@
 #include <optional>
 
 #include "backends/redis/server_progress.h"
-#include "backends/wire/resp_tree.h"
-#include "consensus/base/text.h"
+#include "backends/redis/shard_look.h"
 #include "proxy/control/account/written_keys.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/endpoints.h"
@@ -40,25 +39,27 @@ ReadBack refusal(const io::ServerConnection& connection, std::string_view reques
 }
 
 /// Returns nullopt if the server is the former primary, and refuses all writes from now on.
-std::optional<ReadBack> stop_writes(io::ServerConnection& connection, const cluster::Loss& loss) {
+std::optional<ReadBack> stop_writes(io::ServerConnection& connection, std::string_view config,
+                                    const cluster::Loss& loss) {
   std::string reply = connection.ask({"WATCH", cluster::kViewKey});
   if (!reply.starts_with('+')) return refusal(connection, "WATCH", reply);
-  const std::string held = connection.ask({"GET", cluster::kViewKey});
-  const auto view = wire::parse_resp_tree(held);
+  std::string question;
+  redis::ask_for_mark(question);
+  connection.send(question);
+  const auto mark = redis::mark_in(connection.receive());
   reply = connection.ask({"INFO"});
   const redis::ServerProgress seen = redis::read_progress(reply);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
   if (seen.run_id != loss.former.run_id) return impossible("the former primary has restarted");
-  if (!seen.is_primary ||
-      (view.ok() && base::parse_integer<uint32_t>(view.value().text).value_or(0) >= loss.view)) {
+  if (!seen.is_primary || (mark && mark->view >= loss.view)) {
     return impossible("the former primary has been given other data");
   }
   // With a lag of 0, Redis ignores min-replicas-to-write.
-  if (connection.ask({"CONFIG", "GET", "min-replicas-max-lag"}).ends_with("\r\n0\r\n")) {
-    connection.ask({"CONFIG", "SET", "min-replicas-max-lag", "10"});
+  if (connection.ask({config, "GET", "min-replicas-max-lag"}).ends_with("\r\n0\r\n")) {
+    connection.ask({config, "SET", "min-replicas-max-lag", "10"});
   }
   const auto refuse_writes = [&] {
-    return connection.ask({"CONFIG", "SET", "min-replicas-to-write", "99"});
+    return connection.ask({config, "SET", "min-replicas-to-write", "99"});
   };
   connection.ask({"MULTI"});
   const std::string queued = refuse_writes();
@@ -90,13 +91,14 @@ ReadBack keep_tail(const redis::StreamTail& tail, LostFile& file) {
 
 }  // namespace
 
-ReadBack read_back(const relay::BackendPlan& server, const cluster::Loss& loss,
-                   const std::filesystem::path& file, const std::stop_token& stop) {
+ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& names,
+                   const cluster::Loss& loss, const std::filesystem::path& file,
+                   const std::stop_token& stop) {
   const base::Instant deadline = io::monotonic_now() + kLongestReadBack;
   io::ServerConnection connection(io::address_of(server), config::Protocol::kRedis,
                                   {.user = server.user, .password = server.password},
                                   kReadBackSilence);
-  if (auto end = stop_writes(connection, loss)) return *end;
+  if (auto end = stop_writes(connection, names("CONFIG"), loss)) return *end;
   std::string reply = connection.ask({"INFO"});
   const redis::ServerProgress seen = redis::read_progress(reply);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);

@@ -3,7 +3,8 @@
 //   WATCH ~q:view ─► INFO ─► min-replicas-to-write 99 ─► INFO ─► PSYNC ─► StreamTail ─► LostFile
 //
 // The setting ends the stream: proxies with an old map, and commands that still lie in the server's
-// sockets, get -NOREPLICAS from then on. The setting stays until the server joins. It is made only
+// sockets, get -NOREPLICAS from then on. The setting stays until the server is a replica, or
+// is fenced (succession/fencing.h). It is made only
 // at the process of the record, and only while the server's view is older than the failover. So a
 // former leader cannot stop a server that leads again.
 //
@@ -16,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "backends/redis/command_names.h"
 #include "backends/redis/stream_tail.h"
 #include "consensus/cluster/loss.h"
 #include "proxy/relay/serving_plan.h"
@@ -36,7 +38,8 @@ struct ReadBack {
 };
 
 /// `loss.findings` names the stream and the offset. A tail without writes leaves no file.
-ReadBack read_back(const relay::BackendPlan& server, const cluster::Loss& loss,
-                   const std::filesystem::path& file, const std::stop_token& stop);
+ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& names,
+                   const cluster::Loss& loss, const std::filesystem::path& file,
+                   const std::stop_token& stop);
 
 }  // namespace quorate::process

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "consensus/base/text.h"
 #include "proxy/control/shard_report.h"
 #include "proxy/io/log.h"
 
@@ -42,7 +43,10 @@ void log_roles(const cluster::ClusterMap& map, const cluster::Pool& pool,
 }
 
 void log_failover(const cluster::Pool& pool, const cluster::Loss& loss, bool is_first_news) {
-  io::log_warn(is_first_news ? "failover" : "loss settled",
+  const bool is_rejoin = loss.cause == cluster::LossCause::kRejoin;
+  io::log_warn(!is_first_news ? "loss settled"
+               : is_rejoin    ? "writes outside the shard"
+                              : "failover",
                {{"pool", pool.rules.name},
                 {"shard", loss.shard},
                 {"number", loss.number},
@@ -85,7 +89,8 @@ ShardLog::KnownPool ShardLog::compare(const cluster::ClusterMap& map, const clus
     if (backend.pool != pool.serial || backend.obstacle.text.empty()) continue;
     now.obstacles[serial] = backend.obstacle;
     const auto was = before.obstacles.find(serial);
-    if (was != before.obstacles.end() && was->second.text == backend.obstacle.text &&
+    if (was != before.obstacles.end() &&
+        base::differ_only_in_digits(was->second.text, backend.obstacle.text) &&
         was->second.failed_joins == backend.obstacle.failed_joins) {
       continue;
     }

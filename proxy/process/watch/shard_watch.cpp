@@ -20,7 +20,7 @@ constexpr base::Duration kMemberLookInterval = std::chrono::seconds(1);
 constexpr base::Duration kObserverLookInterval = std::chrono::seconds(5);
 /// A reason that keeps changing adds one entry to the log in this time.
 constexpr base::Duration kObstaclePause = std::chrono::seconds(1);
-constexpr size_t kObstacleBytes = 512;
+constexpr size_t kObstacleBytes = 1024;
 
 }  // namespace
 
@@ -66,21 +66,24 @@ void ShardWatch::note_obstacles(member::Membership& membership, base::Instant no
   std::erase_if(next_notes_, [&](const auto& entry) { return entry.second <= now; });
   std::vector<cluster::NoteObstacle> notes;
   for (const auto& [serial, backend] : topology_.map().backends) {
-    if (topology_.map().pools.at(backend.pool).shards.empty() || next_notes_.contains(serial)) {
-      continue;
-    }
+    const cluster::Pool& pool = topology_.map().pools.at(backend.pool);
+    const bool has_notes =
+        !pool.shards.empty() || (pool.rules.versioned() && topology_.map().rules >= 3);
+    if (!has_notes || next_notes_.contains(serial)) continue;
     const cluster::ServerReport report = report_of_(serial);
     cluster::Obstacle obstacle{replicate::printable(report.obstacle, kObstacleBytes),
-                               report.failed_joins};
+                               report.failed_joins, 0, report.foreign,
+                               replicate::printable(report.warning, kObstacleBytes)};
+    // The numbers in a live shard's mark keep changing, and an adoption does not need them.
+    if (obstacle.foreign.view != 0) obstacle.foreign = {.view = 1, .origin = report.foreign.origin};
     if (report.next_attempt != base::kNever && report.next_attempt > now) {
       const auto wait = std::chrono::ceil<std::chrono::seconds>(report.next_attempt - now);
       obstacle.next_attempt = unix_seconds + static_cast<uint64_t>(wait.count());
     }
     // The time of the next attempt changes only with the number of failures.
-    if (obstacle.text == backend.obstacle.text &&
-        obstacle.failed_joins == backend.obstacle.failed_joins) {
-      continue;
-    }
+    cluster::Obstacle known = backend.obstacle;
+    known.next_attempt = obstacle.next_attempt;
+    if (obstacle == known) continue;
     next_notes_[serial] = now + kObstaclePause;
     notes.push_back({serial, std::move(obstacle)});
   }

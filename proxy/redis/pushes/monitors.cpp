@@ -30,6 +30,7 @@ constexpr std::string_view kOwnWords[] = {
     "\"UNSUBSCRIBE\" \"~q:e:",
     "\"mULTI\"",
     "\"eXEC\"",
+    "\"dISCARD\"",
     "\"wATCH\"",
     "\"gETRANGE\"",
     "\"sET\"",

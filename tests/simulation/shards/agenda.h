@@ -37,6 +37,11 @@ enum Count : uint8_t {
   kFlushedByOperator,
   kRecoveries,
   kEndedWithoutCopies,
+  kSwaps,
+  kSkippedCommands,
+  kFencedProxies,
+  kAdmittedLosses,
+  kAdoptions,
   kCountsEnd,
 };
 inline constexpr std::array<std::string_view, kCountsEnd> kCountNames = {"acknowledged",
@@ -52,7 +57,12 @@ inline constexpr std::array<std::string_view, kCountsEnd> kCountNames = {"acknow
                                                                          "former_leaders_orders",
                                                                          "flushed_by_operator",
                                                                          "recoveries",
-                                                                         "ended_without_copies"};
+                                                                         "ended_without_copies",
+                                                                         "swaps",
+                                                                         "skipped_commands",
+                                                                         "fenced_proxies",
+                                                                         "admitted_losses",
+                                                                         "adoptions"};
 
 class Agenda {
  public:

@@ -12,8 +12,8 @@ using cluster::OrderEnd;
 
 constexpr Duration kErrandTimeout = 1s;
 constexpr std::array<const char*, std::variant_size_v<cluster::Deed>> kDeedNames = {
-    "write view", "set limits", "invite", "follow", "lock",
-    "detach",     "hand over",  "abort",  "release"};
+    "write view", "set limits", "invite", "follow",  "lock",
+    "detach",     "hand over",  "abort",  "release", "kill clients"};
 
 }  // namespace
 
@@ -134,12 +134,12 @@ void Leader::arrive(Connection& connection, const cluster::Errand& errand, Serve
   if (look != nullptr) {
     connection.watched = server.touches();
     if (look->publishes) server.publish(Entry::kNobody, 0);
-    return hear(agenda_.latency(), [this, ticket = errand.ticket, seen = server.look()]() mutable {
-      succession_.saw(ticket, std::move(seen), agenda_.now());
-    });
+    return hear(agenda_.latency(),
+                [this, ticket = errand.ticket, seen = server.look(*look)]() mutable {
+                  succession_.saw(ticket, std::move(seen), agenda_.now());
+                });
   }
-  const bool is_overtaken = connection.watched != server.touches() &&
-                            !std::holds_alternative<cluster::SetLimits>(order->deed);
+  const bool is_overtaken = connection.watched != server.touches() && is_conditional(order->deed);
   const std::string error = is_overtaken ? "" : server.obey(*order, named);
   if (is_overtaken) agenda_.count(kOvertakenOrders);
   if (is_deposed_) agenda_.count(kFormerLeadersOrders);

@@ -22,7 +22,7 @@ class Leader {
   void freeze(Instant until) { frozen_until_ = until; }
   void cut(const Server& server, Instant until) { cut_until_[server.number()] = until; }
   cluster::ServerReport report_of(cluster::BackendSerial backend) const {
-    return succession_.report_of(backend);
+    return succession_.report_of(*map_, backend);
   }
 
  private:

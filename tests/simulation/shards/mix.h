@@ -39,19 +39,55 @@ enum class Fault : uint8_t {
   kFreezeProxy,
   kLoseLink,
   kLoseFeeds,
-  kRecover,  ///< after a failover the group goes back to the map before it
+  kSwapWithNeighbour,  ///< a server of another shard has the address for a while
+  kSwapInShard,        ///< two servers restart at each other's address
+  kUpgrade,            ///< a server restarts with a newer release
+  kSkipCommands,
+  kForbidPromotion,  ///< replica-priority 0
+  kCutOffProxy,      ///< it keeps its map for many seconds, and reaches all servers
+  kLongDrain,        ///< the server is released; somebody may write to it, or empty it
+  kStrengthen,       ///< `async`, then `all`; the primary dies around the end of the fencing
+  kRecover,          ///< after a failover the group goes back to the map before it
 };
 
 inline const char* to_string(Fault fault) {
-  static constexpr std::array kNames = {
-      "kill",           "kill primary",  "kill unseen",       "kill heir",
-      "freeze",         "cut link",      "break link",        "cut link of joiner",
-      "eject primary",  "evict view",    "fill disk",         "save",
-      "rewrite config", "load users",    "replica of no one", "replica of stranger",
-      "drain",          "replace",       "give up primary",   "change mode",
-      "kill leader",    "depose leader", "freeze leader",     "cut leader",
-      "deafen proxy",   "freeze proxy",  "lose link",         "lose feeds",
-      "recover"};
+  static constexpr std::array kNames = {"kill",
+                                        "kill primary",
+                                        "kill unseen",
+                                        "kill heir",
+                                        "freeze",
+                                        "cut link",
+                                        "break link",
+                                        "cut link of joiner",
+                                        "eject primary",
+                                        "evict view",
+                                        "fill disk",
+                                        "save",
+                                        "rewrite config",
+                                        "load users",
+                                        "replica of no one",
+                                        "replica of stranger",
+                                        "drain",
+                                        "replace",
+                                        "give up primary",
+                                        "change mode",
+                                        "kill leader",
+                                        "depose leader",
+                                        "freeze leader",
+                                        "cut leader",
+                                        "deafen proxy",
+                                        "freeze proxy",
+                                        "lose link",
+                                        "lose feeds",
+                                        "swap with neighbour",
+                                        "swap in shard",
+                                        "upgrade",
+                                        "skip commands",
+                                        "forbid promotion",
+                                        "cut off proxy",
+                                        "long drain",
+                                        "strengthen",
+                                        "recover"};
   static_assert(kNames.size() == static_cast<size_t>(Fault::kRecover) + 1);
   return kNames.at(static_cast<size_t>(fault));
 }
@@ -121,6 +157,15 @@ inline const std::vector<Mix>& all_mixes() {
       {"drains",
        {kDrain, kDrain, kDrain, kKill, kFreeze, kCutLink, kDeposeLeader, kKillLeader, kDeafenProxy,
         kChangeMode}},
+      {"swaps",
+       {kSwapWithNeighbour, kSwapWithNeighbour, kSwapInShard, kKillPrimary, kSave, kEvictView,
+        kKillLeader, kDeafenProxy}},
+      {"versions",
+       {kUpgrade, kUpgrade, kSkipCommands, kSkipCommands, kForbidPromotion, kDrain, kKillPrimary,
+        kEjectPrimary, kKillLeader}},
+      {"old_maps",
+       {kCutOffProxy, kCutOffProxy, kLongDrain, kStrengthen, kChangeMode, kEjectPrimary, kEvictView,
+        kCutLink, kDeposeLeader}},
   };
   return mixes;
 }

@@ -44,6 +44,15 @@ void World::strike(Fault fault) {
     case Fault::kKillHeir: return kill_heir();
     case Fault::kGiveUpPrimary: return give_up_primary(server);
     case Fault::kRecover: return recover();
+    case Fault::kSwapWithNeighbour: return swap_addresses(server, nullptr, until);
+    case Fault::kSwapInShard: return swap_addresses(server, &site_.primary(), until);
+    case Fault::kCutOffProxy: {
+      const Instant end = until + agenda_.between(2s, 6s);
+      faults_end_ = std::max(faults_end_, end);
+      return proxy.deafen(end);
+    }
+    case Fault::kLongDrain: return drain_for_long();
+    case Fault::kStrengthen: return strengthen();
     default: return strike_server(fault, server, until);
   }
 }
@@ -53,6 +62,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
   switch (fault) {
     case Fault::kKill:
     case Fault::kKillPrimary:
+      if (server.is_neighbour()) return;
       // The group has seen this server empty, and does not expect keys from its file.
       if (!server.elements()[kOriginalKeys] && server.saved_elements()[kOriginalKeys] &&
           &server != &site_.primary() && !site_.primary().elements()[kOriginalKeys]) {
@@ -66,6 +76,19 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       });
       if (mix_.is_one_at_a_time && &server == &site_.primary()) time_failover();
       return;
+    case Fault::kUpgrade: server.install(808); return strike_server(Fault::kKill, server, until);
+    case Fault::kSkipCommands: return server.skip_commands(until);
+    case Fault::kForbidPromotion:
+      // A promotion that has begun is finished.
+      if (!server.is_replica() || site_.primary().process() == 0 ||
+          health_[site_.primary().number()].failures != 0 ||
+          site_.backend_of(site_.primary())->state != cluster::BackendState::kUp ||
+          site_.primary().run_id() != shard_in(site_.map).primary.run_id ||
+          site_.primary().is_replica() || shard_in(site_.map).heir != cluster::BackendSerial{}) {
+        return;
+      }
+      server.set_priority(0);
+      return agenda_.run_for(250ms);
     case Fault::kFreeze: return server.freeze(until);
     case Fault::kCutLink: return server.cut(until);
     case Fault::kBreakLink: return server.break_link();
@@ -78,7 +101,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       return;
     case Fault::kEvictView:
       // Nobody can know a view of another group that is gone before the first look.
-      if (shard_in(site_.map).is_open()) server.evict_view();
+      if (shard_in(site_.map).is_open() && !server.is_neighbour()) server.evict_view();
       return;
     case Fault::kFillDisk: return server.fill_disk(until);
     case Fault::kSave: return server.save();
@@ -87,7 +110,10 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       may_keep_settings_ = true;
       return server.rewrite_config();
     case Fault::kLoadUsers: return server.load_users();
-    case Fault::kReplicaOfNoOne: return server.replicate(nullptr);
+    case Fault::kReplicaOfNoOne:
+      // The leader may never see that the primary has been a replica.
+      if (&server == &site_.primary() && server.is_replica()) site_.oracle.excuse_all();
+      return server.replicate(nullptr);
     case Fault::kReplicaOfStranger:
       // The group does not open a shard whose first server is a stranger's replica.
       if (!shard_in(site_.map).is_open()) return;
@@ -95,6 +121,8 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       site_.oracle.protect(nullptr);
       // A follower that is detached twice cannot show any more where its data is from.
       if (!server.is_replica() && &server != &site_.primary()) server.spoil();
+      if (server.is_spoiled() || rules_.consistency == cluster::Consistency::kNone)
+        site_.oracle.excuse_all();
       site_.review();
       return server.replicate(site_.servers.back());
     default: ASSERT(false);
@@ -136,6 +164,7 @@ void World::drain(const Server& server, Instant until, bool replaces) {
     }
     // The operator has given up whatever only this server had.
     site_.oracle.forget_original();
+    written_outside_.erase(&server);
     const Instant back = agenda_.now() + fault_length();
     faults_end_ = std::max(faults_end_, back);
     agenda_.at(back, [this, &server] {
@@ -202,6 +231,78 @@ void World::give_up_primary(const Server& successor) {
   next.heir = {};
   next.since = ++next.view;
   site_.commit(cluster::SetShard{pool_in(site_.map).serial, next});
+}
+
+void World::restart(Server& server) {
+  server.save();
+  server.kill();
+  server.start(true);
+}
+
+void World::swap_addresses(Server& server, Server* other, Instant until) {
+  const auto is_at_home = [](const Server& one) {
+    return one.process() != 0 && !one.is_neighbour();
+  };
+  if (!is_at_home(server) || (other != nullptr && (other == &server || !is_at_home(*other))))
+    return;
+  agenda_.count(kSwaps);
+  server.save();
+  server.kill();
+  if (other != nullptr) {
+    other->save();
+    other->kill();
+    server.swap_files(*other);
+    other->start(true);
+    return server.start(true);
+  }
+  // The group cannot see the keys that this server takes away.
+  site_.oracle.forget_original();
+  server.swap_with_neighbour();
+  server.start(true);
+  agenda_.at(until, [&server] {
+    server.kill();
+    server.swap_with_neighbour();
+    server.start(true);
+  });
+}
+
+void World::drain_for_long() {
+  Server& server = site_.primary();
+  const Instant until = agenda_.now() + 5s;
+  faults_end_ = std::max(faults_end_, until);
+  drain(server, until, false);
+  agenda_.run_for(agenda_.between(2s, 4s));
+  const cluster::Enlisted* known =
+      shard_in(site_.map).find_enlisted(site_.backend_of(server)->serial);
+  if (known == nullptr || !known->released.is_set || !has_followers(rules_.consistency)) return;
+  if (agenda_.one_in(3)) {
+    agenda_.say("an operator empties server %zu", server.number());
+    server.flush_all();
+  } else if (agenda_.one_in(2) && next_element_ < Elements().size() / 2 &&
+             server.add(next_element_)) {
+    written_outside_[&server] = next_element_++;
+  }
+}
+
+void World::strengthen() {
+  define_pool(cluster::Consistency::kAsync);
+  agenda_.run_for(100ms);
+  if (agenda_.one_in(2)) strike(Fault::kCutOffProxy);
+  const bool is_early = agenda_.one_in(2);
+  const auto cut_links = [this] {
+    faults_end_ = std::max(faults_end_, agenda_.now() + 400ms);
+    for (size_t i = 0; i < server_count_; ++i) site_.servers[i]->cut(agenda_.now() + 400ms);
+    for (Proxy& proxy : proxies_) begin_command(proxy);
+    agenda_.run_for(20ms);
+  };
+  if (is_early) cut_links();
+  define_pool(cluster::Consistency::kAll);
+  for (Duration left = agenda_.between({}, 3s); left > 0s && shard_in(site_.map).is_fencing;
+       left -= 5ms) {
+    agenda_.run_for(5ms);
+  }
+  if (!is_early) cut_links();
+  strike(Fault::kKillPrimary);
 }
 
 void World::time_failover() {

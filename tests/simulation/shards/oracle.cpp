@@ -1,5 +1,7 @@
 #include "tests/simulation/shards/oracle.h"
 
+#include <algorithm>
+
 namespace quorate::shard_simulation {
 
 void Oracle::judge_reply(uint32_t since, const Elements& before, const Elements& reply) {
@@ -27,6 +29,36 @@ void Oracle::judge_emptying(const Server& server, const Server& source) {
 void Oracle::judge_primary(const Server& primary) {
   if (has_promise_ && !includes(primary.elements(), shown_)) {
     agenda_.violate("the primary lacks what was acknowledged or read");
+  }
+}
+
+void Oracle::note_written(const Server& server, size_t element) {
+  written_.set(element);
+  written_at_[server.run_id()].set(element);
+}
+
+void Oracle::note_losses(const cluster::Losses& before, const cluster::Losses& after,
+                         const Server& primary) {
+  for (const cluster::Loss& loss : after.records) {
+    if (loss.findings.stage == cluster::LossStage::kHarmless) continue;
+    const auto known = std::ranges::find(before.records, loss.number, &cluster::Loss::number);
+    if (known != before.records.end() && known->findings.is_final()) continue;
+    if (known == before.records.end() && loss.cause != cluster::LossCause::kRejoin) {
+      // A server that an operator has chosen may lose its data before it begins to lead.
+      const bool is_given = loss.cause == cluster::LossCause::kGivenUp;
+      admitted_ |= is_given ? written_ : written_ & ~primary.elements();
+    }
+    admitted_ |= written_at_[loss.former.run_id];
+  }
+}
+
+void Oracle::judge_acknowledged(const Server& primary) {
+  const Elements lost = acknowledged_ & ~primary.elements();
+  if (lost.any()) agenda_.count(kAdmittedLosses);
+  for (size_t element = 0; element < lost.size(); ++element) {
+    if (!lost[element] || admitted_[element]) continue;
+    agenda_.say("write %zu is lost", element);
+    return agenda_.violate("an acknowledged write is lost, and no record admits it");
   }
 }
 

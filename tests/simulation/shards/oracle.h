@@ -5,8 +5,14 @@
 //
 // The promise holds while the map's primary, or a follower that counts, is the living process that
 // the map names. After a moment without such a server it holds again from the next reign on.
+//
+// In every mode, and whatever map its proxy had: each acknowledged write is at the primary in the
+// end, or the record of a loss admits that it may be lost. A record admits what the new primary
+// lacked, and what the former primary took until it was read back.
 #pragma once
 
+#include <map>
+#include <string>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
@@ -25,6 +31,20 @@ class Oracle {
   void judge_emptying(const Server& server, const Server& source);
   void judge_primary(const Server& primary);
 
+  void note_written(const Server& server, size_t element);
+  void note_acknowledged(size_t element) { acknowledged_.set(element); }
+  void note_without_copies(size_t element) { without_copies_.set(element); }
+  /// Takes the records of a new map, whose primary is `primary`.
+  void note_losses(const cluster::Losses& before, const cluster::Losses& after,
+                   const Server& primary);
+  /// An operator has destroyed data in a way that the cluster cannot see.
+  void excuse_all() { admitted_ |= written_; }
+  /// An operator deletes keys after the cluster has refused to. A proxy that knows the pool without
+  /// copies may have written them to a server that had lost its fence in a restart.
+  void excuse_refused(const Elements& elements) { admitted_ |= elements & without_copies_; }
+  bool is_admitted(size_t element) const { return admitted_[element]; }
+  void judge_acknowledged(const Server& primary);
+
   /// Takes the state after each change of the map, and after each fault.
   void note_cover(bool is_covered, uint32_t since, const Server& primary);
   bool has_promise() const { return has_promise_; }
@@ -36,6 +56,11 @@ class Oracle {
  private:
   Agenda& agenda_;
   Elements shown_;
+  Elements written_;
+  Elements acknowledged_;
+  Elements without_copies_;
+  Elements admitted_;
+  std::map<std::string, Elements> written_at_;  // by run_id
   bool has_promise_ = true;
   uint32_t broken_in_ = 0;    // the last reign without a promise
   uint32_t judged_from_ = 0;  // the first reign after it

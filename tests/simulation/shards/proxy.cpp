@@ -50,6 +50,12 @@ void Proxy::adopt(const Map& map) {
   if (ledger_.adopt({cluster::number(shard.primary.backend), shard.view, shard.since, awaited})) {
     lose_link();
   }
+  const auto before =
+      std::exchange(check_, mark_check_of(*map, map->backends.at(shard.primary.backend)));
+  if (link_ != nullptr && check_.fence != 0 && check_.fence != before.fence) {
+    link_->out.send(
+        [link = link_, view = check_.view] { link->server.rename(link->connection, view); });
+  }
   repeats_ = 0;
   release();
 }
@@ -60,15 +66,23 @@ bool Proxy::dial() {
   const cluster::ShardServer& named = shard_in(plan_).primary;
   Server& server = site_.server_of(plan_, named.backend);
   if (link_ != nullptr) return true;
-  if (server.process() == 0 || !(named.run_id.empty() || named.run_id == server.run_id())) {
-    return false;
-  }
-  link_ = &links_.emplace_back(
-      Link{server, server.process(), Pipe(agenda_, [&server] { return server.writes_at(); })});
+  const bool is_named = named.run_id.empty() || named.run_id == server.run_id() ||
+                        !has_followers(pool_in(plan_).rules.consistency);
+  if (server.process() == 0 || !is_named) return false;
+  // Without copies, nothing is promised about the data of another cluster.
+  if (server.is_neighbour() && !check_.has_copies) return false;
+  const auto mark = server.is_loading() ? std::nullopt : server.mark();
+  if (!check_.judge(mark, known_fences_[&server]).refusal.empty()) return false;
+  if (server.is_neighbour()) agenda_.violate("a proxy uses a server of another shard");
+  link_ = &links_.emplace_back(Link{server, server.connect(number_, check_.view),
+                                    Pipe(agenda_, [&server] { return server.writes_at(); })});
   return true;
 }
 
 void Proxy::lose_link() {
+  // The commands that were sent may still run.
+  if (link_ != nullptr)
+    link_->out.send([link = link_] { link->server.disconnect(link->connection); });
   link_ = nullptr;
   time_out();
 }
@@ -106,10 +120,16 @@ void Proxy::subscribe_later() {
 
 void Proxy::on_died(const Server& server) {
   agenda_.after(agenda_.between(100us, 20ms), [this, &server] {
-    if (link_ != nullptr && &link_->server == &server && link_->process != server.process()) {
-      lose_link();
-    }
+    if (link_ != nullptr && !link_->is_open()) lose_link();
     if (std::ranges::count(feeds_, &server, &Feed::server) > 0) lose_feeds();
+  });
+}
+
+void Proxy::on_killed_clients() {
+  if (link_ == nullptr || link_->is_open()) return;
+  agenda_.count(kFencedProxies);
+  agenda_.after(agenda_.latency(), [this, link = link_] {
+    if (link == link_) lose_link();
   });
 }
 
@@ -141,7 +161,7 @@ void Proxy::begin(std::optional<size_t> element) {
                                      agenda_.now(), site_.oracle.shown()});
   link_->out.send([this, link = link_, element, number = command.number] {
     Server& server = link->server;
-    if (server.process() != link->process) return;
+    if (!link->is_open()) return;
     const bool is_done = element ? server.add(*element) : !server.is_loading();
     replies_.send(
         [this, number, reply = is_done ? std::optional(server.elements()) : std::nullopt] {
@@ -157,7 +177,11 @@ void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
   const auto command = std::ranges::find(commands_, number, &Command::number);
   if (command == commands_.end()) return;
   if (!reply || !command->waits) {
-    if (reply && command->element) last_written_ = command->began;
+    if (reply && command->element) {
+      last_written_ = command->began;
+      site_.oracle.note_acknowledged(*command->element);
+      if (!check_.has_copies) site_.oracle.note_without_copies(*command->element);
+    }
     commands_.erase(command);
     return;
   }
@@ -173,10 +197,10 @@ void Proxy::send_round() {
   const Round round = ledger_.begin_round(agenda_.now());
   Link* link = link_;
   link->out.send([this, link, round] {
-    if (link->server.process() == link->process) link->server.publish(number_, round);
+    if (link->is_open()) link->server.publish(number_, round);
   });
   link->out.send([this, link, round] {
-    if (link->server.process() != link->process) return;
+    if (!link->is_open()) return;
     replies_.send([this, round, view = link->server.view()] {
       ledger_.on_view(round, view == 0 ? std::nullopt : std::optional(view));
       release();
@@ -192,7 +216,10 @@ void Proxy::release() {
                 command.element ? "write" : "read", command.element.value_or(0),
                 command.reply->count(), shard_in(plan_).index);
     site_.oracle.judge_reply(command.since, command.before, *command.reply);
-    if (command.element) last_written_ = std::max(last_written_, command.began);
+    if (command.element) {
+      last_written_ = std::max(last_written_, command.began);
+      site_.oracle.note_acknowledged(*command.element);
+    }
     return true;
   });
   if (ledger_.due_at() == base::kNever) return;

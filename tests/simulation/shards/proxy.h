@@ -1,11 +1,13 @@
-// Proxy: one worker of a proxy, with the production EchoLedger. It has a link to the primary of its
-// plan, and a feed at each follower that the plan awaits. Its plan may be very old.
+// Proxy: one worker of a proxy, with the production EchoLedger and MarkCheck. It has a link to the
+// primary of its plan, and a feed at each follower that the plan awaits. Its plan may be very old.
 #pragma once
 
 #include <deque>
+#include <map>
 #include <optional>
 #include <vector>
 
+#include "consensus/cluster/mark_check.h"
 #include "proxy/relay/echo_ledger.h"
 #include "tests/simulation/shards/site.h"
 
@@ -23,6 +25,7 @@ class Proxy {
   void on_commit();
   void on_published(const Server& server, uint64_t round);
   void on_died(const Server& server);
+  void on_killed_clients();
 
   /// The proxy learns no map before `until`, and then only the newest.
   void deafen(Instant until);
@@ -48,8 +51,10 @@ class Proxy {
   };
   struct Link {
     Server& server;
-    uint64_t process;
+    uint64_t connection;
     Pipe out;
+
+    bool is_open() const { return server.is_connected(connection); }
   };
   struct Feed {
     cluster::ShardServer named;
@@ -76,6 +81,8 @@ class Proxy {
   std::deque<Link> links_;
   Link* link_ = nullptr;
   std::vector<Feed> feeds_;
+  cluster::MarkCheck check_;  // of the primary
+  std::map<const Server*, uint32_t> known_fences_;
   bool will_subscribe_ = false;
   Instant round_at_ = base::kNever;
   uint32_t repeats_ = 0;

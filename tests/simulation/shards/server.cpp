@@ -26,10 +26,25 @@ Server::Server(Agenda& agenda, const std::vector<Server*>& all, const Listeners&
 
 // ---- Commands.
 
+bool Server::skips(const Entry& entry) const {
+  if (entry.kind != Entry::kAdd || !is_replica()) return false;
+  return agenda_.now() < skips_until_ ||
+         (config_.source->release_ > release_ && entry.value % 2 == 0);
+}
+
 void Server::execute(const Entry& entry) {
-  if (entry.kind == Entry::kAdd) data_.elements.set(entry.value);
+  if (skips(entry)) {
+    agenda_.count(kSkippedCommands);
+    agenda_.say("server %zu skips write %zu", number_, entry.value);
+    ++apply_errors_;
+    data_.has_diverged = true;
+    listeners_.skipped(*this);
+  } else if (entry.kind == Entry::kAdd) {
+    data_.elements.set(entry.value);
+  }
+  if (entry.kind == Entry::kAdd || entry.mark.view != 0) ++writes_;
   if (entry.kind == Entry::kSetView) {
-    data_.view = static_cast<uint32_t>(entry.value);
+    data_.mark = entry.mark;
     ++touches_;
   }
   if (entry.proxy != Entry::kNobody) listeners_.published(*this, entry);
@@ -47,8 +62,16 @@ size_t Server::linked_replicas() const {
 }
 
 bool Server::add(size_t element) {
-  if (is_replica() || linked_replicas() < config_.limits.min_replicas) return false;
-  execute({Entry::kAdd, element});
+  if (is_replica() ? config_.limits.is_read_only || is_loading()
+                   : linked_replicas() < config_.limits.min_replicas) {
+    return false;
+  }
+  if (is_replica()) {
+    data_.elements.set(element);
+  } else {
+    execute({Entry::kAdd, element});
+  }
+  listeners_.took_write(*this, element);
   return true;
 }
 
@@ -56,15 +79,41 @@ void Server::publish(size_t proxy, uint64_t round) {
   if (!is_replica()) execute({Entry::kPublish, round, proxy});
 }
 
-cluster::Sighting Server::look() const {
+std::optional<cluster::DataMark> Server::mark() const {
+  const auto& [view, fence, whose] = data_.mark;
+  if (view == 0) return std::nullopt;
+  const cluster::Nonce cluster = whose == Whose::kOwn ? kCluster : cluster::Nonce{2, 2};
+  return cluster::DataMark{
+      view, fence, {cluster, cluster::PoolSerial{1}, "p", whose == Whose::kNeighbour ? "t" : "s"}};
+}
+
+uint64_t Server::connect(size_t worker, uint32_t view) {
+  clients_[++last_client_] = {worker, view};
+  return last_client_;
+}
+
+void Server::rename(uint64_t connection, uint32_t view) {
+  if (is_connected(connection)) clients_.at(connection).view = view;
+}
+
+cluster::Sighting Server::look(const cluster::Look& look) const {
+  std::optional<std::vector<uint64_t>> outdated;
+  if (look.fence != 0) {
+    outdated.emplace();
+    for (const auto& [id, client] : clients_) {
+      const auto knows_fence = [&, worker = client.worker](const auto& other) {
+        return other.second.worker == worker && other.second.view >= look.fence;
+      };
+      if (std::ranges::none_of(clients_, knows_fence)) outdated->push_back(id);
+    }
+  }
   const bool hides =
       is_loading() || (is_replica() && link_ != Link::kUp && !config_.limits.serves_stale);
   return {.run_id = run_id_,
           .is_loading = is_loading(),
           .appends = appends_,
-          .has_keys = data_.elements.any() || data_.view != 0,
-          .has_only_view = !hides && data_.elements.none() && data_.view != 0,
-          .view = hides ? 0 : data_.view,
+          .keys = data_.elements.count() + (hides && view() != 0 ? 1 : 0),
+          .mark = hides ? cluster::DataMark() : mark().value_or(cluster::DataMark()),
           .hides_view = hides,
           .is_replica = is_replica(),
           .is_linked = link_ == Link::kUp,
@@ -74,14 +123,25 @@ cluster::Sighting Server::look() const {
           .former_history = former_history_ == 0 ? "" : std::to_string(former_history_),
           .offset = data_.offset,
           .former_end = former_history_ == 0 ? 0 : former_end_,
+          .apply_errors = apply_errors_,
+          .writes = look.counts_writes ? std::optional(writes_) : std::nullopt,
+          .outdated = std::move(outdated),
+          .software = {.release = release_},
           .settings = {.limits = config_.limits,
                        .max_memory = uint64_t{1} << 32,
                        .is_ours = config_.is_ours,
-                       .is_locked = config_.is_ours && !config_.password}};
+                       .is_locked = config_.is_ours && !config_.password,
+                       .priority = priority_}};
 }
 
 std::string Server::obey(const cluster::Order& order, Server* named) {
   using namespace cluster;  // NOLINT
+  if (is_neighbour()) agenda_.violate("a server of another shard has got an order");
+  if (const auto* kill = std::get_if<KillClients>(&order.deed)) {
+    for (const uint64_t id : kill->ids) disconnect(id);
+    listeners_.killed_clients(*this);
+    return {};
+  }
   if (const auto* set = std::get_if<SetLimits>(&order.deed)) {
     config_.limits = set->limits;
     return {};
@@ -106,14 +166,15 @@ std::string Server::obey(const cluster::Order& order, Server* named) {
             if (order.min_replicas == 0 && linked_replicas() < config_.limits.min_replicas) {
               return "NOREPLICAS";
             }
-            if (deed.view < std::exchange(written_view_, deed.view)) {
+            if (deed.mark.view < std::exchange(written_view_, deed.mark.view)) {
               agenda_.violate("an order has set a server's view back");
             }
             is_spoiled_ = false;
-            execute({Entry::kSetView, deed.view});
+            set_mark({deed.mark.view, deed.mark.fence});
             return {};
           },
           [&](const SetLimits&) { return std::string(); },
+          [&](const KillClients&) { return std::string(); },
           [&](const Invite& deed) {
             config_.accepted = deed.password;
             return std::string();
@@ -171,14 +232,14 @@ void Server::follow(Server* source) {
   link_ = Link::kDown;
   ++link_number_;
   pulled_to_ = 0;
-  on_link(agenda_.between(200us, 20ms), &Server::connect);
+  on_link(agenda_.between(200us, 20ms), &Server::connect_to_source);
 }
 
 void Server::break_link() {
   link_ = Link::kDown;
   ++link_number_;
   pulled_to_ = 0;
-  if (is_replica()) on_link(agenda_.between(1ms, 1s), &Server::connect);
+  if (is_replica()) on_link(agenda_.between(1ms, 1s), &Server::connect_to_source);
 }
 
 void Server::break_links_of_replicas() {
@@ -196,20 +257,20 @@ void Server::on_link(Duration delay, void (Server::*step)()) {
   });
 }
 
-void Server::connect() {
+void Server::connect_to_source() {
   Server& source = *config_.source;
   const bool is_let_in =
       !config_.is_ours || (config_.password && config_.password == source.config_.accepted);
   const bool is_reached = source.process_ != 0 && is_let_in && !source.is_loading();
   if (heir_ != nullptr) {
     // PSYNC FAILOVER. An answer that refuses it ends the attempt; a dead heir is dialled for ever.
-    if (source.process_ == 0) return on_link(1s, &Server::connect);
+    if (source.process_ == 0) return on_link(1s, &Server::connect_to_source);
     heir_ = nullptr;
     if (!is_reached || source.data_.history != data_.history) return promote();
     source.promote();
   }
   if (!is_reached || (source.is_replica() && source.link_ != Link::kUp)) {
-    return on_link(1s, &Server::connect);
+    return on_link(1s, &Server::connect_to_source);
   }
   const bool is_related =
       data_.history == source.data_.history ||
@@ -235,7 +296,7 @@ void Server::connect() {
 
 void Server::replace_data(const Data& data) {
   // Redis breaks a WATCH only for a key that it deletes, and not for one that it loads.
-  if (data_.view != 0) ++touches_;
+  if (view() != 0) ++touches_;
   data_ = data;
   backlog_.clear();
 }
@@ -277,10 +338,11 @@ void Server::receive() {
 
 // ---- Operators and faults.
 
-void Server::set_up(bool appends, bool is_full, bool serves_stale) {
+void Server::set_up(bool appends, bool is_full, bool serves_stale, bool is_read_only) {
   appends_ = appends;
   is_full_ = is_full;
   saved_config_.limits.serves_stale = serves_stale;
+  saved_config_.limits.is_read_only = is_read_only;
   start(false);
 }
 
@@ -294,13 +356,13 @@ void Server::replicate(Server* source) {
 
 void Server::flush_all() {
   replicate(nullptr);
-  if (is_replica()) return;
+  if (is_replica() || config_.limits.min_replicas == 99) return;
   break_links_of_replicas();
   replace_data({.history = new_history(agenda_), .offset = kFirstOffset});
 }
 
 void Server::evict_view() {
-  if (process_ != 0 && !is_replica() && heir_ == nullptr) execute({Entry::kSetView, 0});
+  if (process_ != 0 && !is_replica() && heir_ == nullptr) set_mark({});
 }
 
 void Server::load_users() {
@@ -308,12 +370,17 @@ void Server::load_users() {
   break_links_of_replicas();
 }
 
+void Server::swap_files(Server& other) { std::swap(file_, other.file_); }
+
+void Server::swap_with_neighbour() { std::swap(file_, other_file_); }
+
 void Server::kill() {
   if (process_ == 0) return;
   if (appends_) save();
   process_ = 0;
   config_.source = heir_ = nullptr;
   frozen_until_ = {};
+  clients_.clear();
   break_link();
   break_links_of_replicas();
   listeners_.died(*this);
@@ -326,7 +393,10 @@ void Server::start(bool with_file) {
   replace_data(file_);
   // An append-only file does not keep the place in the stream.
   const bool knows_place = data_.offset >= kFirstOffset && !appends_;
-  if (!knows_place) data_ = {data_.elements, data_.view, new_history(agenda_), kFirstOffset};
+  if (!knows_place) {
+    data_.history = new_history(agenda_);
+    data_.offset = kFirstOffset;
+  }
   config_ = saved_config_;
   former_history_ = 0;
   if (knows_place && !is_replica()) {
@@ -335,6 +405,8 @@ void Server::start(bool with_file) {
   }
   has_backlog_ = knows_place;
   written_view_ = 0;
+  release_ = installed_;
+  reset_statistics();
   is_spoiled_ = false;
   break_link();
 }

@@ -1,10 +1,12 @@
 // Server: a model of one Redis server, as far as replication goes: the stream with its ids and
 // offsets, partial and full resyncs, the follower's password, WATCH, FAILOVER, and the files that a
-// restart reads. Its data is a set to which each write adds one element, and the view.
+// restart reads. Its data is a set to which each write adds one element, and the mark.
+// The object stands for an address: servers that swap their addresses swap their files.
 #pragma once
 
 #include <bitset>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,14 +24,24 @@ inline constexpr size_t kForeignKeys = 1;
 
 inline bool includes(const Elements& whole, const Elements& part) { return (part & ~whole).none(); }
 
+inline constexpr cluster::Nonce kCluster{1, 1};
+/// Whose data a mark names.
+enum class Whose : uint8_t { kOwn, kNeighbour, kLostCluster };
+struct Mark {
+  uint32_t view = 0;  ///< 0: there is no mark
+  uint32_t fence = 0;
+  Whose whose = Whose::kOwn;
+};
+
 /// One command of the replication stream.
 struct Entry {
   enum Kind : uint8_t { kAdd, kSetView, kPublish };
   static constexpr size_t kNobody = SIZE_MAX;
 
   Kind kind;
-  uint64_t value;  ///< the element, the view (0 deletes it), or the round
+  uint64_t value;  ///< the element, or the round
   size_t proxy = kNobody;
+  Mark mark{};
 };
 
 class Server {
@@ -41,6 +53,9 @@ class Server {
     std::function<void(Server&, const Entry&)> published;
     std::function<void(Server&)> died;
     std::function<void(Server&, const Server& source)> empties;
+    std::function<void(Server&, size_t element)> took_write;
+    std::function<void(Server&)> skipped;
+    std::function<void(Server&)> killed_clients;
   };
 
   /// The last of `all` is a stranger to the shard.
@@ -53,11 +68,17 @@ class Server {
   const std::string& run_id() const { return run_id_; }
   const Elements& elements() const { return data_.elements; }
   const Elements& saved_elements() const { return file_.elements; }
-  uint32_t view() const { return data_.view; }
+  uint32_t view() const { return data_.mark.view; }
+  std::optional<cluster::DataMark> mark() const;
+  bool is_neighbour() const { return view() != 0 && data_.mark.whose == Whose::kNeighbour; }
+  uint32_t release() const { return release_; }
+  uint32_t priority() const { return priority_; }
   bool is_replica() const { return config_.source != nullptr; }
   bool is_loading() const { return link_ == Link::kLoading; }
   /// Returns true if an operator's REPLICAOF has replaced the data, and the group has not yet.
   bool is_spoiled() const { return is_spoiled_; }
+  /// Returns true if the data lacks a command of its replication stream.
+  bool has_diverged() const { return data_.has_diverged; }
   bool has_password_from_file() const { return config_.accepted == saved_config_.accepted; }
   const cluster::ServerLimits& limits() const { return config_.limits; }
   /// Changes whenever a WATCH of the view breaks.
@@ -73,13 +94,31 @@ class Server {
   /// Returns false if the server refuses the write.
   bool add(size_t element);
   void publish(size_t proxy, uint64_t round);
-  cluster::Sighting look() const;
+  cluster::Sighting look(const cluster::Look& look = {}) const;
+  /// Returns the id of a new connection of `worker`, whose name shows `view`.
+  uint64_t connect(size_t worker, uint32_t view);
+  void rename(uint64_t connection, uint32_t view);
+  void disconnect(uint64_t connection) { clients_.erase(connection); }
+  bool is_connected(uint64_t connection) const { return clients_.contains(connection); }
   /// Returns the error reply, or an empty string. `named` is the server that the deed names.
   std::string obey(const cluster::Order& order, Server* named);
 
   // ---- Operators and faults.
 
-  void set_up(bool appends, bool is_full, bool serves_stale);
+  void set_up(bool appends, bool is_full, bool serves_stale, bool is_read_only);
+  /// Adds `min-replicas-to-write 1` to the server's file.
+  void demand_replica() { config_.limits.min_replicas = saved_config_.limits.min_replicas = 1; }
+  void set_mark(const Mark& mark) { execute({.kind = Entry::kSetView, .value = 0, .mark = mark}); }
+  void set_priority(uint32_t priority) { priority_ = priority; }
+  /// Takes effect at the next start. A replica skips some commands of a primary with a newer one.
+  void install(uint32_t release) { installed_ = release; }
+  /// The replica skips all writes until then, for a reason that nothing shows beforehand.
+  void skip_commands(Instant until) { skips_until_ = until; }
+  void reset_statistics() { apply_errors_ = writes_ = 0; }
+  /// REQUIRES: both servers are dead.
+  void swap_files(Server& other);
+  /// Exchanges the server's file with that of a server of another shard. REQUIRES: it is dead.
+  void swap_with_neighbour();
   void replicate(Server* source);
   void spoil() { is_spoiled_ = true; }
   void flush_all();
@@ -100,9 +139,10 @@ class Server {
   enum class Link : uint8_t { kDown, kSyncing, kLoading, kUp };
   struct Data {
     Elements elements;
-    uint32_t view = 0;
+    Mark mark;
     uint64_t history = 0;
     uint64_t offset = 0;
+    bool has_diverged = false;
   };
   struct Config {
     cluster::ServerLimits limits = kOwnLimits;
@@ -112,6 +152,12 @@ class Server {
     cluster::Nonce accepted{};  // the password of the followers' user
   };
 
+  struct Client {
+    size_t worker;
+    uint32_t view;
+  };
+
+  bool skips(const Entry& entry) const;
   void execute(const Entry& entry);
   void replace_data(const Data& data);
   void promote();
@@ -119,7 +165,7 @@ class Server {
   void break_links_of_replicas();
   /// Runs `step` after `delay`, as soon as the link can carry bytes, unless it has broken.
   void on_link(Duration delay, void (Server::*step)());
-  void connect();
+  void connect_to_source();
   void begin_load();
   void end_load();
   void pull();
@@ -133,12 +179,16 @@ class Server {
   size_t number_;
   bool appends_ = false;
   bool is_full_ = false;
+  uint32_t priority_ = 100;
+  uint32_t installed_ = 700;
+  uint32_t release_ = 700;
 
   uint64_t process_ = 0;
   uint64_t starts_ = 0;
   std::string run_id_;
   Data data_;
   Data file_;
+  Data other_file_{.elements = Elements().set(kForeignKeys), .mark = {3, 1, Whose::kNeighbour}};
   Config config_;
   Config saved_config_;
   uint64_t former_history_ = 0;
@@ -148,6 +198,10 @@ class Server {
   uint64_t touches_ = 0;
   uint32_t written_view_ = 0;  // the last one that an order has written in this process
   bool is_spoiled_ = false;
+  uint64_t writes_ = 0;
+  uint64_t apply_errors_ = 0;
+  std::map<uint64_t, Client> clients_;
+  uint64_t last_client_ = 0;
 
   Link link_ = Link::kDown;
   uint64_t link_number_ = 0;
@@ -158,6 +212,7 @@ class Server {
 
   Instant frozen_until_{};
   Instant cut_until_{};
+  Instant skips_until_{};
   Instant disk_full_until_{};
 };
 

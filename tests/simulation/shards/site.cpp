@@ -34,6 +34,7 @@ std::string text_of(const Map& map) {
     text += ", " + follower.server.run_id + " " + to_string(follower.stage);
     if (follower.server.backend == shard.heir) text += " as heir";
   }
+  if (shard.is_fencing) text += "; fencing " + std::to_string(shard.fence);
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kUp) continue;
     text += "; " + backend.rules.address + " is " + to_string(backend.state);
@@ -48,6 +49,7 @@ Site::Site(Agenda& of_world, size_t server_count) : agenda(of_world), oracle(of_
     servers.push_back(&storage_.emplace_back(agenda, servers, listeners, i));
   }
   auto first = std::make_shared<cluster::ClusterMap>();
+  first->cluster = kCluster;
   first->rules = cluster::kNewestRules;
   map = std::move(first);
 }
@@ -65,7 +67,22 @@ bool Site::commit(const cluster::Change& change) {
   if (cluster::validate(*map, change)) return false;
   auto next = std::make_shared<cluster::ClusterMap>(*map);
   if (!cluster::apply(*next, map->index + 1, change)) return false;
-  if (!map->pools.empty()) count_change(agenda, shard_in(map), shard_in(next));
+  if (!map->pools.empty()) {
+    const cluster::Shard& shard = shard_in(next);
+    const Server& primary = server_of(next, shard.primary.backend);
+    count_change(agenda, shard_in(map), shard);
+    oracle.note_losses(pool_in(map).losses, pool_in(next).losses, primary);
+    if (shard.primary.backend != shard_in(map).primary.backend && primary.priority() == 0) {
+      agenda.violate("a server with replica-priority 0 was promoted");
+    }
+    for (const cluster::Follower& follower : shard.followers) {
+      const Server& replica = server_of(next, follower.server.backend);
+      if (follower.stage == FollowerStage::kCounts && replica.run_id() == follower.server.run_id &&
+          primary.run_id() == shard.primary.run_id && replica.release() < primary.release()) {
+        agenda.violate("a replica is in sync with a primary of a newer release");
+      }
+    }
+  }
   announce(std::move(next));
   return true;
 }
@@ -90,7 +107,8 @@ void Site::review() {
   const cluster::Shard& shard = shard_in(map);
   const auto is_whole = [&](const cluster::ShardServer& named) {
     const Server& server = server_of(map, named.backend);
-    return server.process() != 0 && !server.is_spoiled() &&
+    return server.process() != 0 && !server.is_spoiled() && !server.is_neighbour() &&
+           (!server.has_diverged() || named == shard.primary) &&
            (server.run_id() == named.run_id || (!shard.is_open() && server.process() == 1));
   };
   const bool has_copy =

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/adoption.h"
+
 namespace quorate::shard_simulation {
 namespace {
 
@@ -29,9 +31,15 @@ World::World(Agenda& agenda, const Mix& mix)
       .died =
           [this](Server& server) {
             for (Proxy& proxy : proxies_) proxy.on_died(server);
+            written_outside_.erase(&server);
             site_.review();
           },
-      .empties = [this](Server& server, const Server& source) { on_emptying(server, source); }};
+      .empties = [this](Server& server, const Server& source) { on_emptying(server, source); },
+      .took_write = [this](Server& server,
+                           size_t element) { site_.oracle.note_written(server, element); },
+      .skipped = [this](Server&) { site_.review(); },
+      .killed_clients =
+          [this](Server&) { std::ranges::for_each(proxies_, &Proxy::on_killed_clients); }};
   site_.on_commit = [this] {
     for (Leader& leader : leaders_) leader.on_commit();
     for (Proxy& proxy : proxies_) proxy.on_commit();
@@ -51,27 +59,39 @@ std::string World::setting() const {
 void World::set_up_servers() {
   const bool appends = agenda_.one_in(3);
   for (Server* server : site_.servers) {
-    server->set_up(appends, agenda_.one_in(4), !agenda_.one_in(4));
-    own_limits_.push_back(server->limits());
+    server->set_up(appends, agenda_.one_in(4), !agenda_.one_in(4), !agenda_.one_in(4));
   }
-  site_.servers.front()->add(kOriginalKeys);
+  // The file may list an empty server first.
+  needs_calm_start_ = agenda_.one_in(16);
+  site_.servers[needs_calm_start_ ? 1 : 0]->add(kOriginalKeys);
   site_.servers.back()->add(kForeignKeys);
-  if (agenda_.one_in(16)) {
+  if (needs_calm_start_) {
+    if (agenda_.one_in(2)) site_.servers[1]->set_mark({7, 5, Whose::kLostCluster});
+  } else if (agenda_.one_in(16)) {
     site_.servers[1]->add(kForeignKeys);
     site_.oracle.protect(site_.servers[1]);
   } else if (agenda_.one_in(8)) {
     // The first two servers have been a primary and its replica, perhaps in another group.
     const size_t source = agenda_.below(2);
     site_.servers[source]->add(kOriginalKeys);
-    if (agenda_.one_in(2)) site_.servers[source]->obey({cluster::WriteView{7}, 1}, nullptr);
+    needs_calm_start_ = agenda_.one_in(2);
+    if (needs_calm_start_) site_.servers[source]->set_mark({7, 5, Whose::kLostCluster});
     site_.servers[1 - source]->replicate(site_.servers[source]);
     agenda_.run_for(200ms);
+  }
+  const bool demands_replica = agenda_.one_in(8);
+  for (Server* server : site_.servers) {
+    if (demands_replica) server->demand_replica();
+    own_limits_.push_back(server->limits());
   }
 }
 
 void World::define_pool(Consistency mode) {
   rules_.consistency = mode;
-  if (mode == Consistency::kNone) site_.oracle.forget_original();
+  if (mode == Consistency::kNone) {
+    site_.oracle.forget_original();
+    written_outside_.clear();
+  }
   cluster::DefinePool change{rules_};
   change.rules.bounded_loss = rules_.bounded_loss && mode == Consistency::kAsync;
   for (size_t i = 0; i < server_count_; ++i) {
@@ -83,6 +103,11 @@ void World::define_pool(Consistency mode) {
 
 void World::on_emptying(const Server& server, const Server& source) {
   if (site_.map->pools.empty()) return;
+  if (const auto outside = written_outside_.extract(&server);
+      outside && server.elements()[outside.mapped()] && !source.elements()[outside.mapped()] &&
+      !site_.oracle.is_admitted(outside.mapped())) {
+    agenda_.violate("a join has deleted a write that nobody has read back");
+  }
   // A server has the password from its order to follow until its link is up. If an operator saves
   // the password at the source in that time, and the source restarts, nothing protects the server.
   const cluster::Backend* backend = site_.backend_of(server);
@@ -123,7 +148,7 @@ void World::check_health() {
     if (loss.findings.is_final()) continue;
     Server& former = site_.server_at(loss.former_address);
     if (former.run_id() == loss.former.run_id && &former != &site_.primary() &&
-        shard_in(map).find_enlisted(loss.former.backend) != nullptr)
+        !former.is_replica() && shard_in(map).find_enlisted(loss.former.backend) != nullptr)
       former.refuse_writes();
     site_.commit(cluster::NoteLoss{
         pool_in(map).serial, loss.number, {.stage = cluster::LossStage::kEstimated}});
@@ -144,7 +169,7 @@ void World::begin_command(Proxy& proxy) {
 void World::run() {
   check_health();
   send_command();
-  if (mix_.is_one_at_a_time || !agenda_.one_in(4)) mend();
+  if (mix_.is_one_at_a_time || needs_calm_start_ || !agenda_.one_in(4)) mend();
   const Duration pause = agenda_.one_in(2) ? 150ms : 600ms;
   const size_t faults = mix_.is_one_at_a_time ? 2 : 4 + agenda_.below(10);
   for (size_t i = 0; i < faults; ++i) {
@@ -174,20 +199,41 @@ void World::mend() {
   }
 }
 
-/// Empties the servers for which the leader's report asks an operator to do so.
+/// Does what the leader's reports ask of an operator.
 void World::act_on_obstacles() {
   for (size_t i = 0; i < server_count_; ++i) {
     Server& server = *site_.servers[i];
     const cluster::Backend* backend = site_.backend_of(server);
-    if (backend == nullptr || &server == &site_.primary() || !server.look().has_keys) continue;
-    if (shard_in(site_.map).find_follower(backend->serial) != nullptr) continue;
-    if (leaders_.back().report_of(backend->serial).obstacle.find("FLUSHALL") == std::string::npos) {
-      continue;
+    if (backend == nullptr || server.process() == 0) continue;
+    const std::string obstacle = leaders_.back().report_of(backend->serial).obstacle;
+    const auto says = [&](const char* words) { return obstacle.find(words) != std::string::npos; };
+    if (says("pool adopt")) return adopt_servers();
+    if (says("replica-priority")) server.set_priority(100);
+    if (says("CONFIG RESETSTAT")) server.reset_statistics();
+    if (&server == &site_.primary() || shard_in(site_.map).find_follower(backend->serial)) continue;
+    if (says("the primary's release") && server.release() < site_.primary().release()) {
+      server.install(site_.primary().release());
+      restart(server);
     }
-    agenda_.say("an operator empties server %zu", i);
-    agenda_.count(kFlushedByOperator);
-    if (i == 1) site_.oracle.protect(nullptr);
-    server.flush_all();
+    if ((says("FLUSHALL") || says("its primary has none")) && server.elements().any()) {
+      agenda_.say("an operator empties server %zu", i);
+      agenda_.count(kFlushedByOperator);
+      if (i == 1) site_.oracle.protect(nullptr);
+      site_.oracle.excuse_refused(server.elements());
+      server.flush_all();
+    }
+  }
+}
+
+void World::adopt_servers() {
+  const cluster::PoolSerial pool = pool_in(site_.map).serial;
+  for (size_t i = 0; i < server_count_; ++i) {
+    const cluster::BackendSerial backend = site_.backend_of(*site_.servers[i])->serial;
+    site_.commit(
+        cluster::NoteObstacle{backend, {.foreign = leaders_.back().report_of(backend).foreign}});
+  }
+  if (site_.commit(cluster::AdoptServers{pool, foreign_servers(*site_.map, pool)})) {
+    agenda_.count(kAdoptions);
   }
 }
 
@@ -200,6 +246,10 @@ const char* World::flaw() {
   } else if (primary.run_id() != shard.primary.run_id || primary.is_replica() ||
              primary.view() != shard.view) {
     return "nobody leads";
+  } else if (shard.is_fencing || primary.mark()->fence != shard.fence ||
+             std::ranges::count(shard.enlisted, 0U, &cluster::Enlisted::fence) !=
+                 std::ssize(shard.enlisted)) {
+    return "a fence is not complete";
   }
   if (shard.heir != cluster::BackendSerial{}) return "a hand-over has not ended";
   if (primary.writes_at() > agenda_.now()) return "the primary holds writes back";
@@ -228,7 +278,8 @@ const char* World::flaw_of(const Server& server) {
     return is_spared && !seen.settings.is_ours ? nullptr : "a server is not released";
   }
   if (&server == &site_.primary()) {
-    const uint32_t wanted = pool_in(site_.map).rules.bounded_loss ? 1 : 0;
+    const uint32_t wanted =
+        pool_in(site_.map).rules.bounded_loss ? 1 : own_limits_[server.number()].min_replicas;
     return server.limits().min_replicas == wanted ? nullptr : "min-replicas-to-write is wrong";
   }
   const cluster::Follower* follower = shard_in(site_.map).find_follower(backend->serial);
@@ -256,6 +307,13 @@ void World::prove_service() {
     }
   }
   site_.oracle.judge_primary(site_.primary());
+  site_.oracle.judge_acknowledged(site_.primary());
+  for (size_t i = 0; i < server_count_; ++i) {
+    const Server& server = *site_.servers[i];
+    if (server.has_diverged() && !site_.primary().has_diverged()) {
+      agenda_.violate("a replica is in sync, and lacks a command that it has skipped");
+    }
+  }
 }
 
 }  // namespace quorate::shard_simulation

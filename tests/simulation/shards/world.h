@@ -6,6 +6,7 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,7 @@ class World {
   const char* flaw_of(const Server& server);
   void mend();
   void act_on_obstacles();
+  void adopt_servers();
   void prove_service();
 
   // nemesis.cpp
@@ -54,6 +56,10 @@ class World {
   void give_up_primary(const Server& successor);
   void time_failover();
   void recover();
+  void restart(Server& server);
+  void swap_addresses(Server& server, Server* other, Instant until);
+  void drain_for_long();
+  void strengthen();
   Duration fault_length();
 
   Agenda& agenda_;
@@ -68,6 +74,8 @@ class World {
   size_t next_element_ = kForeignKeys + 1;
   Instant faults_end_{};
   bool has_clients_ = true;
+  bool needs_calm_start_ = false;
+  std::map<const Server*, size_t> written_outside_;  // since the server was released
   bool may_keep_settings_ = false;  // a released server may have the group's settings
 };
 

@@ -18,11 +18,13 @@ std::string as_bulk(std::string_view text) {
 
 std::string as_setting(std::string_view value) { return "*2\r\n$1\r\nx\r\n" + as_bulk(value); }
 
+const cluster::DataMark kMark{7, 5, {{1, 2}, cluster::PoolSerial{3}, "p", "a"}};
+
 enum LookReply : uint8_t {
   kOfMulti = 0,
   kOfView = 3,
   kOfServer,
-  kOfKeyspace = 8,
+  kOfKeyspace = 10,
   kOfSentinels,
   kOfMemory
 };
@@ -32,14 +34,16 @@ std::vector<std::string> replies_of_a_follower() {
       "+OK\r\n",
       "*0\r\n",
       "+OK\r\n",
-      as_bulk("7"),
-      as_bulk("# Server\r\nrun_id:abc1\r\n"),
+      as_bulk(to_text(kMark)),
+      as_bulk("# Server\r\nredis_version:7.4.7\r\nrun_id:abc1\r\n"),
       as_bulk("# Cluster\r\ncluster_enabled:0\r\n"),
       as_bulk("# Persistence\r\nloading:0\r\naof_enabled:1\r\n"),
+      as_bulk("# Stats\r\nunexpected_error_replies:2\r\n"),
       as_bulk("role:slave\r\nmaster_host:::1\r\nmaster_port:6379\r\nmaster_link_status:up\r\n"
               "slave_repl_offset:90\r\nmaster_failover_state:no-failover\r\nmaster_replid:f1\r\n"
               "master_replid2:0000\r\nmaster_repl_offset:99\r\n"),
-      as_bulk("# Keyspace\r\ndb5:keys=1,expires=0\r\n"),
+      as_bulk("# Modules\r\nmodule:name=json,ver=20,api=1\r\n"),
+      as_bulk("# Keyspace\r\ndb0:keys=3,expires=0\r\ndb5:keys=1,expires=0\r\n"),
       "*2\r\n$1\r\nx\r\n:0\r\n",
       as_setting("1000"),
       as_setting("noeviction"),
@@ -50,7 +54,11 @@ std::vector<std::string> replies_of_a_follower() {
       as_setting("no"),
       as_setting("5"),
       as_setting("64"),
-      as_setting("normal 0 0 0 slave 30 20 10 pubsub 3 2 1")};
+      as_setting("normal 0 0 0 slave 30 20 10 pubsub 3 2 1"),
+      as_setting("no"),
+      as_setting("yes"),
+      as_setting("0"),
+      as_setting("4")};
 }
 
 base::Result<Seen, std::string> look_with(size_t at, std::string reply) {
@@ -66,22 +74,26 @@ TEST_CASE("a look shows the process, its view, its link and its settings") {
   const cluster::Sighting expected{
       .run_id = "abc1",
       .appends = true,
-      .has_keys = true,
-      .view = 7,
+      .keys = 3,
+      .mark = kMark,
       .is_replica = true,
       .source = "::1:6379",
       .is_linked = true,
       .history = "f1",
       .offset = 90,
-      .settings = {{1, 3, false, 5, 64, 30, 20, 10}, 1000, "noeviction", true, true}};
+      .apply_errors = 2,
+      .software = {false, 704, {{"json", 20}}},
+      .settings = {
+          {1, 3, false, 5, 64, 30, 20, 10, false, true}, 1000, "noeviction", true, true, 0, 4}};
   CHECK(seen.value().sighting == expected);
 }
 
-TEST_CASE("a view that is no number counts as missing, and a refused GET hides it") {
+TEST_CASE("a value that is no mark counts as missing, and a refused GET hides it") {
   for (const std::string& reply : {as_bulk("-1"), as_bulk("4294967295"), as_bulk("7 "),
                                    std::string("$-1\r\n"), std::string("-WRONGTYPE\r\n")}) {
     const cluster::Sighting sighting = look_with(kOfView, reply).value().sighting;
-    CHECK(sighting.view == 0);
+    CHECK_FALSE(sighting.mark.origin);
+    CHECK(sighting.keys == 4);
     CHECK_FALSE(sighting.hides_view);
   }
   CHECK(look_with(kOfView, "-LOADING\r\n").value().sighting.hides_view);
@@ -118,7 +130,7 @@ TEST_CASE("no reply of a wrong shape invents a view or a process") {
       const auto seen = look_with(at, reply);
       if (!seen.ok()) continue;
       CHECK(seen.value().sighting.run_id == "abc1");
-      CHECK(seen.value().sighting.view == (at == kOfView ? 0 : 7));
+      CHECK(seen.value().sighting.mark.view == (at == kOfView ? 0 : 7));
     }
   }
 }

@@ -17,15 +17,16 @@ OrderResult end_of_order(const cluster::Order& order, const std::vector<std::str
 }
 
 TEST_CASE("an order lifts the limits that would refuse it, and puts them back in the same write") {
+  const cluster::DataMark mark{4, 2, {{1, 2}, cluster::PoolSerial{3}, "p", "a"}};
   Pipeline expected;
   expected.add({"CONFIG", "SET", "maxmemory", "0"});
   expected.add({"CONFIG", "SET", "min-replicas-to-write", "0"});
   expected.add({"mULTI"});
-  expected.add({"sET", "~q:view", "4"});
+  expected.add({"sET", "~q:view", to_text(mark)});
   expected.add({"eXEC"});
   expected.add({"CONFIG", "SET", "maxmemory", "1000"});
   expected.add({"CONFIG", "SET", "min-replicas-to-write", "1"});
-  CHECK(commands_of({cluster::WriteView{4}, 1000, 1}, {}, {}).bytes == expected.bytes);
+  CHECK(commands_of({cluster::WriteView{mark}, 1000, 1}, {}, {}).bytes == expected.bytes);
 }
 
 TEST_CASE("an order is done, overtaken, refused or unknown") {

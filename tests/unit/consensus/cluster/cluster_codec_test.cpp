@@ -96,7 +96,9 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
                 .followers = {{{BackendSerial{2}, "y"}, FollowerStage::kCounts}}}},
       RemoveShard{PoolSerial{1}, "s"},
       NoteLoss{PoolSerial{1}, 2, {.stage = LossStage::kCounted, .writes = 3, .file = "f"}},
-      NoteObstacle{BackendSerial{1}, {"why", 2, 3}},
+      NoteObstacle{BackendSerial{1},
+                   {"why", 2, 3, {4, 5, {{6, 7}, PoolSerial{8}, "p", "s"}, 9}, "w"}},
+      AdoptServers{PoolSerial{1}, {BackendSerial{2}}},
       BeginDrill{{1, 2}, 3, 4, "w"},
       BeginFault{{1, 2}, 3, 4, "w"},
       EndDrill{1, "e"}};

@@ -21,7 +21,8 @@ struct Pair {
 
   void lead(const ShardServer& primary, const std::string& follower = "", bool is_heir = false) {
     Shard next = pool().shards.front();
-    next.since = ++next.view;
+    ++next.view;
+    if (!is_heir) next.since = next.view;
     next.primary = primary;
     next.followers.clear();
     if (!follower.empty()) next.followers.push_back({server(follower), FollowerStage::kCounts});
@@ -61,6 +62,14 @@ TEST_CASE("a count replaces the estimate, is added once, and ends the hold") {
   CHECK(pair.losses().estimated_writes == 0);
   CHECK(pair.losses().counted_writes == 100);
   CHECK_FALSE(has_unread_writes(pair.pool(), pair.server("a")));
+}
+
+TEST_CASE("a primary that leads again after it was a replica leaves a record without a size") {
+  Pair pair(Consistency::kAll);
+  pair.lead(pair.server("a"));
+  REQUIRE(pair.losses().records.size() == 1);
+  CHECK(pair.losses().records[0].cause == LossCause::kDemotion);
+  CHECK_FALSE(pair.losses().records[0].findings.has_size);
 }
 
 TEST_CASE("a planned handover leaves no record") {

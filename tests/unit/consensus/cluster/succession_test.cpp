@@ -14,7 +14,7 @@ struct Applicant {
   static constexpr BackendSerial kBackend{2};
 
   Shard shard{.name = "a", .view = 5, .since = 4, .primary = {BackendSerial{1}, "p"}};
-  Sighting primary{.run_id = "p", .has_keys = true, .view = 5, .history = "of p"};
+  Sighting primary{.run_id = "p", .keys = 9, .view = 5, .history = "of p"};
   Sighting server{.run_id = "s", .history = "of s"};
 
   std::string objection() const { return objection_to_join(shard, primary, kBackend, server); }
@@ -25,8 +25,9 @@ struct Applicant {
 
 TEST_CASE_FIXTURE(Applicant, "a server with keys joins only if they are a copy of the shard") {
   CHECK(objection().empty());
-  server.has_keys = true;
+  server.keys = 3;
   CHECK(is_refused_with("has other keys"));
+  CHECK(is_refused_with("FLUSHALL deletes 3 keys"));
   server.view = 6;
   CHECK(is_refused_with("newer view"));
   server.is_replica = true;
@@ -37,7 +38,7 @@ TEST_CASE_FIXTURE(Applicant, "a server with keys joins only if they are a copy o
 TEST_CASE_FIXTURE(Applicant, "a server is spared if it may have writes that its primary lost") {
   shard.enlisted.push_back({.server = {kBackend, "s"}, .spared_above = 2});
   CHECK(objection().empty());
-  server.has_keys = true;
+  server.keys = 3;
   for (const uint32_t view : {0U, 3U}) {
     server.view = view;
     CHECK(is_refused_with("lost in a restart"));
@@ -48,7 +49,7 @@ TEST_CASE_FIXTURE(Applicant, "a server is spared if it may have writes that its 
 
 TEST_CASE_FIXTURE(Applicant, "within the view that the primary began from, the offset decides") {
   shard.enlisted.push_back({.server = {kBackend, "s"}, .spared_above = 2, .spared_after = 500});
-  server.has_keys = true;
+  server.keys = 3;
   server.view = 2;
   server.offset = 900;  // keys have expired since its start
   server.former_end = 500;
@@ -59,7 +60,7 @@ TEST_CASE_FIXTURE(Applicant, "within the view that the primary began from, the o
   CHECK(objection().empty());
   server.appends = true;
   CHECK(is_refused_with("lost in a restart"));
-  server.has_only_view = true;
+  server.keys = 0;
   CHECK(objection().empty());
 }
 
@@ -81,11 +82,60 @@ TEST_CASE_FIXTURE(Applicant, "a server is refused while another backend has its 
 TEST_CASE_FIXTURE(Applicant, "a follower must be able to keep all that its primary keeps") {
   server.settings = {.max_memory = 100, .policy = "allkeys-lru"};
   CHECK(is_refused_with("smaller maxmemory (100) than its primary (no limit)"));
-  primary.settings = {.max_memory = 101, .policy = "noeviction"};
+  primary.settings = {.max_memory = 102, .policy = "noeviction"};
   CHECK(is_refused_with("smaller maxmemory"));
-  primary.settings.max_memory = 100;
+  primary.settings.max_memory = 101;
   CHECK(is_refused_with("another maxmemory-policy"));
   server.settings.max_memory = 0;
+  CHECK(objection().empty());
+}
+
+TEST_CASE_FIXTURE(Applicant,
+                  "beside an empty primary nobody is told to empty the server with keys") {
+  primary.keys = 0;
+  server.keys = 1000;
+  CHECK(is_refused_with("has 1000 keys, and its primary has none"));
+  CHECK_FALSE(is_refused_with("FLUSHALL"));
+}
+
+TEST_CASE_FIXTURE(Applicant, "a server that never joined keeps data from before a restart") {
+  Pool pool;
+  server.keys = 3;
+  server.view = 2;
+  CHECK(objection_to_age(pool, shard, kBackend, server).empty());
+  pool.losses.records.push_back({.shard = "a", .view = 4, .cause = LossCause::kRestart});
+  CHECK_FALSE(objection_to_age(pool, shard, kBackend, server).empty());
+  server.view = 4;
+  CHECK(objection_to_age(pool, shard, kBackend, server).empty());
+}
+
+TEST_CASE_FIXTURE(Applicant, "a replica needs its primary's release, or a newer one of its kind") {
+  const auto may_follow = [&](Software of_replica, Software of_primary) {
+    server.software = std::move(of_replica);
+    primary.software = std::move(of_primary);
+    return objection().empty();
+  };
+  CHECK(may_follow({false, 808}, {false, 704}));
+  CHECK_FALSE(may_follow({false, 704}, {false, 808}));
+  CHECK(is_refused_with("runs Redis 7.4, and its primary Redis 8.8"));
+  CHECK(may_follow({true, 901}, {false, 702}));
+  CHECK_FALSE(may_follow({true, 901}, {false, 704}));
+  CHECK_FALSE(may_follow({false, 808}, {true, 800}));
+}
+
+TEST_CASE_FIXTURE(Applicant, "a replica needs its primary's modules, commands and databases") {
+  primary.software.modules["json"] = 20;
+  CHECK(is_refused_with("lacks its primary's module json"));
+  server.software.modules["json"] = 19;
+  CHECK(is_refused_with("has an older version of its primary's module json"));
+  server.software.modules["json"] = 21;
+  primary.capabilities.unknown_writes = {{"FLUSHALL"}};
+  server.capabilities.unknown_writes = {{"FLUSHALL", "FLUSHDB"}};
+  CHECK(is_refused_with("does not know FLUSHDB"));
+  server.capabilities.unknown_writes->pop_back();
+  server.settings.databases = 1;
+  CHECK(is_refused_with("fewer databases"));
+  server.settings.databases = 16;
   CHECK(objection().empty());
 }
 

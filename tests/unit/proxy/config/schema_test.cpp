@@ -77,7 +77,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 3);
   CHECK(keys_of<ClusterSettings>().size() == 22);
-  CHECK(keys_of<PoolSettings>().size() == 52);
+  CHECK(keys_of<PoolSettings>().size() == 53);
   CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 11);
   CHECK(keys_of<TlsSettings>().size() == 10);
@@ -132,7 +132,8 @@ TEST_CASE("passwords, users' hashes and the cluster's secret are secret, and onl
     if (key.traits.secret) secret.insert(key.name);
   });
   CHECK(secret == std::set<std::string_view>{"password", "users", "secret", "observer_secret",
-                                             "sentinel_password", "key_password"});
+                                             "sentinel_password", "key_password",
+                                             "rename_commands"});
 }
 
 TEST_CASE("another program's word leads to a key that exists") {

@@ -63,10 +63,10 @@ TEST_CASE("the estimate adds the writes between the last look and the end of the
   CHECK(shard.loss_after(1'005'000).writes == 250);
 }
 
-TEST_CASE("a primary that fell silent has worked for half of the time between two looks") {
-  CHECK(BusyShard().loss_after(1'000'000).writes == 500);
-  // The follower has bytes from after the last look, which tell the end better than a guess.
-  CHECK(BusyShard().loss_after(1'005'000).writes == 0);
+TEST_CASE("a primary that fell silent may have gone on writing, so only a lower bound is known") {
+  CHECK_FALSE(BusyShard().loss_after(1'000'000).has_size);
+  CHECK(BusyShard().loss_after(1'000'000).writes == 0);
+  CHECK(BusyShard().loss_after(900'000).writes == 1000);
 }
 
 TEST_CASE("a former primary that answers again after a long silence has written nothing unseen") {

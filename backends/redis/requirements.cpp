@@ -1,0 +1,173 @@
+#include "backends/redis/requirements.h"
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+#include "backends/wire/redis_commands.h"
+#include "backends/wire/resp_tree.h"
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+namespace {
+
+struct Requirement {
+  std::string_view words;    ///< the command; a subcommand is in capitals
+  std::string_view purpose;  ///< continues "refuses COMMAND, "
+};
+
+// Without these the server can be no copy.
+constexpr std::string_view kForReplication = "with which the cluster controls replication";
+constexpr std::string_view kForQuorum = "with which a quorum pool stores and copies its keys";
+// Without these one feature fails.
+constexpr std::string_view kForDrain = "which backend drain needs";
+constexpr std::string_view kForFencing = "with which the cluster fences proxies with an old map";
+constexpr std::string_view kForListing =
+    "which SCAN, KEYS, DBSIZE, RANDOMKEY and FLUSHALL need in a pool with shards";
+constexpr std::string_view kForReadBack = "with which the cluster reads lost writes back";
+
+// The arguments are harmless, because a server without DISCARD would run them at the next EXEC.
+constexpr Requirement kOfShard[] = {
+    {"REPLICAOF no-host no-port", kForReplication},
+    {"FAILOVER no-option", kForDrain},
+    {"CONFIG GET maxmemory", kForReplication},
+    {"CONFIG SET no-setting 0", kForReplication},
+    {"ACL SETUSER quorate-follower no-rule", kForReplication},
+    {"CLIENT KILL id 0", kForReplication},
+    {"REPLCONF capa eof", kForDrain},
+    {"PUBLISH ~q:e:trial 0", kForReplication},
+    {"SUBSCRIBE ~q:e:trial", kForReplication},
+    {"SET ~q:view 0 no-option", kForReplication},
+    {"GET ~q:view", kForReplication},
+    {"SELECT 0", kForReplication},
+    {"HELLO", kForReplication},
+    {"PING", kForReplication},
+    {"CLIENT LIST type normal", kForFencing},
+    {"EVAL return 0", kForListing},
+    {"DISCARD", kForReplication},
+    // Only a replica whose primary has this id would obey.
+    {"PSYNC no-id 0 failover", kForReadBack},
+};
+
+// FLUSHDB is not needed: admit.lua can delete the keys in steps.
+constexpr Requirement kOfQuorum[] = {
+    {"EVALSHA 0 0", kForQuorum},           {"SCRIPT LOAD return", kForQuorum},
+    {"GET ~q:0", kForQuorum},              {"MGET ~q:0", kForQuorum},
+    {"SET ~q:0 0", kForQuorum},            {"MSET ~q:0 0", kForQuorum},
+    {"STRLEN ~q:0", kForQuorum},           {"GETRANGE ~q:0 0 0", kForQuorum},
+    {"DEL ~q:0", kForQuorum},              {"UNLINK ~q:0", kForQuorum},
+    {"EXISTS ~q:0", kForQuorum},           {"TYPE ~q:0", kForQuorum},
+    {"RENAME ~q:0 ~q:0", kForQuorum},      {"DUMP ~q:0", kForQuorum},
+    {"RESTORE ~q:0 0 0", kForQuorum},      {"PERSIST ~q:0", kForQuorum},
+    {"PEXPIREAT ~q:0 0", kForQuorum},      {"PEXPIRETIME ~q:0", kForQuorum},
+    {"MEMORY USAGE ~q:0", kForQuorum},     {"SCAN 0", kForQuorum},
+    {"DBSIZE", kForQuorum},                {"TIME", kForQuorum},
+    {"HGET ~q:0 0", kForQuorum},           {"HMGET ~q:0 0", kForQuorum},
+    {"HSET ~q:0 0 0", kForQuorum},         {"HDEL ~q:0 0", kForQuorum},
+    {"HLEN ~q:0", kForQuorum},             {"HSCAN ~q:0 0", kForQuorum},
+    {"SADD ~q:0 0", kForQuorum},           {"SREM ~q:0 0", kForQuorum},
+    {"SMEMBERS ~q:0", kForQuorum},         {"SCARD ~q:0", kForQuorum},
+    {"SSCAN ~q:0 0", kForQuorum},          {"RPUSH ~q:0 0", kForQuorum},
+    {"LRANGE ~q:0 0 0", kForQuorum},       {"LLEN ~q:0", kForQuorum},
+    {"ZADD ~q:0 0 0", kForQuorum},         {"ZCARD ~q:0", kForQuorum},
+    {"ZSCAN ~q:0 0", kForQuorum},          {"XLEN ~q:0", kForQuorum},
+    {"ECHO 0", kForQuorum},                {"DISCARD", kForQuorum},
+};
+
+std::span<const Requirement> requirements_of(cluster::Consistency mode) {
+  if (versioned(mode)) return kOfQuorum;
+  return kOfShard;
+}
+
+/// Returns "CONFIG GET" for "CONFIG GET maxmemory".
+std::string_view name_in(std::string_view words) {
+  const size_t end = words.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ ");
+  return end == std::string_view::npos ? words : words.substr(0, end - 1);
+}
+
+/// Returns the built-in commands that may be in a replication stream, in ascending order.
+std::vector<std::string_view> write_commands() {
+  std::vector<std::string_view> names;
+  for (const wire::CommandSpec& spec : wire::redis_command_table()) {
+    if (spec.flags.has(wire::CommandFlag::kWrite)) {
+      names.push_back(spec.name.substr(0, spec.name.find('|')));
+    }
+  }
+  std::ranges::sort(names);
+  names.erase(std::unique(names.begin(), names.end()), names.end());
+  return names;
+}
+
+std::optional<std::vector<std::string>> unknown_writes_in(std::string_view reply) {
+  const std::vector<std::string_view> names = write_commands();
+  const auto known = wire::parse_resp_tree(reply);
+  if (!known.ok() || known.value().elements.size() != names.size()) return std::nullopt;
+  std::vector<std::string> unknown;
+  for (size_t i = 0; i < names.size(); ++i) {
+    if (known.value().elements[i].kind != wire::RespTree::Kind::kNil) continue;
+    std::ranges::transform(names[i], std::back_inserter(unknown.emplace_back()), base::ascii_upper);
+  }
+  return unknown;
+}
+
+bool is_unknown(std::string_view reply) { return reply.starts_with("-ERR unknown"); }
+bool is_refused(std::string_view reply) { return is_unknown(reply) || reply.starts_with("-NOPERM"); }
+
+std::string error_in(std::string_view reply) {
+  reply = reply.substr(1, reply.find('\r') - 1);
+  return tamed(reply.substr(0, reply.find(", with args beginning")));
+}
+
+}  // namespace
+
+std::string refusal_of_trial(std::string_view reply) {
+  return reply.starts_with('+') ? "" : "refuses MULTI (" + error_in(reply) + ")";
+}
+
+Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names) {
+  Pipeline commands{.renamed = &names};
+  std::vector<std::string_view> command;
+  for (Requirement one : requirements_of(mode)) {
+    for (command.clear(); !one.words.empty();) command.push_back(base::cut_at(one.words, ' '));
+    if (command.front() == "DISCARD") command.front() = "dISCARD";  // see shard_look.h
+    commands.add(command);
+  }
+  if (versioned(mode)) return commands;
+  command = write_commands();
+  command.insert(command.begin(), {"COMMAND", "INFO"});
+  commands.add(command);
+  return commands;
+}
+
+cluster::Capabilities read_trial(cluster::Consistency mode, std::span<const std::string> replies) {
+  struct Refused {
+    std::string names;
+    std::string error;  // the first
+  };
+  std::map<std::string_view, Refused> by_purpose;
+  cluster::Capabilities found;
+  const std::span<const Requirement> requirements = requirements_of(mode);
+  for (size_t i = 0; i < requirements.size(); ++i) {
+    const std::string& reply = replies[i];
+    if (versioned(mode) && reply.starts_with("-NOREPLICAS")) found.refusal = kNeedsReplicas;
+    if (!is_refused(reply)) continue;
+    const std::string_view name = name_in(requirements[i].words);
+    Refused& refused = by_purpose[requirements[i].purpose];
+    refused.names.append(refused.names.empty() ? "" : ", ").append(name);
+    if (!refused.error.empty()) continue;
+    refused.error = error_in(reply);
+    if (is_unknown(reply) && !versioned(mode) && may_be_renamed(name.substr(0, name.find(' ')))) {
+      refused.error += "; if it has another name, give that in rename_commands";
+    }
+  }
+  for (const auto& [purpose, refused] : by_purpose) {
+    std::string& text =
+        purpose == kForReplication || purpose == kForQuorum ? found.refusal : found.warning;
+    text.append(text.empty() ? "refuses " : "; refuses ").append(refused.names).append(", ");
+    text.append(purpose).append(" (").append(refused.error).append(")");
+  }
+  if (!versioned(mode)) found.unknown_writes = unknown_writes_in(replies.back());
+  return found;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,38 @@
+// The commands that a pool's mode needs of a Redis server, now or after a failure. `quorate check
+// --online` and the cluster's leader both try this one list.
+//
+// A server checks a command's name and the user's rights when it queues the command. So the trial
+// is a transaction that is discarded:
+//
+//   MULTI ─► (only if it was accepted) each command · DISCARD · what cannot be queued
+//
+// The replies may be hostile. The code does no I/O.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "backends/redis/pipeline.h"
+#include "consensus/cluster/consistency.h"
+#include "consensus/cluster/succession/sighting.h"
+
+namespace quorate::redis {
+
+/// The first request of a trial.
+inline constexpr std::string_view kBeginTrial = "*1\r\n$5\r\nmULTI\r\n";
+
+/// Returns why the trial cannot go on after `reply` to kBeginTrial, or "".
+std::string refusal_of_trial(std::string_view reply);
+
+/// Returns the rest of the trial: for a quorum pool, or else for a server of a shard.
+Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names);
+/// REQUIRES: `replies` has one RESP2 or RESP3 reply for each of trial_commands(mode).
+cluster::Capabilities read_trial(cluster::Consistency mode, std::span<const std::string> replies);
+
+/// Why a server with min-replicas-to-write does not suit a pool without shards.
+inline constexpr std::string_view kNeedsReplicas =
+    "refuses writes because of min-replicas-to-write: remove that line, as this pool gives the "
+    "server no Redis replicas";
+
+}  // namespace quorate::redis

@@ -1,0 +1,135 @@
+#include "consensus/cluster/data_mark.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "consensus/base/text.h"
+#include "consensus/cluster/cluster_map.h"
+
+namespace quorate::cluster {
+namespace {
+
+constexpr size_t kDigitsOfHalf = 16;
+
+std::string hexadecimal(uint64_t half) {
+  std::string digits;
+  base::append_number(digits, half, 16);
+  return std::string(kDigitsOfHalf - digits.size(), '0') + digits;
+}
+
+std::optional<Nonce> parse_cluster(std::string_view text) {
+  if (text.size() != 2 * kDigitsOfHalf) return std::nullopt;
+  Nonce cluster;
+  const char* begin = text.data();
+  for (uint64_t* half : {&cluster.high, &cluster.low}) {
+    const char* end = begin + kDigitsOfHalf;
+    if (std::from_chars(begin, end, *half, 16).ptr != end) return std::nullopt;
+    begin = end;
+  }
+  return cluster;
+}
+
+/// Returns true if the servers that should have the data of `origin` have it.
+bool is_accounted_for(const ClusterMap& map, const Origin& origin) {
+  return std::ranges::all_of(backends_of(map, origin), [&](const Backend* backend) {
+    if (backend->state != BackendState::kUp || !backend->obstacle.text.empty()) return false;
+    const Shard* shard = shard_of(map, *backend);
+    if (shard == nullptr) return false;
+    const Follower* replica = shard->find_follower(backend->serial);
+    return replica != nullptr ? replica->stage == FollowerStage::kCounts
+                              : shard->primary == ShardServer{backend->serial, backend->run_id};
+  });
+}
+
+}  // namespace
+
+std::string to_text(const DataMark& mark) {
+  const Origin& origin = mark.origin;
+  return std::to_string(mark.view) + ' ' + std::to_string(mark.fence) + ' ' +
+         std::to_string(mark.layout) + ' ' +
+         hexadecimal(origin.cluster.high) + hexadecimal(origin.cluster.low) + ' ' +
+         std::to_string(number(origin.serial)) + ' ' + origin.pool + ' ' + origin.part;
+}
+
+std::optional<DataMark> parse_mark(std::string_view text) {
+  const auto view = base::parse_integer<uint32_t>(base::cut_at(text, ' '));
+  const auto fence = base::parse_integer<uint32_t>(base::cut_at(text, ' '));
+  const auto layout = base::parse_integer<uint64_t>(base::cut_at(text, ' '));
+  const auto cluster = parse_cluster(base::cut_at(text, ' '));
+  const auto serial = base::parse_integer<uint32_t>(base::cut_at(text, ' '));
+  const std::string_view pool = base::cut_at(text, ' ');
+  const auto is_name = [](std::string_view name) {
+    return !name.empty() && name.size() <= kMaxNameBytes;
+  };
+  if (!view || !fence || !layout || !cluster || serial.value_or(0) == 0 || !is_name(pool) || !is_name(text) ||
+      !std::ranges::all_of(pool, base::is_name_character)) {
+    return std::nullopt;
+  }
+  return DataMark{
+      *view, *fence, {*cluster, PoolSerial{*serial}, std::string(pool), std::string(text)}, *layout};
+}
+
+Origin origin_of(const ClusterMap& map, const Backend& backend) {
+  return {map.cluster, backend.pool, map.pools.at(backend.pool).rules.name,
+          shard_name_of(backend.rules)};
+}
+
+std::vector<const Backend*> backends_of(const ClusterMap& map, const Origin& origin) {
+  std::vector<const Backend*> found;
+  if (origin.cluster != map.cluster) return found;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool == origin.serial && backend.state != BackendState::kRemoved &&
+        shard_name_of(backend.rules) == origin.part) {
+      found.push_back(&backend);
+    }
+  }
+  return found;
+}
+
+bool is_foreign(const ClusterMap& map, const Backend& backend, const Origin& found, uint64_t keys) {
+  if (!found || found == origin_of(map, backend) || found == backend.adopted) return false;
+  // The mark of a shard or pool that this cluster has removed protects only the keys beside it.
+  return keys != 0 || found.cluster != map.cluster || !backends_of(map, found).empty();
+}
+
+std::string to_string(const Origin& origin, const Nonce& own) {
+  std::string text = origin.part + " of pool " + origin.pool;
+  if (origin.cluster == own) return text;
+  return text + " of another cluster (" + hexadecimal(origin.cluster.high).substr(0, 8) + ")";
+}
+
+std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, const Origin& found,
+                               uint64_t keys, std::string_view run_id) {
+  for (const Backend* owner : backends_of(map, found)) {
+    if (run_id.empty() || !owner->run_id.starts_with(run_id) || owner->obstacle.foreign.origin ||
+        owner->state == BackendState::kEjected) {
+      continue;
+    }
+    return "is the same server as " + map.pools.at(owner->pool).rules.name + '/' + owner->rules.name +
+           ": remove one of the two backends";
+  }
+  const PoolRules& rules = map.pools.at(backend.pool).rules;
+  const std::string whose = "has the data of " + to_string(found, map.cluster);
+  const std::string adopt = "quorate pool adopt -p " + rules.name;
+  if (found.cluster != map.cluster) {
+    return whose + ": use another server; or, if that cluster is lost for good, run " + adopt;
+  }
+  if (!map.pools.contains(found.serial)) {
+    return whose + ", which was removed: keep the data with " + adopt + "; or " +
+           advice_to_flush(keys, rules.protocol);
+  }
+  if (is_accounted_for(map, found)) {
+    return whose + ", which has other servers now: use another server, or " +
+           advice_to_flush(keys, rules.protocol);
+  }
+  return whose + ": give each server its own address again" +
+         (found.serial == backend.pool ? ", or keep the new addresses with " + adopt : "");
+}
+
+std::string advice_to_flush(uint64_t keys, Protocol protocol) {
+  return std::string("save what you need and empty it (") +
+         (protocol == Protocol::kRedis ? "FLUSHALL" : "flush_all") + " deletes " +
+         std::to_string(keys) + (keys == 1 ? " key)" : " keys)");
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,52 @@
+#include "consensus/cluster/mark_check.h"
+
+#include <algorithm>
+
+#include "consensus/cluster/cluster_map.h"
+#include "consensus/cluster/succession/mutation.h"
+
+namespace quorate::cluster {
+
+MarkCheck::Verdict MarkCheck::judge(const std::optional<DataMark>& mark,
+                                    uint32_t& known_fence) const {
+  if (mark && mark->origin == own) {
+    known_fence = mark->fence;
+  } else if (mark && mark->origin != adopted && !mutated(ShardMutation::kIgnoreOrigin)) {
+    const Origin& found = mark->origin;
+    const bool is_in_use =
+        found.cluster == own.cluster &&
+        (number(found.serial) >= next_pool || std::ranges::binary_search(pools, found.serial));
+    // The leader may be about to replace the mark of a removed pool.
+    if (has_copies || is_in_use) {
+      return {"the server has the data of " + to_string(found, own.cluster),
+              view == 0 && found.cluster == own.cluster && has_copies};
+    }
+  }
+  if (known_fence > view && !mutated(ShardMutation::kProxyIgnoresFence)) {
+    return {"the server has fenced this proxy, whose map is too old", true};
+  }
+  if (is_pending || (needs_mark && (!mark || mark->origin != own))) {
+    return {"the cluster has not marked the server's data as the shard's yet", true};
+  }
+  return {};
+}
+
+MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
+  const PoolRules& rules = map.pools.at(backend.pool).rules;
+  const bool is_redis = rules.protocol == Protocol::kRedis;
+  if (rules.versioned() || (!is_redis && !has_followers(rules.consistency))) return {};
+  MarkCheck check{.own = origin_of(map, backend), .adopted = backend.adopted};
+  if (const Shard* shard = shard_of(map, backend)) {
+    check.view = shard->view;
+    if (shard->is_fencing && shard->primary.backend == backend.serial) check.fence = shard->fence;
+    check.has_copies = has_followers(rules.consistency) && (shard->is_open() || shard->is_new);
+    check.needs_mark = check.has_copies && is_redis;
+    check.is_pending = check.needs_mark && shard->primary == ShardServer{backend.serial};
+  }
+  if (check.has_copies) return check;
+  for (const auto& [serial, pool] : map.pools) check.pools.push_back(serial);
+  check.next_pool = map.next_pool;
+  return check;
+}
+
+}  // namespace quorate::cluster

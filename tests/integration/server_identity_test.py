@@ -1,0 +1,218 @@
+"""A server is known by its data, not by its address: servers that exchange addresses, that are listed
+in the wrong order, or that belong to another cluster keep all their keys."""
+
+import signal
+import time
+
+import harness
+from harness import HOST, QUORATE, free_port, run, wait_until
+from memcached_shards_test import Cache
+from resp import Error, Resp
+from shard_faults import VIEW, FaultsTest, ask, info
+
+KEYS = [f"k{n}" for n in range(200)]
+APPENDS = ("--appendonly", "yes")
+
+
+def stop(*servers):
+    for server in servers:
+        server.child.signal(signal.SIGTERM)
+    wait_until(lambda: not any(server.child.runs() for server in servers), "the servers to stop")
+
+
+def exchange_files(one, other):
+    for server, old, new in ((one, one.folder, other.folder), (other, other.folder, one.folder)):
+        server.command[server.command.index(old)] = server.folder = new
+
+
+def keys_at(*servers):
+    return {key.decode() for server in servers for key in ask(server, "KEYS", "k*")}
+
+
+class IdentityTest(FaultsTest):
+    def write_keys(self, member):
+        for key in KEYS:
+            self.through(member, "SET", key, key)
+
+    def assert_serves_keys(self, member):
+        self.assertEqual([self.through(member, "GET", key).decode() for key in KEYS], KEYS)
+
+    def assert_never_misses(self, member):
+        """A key is found, or its command fails."""
+        with Resp(member.proxy.address()) as client:
+            for key, reply in zip(KEYS, client.ask_all([("GET", key) for key in KEYS])):
+                self.assertTrue(isinstance(reply, Error) or reply == key.encode(), (key, reply))
+
+    def wait_for_status(self, member, *words):
+        def status():
+            text = " ".join(member.cli("status").stdout.split())
+            return all(one in text for one in words) and text
+        return wait_until(status, f"a status with {words}")
+
+    def lose_cluster(self, member):
+        member.kill()
+        member.lose_disk()
+
+
+class Shards(IdentityTest):
+    def found_and_exchange(self, consistency):
+        """Returns the member and the servers of [[a, b], [c, d]], after b and c have exchanged."""
+        (a, b), (c, d) = shards = self.shard_servers(2, options=APPENDS)
+        member, = self.found_with_shards(shards, consistency, busy_timeout="200ms")
+        self.write_keys(member)
+        wait_until(lambda: keys_at(b, d) == set(KEYS), "the copies")
+        stop(a, b, c, d)
+        exchange_files(b, c)
+        for server in (a, b, c, d):
+            server.start()
+        self.wait_for_objection(member, b, f"has the data of {c.address} of pool p")
+        self.wait_for_objection(member, c, f"has the data of {a.address} of pool p")
+        return member, a, b, c, d
+
+    def test_servers_at_each_others_addresses_are_left_alone_until_they_are_adopted(self):
+        member, a, b, c, d = self.found_and_exchange("all")
+        self.wait_for_status(member, "has the data of", "quorate pool adopt -p p")
+        time.sleep(1)
+        self.assert_never_misses(member)
+        self.assertEqual((keys_at(a), keys_at(d)), (keys_at(c), keys_at(b)))
+        self.assertEqual((info(b)["role"], info(c)["role"]), ("master", "master"))
+        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.assert_serves_keys(member)
+        self.wait_for_copies(member, [[a, c], [b, d]])
+        self.assertEqual((keys_at(a, d), keys_at(b, c)), (set(KEYS), set(KEYS)))
+
+    def test_they_serve_again_when_each_has_its_own_address(self):
+        member, a, b, c, d = self.found_and_exchange("async")
+        stop(b, c)
+        exchange_files(b, c)
+        b.start()
+        c.start()
+        self.assert_serves_keys(member)
+
+    def test_the_servers_of_a_lost_cluster_are_refused_until_one_command_adopts_them(self):
+        (a, b), (c, d) = shards = self.shard_servers(2)
+        member, = self.found_with_shards(shards)
+        self.write_keys(member)
+        self.lose_cluster(member)
+        # The ring hashes a shard's first address, so this order would place the keys elsewhere.
+        member, = self.found_with_shards([[d, c], [b, a]], wait=False, busy_timeout="200ms")
+        self.wait_for_status(member, "of another cluster", "quorate pool adopt -p p")
+        for server in (a, b, c, d):
+            self.wait_for_objection(member, server, "of another cluster")
+        self.assert_never_misses(member)
+        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.assert_serves_keys(member)
+        self.wait_for_copies(member, shards)
+
+    def test_a_server_of_another_pool_is_not_emptied_by_a_typing_error(self):
+        (primary, replica), (other, its_replica) = self.shard_servers(2)
+        self.other_pools = {"q": {"consistency": "all", "backends": [[other.address, its_replica.address]]}}
+        member, = self.found_with_shards([[primary, replica]])
+        self.wait_for_copies(member, [[other, its_replica]], "q")
+        ask(other, "SET", "k-of-q", 1)
+        self.ok(member.cli("backend", "remove", its_replica.address, "-p", "q", "--yes"))
+        wait_until(lambda: info(its_replica)["role"] == "master", "the release")
+        member.cli("backend", "add", its_replica.address, "--shard", primary.address, "-p", "p", "--yes",
+                   "--no-wait")
+        self.wait_for_status(member, f"has the data of {other.address} of pool q", "FLUSHALL deletes 1 key")
+        self.assertEqual(keys_at(its_replica), {"k-of-q"})
+
+    def test_a_missing_mark_does_not_make_a_server_foreign(self):
+        (primary, replica), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        self.through(member, "EVAL", "return redis.call('FLUSHALL')", 1, "k")
+        self.write_keys(member)
+        self.wait_until_follows(member, replica, primary)
+        self.assertEqual(ask(primary, "DEL", VIEW), 1)
+        primary.kill()
+        self.assert_serves_keys(member)
+
+
+class FirstStart(IdentityTest):
+    def empty_and_full(self):
+        (empty, full), = self.shard_servers(options=APPENDS)
+        ask(full, "MSET", *(word for key in KEYS for word in (key, key)))
+        return empty, full
+
+    def test_an_empty_server_does_not_become_the_primary_beside_one_with_keys(self):
+        empty, full = self.empty_and_full()
+        member, = self.found_with_shards([[empty, full]], wait=False)
+        self.assert_serves_keys(member)
+        self.wait_until_follows(member, empty, full)
+
+    def test_neither_if_the_server_with_keys_starts_later(self):
+        empty, full = self.empty_and_full()
+        stop(full)
+        member, = self.found_with_shards([[empty, full]], wait=False)
+        self.through(member, "DBSIZE")
+        full.start()
+        self.wait_until_follows(member, empty, full)
+        self.assert_serves_keys(member)
+
+    def test_the_advice_to_empty_a_server_has_the_number_of_its_keys(self):
+        first, full = self.empty_and_full()
+        ask(first, "SET", "other", 1)
+        member, = self.found_with_shards([[first, full]], wait=False)
+        status = self.wait_for_status(member, "FLUSHALL deletes 200 keys")
+        self.assertEqual(status.count("FLUSHALL"), status.count("FLUSHALL deletes 200 keys"))
+        self.assertIn("FLUSHALL deletes 200 keys", run(QUORATE, "check", "--online", member.config).stdout)
+        self.assertEqual(keys_at(full), set(KEYS))
+
+
+class Quorum(IdentityTest):
+    def found_quorum(self, servers):
+        pool = {"consistency": "quorum", "backends": [one.address for one in servers], "busy_timeout": "200ms"}
+        peer = f"{HOST}:{free_port()}"
+        return self.member("a", pool, listen=peer, bootstrap=[f"a={peer}"]).start()
+
+    def filled_quorum(self):
+        servers = [self.shard_server(*APPENDS) for _ in range(4)]
+        member = self.found_quorum(servers)
+        self.write_keys(member)
+        wait_until(lambda: all(ask(one, "EXISTS", VIEW) for one in servers), "the marks")
+        return member, servers
+
+    def test_servers_at_each_others_addresses_are_left_alone_until_they_are_adopted(self):
+        member, (a, b, *_) = self.filled_quorum()
+        sizes = ask(b, "DBSIZE"), ask(a, "DBSIZE")
+        stop(a, b)
+        exchange_files(a, b)
+        a.start()
+        b.start()
+        self.wait_for_status(member, f"has the data of {a.address}", f"has the data of {b.address}")
+        self.assert_never_misses(member)
+        self.assertEqual((ask(a, "DBSIZE"), ask(b, "DBSIZE")), sizes)
+        self.ok(member.cli("pool", "adopt", "--yes"))
+        # As after any restart of a majority, an operator must accept their files.
+        self.wait_for_status(member, "quorate pool recover")
+        wait_until(lambda: member.cli("pool", "recover", "--yes").returncode == 0, "the recovery")
+        self.assert_serves_keys(member)
+
+    def test_the_servers_of_a_lost_cluster_are_refused_until_one_command_adopts_them(self):
+        member, servers = self.filled_quorum()
+        self.lose_cluster(member)
+        member = self.found_quorum(servers)
+        for server in servers:
+            self.wait_for_objection(member, server, "of another cluster")
+        self.assert_never_misses(member)
+        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.assert_serves_keys(member)
+        self.through(member, "SET", KEYS[0], "new")
+        self.assertEqual(self.through(member, "GET", KEYS[0]), b"new")
+
+
+class Memcached(IdentityTest):
+    def test_a_server_of_another_cluster_is_not_flushed(self):
+        servers = [self.memcached() for _ in range(3)]
+        member, = self.found_with_shards([servers[:2]], "async", protocol="memcached")
+        self.assertEqual(Cache(self, member.proxy.address()).set(b"k", b"v"), [b"STORED"])
+        self.lose_cluster(member)
+        member, = self.found_with_shards([[servers[2], servers[0]]], "async", wait=False, protocol="memcached")
+        self.wait_for_objection(member, servers[0], "of another cluster")
+        time.sleep(4)  # a new replica is flushed after 3 s
+        self.assertEqual(Cache(self, servers[0].address).get([b"k"]), {b"k": b"v"})
+        self.assertIsNone(self.stage(member, servers[0]))
+
+
+if __name__ == "__main__":
+    harness.main()

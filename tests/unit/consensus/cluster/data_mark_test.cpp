@@ -1,0 +1,109 @@
+// Marks as text, what a worker demands of them, and the adoption of foreign servers.
+#include "consensus/cluster/data_mark.h"
+
+#include "consensus/cluster/adoption.h"
+#include "consensus/cluster/cluster_codec.h"
+#include "consensus/cluster/mark_check.h"
+#include "tests/unit/consensus/cluster/maps.h"
+
+namespace quorate::cluster {
+namespace {
+
+/// A pool "cache" with the shards a (a, b) and c (c, d), which have served no client yet.
+struct TwoShards {
+  TwoShards() {
+    done(map, FoundCluster{{7, 7}});
+    done(map, RaiseRules{3});
+    done(map, DefinePool{{.name = "cache", .consistency = Consistency::kAll},
+                         {{.name = "a", .address = "a:1"},
+                          {.name = "b", .address = "b:1", .shard = "a"},
+                          {.name = "c", .address = "c:1"},
+                          {.name = "d", .address = "d:1", .shard = "c"}}});
+  }
+
+  const Pool& pool() const { return map.pools.begin()->second; }
+  const Backend& backend(const std::string& name) const { return map.backends.at(named(map, name)); }
+  Origin origin(const std::string& name) const { return origin_of(map, backend(name)); }
+  static Origin of_lost_cluster(std::string shard) { return {{8, 8}, PoolSerial{4}, "old", shard}; }
+
+  void open(const std::string& name) {
+    Shard next = *pool().find_shard(name);
+    next.since = next.view = 3;
+    next.primary.run_id = "run-" + name;
+    done(map, SetShard{pool().serial, next});
+  }
+  void find_at(const std::string& name, const Origin& found) {
+    done(map, NoteObstacle{named(map, name), {.text = "is foreign", .foreign = {5, 0, found}}});
+  }
+  AdoptServers adoption() const { return {pool().serial, foreign_servers(map, pool().serial)}; }
+
+  ClusterMap map;
+};
+
+TEST_CASE("a mark survives its text, and no other text is a mark") {
+  const DataMark mark{7, 5, {{1, UINT64_MAX}, PoolSerial{3}, "p", "[::1]:6379 x"}, 9};
+  const std::string text = to_text(mark);
+  CHECK(text == "7 5 9 0000000000000001ffffffffffffffff 3 p [::1]:6379 x");
+  CHECK(parse_mark(text) == mark);
+  for (size_t size = 0; size <= text.find('['); ++size) CHECK_FALSE(parse_mark(text.substr(0, size)));
+  CHECK_FALSE(parse_mark("-" + text));
+  CHECK_FALSE(parse_mark(text + std::string(kMaxMarkBytes, 'x')));
+}
+
+TEST_CASE_FIXTURE(TwoShards, "only a mark of another origin makes a server foreign") {
+  CHECK_FALSE(is_foreign(map, backend("b"), {}, 100));
+  CHECK_FALSE(is_foreign(map, backend("b"), origin("a"), 100));
+  CHECK(is_foreign(map, backend("b"), origin("c"), 0));
+  CHECK(is_foreign(map, backend("b"), of_lost_cluster("a"), 0));
+  const Origin of_removed_pool{map.cluster, PoolSerial{9}, "gone", "a"};
+  CHECK(is_foreign(map, backend("b"), of_removed_pool, 1));
+  CHECK_FALSE(is_foreign(map, backend("b"), of_removed_pool, 0));
+}
+
+TEST_CASE_FIXTURE(TwoShards, "a worker uses a primary only with its mark, and not past a fence") {
+  uint32_t fence = 0;
+  const auto accepts = [&](const std::optional<DataMark>& mark) {
+    return mark_check_of(map, backend("a")).judge(mark, fence).refusal.empty();
+  };
+  CHECK_FALSE(accepts(DataMark{3, 3, origin("a")}));  // the map names no process yet
+  open("a");
+  CHECK(accepts(DataMark{3, 3, origin("a")}));
+  CHECK(accepts(DataMark{9, 3, origin("a")}));
+  CHECK_FALSE(accepts(std::nullopt));
+  CHECK_FALSE(accepts(DataMark{3, 3, origin("c")}));
+  CHECK_FALSE(accepts(DataMark{9, 4, origin("a")}));
+}
+
+TEST_CASE_FIXTURE(TwoShards, "an adoption gives exchanged servers their own shards again") {
+  open("a");
+  open("c");
+  CHECK(refused(map, adoption()) == RefusalKind::kConflict);
+  find_at("b", origin("c"));
+  const AdoptServers outdated = adoption();
+  find_at("c", origin("a"));
+  CHECK(decode_map(encode(map)).value() == map);
+  CHECK(refused(map, outdated) == RefusalKind::kConflict);
+  done(map, decode_change(encode(Change(adoption()))).value());
+  CHECK(backend("b").rules.address == "c:1");
+  CHECK(backend("c").rules.address == "b:1");
+  CHECK(foreign_servers(map, pool().serial).empty());
+}
+
+TEST_CASE_FIXTURE(TwoShards, "the shards of a lost cluster keep the names that placed their keys") {
+  for (const char* name : {"a", "b"}) find_at(name, of_lost_cluster("x"));
+  for (const char* name : {"c", "d"}) find_at(name, of_lost_cluster("y"));
+  done(map, adoption());
+  CHECK(shard_of(map, backend("b"))->name == "x");
+  CHECK(shard_of(map, backend("c"))->name == "y");
+  CHECK_FALSE(is_foreign(map, backend("b"), of_lost_cluster("x"), 1));
+  CHECK(is_foreign(map, backend("b"), of_lost_cluster("y"), 1));
+}
+
+TEST_CASE_FIXTURE(TwoShards, "a shard that serves its own data adopts no other") {
+  open("a");
+  find_at("b", of_lost_cluster("a"));
+  CHECK(refused(map, adoption()) == RefusalKind::kConflict);
+}
+
+}  // namespace
+}  // namespace quorate::cluster
