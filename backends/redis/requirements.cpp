@@ -152,7 +152,9 @@ cluster::Capabilities read_trial(cluster::Consistency mode, std::span<const std:
     if (versioned(mode) && reply.starts_with("-NOREPLICAS")) found.refusal = kNeedsReplicas;
     if (!is_refused(reply)) continue;
     const std::string_view name = name_in(requirements[i].words);
-    Refused& refused = by_purpose[requirements[i].purpose];
+    // The proxy's user needs these two for one feature each, but no replica works without them.
+    const bool is_vital = is_unknown(reply) && (name == "PSYNC" || name == "REPLCONF");
+    Refused& refused = by_purpose[is_vital ? kForReplication : requirements[i].purpose];
     refused.names.append(refused.names.empty() ? "" : ", ").append(name);
     if (!refused.error.empty()) continue;
     refused.error = error_in(reply);

@@ -135,6 +135,8 @@ std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>
   }
   if (highest > UINT32_MAX / 2) return "the slots have run out of configuration numbers";
   steps::raise_configurations(pool, 0, kSlots, highest + kConfigurationMargin);
+  // The keys' versions name sessions of the lost cluster, which no proxy may take for its own.
+  steps::renew_sessions(map, highest + kConfigurationMargin);
   const Origin origin = found_at(*adopted.front());
   for (auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || std::ranges::count(adopted, &backend) > 0) continue;

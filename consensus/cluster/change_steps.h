@@ -122,6 +122,8 @@ std::vector<SlotRun> joined(const std::vector<SlotRun>& runs);
 void assign_missing_owners(const ClusterMap& map, Pool& pool);
 /// Assigns each slot without a live owner to its first candidate, in all pools.
 void assign_missing_owners(ClusterMap& map);
+/// Ends all sessions. The next ones get numbers from `least` on.
+void renew_sessions(ClusterMap& map, uint32_t least);
 /// Reassigns every slot to its first candidate. Called when a coordinator joins.
 void spread_owners(ClusterMap& map);
 void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by);

@@ -48,6 +48,12 @@ void erase_sessions_of(ClusterMap& map, MemberId member) {
 
 }  // namespace
 
+void renew_sessions(ClusterMap& map, uint32_t least) {
+  map.next_session = std::max(map.next_session, least);
+  while (!map.sessions.empty()) erase_session(map, map.sessions.begin()->first);
+  assign_missing_owners(map);
+}
+
 // ---- The cluster.
 
 Verdict check(const ClusterMap& map, const FoundCluster& change) {

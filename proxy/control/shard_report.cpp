@@ -20,7 +20,7 @@ std::string copies_warning(const cluster::ClusterMap& map, const Failing& failin
                            const cluster::Shard& shard) {
   const std::string& primary = map.backends.at(shard.primary.backend).rules.address;
   if (!is_out(map, failing, shard.primary)) return "has only one copy, on " + primary;
-  return copies_of(map, failing, shard) == 0
+  return copies_of(map, failing, shard) == 0 || !has_successor(map, shard)
              ? "does not serve: it waits for its primary " + primary +
                    ", because no follower can take the lead"
              : "has only one copy, on the follower that takes the lead from " + primary;

@@ -41,7 +41,7 @@ class Fencing(LossesTest):
 
     def test_a_drained_primary_takes_no_write_of_the_proxy(self):
         self.found_and_cut()
-        self.ok(self.member.cli("backend", "drain", self.primary.address))
+        self.ok(self.member.cli("backend", "drain", self.primary.address, "--yes"))
         wait_until(lambda: info(self.primary)["role"] == "master" and
                    setting(self.primary, "min-replicas-to-write") == "0", "the release")
         errors = len(self.writer.errors)
@@ -68,7 +68,7 @@ class Fencing(LossesTest):
         self.found_and_cut("async")
         self.peers.heal()
         self.ok(self.member.cli("pool", "set", "--consistency", "none", "--yes"))
-        wait_until(lambda: pool_of(self.outdated)["consistency"] == "none", "the change")
+        wait_until(lambda: "\tnone\t" in self.outdated.cli("pool", "list").stdout, "the change")
         self.peers.isolate(self.outdated.name, set("abc") - {self.outdated.name})
         self.ok(self.member.cli("pool", "set", "--consistency", "all", "--yes"))
         with Resp(self.outdated.proxy.address()) as client:
@@ -95,13 +95,13 @@ class Fencing(LossesTest):
         self.found_and_cut()
         self.writer.stop()
         self.primary.freeze()  # the same as a primary that only the outdated proxy reaches
-        self.assertIn("an unknown amount", self.failover(self.member, "unread")["text"])
+        self.assertIn("an unknown amount", self.failover(self.member, "unread")["lost"])
 
     def test_writes_that_bypass_quorate_during_a_drain_are_read_back_before_the_join(self):
         (primary, replica), = shards = self.shard_servers()
         self.member, = self.found_with_shards(shards, "async")
         self.through(self.member, "SADD", "added", 0)
-        self.ok(self.member.cli("backend", "drain", primary.address))
+        self.ok(self.member.cli("backend", "drain", primary.address, "--yes"))
         wait_until(lambda: ask(primary, "SADD", "added", 1) == 1, "the release")
         self.ok(self.member.cli("backend", "ready", primary.address))
         self.assertEqual(self.failover(self.member, "counted")["cause"], "rejoin")

@@ -149,6 +149,10 @@ class FailedCopies(VersionsTest):
         self.write(members[0], ("HSET", "a\nhash", "f", "v"))
         server = self.restart(servers[0], members,
                               options="--user default on nopass ~* &* +@all -restore".split())
+        for member in members:
+            wait_until(lambda one=member: "refuses RESTORE" in one.cli("status").stdout, "the reason")
+        with Resp(server.address) as direct:
+            direct.ask("ACL", "SETUSER", "default", "(+restore ~~q:0)")  # enough for the trial
         self.expect_refusal(server, members, r"key 'a\x0ahash': ERR The user executing the script")
         self.assertGreater(sum(one.proxy.metric("quorate_replication_failed_copies_total")
                                for one in members), 0)

@@ -27,13 +27,13 @@ class ReplicaSoftware(FaultsTest):
 
     def assert_is_not_promoted(self, member, primary):
         primary.kill()
-        self.wait_for_objection(member, primary, "no follower counts")
+        wait_until(lambda: "no follower has taken the lead" in member.cli("status").stdout, "the incident")
         with Resp(member.proxy.address()) as client:
             self.assertIsInstance(client.ask("HGET", "acct", "balance"), Error)
 
     def upgrade(self, member, server, release):
         """The steps of conf/shards.md."""
-        self.ok(member.cli("backend", "drain", server.address))
+        self.ok(member.cli("backend", "drain", server.address, "--yes"))
         server.kill()
         server.command[0] = newer_redis(release)
         server.start()
@@ -42,7 +42,7 @@ class ReplicaSoftware(FaultsTest):
     def test_a_replica_with_an_older_release_than_its_primary_is_not_in_sync(self):
         old, new = (self.shard_server(program=newer_redis(one)) for one in ("7.4", "8.8"))
         member, = self.found_with_shards([[old, new]])
-        self.ok(member.cli("backend", "drain", old.address))
+        self.ok(member.cli("backend", "drain", old.address, "--yes"))
         member.change(**{"do": "backend ready", "name": old.address})
         self.through(member, "HINCRBYFLOAT", "acct", "balance", 1)
         self.assert_is_told(member, old, "runs Redis 7.4, and its primary Redis 8.8")
@@ -87,13 +87,11 @@ class ReplicaSoftware(FaultsTest):
         wait_until(lambda: info(replica)["unexpected_error_replies"] == "1", "the skipped command")
         primary.kill()
         member.proxy.thaw()
-        self.wait_for_objection(member, primary, "no follower counts")
+        self.wait_for_objection(member, replica, "has skipped replicated commands")
         self.assertIsNone(self.stage(member, replica))
-        primary.start()
+        primary.start()  # empty, so the replica has the best data that is left
         loss, = wait_until(lambda: self.losses(member), "a record")
-        self.assertIn("an unknown amount", wait_until(
-            lambda: "".join(member.proxy.events("failover") + member.proxy.events("loss settled")), "the log"))
-        self.assertNotEqual(loss["stage"], "harmless")
+        self.assertRegex(loss["lost"], "^an unknown amount; .* failed to apply")
 
     def test_an_upgrade_from_7_0_to_8_8_in_the_order_of_the_guide_loses_nothing(self):
         (first, second), = shards = self.shard_servers()

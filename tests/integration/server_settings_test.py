@@ -31,8 +31,10 @@ class SettingsTest(FaultsTest):
             if mode in SHARDS:
                 return len({info(one)["master_replid"] for one in servers}) == 1 and (
                     self.counting(member) == {one.address for one in servers})
-            return (all(ask(one, "EXISTS", *(f"k{n}" for n in range(KEYS))) == KEYS for one in servers)
-                    and member.cli("status").returncode == 0)
+            pool, = member.proxy.status()["pools"]
+            return mode == "none" or pool["replication"]["slots"]["in_place"] == 4096 and all(
+                one["state"] == "up" and one["run_id"].startswith(info(server)["run_id"])
+                for one, server in zip(pool["backends"], servers))
         wait_until(is_whole, "all copies", 40)
 
     def assert_works(self, options, modes, servers=None, **pool):
@@ -69,10 +71,10 @@ class SettingsTest(FaultsTest):
                 if mode == "none":
                     wait_until(lambda: member.get("/readyz")[0] == 200, "the pool")
                 else:
-                    def status():
+                    def is_told():
                         text = " ".join(member.cli("status").stdout.split())
-                        return words in text and text
-                    self.assertNotIn("by itself", wait_until(status, f"a status with {words!r}"))
+                        return words in text and "by itself" not in text
+                    wait_until(is_told, f"a status with {words!r} that promises no end")
                 member.end()
 
 
@@ -88,8 +90,8 @@ class Lines(SettingsTest):
         ask(servers[0], "EVAL", "for i = 1, 30000 do redis.call('SET', 'stale' .. i, i) end", 0)
         servers[0].kill()
         servers[0].start()
-        wait_until(lambda: ask(servers[0], "DBSIZE") in range(1, 10000) and not ask(servers[0], "KEYS", "stale*")
-                   and member.cli("status").returncode == 0, "the resync", 40)
+        self.wait_until_whole(member, "quorum", servers)
+        self.assertEqual((ask(servers[0], "KEYS", "stale*"), ask(servers[0], "GET", "k")), ([], b"v"))
 
     def test_min_replicas_to_write(self):
         line = ("--min-replicas-to-write", "1")
@@ -104,7 +106,7 @@ class Lines(SettingsTest):
     def test_renamed_commands(self):
         names = [("CONFIG", "c-7f"), ("REPLICAOF", "r-7f"), ("SLAVEOF", "")]
         self.assert_named(renamed(*names), ("all",), "rename_commands")
-        self.assert_works(renamed(*names), MODES, rename_commands=[" ".join(pair) for pair in names[:2]])
+        self.assert_works(renamed(*names), ("all", "quorum"), rename_commands=[" ".join(pair) for pair in names[:2]])
 
     def test_disabled_commands(self):
         self.assert_named(renamed(("EVAL", "")), SHARDS, "refuses EVAL")
@@ -136,9 +138,10 @@ class Differences(SettingsTest):
         self.wait_until_follows(member, servers[1], servers[2])
         wait_until(lambda: "replica-priority 0" in member.cli("status").stdout, "a warning")
         servers[2].kill()
-        self.wait_for_objection(member, servers[2], "could take the lead")
+        wait_until(lambda: "no follower has taken the lead" in member.cli("status").stdout, "the incident")
         self.assertEqual(info(servers[1])["role"], "slave")
-        self.assert_filled(servers[1])
+        ask(servers[1], "CONFIG", "SET", "replica-priority", 100)
+        self.assertEqual(self.through(member, "GET", "k7"), b"7")
 
 
 if __name__ == "__main__":

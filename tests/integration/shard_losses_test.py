@@ -318,7 +318,8 @@ class Watching(LossesTest):
         wait_until(lambda: self.objection(member, primary), "the reason")
 
     def test_an_observer_shows_why_a_server_is_not_admitted_and_then_its_lag(self):
-        (_, follower), = shards = self.shard_servers()
+        (primary, follower), = shards = self.shard_servers()
+        ask(primary, "SET", "k", "v")
         ask(follower, "SET", "precious", 1)
         member, = self.found_with_shards(shards, "async", wait=False)
         pool = {key: value for key, value in member.pools["p"].items() if key != "listen"}

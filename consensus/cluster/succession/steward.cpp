@@ -68,8 +68,14 @@ ServerReport Steward::report_of(const ClusterMap& map, BackendSerial backend) co
   if (report.obstacle.empty() && !watch.refusal.empty()) {
     report.obstacle = "refuses an order of the group: " + watch.refusal;
   }
-  if (watch.seen) report.warning = warning_of(*watch.seen, report.obstacle.empty());
   const auto named = map.backends.find(backend);
+  const Shard* shard = named != map.backends.end() ? shard_of(map, named->second) : nullptr;
+  const Enlisted* known = shard != nullptr ? shard->find_enlisted(backend) : nullptr;
+  if (report.obstacle.empty() && known != nullptr && known->has_diverged &&
+      shard->find_follower(backend) == nullptr) {
+    report.obstacle = "has skipped replicated commands that it could not run, so it is not promoted";
+  }
+  if (watch.seen) report.warning = warning_of(*watch.seen, report.obstacle.empty());
   if (watch.seen && named != map.backends.end() &&
       is_foreign(map, named->second, watch.seen->mark.origin, watch.seen->keys) &&
       !mutated(ShardMutation::kIgnoreOrigin)) {
