@@ -51,27 +51,48 @@ constexpr Requirement kOfShard[] = {
 
 // FLUSHDB is not needed: admit.lua can delete the keys in steps.
 constexpr Requirement kOfQuorum[] = {
-    {"EVALSHA 0 0", kForQuorum},           {"SCRIPT LOAD return", kForQuorum},
-    {"GET ~q:0", kForQuorum},              {"MGET ~q:0", kForQuorum},
-    {"SET ~q:0 0", kForQuorum},            {"MSET ~q:0 0", kForQuorum},
-    {"STRLEN ~q:0", kForQuorum},           {"GETRANGE ~q:0 0 0", kForQuorum},
-    {"DEL ~q:0", kForQuorum},              {"UNLINK ~q:0", kForQuorum},
-    {"EXISTS ~q:0", kForQuorum},           {"TYPE ~q:0", kForQuorum},
-    {"RENAME ~q:0 ~q:0", kForQuorum},      {"DUMP ~q:0", kForQuorum},
-    {"RESTORE ~q:0 0 0", kForQuorum},      {"PERSIST ~q:0", kForQuorum},
-    {"PEXPIREAT ~q:0 0", kForQuorum},      {"PEXPIRETIME ~q:0", kForQuorum},
-    {"MEMORY USAGE ~q:0", kForQuorum},     {"SCAN 0", kForQuorum},
-    {"DBSIZE", kForQuorum},                {"TIME", kForQuorum},
-    {"HGET ~q:0 0", kForQuorum},           {"HMGET ~q:0 0", kForQuorum},
-    {"HSET ~q:0 0 0", kForQuorum},         {"HDEL ~q:0 0", kForQuorum},
-    {"HLEN ~q:0", kForQuorum},             {"HSCAN ~q:0 0", kForQuorum},
-    {"SADD ~q:0 0", kForQuorum},           {"SREM ~q:0 0", kForQuorum},
-    {"SMEMBERS ~q:0", kForQuorum},         {"SCARD ~q:0", kForQuorum},
-    {"SSCAN ~q:0 0", kForQuorum},          {"RPUSH ~q:0 0", kForQuorum},
-    {"LRANGE ~q:0 0 0", kForQuorum},       {"LLEN ~q:0", kForQuorum},
-    {"ZADD ~q:0 0 0", kForQuorum},         {"ZCARD ~q:0", kForQuorum},
-    {"ZSCAN ~q:0 0", kForQuorum},          {"XLEN ~q:0", kForQuorum},
-    {"ECHO 0", kForQuorum},                {"DISCARD", kForQuorum},
+    {"EVALSHA 0 0", kForQuorum},
+    {"SCRIPT LOAD return", kForQuorum},
+    {"GET ~q:0", kForQuorum},
+    {"MGET ~q:0", kForQuorum},
+    {"SET ~q:0 0", kForQuorum},
+    {"MSET ~q:0 0", kForQuorum},
+    {"STRLEN ~q:0", kForQuorum},
+    {"GETRANGE ~q:0 0 0", kForQuorum},
+    {"DEL ~q:0", kForQuorum},
+    {"UNLINK ~q:0", kForQuorum},
+    {"EXISTS ~q:0", kForQuorum},
+    {"TYPE ~q:0", kForQuorum},
+    {"RENAME ~q:0 ~q:0", kForQuorum},
+    {"DUMP ~q:0", kForQuorum},
+    {"RESTORE ~q:0 0 0", kForQuorum},
+    {"PERSIST ~q:0", kForQuorum},
+    {"PEXPIREAT ~q:0 0", kForQuorum},
+    {"PEXPIRETIME ~q:0", kForQuorum},
+    {"MEMORY USAGE ~q:0", kForQuorum},
+    {"SCAN 0", kForQuorum},
+    {"DBSIZE", kForQuorum},
+    {"TIME", kForQuorum},
+    {"HGET ~q:0 0", kForQuorum},
+    {"HMGET ~q:0 0", kForQuorum},
+    {"HSET ~q:0 0 0", kForQuorum},
+    {"HDEL ~q:0 0", kForQuorum},
+    {"HLEN ~q:0", kForQuorum},
+    {"HSCAN ~q:0 0", kForQuorum},
+    {"SADD ~q:0 0", kForQuorum},
+    {"SREM ~q:0 0", kForQuorum},
+    {"SMEMBERS ~q:0", kForQuorum},
+    {"SCARD ~q:0", kForQuorum},
+    {"SSCAN ~q:0 0", kForQuorum},
+    {"RPUSH ~q:0 0", kForQuorum},
+    {"LRANGE ~q:0 0 0", kForQuorum},
+    {"LLEN ~q:0", kForQuorum},
+    {"ZADD ~q:0 0 0", kForQuorum},
+    {"ZCARD ~q:0", kForQuorum},
+    {"ZSCAN ~q:0 0", kForQuorum},
+    {"XLEN ~q:0", kForQuorum},
+    {"ECHO 0", kForQuorum},
+    {"DISCARD", kForQuorum},
 };
 
 std::span<const Requirement> requirements_of(cluster::Consistency mode) {
@@ -111,7 +132,9 @@ std::optional<std::vector<std::string>> unknown_writes_in(std::string_view reply
 }
 
 bool is_unknown(std::string_view reply) { return reply.starts_with("-ERR unknown"); }
-bool is_refused(std::string_view reply) { return is_unknown(reply) || reply.starts_with("-NOPERM"); }
+bool is_refused(std::string_view reply) {
+  return is_unknown(reply) || reply.starts_with("-NOPERM");
+}
 
 std::string error_in(std::string_view reply) {
   reply = reply.substr(1, reply.find('\r') - 1);

@@ -30,7 +30,8 @@ uint64_t layout_of(const ClusterMap& map, const Pool& pool) {
   uint64_t layout = hash_of(HashKind::kXxh3, rules.hash_tag) + static_cast<uint64_t>(rules.hash);
   for (const SlotRun& run : pool.slots) {
     if (run.phase != SlotPhase::kStable) return 0;
-    for (uint16_t i = 0; i < run.count; ++i) layout = layout * 0x100000001B3u + of_sets[run.members];
+    for (uint16_t i = 0; i < run.count; ++i)
+      layout = layout * 0x100000001B3u + of_sets[run.members];
   }
   return layout | 1;
 }
@@ -53,8 +54,8 @@ Backend* vacant_backend(ClusterMap& map, const Origin& found) {
 void exchange_addresses(ClusterMap& map, Pool& pool, BackendSerial serial) {
   // The server that this backend gets in exchange may belong to a third one.
   for (Backend& here = map.backends.at(serial); found_at(here) != origin_of(map, here);) {
-    Backend* there = found_at(here).serial == pool.serial ? vacant_backend(map, found_at(here))
-                                                          : nullptr;
+    Backend* there =
+        found_at(here).serial == pool.serial ? vacant_backend(map, found_at(here)) : nullptr;
     if (there == nullptr) return;
     std::swap(here.rules.address, there->rules.address);
     std::swap(here.rules.replicate_from, there->rules.replicate_from);
@@ -186,7 +187,8 @@ base::Result<ClusterMap, std::string> adopt_servers(const ClusterMap& before, Po
     if (!keeps_copies(pool.rules.consistency)) return base::Failure{has_begun(*adopted.front())};
     std::string refusal = (pool.rules.versioned() ? adopt_slots : adopt_shards)(map, pool, adopted);
     if (!refusal.empty()) return base::Failure{std::move(refusal)};
-    for (Backend* backend : adopted) backend->adopted = std::exchange(backend->obstacle, {}).foreign.origin;
+    for (Backend* backend : adopted)
+      backend->adopted = std::exchange(backend->obstacle, {}).foreign.origin;
   }
   if (map == before) {
     return base::Failure{"no server of pool " + pool.rules.name + " has data that it can adopt"};

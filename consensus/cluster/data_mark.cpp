@@ -46,9 +46,9 @@ bool is_accounted_for(const ClusterMap& map, const Origin& origin) {
 std::string to_text(const DataMark& mark) {
   const Origin& origin = mark.origin;
   return std::to_string(mark.view) + ' ' + std::to_string(mark.fence) + ' ' +
-         std::to_string(mark.layout) + ' ' +
-         hexadecimal(origin.cluster.high) + hexadecimal(origin.cluster.low) + ' ' +
-         std::to_string(number(origin.serial)) + ' ' + origin.pool + ' ' + origin.part;
+         std::to_string(mark.layout) + ' ' + hexadecimal(origin.cluster.high) +
+         hexadecimal(origin.cluster.low) + ' ' + std::to_string(number(origin.serial)) + ' ' +
+         origin.pool + ' ' + origin.part;
 }
 
 std::optional<DataMark> parse_mark(std::string_view text) {
@@ -61,12 +61,14 @@ std::optional<DataMark> parse_mark(std::string_view text) {
   const auto is_name = [](std::string_view name) {
     return !name.empty() && name.size() <= kMaxNameBytes;
   };
-  if (!view || !fence || !layout || !cluster || serial.value_or(0) == 0 || !is_name(pool) || !is_name(text) ||
-      !std::ranges::all_of(pool, base::is_name_character)) {
+  if (!view || !fence || !layout || !cluster || serial.value_or(0) == 0 || !is_name(pool) ||
+      !is_name(text) || !std::ranges::all_of(pool, base::is_name_character)) {
     return std::nullopt;
   }
-  return DataMark{
-      *view, *fence, {*cluster, PoolSerial{*serial}, std::string(pool), std::string(text)}, *layout};
+  return DataMark{*view,
+                  *fence,
+                  {*cluster, PoolSerial{*serial}, std::string(pool), std::string(text)},
+                  *layout};
 }
 
 Origin origin_of(const ClusterMap& map, const Backend& backend) {
@@ -105,8 +107,8 @@ std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, co
         owner->state == BackendState::kEjected) {
       continue;
     }
-    return "is the same server as " + map.pools.at(owner->pool).rules.name + '/' + owner->rules.name +
-           ": remove one of the two backends";
+    return "is the same server as " + map.pools.at(owner->pool).rules.name + '/' +
+           owner->rules.name + ": remove one of the two backends";
   }
   const PoolRules& rules = map.pools.at(backend.pool).rules;
   const std::string whose = "has the data of " + to_string(found, map.cluster);

@@ -38,7 +38,7 @@ struct Origin {
 };
 
 struct DataMark {
-  uint32_t view = 0;   ///< Shard::view; 0 for a server that is not in a shard of Redis servers
+  uint32_t view = 0;  ///< Shard::view; 0 for a server that is not in a shard of Redis servers
   /// A proxy that knows only an older view must not use the server. In a quorum pool: the highest
   /// configuration of a slot.
   uint32_t fence = 0;

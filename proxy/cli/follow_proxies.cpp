@@ -33,7 +33,8 @@ std::string fencing_in(const Json& pool) {
     for (const Json& backend : pool.at("backends")) {
       if (backend.at("address") != shard.at("primary")) continue;
       const std::string why = backend.value("objection", backend.value("warning", ""));
-      if (!why.empty()) text += fmt::format(" ({} {})", at(shard, "primary"), config::printable(why));
+      if (!why.empty())
+        text += fmt::format(" ({} {})", at(shard, "primary"), config::printable(why));
     }
     return text;
   }
@@ -93,7 +94,8 @@ int follow_proxies(const std::string& admin, const Json& done, std::ostream& err
     const auto [outstanding, lagging] = ask_for_obedience(admin, done, index);
     const auto now = steady_clock::now();
     // The leader hears a little later what a healthy proxy has applied.
-    const bool is_settled = now >= began + 1s || std::ranges::all_of(lagging, &LaggingProxy::is_down);
+    const bool is_settled =
+        now >= began + 1s || std::ranges::all_of(lagging, &LaggingProxy::is_down);
     if (outstanding.empty() && is_settled) {
       if (lagging.empty()) return kExitOk;
       err << names_of(lagging) << " lacks the change, and is fenced: it serves pool "

@@ -17,7 +17,8 @@ struct LaggingProxy {
   bool is_down = false;  ///< the leader does not hear it
 };
 
-/// Returns the proxies that have not applied the log entry `index`, or nullopt if no leader answers.
+/// Returns the proxies that have not applied the log entry `index`, or nullopt if no leader
+/// answers.
 std::optional<std::vector<LaggingProxy>> proxies_without(const std::string& admin, uint64_t index);
 
 /// Returns the exit code. Waits until every proxy obeys the change, or is fenced at the servers.

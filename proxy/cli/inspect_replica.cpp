@@ -15,7 +15,8 @@
 namespace quorate::cli {
 namespace {
 
-std::vector<std::string> ask_all(io::ServerConnection& connection, const redis::Pipeline& commands) {
+std::vector<std::string> ask_all(io::ServerConnection& connection,
+                                 const redis::Pipeline& commands) {
   connection.send(commands.bytes);
   std::vector<std::string> replies;
   while (replies.size() < commands.count()) replies.push_back(connection.receive());
@@ -64,8 +65,8 @@ std::string inspect_shard_server(io::ServerConnection& connection, const config:
   if (seen.software.release < 602) return "is too old: a shard needs Redis 6.2 or newer";
   seen.capabilities = try_commands(connection, cluster::Consistency::kAll, names);
   return first_of({seen.capabilities.refusal, seen.capabilities.warning,
-                   seen.complaint.empty() ? "" : "refuses " + seen.complaint, objection_to_role(seen),
-                   objection_to_origin(pool, backend, seen.mark.origin)});
+                   seen.complaint.empty() ? "" : "refuses " + seen.complaint,
+                   objection_to_role(seen), objection_to_origin(pool, backend, seen.mark.origin)});
 }
 
 /// Release 0.2.0 has left a fence on its servers, but no mark.
@@ -79,7 +80,8 @@ bool has_fence(io::ServerConnection& connection) {
   return ask_all(connection, question).front() != ":0\r\n";
 }
 
-std::string inspect_quorum_server(io::ServerConnection& connection, const config::PoolSettings& pool,
+std::string inspect_quorum_server(io::ServerConnection& connection,
+                                  const config::PoolSettings& pool,
                                   const config::BackendSettings& backend) {
   const redis::Identity who = redis::read_identity(connection.ask({"INFO"}));
   std::string question;

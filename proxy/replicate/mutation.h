@@ -91,6 +91,7 @@ enum class Mutation : uint8_t {
   // The servers (in the simulator's world).
   kNoProcessCheck,  // M22: a new connection does not check the server's identity
   kAdmitEvicting,
+  kAdmitForeign,
   kEnd,
 };
 

@@ -19,8 +19,9 @@ constexpr std::chrono::milliseconds kWhileReplicating{5};
 
 void Fencing::step(Desk& desk) {
   const Shard& shard = desk.shard();
-  std::erase_if(attempts_, [&](const auto& entry) { return !shard.find_enlisted(entry.first) &&
-                                                           entry.first != shard.primary.backend; });
+  std::erase_if(attempts_, [&](const auto& entry) {
+    return !shard.find_enlisted(entry.first) && entry.first != shard.primary.backend;
+  });
   if (shard.is_fencing && has_followers(desk.pool().rules.consistency)) fence_primary(desk);
   for (const Enlisted& one : shard.enlisted) {
     if (one.fence != 0) fence_former_primary(desk, one);
@@ -40,7 +41,8 @@ void Fencing::fence_primary(Desk& desk) {
     attempt->offset = primary->offset;
   }
   for (const Follower& follower : shard.followers) {
-    if (follower.stage == FollowerStage::kJoining || mutated(ShardMutation::kFenceWithoutReplicas)) {
+    if (follower.stage == FollowerStage::kJoining ||
+        mutated(ShardMutation::kFenceWithoutReplicas)) {
       continue;
     }
     const Sighting* seen = desk.seen(follower.server.backend);
@@ -57,7 +59,8 @@ void Fencing::fence_former_primary(Desk& desk, const Enlisted& one) {
   const BackendSerial backend = one.server.backend;
   const Sighting* seen = desk.seen(backend);
   if (seen == nullptr) return;
-  if (seen->run_id == one.server.run_id && !seen->is_foreign && !mutated(ShardMutation::kReleaseWithoutFence)) {
+  if (seen->run_id == one.server.run_id && !seen->is_foreign &&
+      !mutated(ShardMutation::kReleaseWithoutFence)) {
     if (seen->hides_view || seen->is_handing_over) return;
     // Proxies refuse a server without a mark, too. A replica gets the fence from its primary.
     if (seen->view != 0 && seen->mark.fence < one.fence) {
@@ -87,7 +90,8 @@ Fencing::Attempt* Fencing::end_connections(Desk& desk, BackendSerial backend, co
     return &attempt;
   }
   if (is_listed && desk.now() - attempt.marked_at >= kTimeToLearn) {
-    if (const Moment order = desk.order(backend, KillClients{*seen.outdated})) attempt.killed = order;
+    if (const Moment order = desk.order(backend, KillClients{*seen.outdated}))
+      attempt.killed = order;
   } else if (desk.now() >= attempt.next_list && desk.list_clients(backend, fence)) {
     const bool may_be_refused = !seen.capabilities.warning.empty();
     attempt.next_list = desk.now() + (may_be_refused ? kTimeToLearn : kBetweenLists);

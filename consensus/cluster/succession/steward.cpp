@@ -73,7 +73,8 @@ ServerReport Steward::report_of(const ClusterMap& map, BackendSerial backend) co
   const Enlisted* known = shard != nullptr ? shard->find_enlisted(backend) : nullptr;
   if (report.obstacle.empty() && known != nullptr && known->has_diverged &&
       shard->find_follower(backend) == nullptr) {
-    report.obstacle = "has skipped replicated commands that it could not run, so it is not promoted";
+    report.obstacle =
+        "has skipped replicated commands that it could not run, so it is not promoted";
   }
   if (watch.seen) report.warning = warning_of(*watch.seen, report.obstacle.empty());
   if (watch.seen && named != map.backends.end() &&

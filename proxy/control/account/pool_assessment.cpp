@@ -121,7 +121,9 @@ PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
     return blockers;
   }
   const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
-  if (shard.has_successor && std::ranges::any_of(pool_.replicas[member], is_able) && !is_overdue(server)) return {};
+  if (shard.has_successor && std::ranges::any_of(pool_.replicas[member], is_able) &&
+      !is_overdue(server))
+    return {};
   blockers.insert(server);
   for (const cluster::BackendId follower : shard.followers) {
     if (is_unable(follower)) blockers.insert(follower);

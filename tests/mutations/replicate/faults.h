@@ -180,6 +180,8 @@ inline constexpr std::array kReplicateFaults = {
           "a server that restarted with old data still answers", "restarts"),
     fault(replicate::Mutation::kAdmitEvicting, "admit_evicting",
           "a server that evicts keys may hold replicas"),
+    fault(replicate::Mutation::kAdmitForeign, "admit_foreign",
+          "a server with the data of another backend is emptied and admitted", "restarts"),
 };
 
 static_assert(kReplicateFaults.size() == static_cast<size_t>(replicate::Mutation::kEnd) -

@@ -16,6 +16,7 @@ enum class Count : uint8_t {
   kBackendPauses,
   kMemoryLost,
   kOldMemory,
+  kSwaps,
   kPeerCuts,
   kLateForwards,
   kProxyKills,
@@ -64,16 +65,16 @@ enum class Count : uint8_t {
 };
 
 inline constexpr std::array<std::string_view, static_cast<size_t>(Count::kEnd)> kCountNames = {
-    "self_bumps",   "cuts",         "late_executions", "backend_pauses", "memory_lost",
-    "old_memory",   "peer_cuts",    "late_forwards",   "proxy_kills",    "proxy_pauses",
-    "hand_overs",   "group_down",   "configurations",  "out_of_memory",  "moves_begun",
-    "readmissions", "acknowledged", "failed",          "unknown",        "direct_reads",
-    "inconclusive", "hedged",       "forwards",        "takeovers",      "emergencies",
-    "depositions",  "settlements",  "need_state",      "old_sequence",   "transfers",
-    "withdrawals",  "copies",       "expiries",        "lazy_installs",  "moves_ended",
-    "sweeps",       "mended",       "forgotten",       "purged",         "strikes",
-    "locks",        "commits",      "unlocks",         "locks_copied",   "records_copied",
-    "nil_execs",    "published"};
+    "self_bumps",     "cuts",         "late_executions", "backend_pauses", "memory_lost",
+    "old_memory",     "swaps",        "peer_cuts",       "late_forwards",  "proxy_kills",
+    "proxy_pauses",   "hand_overs",   "group_down",      "configurations", "out_of_memory",
+    "moves_begun",    "readmissions", "acknowledged",    "failed",         "unknown",
+    "direct_reads",   "inconclusive", "hedged",          "forwards",       "takeovers",
+    "emergencies",    "depositions",  "settlements",     "need_state",     "old_sequence",
+    "transfers",      "withdrawals",  "copies",          "expiries",       "lazy_installs",
+    "moves_ended",    "sweeps",       "mended",          "forgotten",      "purged",
+    "strikes",        "locks",        "commits",         "unlocks",        "locks_copied",
+    "records_copied", "nil_execs",    "published"};
 
 struct Counts {
   std::array<uint64_t, static_cast<size_t>(Count::kEnd)> of{};

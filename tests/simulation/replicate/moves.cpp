@@ -83,7 +83,7 @@ void World::end_move(uint16_t slot, uint32_t configuration) {
 /// Flushes the backend, or restarts it empty or with old data. Its places stay vacant until they
 /// are filled again.
 void World::lose_memory(uint32_t index) {
-  if (!all_places_filled()) return;
+  if (!all_places_filled() || are_swapped_) return;
   if (!map_.backends.at(cluster::BackendSerial{index + 1}).incarnation) return;  // not admitted
   ++counts_[Count::kMemoryLost];
   const uint64_t kind = random_.below(3);
@@ -113,6 +113,38 @@ void World::lose_what_another_lacks(uint32_t index) {
   backends_[index].saved = backends_[index].server;
   after(std::chrono::microseconds(random_.between(1000, profile_.fault_us)),
         [this, index] { lose_memory(index); });
+}
+
+/// Stops two servers cleanly, and starts each at the other's address. Later an operator gives them
+/// their own addresses again, and accepts their files.
+void World::swap_addresses(uint32_t index) {
+  const std::array pair{index, static_cast<uint32_t>((index + 1) % backends_.size())};
+  const auto in_map = [this](uint32_t one) -> cluster::Backend& {
+    return map_.backends.at(cluster::BackendSerial{one + 1});
+  };
+  if (are_swapped_ || !in_map(pair[0]).incarnation || !in_map(pair[1]).incarnation) return;
+  const auto swap = [this, pair] {
+    note("backends " + std::to_string(pair[0]) + " and " + std::to_string(pair[1]) + " swap");
+    std::swap(backends_[pair[0]].server, backends_[pair[1]].server);
+    are_swapped_ = !are_swapped_;
+    for (const uint32_t one : pair) {
+      ++backends_[one].process;
+      for (uint32_t proxy = 0; proxy < proxies_.size(); ++proxy) cut(proxy, one);
+    }
+  };
+  ++counts_[Count::kSwaps];
+  swap();
+  if (!is_foreign(map_, in_map(pair[0]), origin_of(map_, in_map(pair[1])), 1) ||
+      replicate::mutated(replicate::Mutation::kAdmitForeign)) {
+    are_swapped_ = false;
+    for (const uint32_t one : pair) readmit(one);
+    return;
+  }
+  after(std::chrono::microseconds(random_.between(1000, profile_.fault_us)), [=, this] {
+    swap();
+    for (const uint32_t one : pair) in_map(one).run_id = run_id_of(one, backends_[one].process);
+    publish();
+  });
 }
 
 void World::restart(uint32_t index, bool with_old_memory) {

@@ -182,6 +182,7 @@ void World::fault() {
   }
   if (share < profile_.cuts + profile_.moves + profile_.duels) return change_slots();
   if (share < profile_.cuts + profile_.moves + profile_.duels + profile_.restarts) {
+    if (random_.below(5) == 0) return swap_addresses(backend);
     return random_.below(2) == 0 ? lose_memory(backend) : lose_what_another_lacks(backend);
   }
   if (replicate::mutated(replicate::Mutation::kAdmitEvicting) && random_.below(4) == 0) {

@@ -22,7 +22,7 @@ enum class Mix : uint8_t {
   kDuels,       ///< slots change owners all the time, and old owners learn of it late
   kExpiry,      ///< keys expire soon, and clocks differ
   kStranded,    ///< connections are lost while lists are being transferred
-  kRestarts,    ///< servers restart with old data while other servers lag
+  kRestarts,    ///< servers restart with old data while other servers lag, or swap addresses
   // Worlds with transactions on several keys.
   kTransactions,  ///< one of the following for each seed
   kTurmoil,       ///< the faults of one of the mixes above

@@ -228,6 +228,7 @@ class World {
   void lose_memory(uint32_t backend);
   void restart(uint32_t backend, bool with_old_memory);
   bool is_expected_process(const Proxy& proxy, uint32_t backend) const;
+  void swap_addresses(uint32_t backend);
   void readmit(uint32_t backend);
   void evict(uint32_t backend);
   void fill_places();
@@ -264,6 +265,7 @@ class World {
   cluster::ClusterMap map_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   bool group_down_ = false;
+  bool are_swapped_ = false;                   // two servers have each other's address
   std::map<std::string, std::string> states_;  // by key and version
   // Writes that no pass can wait for: on former replicas, or from connections that were cut.
   std::map<std::pair<uint32_t, std::string>, base::Version> strays_;

@@ -11,9 +11,10 @@ std::string listed(uint64_t id, const std::string& name, const std::string& rest
 }
 
 TEST_CASE("a fence ends all connections of a worker, unless one of them shows the view") {
-  const std::string clients = listed(1, connection_name(10, 4)) + listed(2, connection_name(11, 4)) +
-                              listed(3, connection_name(10, 5)) + listed(4, connection_name(11, 3)) +
-                              listed(5, "") + listed(6, "backup");
+  const std::string clients =
+      listed(1, connection_name(10, 4)) + listed(2, connection_name(11, 4)) +
+      listed(3, connection_name(10, 5)) + listed(4, connection_name(11, 3)) + listed(5, "") +
+      listed(6, "backup");
   CHECK(outdated_connections(clients, 4).empty());
   CHECK(outdated_connections(clients, 5) == std::vector<uint64_t>{2, 4});
   CHECK(outdated_connections(clients, 6) == std::vector<uint64_t>{1, 2, 3, 4});

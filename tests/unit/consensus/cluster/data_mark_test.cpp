@@ -22,7 +22,9 @@ struct TwoShards {
   }
 
   const Pool& pool() const { return map.pools.begin()->second; }
-  const Backend& backend(const std::string& name) const { return map.backends.at(named(map, name)); }
+  const Backend& backend(const std::string& name) const {
+    return map.backends.at(named(map, name));
+  }
   Origin origin(const std::string& name) const { return origin_of(map, backend(name)); }
   static Origin of_lost_cluster(std::string shard) { return {{8, 8}, PoolSerial{4}, "old", shard}; }
 
@@ -45,7 +47,8 @@ TEST_CASE("a mark survives its text, and no other text is a mark") {
   const std::string text = to_text(mark);
   CHECK(text == "7 5 9 0000000000000001ffffffffffffffff 3 p [::1]:6379 x");
   CHECK(parse_mark(text) == mark);
-  for (size_t size = 0; size <= text.find('['); ++size) CHECK_FALSE(parse_mark(text.substr(0, size)));
+  for (size_t size = 0; size <= text.find('['); ++size)
+    CHECK_FALSE(parse_mark(text.substr(0, size)));
   CHECK_FALSE(parse_mark("-" + text));
   CHECK_FALSE(parse_mark(text + std::string(kMaxMarkBytes, 'x')));
 }
