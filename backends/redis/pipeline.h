@@ -40,10 +40,18 @@ inline std::string tamed(std::string_view words) {
   return text;
 }
 
-/// Returns "CONFIG: ERR unknown command 'CONFIG'". The arguments that a server repeats are left
-/// out.
+/// Returns an error without the words of the request that a server repeats. These may be a
+/// password, or the secret name of a command.
+inline std::string without_echo(std::string_view error) {
+  constexpr std::string_view kUnknown = "ERR unknown command";
+  if (error.starts_with(kUnknown)) return std::string(kUnknown);
+  return tamed(
+      error.substr(0, std::min(error.find(", with args beginning"), error.find(". Try "))));
+}
+
+/// Returns "CONFIG: ERR unknown command".
 inline std::string complaint_about(std::string_view command, std::string_view error) {
-  return std::string(command) + ": " + tamed(error.substr(0, error.find(", with args beginning")));
+  return std::string(command) + ": " + without_echo(error);
 }
 
 }  // namespace quorate::redis

@@ -137,8 +137,7 @@ bool is_refused(std::string_view reply) {
 }
 
 std::string error_in(std::string_view reply) {
-  reply = reply.substr(1, reply.find('\r') - 1);
-  return tamed(reply.substr(0, reply.find(", with args beginning")));
+  return without_echo(reply.substr(1, reply.find('\r') - 1));
 }
 
 }  // namespace

@@ -91,8 +91,9 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
       return backend->rules.address + " has the data of a quorum pool";
     }
     const Shard& shard = *shard_of(map, *backend);
-    const bool was_unseen = std::ranges::count(shard.unseen, backend->serial) > 0;
-    if (is_redis && shard.is_open() && !was_unseen) return has_begun(*backend);
+    const bool may_take_over =
+        shard.is_provisional && std::ranges::count(shard.unverified, backend->serial) > 0;
+    if (is_redis && shard.is_open() && !may_take_over) return has_begun(*backend);
     const std::string& name = found_at(*backend).part;
     if (name == shard.name) continue;
     const Shard* named = pool.find_shard(name);

@@ -88,7 +88,7 @@ struct Format {
   }
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted,
-       m.fence, m.is_fencing, m.is_new, m.unseen);
+       m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional);
   }
   static void fields(auto& io, Is<LossFindings> auto& m) {
     io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,

@@ -59,7 +59,7 @@ std::vector<const Backend*> backends_of(const ClusterMap& map, const Origin& ori
 /// Returns true if data with the origin `found` and `keys` keys must not be used at `backend`.
 bool is_foreign(const ClusterMap& map, const Backend& backend, const Origin& found, uint64_t keys);
 
-/// Returns "shard S of pool P", and names the cluster unless it is `own`.
+/// Returns "PART of pool POOL", and names the cluster unless it is `own`.
 std::string to_string(const Origin& origin, const Nonce& own);
 /// Returns whose data a foreign server has, and what to do. The words continue the server's name.
 /// `run_id` names its process, and may be empty.

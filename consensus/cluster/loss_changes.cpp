@@ -103,7 +103,7 @@ void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& ch
        .former_address = map.backends.at(outside.server.backend).rules.address,
        .successor_address = map.backends.at(primary).rules.address,
        .findings = {.stage = LossStage::kUnread,
-                    .has_size = true,
+                    .has_size = outside.count != 0,
                     .writes = outside.count,
                     .stream = outside.stream,
                     .offset = outside.offset}});

@@ -138,8 +138,11 @@ struct Shard {
   bool is_fencing = false;
   /// True if the shard has served no client yet. Its commands wait until it is open.
   bool is_new = false;
-  /// The servers that have not been seen empty since the shard was opened with an empty primary.
-  std::vector<BackendSerial> unseen{};
+  /// The servers whose keys may be newer than the primary's. Each joins only once it is seen empty.
+  std::vector<BackendSerial> unverified{};
+  /// True from a first start with an empty primary until that is seen with keys, or until all
+  /// servers are verified. Meanwhile an unverified server with keys becomes the primary.
+  bool is_provisional = false;
 
   bool is_open() const { return view != 0; }
   const Follower* find_follower(BackendSerial backend) const {

@@ -79,7 +79,8 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
     return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard);
   };
   if (!fits(shard.history) || shard.enlisted.size() > kMaxEnlisted ||
-      shard.unseen.size() > kMaxShardServers || !std::ranges::all_of(shard.enlisted, is_short)) {
+      shard.unverified.size() > kMaxShardServers ||
+      !std::ranges::all_of(shard.enlisted, is_short)) {
     return "the notes about the servers of the shard are too long";
   }
   return std::nullopt;
@@ -123,7 +124,13 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
     if (pool.find_shard(name) != nullptr) continue;
     const bool is_new =
         has_followers(pool.rules.consistency) && backend.state == BackendState::kJoining;
-    pool.shards.push_back({.name = name, .primary = {serial}, .is_new = is_new});
+    // The server may have a fence from an earlier shard. The leader lifts it only in an open shard.
+    const bool opens = pool.rules.protocol == Protocol::kRedis &&
+                       !has_followers(pool.rules.consistency) &&
+                       std::ranges::any_of(pool.shards, &Shard::is_open);
+    Shard& shard =
+        pool.shards.emplace_back(Shard{.name = name, .primary = {serial}, .is_new = is_new});
+    if (opens) shard.view = shard.since = 1;
   }
 }
 

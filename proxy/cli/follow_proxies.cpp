@@ -18,11 +18,12 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-/// Returns "proxy c" or "proxies b, c".
-std::string names_of(const std::vector<LaggingProxy>& proxies) {
+/// Returns "proxy c lacks the change", or the same for several proxies.
+std::string lag_text(const std::vector<LaggingProxy>& proxies) {
   std::string text;
   for (const LaggingProxy& one : proxies) text += (text.empty() ? "" : ", ") + one.name;
-  return (proxies.size() == 1 ? "proxy " : "proxies ") + text;
+  return proxies.size() == 1 ? "proxy " + text + " lacks the change"
+                             : "proxies " + text + " lack the change";
 }
 
 /// Returns which shard still fences, and why; or "".
@@ -41,12 +42,12 @@ std::string fencing_in(const Json& pool) {
   return {};
 }
 
-struct Obedience {
+struct ChangeProgress {
   std::string outstanding;  ///< empty if the wait is over
   std::vector<LaggingProxy> lagging{};
 };
 
-Obedience ask_for_obedience(const std::string& admin, const Json& done, uint64_t& index) {
+ChangeProgress ask_for_progress(const std::string& admin, const Json& done, uint64_t& index) {
   std::ostringstream ignored;
   const AdminAnswer status = admin_get(admin, "/api/v1/status", ignored);
   if (status.status != 200 || !status.body.is_object()) return {admin + " does not answer"};
@@ -55,7 +56,7 @@ Obedience ask_for_obedience(const std::string& admin, const Json& done, uint64_t
   if (applied < index) return {admin + " has not applied the change"};
   auto lagging = proxies_without(admin, index);
   if (!lagging) return {"no leader answers"};
-  Obedience found{lagging->empty() ? "" : names_of(*lagging) + " lacks the change", *lagging};
+  ChangeProgress found{lagging->empty() ? "" : lag_text(*lagging), *lagging};
   for (const Json& pool : status.body.at("pools")) {
     const bool fences = pool.contains("shards") && at(pool, "protocol") == "redis" &&
                         at(pool, "consistency") != "none";
@@ -91,15 +92,15 @@ int follow_proxies(const std::string& admin, const Json& done, std::ostream& err
   auto next_line = began + 500ms;
   auto index = done.value("index", uint64_t{0});
   for (;; std::this_thread::sleep_for(20ms)) {
-    const auto [outstanding, lagging] = ask_for_obedience(admin, done, index);
+    const auto [outstanding, lagging] = ask_for_progress(admin, done, index);
     const auto now = steady_clock::now();
     // The leader hears a little later what a healthy proxy has applied.
     const bool is_settled =
         now >= began + 1s || std::ranges::all_of(lagging, &LaggingProxy::is_down);
     if (outstanding.empty() && is_settled) {
       if (lagging.empty()) return kExitOk;
-      err << names_of(lagging) << " lacks the change, and is fenced: it serves pool "
-          << at(done, "pool") << " again when it has reached the cluster\n";
+      err << lag_text(lagging) << ": such a proxy is fenced, and serves pool " << at(done, "pool")
+          << " again when it has reached the cluster\n";
       return kExitOk;
     }
     if (outstanding.empty()) continue;

@@ -41,7 +41,7 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
 std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
                                          const cluster::Pool& pool, uint64_t unix_seconds);
 
-/// Returns "takeover", "restart", "given up" or "rejoin".
+/// Returns "takeover", "restart", "given up", "demotion" or "rejoin".
 const char* cause_text(cluster::LossCause cause);
 /// Returns what a failover has lost, such as "about 120 writes (5400 bytes)".
 std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss);

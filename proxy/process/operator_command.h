@@ -26,9 +26,9 @@ struct OperatorCommand {
   struct Awaits {
     std::vector<std::string> counting;  ///< servers that are to lead or to count
     std::string not_leading;            ///< a primary that is to hand over the lead, or empty
-    bool obedience = false;             ///< every proxy is to obey the change, or to be fenced
+    bool all_proxies = false;           ///< every proxy is to obey the change, or to be fenced
 
-    bool any() const { return !counting.empty() || !not_leading.empty() || obedience; }
+    bool any() const { return !counting.empty() || !not_leading.empty() || all_proxies; }
   } awaits;
   /// True if keys of a pool with followers get other owners, where they are not found. The request
   /// must then say "moves_keys_away".

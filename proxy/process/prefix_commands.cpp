@@ -54,7 +54,7 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
   }
   command.text = "pool " + pool.rules.name + ": " + text;
   command.pool = pool.rules.name;
-  command.awaits.obedience = true;
+  command.awaits.all_proxies = true;
   const std::string& from = pool_of_prefix(pool.rules, request.prefix);
   const std::string& to = pool_of_prefix(definition.rules, request.prefix);
   if (from == to) {

@@ -107,6 +107,15 @@ class Fencing(LossesTest):
         self.assertEqual(self.failover(self.member, "counted")["cause"], "rejoin")
         self.assertEqual(self.recorded(), {1})
 
+    def test_an_old_fence_does_not_keep_a_server_out_of_a_pool_without_copies(self):
+        shards = self.shard_servers(2, copies=1)
+        member, = self.found_with_shards(shards, "async")
+        for words in (("pool", "set", "--consistency", "none"),
+                      ("backend", "remove", shards[1][0].address, "--whole-shard", "--moves-keys-away"),
+                      ("backend", "add", shards[1][0].address, "--moves-keys-away")):
+            self.ok(member.cli(*words, "--yes"))
+        wait_until(lambda: self.fill(member) or ask(shards[1][0], "KEYS", "k*"), "keys at the server")
+
     def test_a_former_primary_takes_no_write_although_its_file_allows_that(self):
         (primary, replica), = shards = self.shard_servers(options=("--replica-read-only", "no"))
         member, = self.found_with_shards(shards, "async")

@@ -149,6 +149,17 @@ class FirstStart(IdentityTest):
         self.wait_until_follows(member, empty, full)
         self.assert_serves_keys(member)
 
+    def test_a_late_server_does_not_bring_old_keys_into_a_shard_that_has_served(self):
+        empty, full = self.empty_and_full()
+        stop(full)
+        member, = self.found_with_shards([[empty, full]], wait=False)
+        self.through(member, "SET", "job", 1)
+        full.start()
+        self.wait_for_objection(member, full, "has other keys")
+        self.through(member, "DEL", "job")
+        self.wait_for_objection(member, full, "has 200 keys, and its primary has none")
+        self.assertEqual((self.stage(member, empty), keys_at(full)), ("primary", set(KEYS)))
+
     def test_the_advice_to_empty_a_server_has_the_number_of_its_keys(self):
         first, full = self.empty_and_full()
         ask(first, "SET", "other", 1)

@@ -108,6 +108,12 @@ class Lines(SettingsTest):
         self.assert_named(renamed(*names), ("all",), "rename_commands")
         self.assert_works(renamed(*names), ("all", "quorum"), rename_commands=[" ".join(pair) for pair in names[:2]])
 
+    def test_the_new_name_of_a_command_is_not_shown_when_a_server_lacks_it(self):
+        member = self.configure("all", self.servers("all", ()), rename_commands=["CONFIG c-secret"]).start()
+        status = wait_until(lambda: "refuses CONFIG" in (text := member.cli("status").stdout) and text, "the reason")
+        checked = run(QUORATE, "check", "--online", "--print", member.config)
+        self.assertNotIn("c-secret", (status + checked.stdout + checked.stderr + member.proxy.log()).lower())
+
     def test_disabled_commands(self):
         self.assert_named(renamed(("EVAL", "")), SHARDS, "refuses EVAL")
         self.assert_named(renamed(("EVALSHA", "")), ("quorum",), "EVALSHA")

@@ -49,8 +49,8 @@ std::string objection_to_data(const Shard& shard, const Sighting& primary, Backe
            "primary's: " +
            flush;
   }
-  const bool came_late = std::ranges::count(shard.unseen, backend) > 0;
-  if ((server.view != 0 && !came_late) || mutated(ShardMutation::kAdmitStranger)) return {};
+  const bool is_unverified = std::ranges::count(shard.unverified, backend) > 0;
+  if ((server.view != 0 && !is_unverified) || mutated(ShardMutation::kAdmitStranger)) return {};
   if (primary.keys == 0) {
     return "has " + std::to_string(server.keys) +
            " keys, and its primary has none: to serve these "
@@ -106,10 +106,10 @@ std::string objection_to_software(const Sighting& primary, const Sighting& serve
     return (module == own.modules.end() ? "lacks" : "has an older version of") +
            std::string(" its primary's module ") + name + kEffect;
   }
-  const auto& lacked = server.capabilities.unknown_writes;
-  if (const auto& unused = primary.capabilities.unknown_writes; lacked && unused) {
-    for (const std::string& command : *lacked) {
-      if (std::ranges::binary_search(*unused, command)) continue;
+  const auto& of_replica = server.capabilities.unknown_writes;
+  if (const auto& of_primary = primary.capabilities.unknown_writes; of_replica && of_primary) {
+    for (const std::string& command : *of_replica) {
+      if (std::ranges::binary_search(*of_primary, command)) continue;
       return "does not know " + command + " (rename-command), unlike its primary" + kEffect;
     }
   }

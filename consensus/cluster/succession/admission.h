@@ -24,7 +24,8 @@ std::string objection_to_role(const Sighting& server);
 /// Objects if another backend names the same process under another address.
 std::string objection_to_twin(const ClusterMap& map, BackendSerial backend, const Sighting& server);
 
-/// Returns true if `server` is the process of `known`, or has the shard's mark.
+/// Returns true if `server` has the shard's mark, or is the process of `known` and was not
+/// released.
 bool has_data_of_shard(const Enlisted& known, const Sighting& server);
 
 /// Returns true if the server has skipped a replicated command that it could not run. Redis then

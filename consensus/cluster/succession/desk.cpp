@@ -280,7 +280,7 @@ bool Desk::clear(BackendSerial backend) {
   return false;
 }
 
-bool Desk::vouch(BackendSerial backend) {
+bool Desk::confirm_leadership(BackendSerial backend) {
   const auto found = posts_.find(backend);
   if (found == posts_.end() || !can_order(backend, found->second)) return false;
   if (found->second.is_vouched) return true;

@@ -101,7 +101,7 @@ class Desk {
   bool clear(BackendSerial backend);
   /// Returns true if a proposal of this leader was applied after the look. Otherwise it may
   /// propose.
-  bool vouch(BackendSerial backend);
+  bool confirm_leadership(BackendSerial backend);
   /// Returns the mark that the shard's data should have in `view`.
   DataMark mark(uint32_t view, uint32_t fence) const;
   /// Returns the order's moment, or 0 if the server cannot take the order now.

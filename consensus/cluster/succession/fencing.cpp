@@ -68,7 +68,7 @@ void Fencing::fence_former_primary(Desk& desk, const Enlisted& one) {
       if (seen->is_replica || joins || !refuses_writes(*seen)) return;
       DataMark mark = seen->mark;
       mark.fence = one.fence;
-      if (desk.vouch(backend)) desk.order(backend, WriteView{mark});
+      if (desk.confirm_leadership(backend)) desk.order(backend, WriteView{mark});
       return;
     }
     if (end_connections(desk, backend, *seen, one.fence) == nullptr) return;

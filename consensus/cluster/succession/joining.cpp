@@ -62,15 +62,16 @@ bool are_writes_known(Desk& desk, BackendSerial backend, const Sighting& seen) {
   if (!refuses_writes(seen) || !seen.writes) return false;
   const bool has_restarted = seen.run_id != known->server.run_id;
   const Checkpoint last = has_restarted ? Checkpoint{true, 0, seen.former_end} : known->released;
-  if (!last.is_set || *seen.writes == last.writes || *seen.writes == 0 ||
+  // CONFIG RESETSTAT may have lowered the count. The offset also moves when a key expires.
+  const bool was_reset = *seen.writes < last.writes;
+  if (!last.is_set || (was_reset ? seen.offset == last.offset : *seen.writes == last.writes) ||
       mutated(ShardMutation::kOverwriteOutsideWrites)) {
     return true;
   }
   Shard next = desk.shard();
   next.view = std::max(next.view, seen.view) + 1;
   enlist(desk, next, backend, seen);
-  // CONFIG RESETSTAT may have lowered the count.
-  const uint64_t count = *seen.writes - (*seen.writes > last.writes ? last.writes : 0);
+  const uint64_t count = *seen.writes - (was_reset ? 0 : last.writes);
   desk.propose(std::move(next), {{backend, seen.run_id}, count, seen.history, last.offset + 1});
   return false;
 }

@@ -33,8 +33,9 @@ bool shares_history(const Shard& shard, const Sighting& seen) {
 void propose_reign(Desk& desk, BackendSerial backend, const Sighting& seen, uint32_t view) {
   Shard next = desk.shard();
   if (next.is_new && seen.keys == 0) {
-    std::ranges::copy_if(desk.servers(), std::back_inserter(next.unseen),
+    std::ranges::copy_if(desk.servers(), std::back_inserter(next.unverified),
                          [&](BackendSerial one) { return one != backend; });
+    next.is_provisional = !next.unverified.empty();
   }
   next.view = next.since = view;
   next.primary = {backend, seen.run_id};
@@ -94,9 +95,7 @@ bool is_fit_to_lead(const Desk& desk, const Follower& follower, const Sighting& 
 }
 
 bool is_promotable(const Sighting& seen) {
-  // A server whose CONFIG fails tells no priority.
-  return seen.settings.priority != 0 || !seen.complaint.empty() ||
-         mutated(ShardMutation::kPromotePriorityZero);
+  return seen.settings.priority != 0 || mutated(ShardMutation::kPromotePriorityZero);
 }
 
 void crown(Desk& desk, BackendSerial backend, const Sighting& seen) {
@@ -131,7 +130,7 @@ bool Leading::step(Desk& desk) {
   const bool is_lost = is_primary_lost(desk);
   if (!is_lost && desk.state_of(primary) != BackendState::kEjected && !has_forgotten_reign(desk)) {
     began_ = 0;
-    review_unseen(desk);
+    verify_servers(desk);
     return false;
   }
   if (began_ == 0) {
@@ -151,7 +150,7 @@ bool Leading::step(Desk& desk) {
       hinder(primary, "does not answer, and no follower counts that could take the lead");
     }
     if (watch.miss || (watch.seen && watch.seen->is_foreign)) {
-      drop_unfit(desk);
+      drop_restarted(desk);
     } else if (is_lost) {
       begin_again(desk);
     }
@@ -306,37 +305,49 @@ void Leading::open_shard(Desk& desk) {
   crown(desk, backend, *best);
 }
 
-/// A server that was slow to start may have the keys that the empty primary lacks.
-void Leading::review_unseen(Desk& desk) {
+/// Keeps Shard::unverified current. A server that was slow to start may have the keys that the
+/// empty primary lacks.
+void Leading::verify_servers(Desk& desk) {
   const Shard& shard = desk.shard();
   const Sighting* primary = desk.sound_primary();
-  if (shard.unseen.empty() || primary == nullptr) return;
-  Shard next = shard;
-  std::erase_if(next.unseen, [&](BackendSerial backend) {
+  if (primary == nullptr) return;
+  std::vector<BackendSerial> unverified;
+  for (const BackendSerial backend : desk.servers()) {
     const Sighting* seen = desk.seen(backend);
-    return desk.state_of(backend) == BackendState::kRemoved ||
-           (seen != nullptr && seen->is_replica && seen->history == primary->history) ||
-           (seen != nullptr && !seen->is_loading && seen->keys == 0);
-  });
-  for (const BackendSerial backend : next.unseen) {
-    const Sighting* seen = desk.seen(backend);
-    if (primary->keys != 0 || seen == nullptr || seen->is_loading || seen->is_foreign ||
-        seen->is_replica || !is_promotable(*seen) || !objection_to_role(*seen).empty() ||
-        !objection_to_twin(desk.map(), backend, *seen).empty()) {
-      continue;
+    const bool was_listed = std::ranges::count(shard.unverified, backend) > 0;
+    if (seen == nullptr || seen->is_loading) {
+      if (was_listed) unverified.push_back(backend);
+    } else if (seen->keys != 0 && seen->history != primary->history) {
+      // The shard's view rises, and may later pass that of a server which has never joined it.
+      const bool is_newer = seen->view > shard.view && shard.find_enlisted(backend) == nullptr;
+      if (was_listed || is_newer) unverified.push_back(backend);
     }
+  }
+  const bool is_provisional = shard.is_provisional && primary->keys == 0 && !unverified.empty();
+  const auto full = std::ranges::find_if(unverified, [&](BackendSerial backend) {
+    const Sighting* seen = desk.seen(backend);
+    return is_provisional && seen != nullptr && !seen->is_loading && !seen->is_foreign &&
+           !seen->is_replica && is_promotable(*seen) && objection_to_role(*seen).empty() &&
+           objection_to_twin(desk.map(), backend, *seen).empty();
+  });
+  const bool is_current = unverified == shard.unverified && is_provisional == shard.is_provisional;
+  if (is_current && full == unverified.end()) return;
+  Shard next = shard;
+  next.is_provisional = is_provisional;
+  if (full != unverified.end()) {
     // begin_again() goes on from here. It spares what clients write to the old primary meanwhile.
-    next.primary = {backend};
+    next.primary = {*full};
     next.followers.clear();
     next.since = ++next.view;
-    next.unseen.clear();
-    break;
+    next.is_provisional = false;
+    unverified.erase(full);
   }
-  if (next != shard) desk.propose(std::move(next));
+  next.unverified = std::move(unverified);
+  desk.propose(std::move(next));
 }
 
 /// The map must not promise a failover that cannot come: an operator may have to give the data up.
-void Leading::drop_unfit(Desk& desk) const {
+void Leading::drop_restarted(Desk& desk) const {
   for (const Follower& follower : desk.shard().followers) {
     const Sighting* seen = desk.seen(follower.server.backend, began_);
     if (seen != nullptr && may_succeed(follower) && !seen->is_loading &&

@@ -44,8 +44,8 @@ class Leading {
   bool has_come_to_rest(Desk& desk, BackendSerial backend, const Sighting& seen) const;
   bool has_seen_all(Desk& desk) const;
   void open_shard(Desk& desk);
-  void review_unseen(Desk& desk);
-  void drop_unfit(Desk& desk) const;
+  void verify_servers(Desk& desk);
+  void drop_restarted(Desk& desk) const;
   void begin_again(Desk& desk);
   void hinder(BackendSerial backend, std::string words);
 

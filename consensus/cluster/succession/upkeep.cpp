@@ -50,7 +50,7 @@ void set_limits(Desk& desk, BackendSerial backend, const Sighting& seen,
   if (limits == seen.settings.limits) return;
   // A former leader must not let a former primary take writes again.
   const bool lifts = refuses_writes(seen) && limits.min_replicas != kNoWriteReplicas;
-  if (lifts && !seen.is_replica && !desk.vouch(backend)) return;
+  if (lifts && !seen.is_replica && !desk.confirm_leadership(backend)) return;
   desk.order(backend, SetLimits{limits});
 }
 
@@ -97,27 +97,33 @@ void strike_off(Desk& desk, const Enlisted& one) {
   desk.propose(std::move(next));
 }
 
-/// Returns true if another backend has the address of the removed server now, and deals with that.
-bool pass_on_address(Desk& desk, const Enlisted& one) {
+/// Returns the backend that has the address of the removed server now, or nullptr.
+const Backend* successor_at_address(const Desk& desk, const Enlisted& one) {
   for (const auto& [serial, other] : desk.map().backends) {
-    if (other.state == BackendState::kRemoved || other.rules.address != one.address) continue;
-    if (!one.removed_shard.empty() || shard_of(desk.map(), other) != &desk.shard() ||
-        desk.shard().find_enlisted(serial)) {
-      strike_off(desk, one);
-      return true;
-    }
-    Shard next = desk.shard();
-    std::ranges::find(next.enlisted, one)->server.backend = serial;
-    desk.propose(std::move(next));
-    return true;
+    if (other.state != BackendState::kRemoved && other.rules.address == one.address) return &other;
   }
-  return false;
+  return nullptr;
+}
+
+void pass_on_address(Desk& desk, const Enlisted& one, const Backend& other) {
+  if (!one.removed_shard.empty() || shard_of(desk.map(), other) != &desk.shard() ||
+      desk.shard().find_enlisted(other.serial)) {
+    return strike_off(desk, one);
+  }
+  Shard next = desk.shard();
+  std::ranges::find(next.enlisted, one)->server.backend = other.serial;
+  desk.propose(std::move(next));
 }
 
 void release_server(Desk& desk, const Enlisted& one) {
   const BackendSerial backend = one.server.backend;
   const bool is_removed = desk.state_of(backend) == BackendState::kRemoved;
-  if (is_removed && pass_on_address(desk, one)) return;
+  const Backend* successor = is_removed ? successor_at_address(desk, one) : nullptr;
+  // Any other pool would never give the server its own settings back.
+  if (successor != nullptr &&
+      has_followers(desk.map().pools.at(successor->pool).rules.consistency)) {
+    return pass_on_address(desk, one, *successor);
+  }
   const Sighting* seen = desk.seen(backend);
   // A server that has refused a write, as with a full disk, may still accept its settings.
   const Watch& watch = desk.watch(backend);
@@ -133,12 +139,12 @@ void release_server(Desk& desk, const Enlisted& one) {
       !seen->settings.is_ours && seen->settings.limits.sync_delay_s != 0 && !refuses_writes(*seen);
   if (is_removed && has_restarted && is_untouched) return strike_off(desk, one);
   // A restart has ended all connections, and proxies refuse a process that their map does not name.
-  const bool needs_checkpoint =
-      !has_restarted && !one.released.is_set && backend != desk.shard().primary.backend;
+  const bool needs_checkpoint = !has_restarted && successor == nullptr && !one.released.is_set &&
+                                backend != desk.shard().primary.backend;
   if (needs_checkpoint && !refuses_writes(*seen)) {
     return set_limits(desk, backend, *seen, without_writes(seen->settings.limits));
   }
-  if (desk.now() - desk.reign_seen_at() < kBeforeRelease) return;
+  if (successor == nullptr && desk.now() - desk.reign_seen_at() < kBeforeRelease) return;
   if (seen->settings.is_ours) {
     if (desk.clear(backend)) desk.order(backend, Release{});
     return;

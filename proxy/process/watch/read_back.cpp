@@ -35,7 +35,8 @@ ReadBack refusal(const io::ServerConnection& connection, std::string_view reques
   if (!connection.ok()) return {ReadBack::End::kInterrupted, connection.problem()};
   return {ReadBack::End::kInterrupted,
           fmt::format("the former primary answers {} with {}", request,
-                      reply.substr(0, std::min<size_t>(reply.find('\r'), 100)))};
+                      redis::without_echo(
+                          reply.substr(reply.starts_with('-') ? 1 : 0, reply.find('\r') - 1)))};
 }
 
 /// Returns nullopt if the server is the former primary, and refuses all writes from now on.
