@@ -19,6 +19,8 @@ struct Requirement {
 // Without these the server can be no copy.
 constexpr std::string_view kForReplication = "with which the cluster controls replication";
 constexpr std::string_view kForQuorum = "with which a quorum pool stores and copies its keys";
+/// The proxy's user does not need these.
+constexpr std::string_view kForExpiry = "as which a replica receives the expiry of keys";
 // Without these one feature fails.
 constexpr std::string_view kForDrain = "which backend drain needs";
 constexpr std::string_view kForFencing = "with which the cluster fences proxies with an old map";
@@ -39,6 +41,10 @@ constexpr Requirement kOfShard[] = {
     {"SUBSCRIBE ~q:e:trial", kForReplication},
     {"SET ~q:view 0 no-option", kForReplication},
     {"GET ~q:view", kForReplication},
+    {"GETRANGE ~q:view 0 0", kForReplication},
+    {"DEL ~q:0", kForExpiry},
+    {"UNLINK ~q:0", kForExpiry},
+    {"PEXPIREAT ~q:0 0", kForExpiry},
     {"SELECT 0", kForReplication},
     {"HELLO", kForReplication},
     {"PING", kForReplication},
@@ -172,7 +178,7 @@ cluster::Capabilities read_trial(cluster::Consistency mode, std::span<const std:
   for (size_t i = 0; i < requirements.size(); ++i) {
     const std::string& reply = replies[i];
     if (versioned(mode) && reply.starts_with("-NOREPLICAS")) found.refusal = kNeedsReplicas;
-    if (!is_refused(reply)) continue;
+    if (!(requirements[i].purpose == kForExpiry ? is_unknown(reply) : is_refused(reply))) continue;
     const std::string_view name = name_in(requirements[i].words);
     // The proxy's user needs these two for one feature each, but no replica works without them.
     const bool is_vital = is_unknown(reply) && (name == "PSYNC" || name == "REPLCONF");
@@ -185,8 +191,9 @@ cluster::Capabilities read_trial(cluster::Consistency mode, std::span<const std:
     }
   }
   for (const auto& [purpose, refused] : by_purpose) {
-    std::string& text =
-        purpose == kForReplication || purpose == kForQuorum ? found.refusal : found.warning;
+    std::string& text = purpose == kForReplication || purpose == kForQuorum || purpose == kForExpiry
+                            ? found.refusal
+                            : found.warning;
     text.append(text.empty() ? "refuses " : "; refuses ").append(refused.names).append(", ");
     text.append(purpose).append(" (").append(refused.error).append(")");
   }

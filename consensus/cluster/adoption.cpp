@@ -42,7 +42,10 @@ uint64_t layout_of(const ClusterMap& map, const Pool& pool) {
 Backend* vacant_backend(ClusterMap& map, const Origin& found) {
   const auto urgency = [&](const Backend* one) {
     const bool is_foreign = found_at(*one) && found_at(*one) != found;
-    if (!is_foreign && one->state != BackendState::kEjected) return 0;
+    // A primary that has restarted, and that its shard does not accept, may be an empty replica.
+    const bool is_refused = leads(map, *one) && !one->obstacle.text.empty() &&
+                            one->run_id != shard_of(map, *one)->primary.run_id;
+    if (!is_foreign && !is_refused && one->state != BackendState::kEjected) return 0;
     return leads(map, *one) ? 2 : 1;
   };
   const std::vector<const Backend*> backends = backends_of(map, found);
@@ -94,6 +97,12 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
     const bool may_take_over =
         shard.is_provisional && std::ranges::count(shard.unverified, backend->serial) > 0;
     if (is_redis && shard.is_open() && !may_take_over) return has_begun(*backend);
+    for (const Backend* other : servers_of(map, pool, shard)) {
+      const bool is_silent = other->state == BackendState::kEjected || other->run_id.empty();
+      if (!is_redis || !is_silent || found_at(*other)) continue;
+      return other->rules.address + " does not answer, and may have newer keys than " +
+             backend->rules.address + ": start it, or remove it";
+    }
     const std::string& name = found_at(*backend).part;
     if (name == shard.name) continue;
     const Shard* named = pool.find_shard(name);

@@ -86,9 +86,13 @@ struct Format {
        m.removed_shard);
     io.unbounded(m.spared_after, m.apply_errors);
   }
+  static void fields(auto& io, Is<Rollback> auto& m) {
+    io(m.from_view, m.to_view);
+    io.unbounded(m.keys);
+  }
   static void fields(auto& io, Is<Shard> auto& m) {
     io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted,
-       m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional);
+       m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
   }
   static void fields(auto& io, Is<LossFindings> auto& m) {
     io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,

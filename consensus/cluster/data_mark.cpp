@@ -100,8 +100,9 @@ std::string to_string(const Origin& origin, const Nonce& own) {
   return text + " of another cluster (" + hexadecimal(origin.cluster.high).substr(0, 8) + ")";
 }
 
-std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, const Origin& found,
+std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, const DataMark& mark,
                                uint64_t keys, std::string_view run_id) {
+  const Origin& found = mark.origin;
   for (const Backend* owner : backends_of(map, found)) {
     if (run_id.empty() || !owner->run_id.starts_with(run_id) || owner->obstacle.foreign.origin ||
         owner->state == BackendState::kEjected) {
@@ -113,16 +114,28 @@ std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, co
   const PoolRules& rules = map.pools.at(backend.pool).rules;
   const std::string whose = "has the data of " + to_string(found, map.cluster);
   const std::string adopt = "quorate pool adopt -p " + rules.name;
+  const Shard* shard = shard_of(map, backend);
+  const bool has_begun = rules.protocol == Protocol::kRedis && shard != nullptr &&
+                         shard->is_open() && !shard->is_provisional;
   if (found.cluster != map.cluster) {
+    if (has_begun) return whose + ", and its shard serves other data: use another server";
     return whose + ": use another server; or, if that cluster is lost for good, run " + adopt;
   }
   if (!map.pools.contains(found.serial)) {
-    return whose + ", which was removed: keep the data with " + adopt + "; or " +
+    return whose + ", which was removed: " +
+           (has_begun ? "use another server" : "keep the data with " + adopt) + "; or " +
            advice_to_flush(keys, rules.protocol);
   }
   if (is_accounted_for(map, found)) {
-    return whose + ", which has other servers now: use another server, or " +
-           advice_to_flush(keys, rules.protocol);
+    const Shard* owner = map.pools.at(found.serial).find_shard(found.part);
+    const bool is_lost =
+        owner != nullptr && std::ranges::any_of(owner->rollbacks, [&](const Rollback& one) {
+          return mark.view > one.to_view && mark.view <= one.from_view;
+        });
+    return whose +
+           (is_lost ? ", which has lost these keys in a restart and has gone on without them"
+                    : ", which has other servers now") +
+           ": use another server, or " + advice_to_flush(keys, rules.protocol);
   }
   return whose + ": give each server its own address again" +
          (found.serial == backend.pool ? ", or keep the new addresses with " + adopt : "");

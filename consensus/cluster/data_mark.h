@@ -63,7 +63,7 @@ bool is_foreign(const ClusterMap& map, const Backend& backend, const Origin& fou
 std::string to_string(const Origin& origin, const Nonce& own);
 /// Returns whose data a foreign server has, and what to do. The words continue the server's name.
 /// `run_id` names its process, and may be empty.
-std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, const Origin& found,
+std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, const DataMark& mark,
                                uint64_t keys, std::string_view run_id);
 /// Returns the advice to empty a server, with the number of keys that this deletes.
 std::string advice_to_flush(uint64_t keys, Protocol protocol = Protocol::kRedis);

@@ -13,13 +13,14 @@ MarkCheck::Verdict MarkCheck::judge(const std::optional<DataMark>& mark,
     known_fence = mark->fence;
   } else if (mark && mark->origin != adopted && !mutated(ShardMutation::kIgnoreOrigin)) {
     const Origin& found = mark->origin;
-    const bool is_in_use =
-        found.cluster == own.cluster &&
-        (number(found.serial) >= next_pool || std::ranges::binary_search(pools, found.serial));
+    const bool is_in_use = found.cluster != own.cluster || number(found.serial) >= next_pool ||
+                           std::ranges::binary_search(pools, found.serial);
+    const std::string whose = "the server has the data of " + to_string(found, own.cluster);
     // The leader may be about to replace the mark of a removed pool.
-    if (has_copies || is_in_use) {
-      return {"the server has the data of " + to_string(found, own.cluster),
-              view == 0 && found.cluster == own.cluster && has_copies};
+    if (has_copies) return {whose, view == 0 && found.cluster == own.cluster};
+    if (is_in_use) {
+      return {whose + ": use another server; or, to serve this data here, delete its key " +
+              std::string(kViewKey)};
     }
   }
   if (known_fence > view && !mutated(ShardMutation::kProxyIgnoresFence)) {

@@ -18,8 +18,8 @@ struct MarkCheck {
   uint32_t view = 0;  ///< of the server's shard
   /// Not 0 while the leader fences this primary. The worker must then show the server its view.
   uint32_t fence = 0;
-  /// False for a server of a pool without copies. Such a server may keep the mark of a shard that
-  /// is gone, so only the marks of this cluster's present pools count.
+  /// False for a server of a pool without copies. Such a server may keep the mark of a pool that
+  /// this cluster has removed.
   bool has_copies = false;
   /// True if the server must have a mark. A former primary may have been emptied, and the leader
   /// writes a primary's mark again at once.

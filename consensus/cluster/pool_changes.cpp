@@ -351,6 +351,13 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
   const PoolRules& before = map.pools.at(serial).rules;
   const bool is_stronger =
       change.rules.consistency > before.consistency || change.rules.prefixes != before.prefixes;
+  for (auto& [other, holder] : map.pools) {
+    // A proxy with the old rules writes to the servers of the pools that they name.
+    if (change.rules.prefixes != before.prefixes &&
+        std::ranges::count(before.prefixes, holder.rules.name, &PrefixRule::pool) > 0) {
+      raise_fences(holder);
+    }
+  }
   const uint64_t epoch = change_ring(map, serial, [&] {
     map.pools.at(serial).rules = change.rules;
     std::set<std::string_view> named;

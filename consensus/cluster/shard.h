@@ -113,6 +113,18 @@ struct Enlisted {
   bool operator==(const Enlisted&) const = default;
 };
 
+/// A primary has begun again from a file, or empty. A server with later data may have the only copy
+/// of some writes, at whatever address it appears.
+struct Rollback {
+  uint32_t from_view = 0;  ///< the shard's view before
+  uint32_t to_view = 0;    ///< the view of the primary's data
+  uint64_t keys = 0;       ///< of that data
+
+  bool operator==(const Rollback&) const = default;
+};
+
+inline constexpr size_t kRollbacksKept = 8;
+
 /// The most entries of Shard::enlisted: the servers of the shard, and as many that have left.
 inline constexpr size_t kMaxEnlisted = 2 * kMaxShardServers;
 
@@ -143,6 +155,7 @@ struct Shard {
   /// True from a first start with an empty primary until that is seen with keys, or until all
   /// servers are verified. Meanwhile an unverified server with keys becomes the primary.
   bool is_provisional = false;
+  std::vector<Rollback> rollbacks{};  ///< Redis only; the newest last
 
   bool is_open() const { return view != 0; }
   const Follower* find_follower(BackendSerial backend) const {

@@ -79,7 +79,7 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
     return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard);
   };
   if (!fits(shard.history) || shard.enlisted.size() > kMaxEnlisted ||
-      shard.unverified.size() > kMaxShardServers ||
+      shard.unverified.size() > kMaxShardServers || shard.rollbacks.size() > kRollbacksKept ||
       !std::ranges::all_of(shard.enlisted, is_short)) {
     return "the notes about the servers of the shard are too long";
   }

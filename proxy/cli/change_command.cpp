@@ -164,7 +164,7 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
 int follow_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
   if (done.contains("awaits")) {
     const int followed = follow_shard(options.admin, done, err);
-    const bool goes_on = followed == kExitOk && done.at("awaits").value("all_proxies", false);
+    const bool goes_on = followed == kExitOk && !done.at("awaits").value("fenced_pool", "").empty();
     return goes_on ? follow_proxies(options.admin, done, err) : followed;
   }
   if (!done.contains("moves_slots_of")) return kExitOk;

@@ -26,9 +26,14 @@ std::string lag_text(const std::vector<LaggingProxy>& proxies) {
                              : "proxies " + text + " lack the change";
 }
 
-/// Returns which shard still fences, and why; or "".
-std::string fencing_in(const Json& pool) {
+/// Returns which shard still fences, and why; or "". A removed server matters only to a proxy that
+/// lags.
+std::string fencing_in(const Json& pool, bool has_lagging_proxy) {
   for (const Json& shard : pool.at("shards")) {
+    if (has_lagging_proxy && shard.contains("removed_unfenced")) {
+      return "the removed server " + at(shard, "removed_unfenced") +
+             " has not fenced the proxies yet";
+    }
     if (!shard.value("fencing", false)) continue;
     std::string text = fmt::format("shard {} has not fenced the proxies yet", at(shard, "name"));
     for (const Json& backend : pool.at("backends")) {
@@ -60,8 +65,8 @@ ChangeProgress ask_for_progress(const std::string& admin, const Json& done, uint
   for (const Json& pool : status.body.at("pools")) {
     const bool fences = pool.contains("shards") && at(pool, "protocol") == "redis" &&
                         at(pool, "consistency") != "none";
-    if (pool.at("name") != done.at("pool") || !fences) continue;
-    const std::string fencing = fencing_in(pool);
+    if (pool.at("name") != done.at("awaits").at("fenced_pool") || !fences) continue;
+    const std::string fencing = fencing_in(pool, !lagging->empty());
     found.outstanding =
         fencing.empty() || lagging->empty() ? fencing : found.outstanding + ", and " + fencing;
   }
@@ -99,8 +104,8 @@ int follow_proxies(const std::string& admin, const Json& done, std::ostream& err
         now >= began + 1s || std::ranges::all_of(lagging, &LaggingProxy::is_down);
     if (outstanding.empty() && is_settled) {
       if (lagging.empty()) return kExitOk;
-      err << lag_text(lagging) << ": such a proxy is fenced, and serves pool " << at(done, "pool")
-          << " again when it has reached the cluster\n";
+      err << lag_text(lagging) << ": such a proxy is fenced at the servers of pool "
+          << at(done.at("awaits"), "fenced_pool") << ", until it has reached the cluster\n";
       return kExitOk;
     }
     if (outstanding.empty()) continue;

@@ -127,7 +127,7 @@ void Admission::on_result(const AdmitResult& result) {
   const std::string twin = holds ? std::string() : twin_of(*map, backend, who.run_id);
   std::string objection = !result.failure.empty() ? result.failure : result.objection;
   if (is_foreign) {
-    objection = refusal_of_foreign(*map, backend, result.mark.origin, keys, who.run_id);
+    objection = refusal_of_foreign(*map, backend, result.mark, keys, who.run_id);
   } else if (result.failure.empty() && !twin.empty()) {
     objection = "is the same server as " + twin +
                 ", whose keys would be deleted: remove that backend, or restart this server";

@@ -304,9 +304,10 @@ class Planner {
     }
     // A repeated command waits again, if the first one has given up.
     command_.pool = rules.name;
-    command_.awaits.all_proxies = !request_.consistency.empty() &&
-                                  has_followers(rules.consistency) &&
-                                  rules.consistency >= pool.value()->rules.consistency;
+    if (!request_.consistency.empty() && has_followers(rules.consistency) &&
+        rules.consistency >= pool.value()->rules.consistency) {
+      command_.awaits.fenced_pool = rules.name;
+    }
     const std::string differences = describe_rule_changes(pool.value()->rules, rules);
     if (differences.empty()) {
       command_.text = "pool " + rules.name + " already has these settings";

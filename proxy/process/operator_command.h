@@ -26,9 +26,11 @@ struct OperatorCommand {
   struct Awaits {
     std::vector<std::string> counting;  ///< servers that are to lead or to count
     std::string not_leading;            ///< a primary that is to hand over the lead, or empty
-    bool all_proxies = false;           ///< every proxy is to obey the change, or to be fenced
+    /// The pool in which an old map would do harm, or empty. Every proxy is to apply the change, or
+    /// to be fenced at the servers of this pool.
+    std::string fenced_pool;
 
-    bool any() const { return !counting.empty() || !not_leading.empty() || all_proxies; }
+    bool any() const { return !counting.empty() || !not_leading.empty() || !fenced_pool.empty(); }
   } awaits;
   /// True if keys of a pool with followers get other owners, where they are not found. The request
   /// must then say "moves_keys_away".

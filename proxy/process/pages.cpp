@@ -380,7 +380,7 @@ std::string outcome_json(const OperatorCommand& command, const std::string& outc
   if (command.awaits.any()) {
     body["awaits"] = {{"counting", command.awaits.counting},
                       {"not_leading", command.awaits.not_leading},
-                      {"all_proxies", command.awaits.all_proxies}};
+                      {"fenced_pool", command.awaits.fenced_pool}};
   }
   if (command.hides_keys) body["hides_keys"] = true;
   if (!command.then.empty()) body["then"] = Json::parse(command.then);

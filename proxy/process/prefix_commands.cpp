@@ -54,8 +54,8 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
   }
   command.text = "pool " + pool.rules.name + ": " + text;
   command.pool = pool.rules.name;
-  command.awaits.all_proxies = true;
   const std::string& from = pool_of_prefix(pool.rules, request.prefix);
+  command.awaits.fenced_pool = from;
   const std::string& to = pool_of_prefix(definition.rules, request.prefix);
   if (from == to) {
     command.consequences.emplace_back("no key moves");

@@ -80,7 +80,9 @@ class ShardPlanner {
     if (!line) return;
     tell(*line + " to other shards, without their data");
     command_.hides_keys = follows();
-    command_.awaits.all_proxies = follows() && pool_.rules.protocol == cluster::Protocol::kRedis;
+    if (follows() && pool_.rules.protocol == cluster::Protocol::kRedis) {
+      command_.awaits.fenced_pool = pool_.rules.name;
+    }
   }
 
   void note_copies_without(const Shard& shard, const Backend& server) {

@@ -38,6 +38,9 @@ Json shard_json(const ShardPages& pages, const cluster::Pool& pool, const cluste
     json["followers"].push_back(std::move(one));
   }
   if (shard.is_fencing && has_followers(pool.rules.consistency)) json["fencing"] = true;
+  for (const cluster::Enlisted& one : shard.enlisted) {
+    if (one.fence != 0 && !one.removed_shard.empty()) json["removed_unfenced"] = one.address;
+  }
   if (shard.heir != cluster::BackendSerial{}) json["heir"] = address_of(shard.heir);
   return json;
 }

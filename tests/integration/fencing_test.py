@@ -74,6 +74,19 @@ class Fencing(LossesTest):
         with Resp(self.outdated.proxy.address()) as client:
             self.assertIsInstance(client.ask("SET", "k", "v"), Error)
 
+    def test_a_removed_rule_fences_the_proxy_in_the_pool_that_had_the_keys(self):
+        self.other_pools = {"ledger": {"consistency": "async", "backends": [[self.shard_server().address]],
+                                       "busy_timeout": "300ms"}}
+        self.found_and_cut()
+        self.peers.heal()
+        self.ok(self.member.cli("pool", "rule", "add", "money:", "-p", "p", "--to-pool", "ledger", "--yes"))
+        wait_until(lambda: "money:" in self.outdated.cli("pool", "list").stdout, "the rule")
+        self.through(self.outdated, "SET", "money:1", 1)
+        self.peers.isolate(self.outdated.name, set("abc") - {self.outdated.name})
+        self.ok(self.member.cli("pool", "rule", "remove", "money:", "-p", "p", "--yes"))
+        with Resp(self.outdated.proxy.address()) as client:
+            self.assertIsInstance(client.ask("SET", "money:1", 2), Error)
+
     def test_a_dead_proxy_blocks_nothing(self):
         self.found_and_cut()
         self.writer.stop()

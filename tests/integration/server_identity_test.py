@@ -1,6 +1,7 @@
 """A server is known by its data, not by its address: servers that exchange addresses, that are listed
 in the wrong order, or that belong to another cluster keep all their keys."""
 
+import os
 import signal
 import time
 
@@ -8,7 +9,7 @@ import harness
 from harness import HOST, QUORATE, free_port, run, wait_until
 from memcached_shards_test import Cache
 from resp import Error, Resp
-from shard_faults import VIEW, FaultsTest, ask, info
+from shard_faults import VIEW, FaultsTest, ask, info, restart_empty
 
 KEYS = [f"k{n}" for n in range(200)]
 APPENDS = ("--appendonly", "yes")
@@ -116,6 +117,109 @@ class Shards(IdentityTest):
                    "--no-wait")
         self.wait_for_status(member, f"has the data of {other.address} of pool q", "FLUSHALL deletes 1 key")
         self.assertEqual(keys_at(its_replica), {"k-of-q"})
+
+    def test_a_shard_does_not_begin_empty_while_its_data_is_at_another_address(self):
+        (a, b), (c, d) = shards = self.shard_servers(2)
+        member, = self.found_with_shards(shards)
+        self.write_keys(member)
+        for server in (a, b, c, d):
+            ask(server, "SAVE")
+        member.proxy.freeze()
+        for server in (a, b, c, d):
+            server.kill()
+        for replica in (b, d):
+            os.remove(os.path.join(replica.folder, "dump.rdb"))
+        exchange_files(a, d)
+        c.start()
+        d.start()
+        member.proxy.thaw()
+        self.wait_for_objection(member, d, f"has the data of {a.address}")
+        a.start()
+        b.start()
+        self.wait_for_status(member, f"lacks the shard's newest data, which is at {d.address}")
+        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.assert_serves_keys(member)
+
+    def test_data_that_returns_after_its_shard_has_begun_empty_is_kept(self):
+        (primary, replica), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards)
+        self.write_keys(member)
+        ask(primary, "SAVE")
+        member.proxy.freeze()
+        primary.kill()
+        os.rename(os.path.join(primary.folder, "dump.rdb"), self.path("kept"))
+        restart_empty(replica)
+        primary.start()
+        member.proxy.thaw()
+        self.wait_until_follows(member, replica, primary)
+        primary.kill()
+        os.rename(self.path("kept"), os.path.join(primary.folder, "dump.rdb"))
+        primary.start()
+        self.wait_for_status(member, "lost in a restart", "FLUSHALL deletes 200 keys")
+        self.assertEqual(keys_at(primary), set(KEYS))
+
+    def found_with_a_stale_replica(self, options=()):
+        """Returns member, primary and replica. The member and the replica have stopped."""
+        (primary, replica), = shards = self.shard_servers(options=options)
+        member, = self.found_with_shards(shards, "async")
+        self.through(member, "SET", KEYS[0], KEYS[0])
+        wait_until(lambda: keys_at(replica) and info(replica)["aof_rewrite_in_progress"] == "0", "the copy")
+        member.kill()
+        ask(replica, "SAVE")
+        stop(replica)
+        ask(primary, "MSET", *(word for key in KEYS for word in (key, key)))
+        return member, primary, replica
+
+    def test_the_fuller_of_two_append_only_files_is_not_overwritten(self):
+        member, primary, replica = self.found_with_a_stale_replica(APPENDS)
+        stop(primary)
+        exchange_files(primary, replica)
+        primary.start()
+        replica.start()
+        self.wait_for_status(member.start(), "lost in a restart", "FLUSHALL deletes 200 keys")
+        self.assertEqual(keys_at(replica), set(KEYS))
+
+    def test_an_adoption_takes_the_newest_copy(self):
+        for options in ((), APPENDS):
+            with self.subTest(options):
+                member, primary, replica = self.found_with_a_stale_replica(options)
+                member.lose_disk()
+                if options:
+                    stop(primary)
+                replica.start()
+                member, = self.found_with_shards([[replica, primary]], wait=False)
+                self.wait_for_objection(member, replica, "of another cluster")
+                if options:
+                    self.assertIn("may have newer keys", member.cli("pool", "adopt", "--yes").stderr)
+                    primary.start()
+                self.wait_for_objection(member, primary, "of another cluster")
+                self.ok(member.cli("pool", "adopt", "--yes"))
+                self.assert_serves_keys(member)
+                self.lose_cluster(member)
+
+    def test_keys_without_a_mark_do_not_lead_while_a_replica_is_away(self):
+        member, primary, replica = self.found_with_a_stale_replica()
+        other = self.shard_server()
+        ask(other, "SET", "of another pool", 1)
+        ask(other, "SAVE")
+        stop(primary, other)
+        exchange_files(primary, other)
+        primary.start()
+        self.wait_for_status(member.start(), "without the shard's mark")
+        replica.start()
+        self.assertEqual(self.through(member, "GET", KEYS[0]), KEYS[0].encode())
+        self.assertEqual(ask(primary, "KEYS", "*"), [b"of another pool"])
+
+    def test_a_pool_without_copies_does_not_serve_the_server_of_another_cluster(self):
+        (primary, _), = shards = self.shard_servers()
+        self.write_keys(self.found_with_shards(shards)[0])
+        other, = self.found("z", {"backends": [primary.address], "busy_timeout": "200ms"})
+        with Resp(other.proxy.address()) as client:
+            def is_told():
+                self.assertIsInstance(client.ask("FLUSHALL"), Error)
+                return "delete its key ~q:view" in " ".join(other.cli("status").stdout.split())
+            wait_until(is_told, "the reason")
+        self.assertEqual(keys_at(primary), set(KEYS))
 
     def test_a_missing_mark_does_not_make_a_server_foreign(self):
         (primary, replica), = shards = self.shard_servers()

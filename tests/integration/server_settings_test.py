@@ -118,7 +118,8 @@ class Lines(SettingsTest):
         self.assert_named(renamed(("EVAL", "")), SHARDS, "refuses EVAL")
         self.assert_named(renamed(("EVALSHA", "")), ("quorum",), "EVALSHA")
         self.assert_named(renamed(("RESTORE", "")), ("quorum",), "refuses RESTORE")
-        self.assert_named(renamed(("PSYNC", "")), ("all",), "PSYNC")
+        for command in ("PSYNC", "GETRANGE", "DEL"):
+            self.assert_named(renamed((command, "")), ("all",), f"refuses {command}")
 
 
 class Differences(SettingsTest):

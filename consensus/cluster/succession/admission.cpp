@@ -36,7 +36,7 @@ std::string objection_to_data(const Shard& shard, const Sighting& primary, Backe
   if (server.keys == 0) return {};
   const std::string flush = advice_to_empty(server);
   const Enlisted* known = shard.find_enlisted(backend);
-  if (known != nullptr && is_spared(*known, server)) {
+  if (is_spared(shard, backend, server)) {
     return "has keys that its primary lost in a restart: " + flush;
   }
   if (known != nullptr && (has_data_of_shard(*known, server) ||
@@ -67,14 +67,22 @@ uint64_t offset_of_data(const Sighting& server) {
   return offset > 1 ? offset : 0;
 }
 
-bool is_spared(const Enlisted& known, const Sighting& server) {
-  if (known.spared_above == Enlisted::kNotSpared || server.keys == 0) return false;
-  if (server.view == 0 || server.view > known.spared_above) return true;
-  if (server.view < known.spared_above || known.spared_after == Enlisted::kHasAllOfView) {
+bool is_spared(const Shard& shard, BackendSerial backend, const Sighting& server) {
+  if (server.keys == 0) return false;
+  const uint64_t offset = offset_of_data(server);
+  const bool is_later = std::ranges::any_of(shard.rollbacks, [&](const Rollback& one) {
+    // An append-only file gives no offset.
+    return server.view == one.to_view
+               ? server.view != 0 && offset == 0 && server.appends && server.keys > one.keys
+               : server.view > one.to_view && server.view <= one.from_view;
+  });
+  const Enlisted* known = shard.find_enlisted(backend);
+  if (is_later || known == nullptr || known->spared_above == Enlisted::kNotSpared) return is_later;
+  if (server.view == 0 || server.view > known->spared_above) return true;
+  if (server.view < known->spared_above || known->spared_after == Enlisted::kHasAllOfView) {
     return false;
   }
-  const uint64_t offset = offset_of_data(server);
-  return offset == 0 ? server.appends : offset > known.spared_after;
+  return offset == 0 ? server.appends : offset > known->spared_after;
 }
 
 bool has_data_of_shard(const Enlisted& known, const Sighting& server) {
@@ -118,16 +126,6 @@ std::string objection_to_software(const Sighting& primary, const Sighting& serve
            ") than its primary (" + std::to_string(primary.settings.databases) + ")" + kEffect;
   }
   return {};
-}
-
-std::string objection_to_age(const Pool& pool, const Shard& shard, BackendSerial backend,
-                             const Sighting& server) {
-  if (server.keys == 0 || server.view == 0 || shard.find_enlisted(backend) != nullptr) return {};
-  const bool is_from_before = std::ranges::any_of(pool.losses.records, [&](const Loss& loss) {
-    return loss.shard == shard.name && loss.cause == LossCause::kRestart && loss.view > server.view;
-  });
-  if (!is_from_before) return {};
-  return "has keys that its primary may have lost in a restart: " + advice_to_empty(server);
 }
 
 std::string objection_to_memory(const Settings& primary, const Settings& server) {

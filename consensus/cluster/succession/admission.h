@@ -16,7 +16,7 @@ namespace quorate::cluster {
 uint64_t offset_of_data(const Sighting& server);
 
 /// Returns true if the server may have the only copy of writes that its primary has lost.
-bool is_spared(const Enlisted& known, const Sighting& server);
+bool is_spared(const Shard& shard, BackendSerial backend, const Sighting& server);
 
 /// Objects if something else than the group decides about the server's role.
 std::string objection_to_role(const Sighting& server);
@@ -34,11 +34,6 @@ bool has_apply_errors(const Enlisted* known, const Sighting& server);
 
 /// Objects if the server could not apply every command that `primary` may send.
 std::string objection_to_software(const Sighting& primary, const Sighting& server);
-
-/// Objects if the server has never joined, but has the shard's data from before a restart of the
-/// primary. That happens when it has changed addresses with the primary.
-std::string objection_to_age(const Pool& pool, const Shard& shard, BackendSerial backend,
-                             const Sighting& server);
 
 /// Objects if the server could not keep all keys of a primary with the settings `primary`.
 std::string objection_to_memory(const Settings& primary, const Settings& server);

@@ -35,7 +35,6 @@ void withdraw(Desk& desk, BackendSerial backend) {
 std::string objection_of(const Desk& desk, BackendSerial backend, const Sighting& seen) {
   if (seen.is_foreign) return "is foreign";  // Steward::report_of() says more
   std::string words = objection_to_join(desk.shard(), *desk.sound_primary(), backend, seen);
-  if (words.empty()) words = objection_to_age(desk.pool(), desk.shard(), backend, seen);
   return words.empty() ? objection_to_twin(desk.map(), backend, seen) : words;
 }
 

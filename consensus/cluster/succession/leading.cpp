@@ -33,6 +33,7 @@ bool shares_history(const Shard& shard, const Sighting& seen) {
 void propose_reign(Desk& desk, BackendSerial backend, const Sighting& seen, uint32_t view) {
   Shard next = desk.shard();
   if (next.is_new && seen.keys == 0) {
+    next.unverified.clear();
     std::ranges::copy_if(desk.servers(), std::back_inserter(next.unverified),
                          [&](BackendSerial one) { return one != backend; });
     next.is_provisional = !next.unverified.empty();
@@ -66,6 +67,44 @@ bool is_better(const Desk& desk, BackendSerial one, BackendSerial other) {
 uint32_t view_of_data(const Shard& shard, const Sighting& seen) {
   const bool has_lost_key = seen.view == 0 && seen.keys != 0 && !seen.is_linked;
   return has_lost_key && seen.run_id == shard.primary.run_id ? shard.view : seen.view;
+}
+
+/// Returns why the shard must not begin again from the data of `best`, or "".
+std::string doubt_about(const Desk& desk, const Sighting& best) {
+  const Shard& shard = desk.shard();
+  const Origin own = desk.mark(0, 0).origin;
+  for (const auto& [serial, other] : desk.map().backends) {
+    const DataMark& found = other.obstacle.foreign;
+    if (found.origin != own || found.view < shard.since || found.view <= best.view ||
+        other.state == BackendState::kRemoved) {
+      continue;
+    }
+    return "lacks the shard's newest data, which is at " + other.rules.address +
+           ": the shard waits until the servers have their own addresses, or are adopted";
+  }
+  if (best.view != 0 || best.keys == 0 || best.run_id == shard.primary.run_id) return {};
+  for (const BackendSerial other : desk.servers()) {
+    const Backend& silent = desk.map().backends.at(other);
+    if (!desk.watch(other).miss || silent.by_operator || !shard.find_enlisted(other)) continue;
+    return "has restarted with keys but without the shard's mark, so these may be other keys: the "
+           "shard waits until " +
+           silent.rules.address + " answers, or is removed";
+  }
+  return {};
+}
+
+void note_rollback(Shard& shard, uint32_t to_view, uint64_t keys) {
+  const bool is_known = std::ranges::any_of(shard.rollbacks, [&](const Rollback& one) {
+    return one.from_view == shard.view && one.to_view <= to_view;
+  });
+  if (is_known || to_view > shard.view || mutated(ShardMutation::kSpareNobody)) return;
+  if (shard.rollbacks.size() == kRollbacksKept) shard.rollbacks.erase(shard.rollbacks.begin());
+  shard.rollbacks.push_back({shard.view, to_view, keys});
+}
+
+/// Returns how far the data of `one` reaches in a stream that `other` shares; 0 if that is unknown.
+uint64_t offset_beside(const Sighting& one, const Sighting& other) {
+  return one.history == other.former_history ? one.offset : offset_of_data(one);
 }
 
 /// Returns true if a follower has led in a view that the map has forgotten (`member recover`).
@@ -168,7 +207,10 @@ bool Leading::is_primary_lost(const Desk& desk) {
     is_demoted_ = seen->is_replica || seen->is_foreign || has_foreign_data;
   }
   const bool has_restarted = !watch.run_id.empty() && watch.run_id != shard.primary.run_id;
-  return shard.primary.run_id.empty() || has_restarted || is_demoted_ || begins_again_;
+  // A new beginning must be completed and recorded, also if the same process goes on.
+  const bool begins_again =
+      !shard.rollbacks.empty() && shard.rollbacks.back().from_view >= shard.since;
+  return shard.primary.run_id.empty() || has_restarted || is_demoted_ || begins_again;
 }
 
 bool Leading::continue_with_chosen(Desk& desk) {
@@ -264,6 +306,9 @@ void Leading::open_shard(Desk& desk) {
   const Shard& shard = desk.shard();
   const BackendSerial first = shard.primary.backend;
   const Sighting* named = desk.seen(first);
+  if (const Watch& watch = desk.watch(first); watch.miss && watch.miss != Miss::kRefused) {
+    hinder(first, "does not answer the cluster's leader: " + watch.why_missed);
+  }
   if (!has_seen_all(desk) || named == nullptr || named->is_foreign) return;
   // The servers may have been a shard of another group, or a primary and its replica.
   BackendSerial backend = first;
@@ -279,8 +324,8 @@ void Leading::open_shard(Desk& desk) {
       continue;
     }
     const bool is_source = best->is_replica && !seen->is_replica && best->history == seen->history;
-    const bool is_newer = std::pair(seen->view, offset_of_data(*seen)) >
-                              std::pair(best->view, offset_of_data(*best)) &&
+    const bool is_newer = std::tuple(seen->view, offset_beside(*seen, *best), seen->keys) >
+                              std::tuple(best->view, offset_beside(*best, *seen), best->keys) &&
                           seen->view != 0 && (named->view != 0 || named->keys == 0) &&
                           (seen->view > best->view || seen->is_replica == best->is_replica);
     const bool is_fuller =
@@ -302,6 +347,16 @@ void Leading::open_shard(Desk& desk) {
                   "but it is a replica of " +
                       other.source + ": send it REPLICAOF NO ONE, or remove it");
   }
+  // The marks of a lost cluster tell no order within a view, and neither do append-only files.
+  Shard next = shard;
+  for (const BackendSerial other : desk.servers()) {
+    const Sighting* seen = desk.seen(other);
+    const bool may_differ = seen != nullptr && seen->view != 0 && seen->view == best->view &&
+                            seen->keys != best->keys && offset_of_data(*seen) == 0;
+    if (may_differ && std::ranges::count(next.unverified, other) == 0)
+      next.unverified.push_back(other);
+  }
+  if (next != shard) return desk.propose(std::move(next));
   crown(desk, backend, *best);
 }
 
@@ -384,7 +439,7 @@ void Leading::begin_again(Desk& desk) {
     const Sighting* seen = desk.seen(other, began_);
     const Enlisted* known = shard.find_enlisted(other);
     if (is_given || seen == nullptr || seen->is_foreign) continue;
-    if (known != nullptr ? is_spared(*known, *seen) : seen->view == 0) continue;
+    if (is_spared(shard, other, *seen) || (known == nullptr && seen->view == 0)) continue;
     if (desk.map().backends.at(other).by_operator || !objection_to_role(*seen).empty()) continue;
     // Keys without a mark may be the shard's, unless they are known to come from elsewhere.
     if (seen->view == 0 && !shares_history(shard, *seen) &&
@@ -403,6 +458,9 @@ void Leading::begin_again(Desk& desk) {
     return hinder(forbidden, kNotPromotable);
   }
   if (best->is_replica && best->has_sentinel) return hinder(backend, objection_to_role(*best));
+  if (auto words = doubt_about(desk, *best); !is_given && !words.empty()) {
+    return hinder(backend, std::move(words));
+  }
 
   // This is recorded first, because the next order overwrites the view that the data has.
   Shard next = shard;
@@ -416,8 +474,8 @@ void Leading::begin_again(Desk& desk) {
     std::tie(one.spared_above, one.spared_after) =
         std::min(std::pair(one.spared_above, one.spared_after), data);
   }
+  note_rollback(next, view, best->keys);
   if (next != shard) return desk.propose(std::move(next));
-  begins_again_ = true;
   crown(desk, backend, *best);
 }
 

@@ -51,8 +51,7 @@ class Leading {
 
   Moment began_ = 0;  // 0 while the primary is in order
   base::Instant began_at_{};
-  bool is_demoted_ = false;    // the last sighting of the primary showed a replica or foreign data
-  bool begins_again_ = false;  // so the reign ends even if the same process goes on
+  bool is_demoted_ = false;  // the last sighting of the primary showed a replica or foreign data
   std::optional<ShardServer> chosen_;
   BackendSerial hindering_{};
   std::string obstacle_;

@@ -81,8 +81,8 @@ ServerReport Steward::report_of(const ClusterMap& map, BackendSerial backend) co
       is_foreign(map, named->second, watch.seen->mark.origin, watch.seen->keys) &&
       !mutated(ShardMutation::kIgnoreOrigin)) {
     report.foreign = watch.seen->mark;
-    report.obstacle = refusal_of_foreign(map, named->second, report.foreign.origin,
-                                         watch.seen->keys, watch.seen->run_id);
+    report.obstacle = refusal_of_foreign(map, named->second, report.foreign, watch.seen->keys,
+                                         watch.seen->run_id);
   }
   if (backend != primary_ && watch.seen && watch.seen->is_linked) {
     report.lag = reign_.trail.lag_of(watch.seen->offset, watch.asked_at);

@@ -42,7 +42,7 @@ bool must_refuse_writes(const Shard& shard, const Enlisted& one, const Sighting&
   // A restart takes the fence along with the keys. An operator must be able to empty a spared
   // server.
   return one.fence != 0 || seen.keys == 0 ||
-         (has_data_of_shard(one, seen) && !is_spared(one, seen));
+         (has_data_of_shard(one, seen) && !is_spared(shard, one.server.backend, seen));
 }
 
 void set_limits(Desk& desk, BackendSerial backend, const Sighting& seen,
@@ -160,7 +160,7 @@ void release_server(Desk& desk, const Enlisted& one) {
   }
   // A drained server stays on the list, because it may have to be spared.
   const bool copies = has_followers(desk.pool().rules.consistency);
-  if (is_removed || (!copies && !is_spared(one, *seen))) strike_off(desk, one);
+  if (is_removed || (!copies && !is_spared(desk.shard(), backend, *seen))) strike_off(desk, one);
 }
 
 void keep_server(Desk& desk, const Trail& trail, const Enlisted& one) {

@@ -25,7 +25,7 @@ constexpr WriteError kWriteErrorCodes[] = {{link::ErrorCode::kOom, "OOM"},
 constexpr uint64_t kRetriedMs = 2000;
 /// Every takeover leaves slots without an owner for a moment.
 constexpr uint32_t kReportsWithoutOwner = 3;
-constexpr size_t kRefusalBytes = 200;
+constexpr size_t kRefusalBytes = 300;
 
 }  // namespace
 

@@ -70,8 +70,8 @@ void CacheFollowing::send(memcached::CacheOrder order, const memcached::CacheDat
   const auto backend = map->backends.find(order.server);
   if (backend == map->backends.end()) return fail(order.server, "it was removed");
   if (is_foreign(*map, backend->second, data.mark.origin, data.items)) {
-    return end_order(order.server, {.failure = refusal_of_foreign(*map, backend->second,
-                                                                  data.mark.origin, data.items, ""),
+    return end_order(order.server, {.failure = refusal_of_foreign(*map, backend->second, data.mark,
+                                                                  data.items, ""),
                                     .foreign = data.mark});
   }
   const cluster::DataMark own{.origin = origin_of(*map, backend->second)};

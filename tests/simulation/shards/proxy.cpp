@@ -69,8 +69,6 @@ bool Proxy::dial() {
   const bool is_named = named.run_id.empty() || named.run_id == server.run_id() ||
                         !has_followers(pool_in(plan_).rules.consistency);
   if (server.process() == 0 || !is_named) return false;
-  // Without copies, nothing is promised about the data of another cluster.
-  if (server.is_neighbour() && !check_.has_copies) return false;
   const auto mark = server.is_loading() ? std::nullopt : server.mark();
   if (!check_.judge(mark, known_fences_[&server]).refusal.empty()) return false;
   if (server.is_neighbour()) agenda_.violate("a proxy uses a server of another shard");

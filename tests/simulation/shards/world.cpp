@@ -136,13 +136,17 @@ void World::check_health() {
     const bool waits =
         backend->state == BackendState::kEjected || backend->state == BackendState::kJoining;
     const std::vector witnesses{cluster::MemberId{1}};
-    if (answers && waits) {
+    if (answers && !waits && backend->run_id != server.run_id()) {
+      site_.commit(cluster::NoteIdentity{backend->serial, backend->run_id, server.run_id()});
+    } else if (answers && waits) {
       site_.commit(cluster::ReadyBackend{backend->serial, cluster::Cause::kEvidence, witnesses});
     } else if (health.failures >= 2 && !waits) {
       site_.commit(
           cluster::EjectBackend{backend->serial, cluster::Cause::kEvidence, false, witnesses});
     }
   }
+  // The keys of a server that has become the primary are the shard's.
+  if (&site_.primary() == site_.servers[1]) site_.oracle.protect(nullptr);
   const Map map = site_.map;
   for (const cluster::Loss& loss : pool_in(map).losses.records) {
     if (loss.findings.is_final()) continue;

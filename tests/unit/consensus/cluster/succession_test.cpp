@@ -98,15 +98,17 @@ TEST_CASE_FIXTURE(Applicant,
   CHECK_FALSE(is_refused_with("FLUSHALL"));
 }
 
-TEST_CASE_FIXTURE(Applicant, "a server that never joined keeps data from before a restart") {
-  Pool pool;
+TEST_CASE_FIXTURE(Applicant, "data that a restart has rolled back is spared at any address") {
+  shard.rollbacks.push_back({.from_view = 3, .to_view = 2, .keys = 3});
   server.keys = 3;
+  server.appends = true;
+  for (const uint32_t view : {1U, 2U, 3U, 4U}) {
+    server.view = view;
+    CHECK(is_refused_with("lost in a restart") == (view == 3));
+  }
   server.view = 2;
-  CHECK(objection_to_age(pool, shard, kBackend, server).empty());
-  pool.losses.records.push_back({.shard = "a", .view = 4, .cause = LossCause::kRestart});
-  CHECK_FALSE(objection_to_age(pool, shard, kBackend, server).empty());
-  server.view = 4;
-  CHECK(objection_to_age(pool, shard, kBackend, server).empty());
+  server.keys = 4;
+  CHECK(is_refused_with("lost in a restart"));
 }
 
 TEST_CASE_FIXTURE(Applicant, "a replica needs its primary's release, or a newer one of its kind") {
