@@ -102,8 +102,10 @@ std::string script_guard(const wire::AclUser& user, bool is_confined) {
   guard.append(kGuardCode).append("end)(redis,{").append(command_rules(user));
   if (checks_keys) guard.append(key_rules(user));
   // Valkey calls the table `server`. The semicolon keeps the script from continuing the statement.
+  // Before 7.0 a server pastes a script into a function, which the script could end. The dots do
+  // not compile there.
   return guard.append(channel_rules(user))
-      .append("}) local server,_G,load,loadstring,getfenv,setfenv,debug=redis; ");
+      .append("},...) local server,_G,load,loadstring,getfenv,setfenv,newproxy,debug=redis; ");
 }
 
 std::string guarded_script(std::string_view guard, std::string_view script) {

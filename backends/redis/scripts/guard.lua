@@ -9,8 +9,8 @@
 --   keys            {pattern, may read, may write} for each rule; nil: keys are not checked
 --   sorts           true: SORT may read keys by a pattern
 --   channels        patterns
--- A script can change the metatable of strings, so no method of a string is called here.
-if not real.acl_check_cmd then error('scripts of restricted users need Redis 7.0 or later') end
+-- A script can change the metatable of strings, so no method of a string is called here. No table
+-- that the script can reach decides anything.
 local find, lower = string.find, string.lower
 local user = "ERR The user executing the script can't "
 local no_command = user .. 'run this command or subcommand'
@@ -61,14 +61,19 @@ local function check_channel(channel)
   return user .. 'publish to the channel mentioned in the command'
 end
 
-local function check_sort(words)
-  local i = 3
+-- The server does not report the patterns of SORT. If STORE is repeated, or a key looks like an
+-- option, the server may report another key than it writes.
+local first_option = {sort = 3, sort_ro = 3, georadius = 7, georadiusbymember = 6}
+local function check_options(i, words)
   while i < #words do
     local option = string.match(string.upper(words[i]), '^%Z*')
-    if option == 'GET' or (option == 'BY' and find(words[i + 1], '*', 1, true)) then
+    local is_pattern = option == 'GET' or (option == 'BY' and find(words[i + 1], '*', 1, true))
+    if is_pattern and not rules.sorts then
       return 'ERR ' .. option .. ' option of SORT denied due to insufficient ACL permissions.'
     end
-    i = i + ((option == 'BY' or option == 'STORE') and 2 or 1)
+    local stores = option == 'STORE' or option == 'STOREDIST'
+    if stores and not may_use(words[i + 1], false, true) then return no_key end
+    i = i + ((stores or option == 'BY' or option == 'GET') and 2 or 1)
   end
 end
 
@@ -90,7 +95,7 @@ local function check_keys(name, ...)
       return no_key
     end
   end
-  if (name == 'sort' or name == 'sort_ro') and not rules.sorts then return check_sort({...}) end
+  return first_option[name] and check_options(first_option[name], {...})
 end
 
 local function check(...)
@@ -111,7 +116,7 @@ local function check(...)
   return rules.keys and check_keys(name, ...)
 end
 
-return setmetatable({
+local guarded = {
   call = function(...)
     local problem = check(...)
     if problem then error({err = problem}) end
@@ -123,4 +128,15 @@ return setmetatable({
     return real.pcall(...)
   end,
   acl_check_cmd = function(...) return real.acl_check_cmd(...) and not check(...) end,
-}, {__index = real, __metatable = false})
+}
+-- A function that a newer server adds may run commands, so only these are passed on.
+local harmless = ' error_reply status_reply sha1hex log setresp set_repl replicate_commands ' ..
+  'breakpoint debug '
+return setmetatable({}, {
+  __index = function(_, name)
+    if guarded[name] then return guarded[name] end
+    if type(real[name]) ~= 'function' or is_in(harmless, name) then return real[name] end
+  end,
+  __newindex = function() error('Attempt to modify a readonly table', 2) end,
+  __metatable = false,
+})

@@ -92,19 +92,30 @@ local function keep_message(...)
   for i = 1, 3 do
     local word = select(i, ...)
     if type(word) == 'number' then word = string.format('%.17g', word) end
-    if type(word) ~= 'string' then
-      return 'ERR Lua redis lib command arguments must be strings or integers'
-    end
     text = text .. '$' .. #word .. '\r\n' .. word .. '\r\n'
   end
   if #text > room then return 'ERR a script on a replicated pool may publish at most 8 MiB' end
   room = room - #text
   bulks[#bulks + 1] = text
 end
+local not_words = 'ERR Lua redis lib command arguments must be strings or integers'
+local function are_words(count, words)
+  for i = 1, count do
+    if type(words[i]) ~= 'string' and type(words[i]) ~= 'number' then return false end
+  end
+  return true
+end
+local has_ended, unnoted = false, 0
 local function confined(call)
   return function(name, ...)
+    -- Some servers run the metamethods of the reply, after the commit.
+    if has_ended then return end
     local keys = {...}
-    -- Not tostring(): by a metatable, a script could show one name here and another to the server.
+    -- By a metatable, a script could show one word here and another to the server.
+    if not are_words(select('#', ...), keys) then
+      if call == real.call then error({err = not_words}) end
+      return {err = not_words}
+    end
     local command = ' ' .. (type(name) == 'string' and string.lower(name) or '?') .. ' '
     -- With STORE they would write to a key of any name; the read-only ones refuse it.
     if string.find(' georadius georadiusbymember ', command, 1, true) then name = name .. '_RO' end
@@ -132,12 +143,16 @@ local function confined(call)
     end
     if kind == '-' and not has_existed then has_existed = real.call('EXISTS', key) == 1 end
     local reply = in_cluster_time(call, name, ...)
+    -- A script can fill the stack so far that the command runs, and note() fails.
+    unnoted = unnoted + 1
     note(reply, name, ...)
+    unnoted = unnoted - 1
     return reply
   end
 end
 -- These locals hide every global that leads to the real table. Valkey calls that table `server`.
-local hiding = 'local redis,server,KEYS,ARGV,_G,load,loadstring,getfenv,setfenv,debug=(...)(); '
+local hiding = 'local redis,server,KEYS,ARGV,_G,load,loadstring,getfenv,setfenv,newproxy,debug=' ..
+  '(...)(); '
 local body, problem = loadstring(hiding .. ARGV[10], '@user_script')
 if not body then
   if native then redis.call('PERSIST', key) end
@@ -148,6 +163,8 @@ for i = 11 + #names, #ARGV do arguments[#arguments + 1] = ARGV[i] end
 local offered = {}
 for name, value in pairs(redis) do offered[name] = value end
 offered.call, offered.pcall = confined(real.call), confined(real.pcall)
+-- The server's AOF must get the key together with its meta.
+offered.set_repl = function() end
 -- The script can also call hand_over, as `...`, but gets nothing: a user's guard hides `offered`.
 local is_handed_over = false
 local function hand_over()
@@ -165,6 +182,8 @@ local fine, reply = xpcall(run, function(why)
   if type(why) == 'table' and why.err then return {err = why.err} end
   return {err = 'ERR ' .. tostring(why)}
 end)  -- what it wrote before stays, as it would on a server alone
+has_ended = true
+if unnoted > 0 then effects = false end
 real.setresp(2)
 if must_undo then
   real.call('UNLINK', key)

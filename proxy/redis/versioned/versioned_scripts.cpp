@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -47,7 +48,10 @@ Progress VersionedScripts::eval(const Command& command) {
     return replies_.refuse(session, kNoScript);
   }
   const auto count = base::parse_integer<int64_t>(arguments[2]);
-  if (!count) return replies_.refuse(session, "ERR value is not an integer or out of range");
+  // The checks of users and of reserved keys find no keys behind "01", and a server refuses it.
+  if (!count || std::to_string(*count) != arguments[2]) {
+    return replies_.refuse(session, "ERR value is not an integer or out of range");
+  }
   if (*count < 0) return replies_.refuse(session, "ERR Number of keys can't be negative");
   if (static_cast<size_t>(*count) > arguments.size() - 3) {
     return replies_.refuse(session, "ERR Number of keys can't be greater than number of args");
