@@ -1,6 +1,7 @@
 #include "backends/redis/script_guard.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "backends/wire/glob.h"
 #include "backends/wire/route_class.h"
@@ -77,8 +78,8 @@ std::string command_rules(const wire::AclUser& user) {
   return text + "},";
 }
 
-std::string key_rules(const wire::AclUser& user) {
-  std::string text = "sorts=" + lua_boolean(user.reads_all_keys()) + ",keys={";
+std::string key_rules(const wire::AclUser& user, bool is_routed) {
+  std::string text = "sorts=" + lua_boolean(user.reads_all_keys() && !is_routed) + ",keys={";
   for (const auto& rule : user.keys) {
     text += "{" + lua_string(wire::glob_as_lua_pattern(rule.pattern)) + "," +
             lua_boolean(rule.read) + "," + lua_boolean(rule.write) + "},";
@@ -92,20 +93,54 @@ std::string channel_rules(const wire::AclUser& user) {
   return text + "},";
 }
 
-}  // namespace
+std::string route_rules(std::vector<ScriptScope::Prefix> route) {
+  std::ranges::sort(route, std::greater<>());  // a prefix then precedes its own prefixes
+  std::string text = "route={";
+  for (const auto& prefix : route) {
+    text += "{" + lua_string(prefix.text) + "," + lua_boolean(prefix.leads_here) + "},";
+  }
+  return text + "},";
+}
 
-std::string script_guard(const wire::AclUser& user, bool is_confined) {
-  const bool checks_keys = !is_confined && !user.allows_all_keys();
+/// Returns the rights of `user` in another pool. A rule names keys, so it grants no channel, no
+/// other database, and no command about the whole server.
+wire::AclUser rights_on_route(const wire::AclUser* user) {
+  using enum wire::RedisCommand;
+  wire::AclUser rights{.other_commands = true, .keys = {{"*", true, true}}};
+  rights.commands.set();
+  if (user != nullptr) rights = *user;
+  for (const wire::CommandSpec& spec : wire::redis_command_table()) {
+    if (spec.id == kTime || spec.id == kEcho || spec.id == kPing) continue;
+    if (spec.key_spec_count == 0 || spec.id == kMove || wire::administers(spec)) {
+      rights.commands.reset(static_cast<size_t>(spec.id));
+    }
+  }
+  rights.group_rules.push_back({wire::AclCategory::kAdmin, false});
+  rights.channels.clear();
+  return rights;
+}
+
+std::string guard_of(const wire::AclUser& user, const ScriptScope& scope) {
+  const bool is_routed = !scope.route.empty();
+  const bool checks_keys = !scope.is_confined && (is_routed || !user.allows_all_keys());
   const bool has_all_channels = user.allows_channel("*", true);
   if (!checks_keys && has_all_channels && may_call_everything(user)) return {};
   std::string guard = "local redis=(function(real,rules)";
   guard.append(kGuardCode).append("end)(redis,{").append(command_rules(user));
-  if (checks_keys) guard.append(key_rules(user));
+  if (checks_keys) guard.append(key_rules(user, is_routed));
+  if (is_routed) guard.append(route_rules(scope.route));
   // Valkey calls the table `server`. The semicolon keeps the script from continuing the statement.
   // Before 7.0 a server pastes a script into a function, which the script could end. The dots do
   // not compile there.
   return guard.append(channel_rules(user))
       .append("},...) local server,_G,load,loadstring,getfenv,setfenv,newproxy,debug=redis; ");
+}
+
+}  // namespace
+
+std::string script_guard(const wire::AclUser* user, const ScriptScope& scope) {
+  if (!scope.route.empty()) return guard_of(rights_on_route(user), scope);
+  return user != nullptr ? guard_of(*user, scope) : std::string();
 }
 
 std::string guarded_script(std::string_view guard, std::string_view script) {

@@ -60,6 +60,10 @@ Route route_of(const CommandSpec& spec) {
   return spec.id == RedisCommand::kUnknown ? route_of_learnt(spec) : rule_of(spec.id).route;
 }
 
+bool administers(const CommandSpec& spec) {
+  return spec.flags.has(CommandFlag::kAdmin) || route_of(spec).to == RouteClass::kAdminDenied;
+}
+
 bool is_denied_to_all(const CommandSpec& spec) {
   if (spec.id != RedisCommand::kUnknown) return has_trait(spec.id, CommandTrait::kDeniedToAll);
   return spec.container == RedisCommand::kAcl || spec.container == RedisCommand::kCluster;

@@ -21,6 +21,9 @@ uint8_t lone_key_of(RedisCommand command);
 /// or to all backends if the server's tips say so.
 Route route_of(const CommandSpec& spec);
 
+/// Returns true for a command of an operator, also if it has keys, as MIGRATE and PFDEBUG do.
+bool administers(const CommandSpec& spec);
+
 /// Returns true if no user may run this command. REQUIRES: its route is kAdminDenied.
 bool is_denied_to_all(const CommandSpec& spec);
 

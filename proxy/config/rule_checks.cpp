@@ -1,12 +1,16 @@
 #include "proxy/config/rule_checks.h"
 
 #include <algorithm>
+#include <array>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "backends/wire/acl.h"
 #include "proxy/config/nearest.h"
 #include "proxy/config/text_of.h"
+#include "proxy/config/tls_profiles.h"
 
 namespace quorate::config {
 namespace {
@@ -26,6 +30,54 @@ void check_promise_of_rule(const PoolSettings& pool, const RuleSettings& rule,
                 "consistency: needs followers, so the pool must be \"async\" or \"all\"; it is " +
                     toml_of(pool.consistency));
   }
+}
+
+/// Returns the rights of a client that shows neither a password nor a certificate, or nullopt if
+/// the pool refuses such a client.
+std::optional<wire::AclUser> anonymous_user(const Settings& settings, const PoolSettings& pool) {
+  const auto needs_certificate = [&settings](const Address& address) {
+    const TlsSettings* profile = find_profile(settings, address.tls.name);
+    return profile != nullptr && profile->clients == tls::Clients::kRequired;
+  };
+  if (!pool.listen.empty() && std::ranges::all_of(pool.listen, needs_certificate)) {
+    return std::nullopt;
+  }
+  wire::AclUser unrestricted{.keys = {{"*", true, true}}};
+  unrestricted.commands.set();
+  const bool is_redis = pool.protocol == Protocol::kRedis;
+  const auto users = wire::parse_acl_users(pool.users);
+  if (const wire::AclUser* named = users.ok() ? users.value()->find("default") : nullptr) {
+    if (!named->enabled || !named->needs_no_password) return std::nullopt;
+    return is_redis ? *named : unrestricted;
+  }
+  const bool is_closed = is_redis ? !pool.password.empty() : !pool.users.empty();
+  return is_closed ? std::nullopt : std::optional(unrestricted);
+}
+
+/// Returns true if `user` may read, or write, a key that begins with `prefix`. A pattern is judged
+/// by its text before the first wildcard.
+bool may_reach(const std::optional<wire::AclUser>& user, std::string_view prefix, bool writes) {
+  const auto fits = [&](const wire::AclUser::KeyPattern& one) {
+    const std::string start = one.pattern.substr(0, one.pattern.find_first_of("*?[\\"));
+    const bool overlaps =
+        start.starts_with(prefix) || (start != one.pattern && prefix.starts_with(start));
+    return overlaps && (writes ? one.write : one.read);
+  };
+  const auto is_permitted = [&](const wire::CommandSpec& spec) {
+    return spec.flags.has(writes ? wire::CommandFlag::kWrite : wire::CommandFlag::kReadonly) &&
+           user->allows(spec);
+  };
+  return user && std::ranges::any_of(user->keys, fits) &&
+         std::ranges::any_of(wire::redis_command_table(), is_permitted);
+}
+
+bool opens_closed_pool(const Settings& settings, const PoolSettings& pool,
+                       const PoolSettings& target, std::string_view prefix) {
+  const auto here = anonymous_user(settings, pool);
+  const auto there = anonymous_user(settings, target);
+  return std::ranges::any_of(std::array{false, true}, [&](bool writes) {
+    return may_reach(here, prefix, writes) && !may_reach(there, prefix, writes);
+  });
 }
 
 void check_target_of_rule(const Settings& settings, const PoolSettings& pool,
@@ -50,6 +102,11 @@ void check_target_of_rule(const Settings& settings, const PoolSettings& pool,
                                  [](const auto& one) { return !one.pool.empty(); })) {
     table.error("pool", "pool: " + name +
                             " has a rule that names a pool, too; a key is passed on only once");
+  } else if (opens_closed_pool(settings, pool, *target, rule.prefix)) {
+    table.warning("pool",
+                  "pool: a client of this pool needs no login, and reaches these keys past "
+                  "the password, users and certificates of " +
+                      name + "; give this pool a password or users, too");
   }
 }
 

@@ -67,6 +67,9 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
       request.prefix, from, to));
   if (to != pool.rules.name) {
     command.consequences.push_back("a proxy whose file lacks pool " + to + " refuses these keys");
+    command.consequences.push_back(fmt::format(
+        "the clients of pool {} reach these keys without the password and the users of pool {}",
+        pool.rules.name, to));
   }
   return command;
 }

@@ -188,7 +188,7 @@ class RedisDialect final : public relay::Dialect {
 
   // Shared by the families.
   Rounds rounds_;
-  ScriptGuards guards_;
+  ScriptGuards guards_{relay_};
   FailedQuestions failed_;
   OwnReplies replies_{relay_, failed_};
   PoolServer server_{relay_, failed_};

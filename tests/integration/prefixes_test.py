@@ -136,6 +136,18 @@ class OtherPool(PrefixesTest):
         self.assertIn("ledger", self.ok(run(QUORATE, "status", "--admin", proxy.admin)))
         self.ok(run(QUORATE, "check", "--online", proxy.config))
 
+    def test_check_warns_if_an_open_pool_leads_into_a_closed_one(self):
+        closed, limited = "user default off", "user default on nopass ~money:* +@read"
+        memcached = {"protocol": "memcached"}
+        for own, other, warns in (({}, {"password": "p"}, True), ({}, {"users": closed}, True), ({}, {"users": limited}, True),
+                                  ({"users": limited}, {"password": "p"}, True), ({}, {}, False),
+                                  (memcached, {**memcached, "users": "user app on >p"}, True), (memcached, memcached, False),
+                                  ({"password": "q"}, {"password": "p"}, False), ({"users": limited}, {"users": limited}, False),
+                                  ({"users": "user default on nopass ~app:* +@all"}, {"password": "p"}, False)):
+            done = run(QUORATE, "check", self.config({"p": {"backends": ["127.0.0.1:1"], "rule": [MONEY], **own},
+                                                      "ledger": {"backends": ["127.0.0.1:2"], **other}}))
+            self.assertEqual((done.returncode, "needs no login" in done.stderr), (0, warns), (own, other, done.stderr))
+
     def test_a_value_above_max_split_streams_to_the_other_pool(self):
         proxy, _, other = self.alone(1, 1, max_split="128KiB")
         client, value = self.client(proxy.address()), b"v" * 3_000_000

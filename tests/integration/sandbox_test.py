@@ -1,5 +1,5 @@
 """Generated scripts tamper with their sandbox. A script may never do more through quorate than in a
-server with the same ACL file.
+server with the same ACL file. A prefix rule grants the keys of its prefix, and nothing else.
 
 QUORATE_SCRIPTS (500) is the number of scripts for each server, and QUORATE_SEED (1) selects them.
 """
@@ -34,6 +34,24 @@ sort_ro app:l get sec*
 # A server's own check misses the key that these commands write.
 MISREPORTED = [["georadius", "app:g", 0, 0, 1, "km", "store", "app:s", "store", "secret"],
                ["georadiusbymember", "app:g", "m", 1, "km", "storedist", "app:s", "storedist\0", "secret"]]
+# The user may call these in a server. They are not about the keys of a prefix.
+BEYOND_PREFIX = [line.split() for line in """
+dbsize
+scan 0
+randomkey
+select 1
+move app:k 1
+copy app:k app:j db 1
+get app:own:k
+swapdb 0 1
+info
+cluster keyslot a
+spublish app:c x
+pfdebug encoding app:k
+migrate 127.0.0.1 1 app:k 0 1
+sort app:l by sec* store app:s
+sort app:l store get store secret
+""".strip().splitlines()]
 GLOBAL_NAMES = "local names = {} for name in pairs(_G) do names[#names + 1] = name end return names"
 
 
@@ -172,6 +190,98 @@ class Quorum(SandboxTest):
                 self.expect_equal(servers, ["k"])
                 client.ask("EVAL", script, 1, "k")
                 self.expect_equal(servers, ["k"])
+
+
+class Routes(SandboxTest):
+    RULES = [{"prefix": "app:", "pool": "ledger"}, {"prefix": "app:own:", "pool": "third"}]
+    OPEN = "user default on nopass ~* &* +@all\nuser admin on >p ~* &* +@all\n"
+
+    def routed(self, ledger, users=OPEN):
+        """Returns the address of a pool whose rule leads to `ledger`, and a client of that pool."""
+        self.other_pools = {"ledger": {"listen": f"{harness.HOST}:{harness.free_port()}", "password": "p", **ledger},
+                            "third": {"backends": [self.redis().address]}}
+        pool = {"backends": [self.redis().address], "rule": self.RULES, "users": users}
+        proxy = self.found("a", pool)[0].proxy if "consistency" in ledger else self.quorate({"p": pool, **self.other_pools})
+        operator = self.client(proxy.address("ledger"))
+        wait_until(lambda: all(operator.ask("SET", f"warm{i}", 1) == b"OK" for i in range(20)), "the pool to serve", 40)
+        self.fill(operator)
+        return proxy.address(), operator
+
+    def client(self, address, *login):
+        is_ledger = address == getattr(self, "other_pools", {}).get("ledger", {}).get("listen")
+        return super().client(address, *(login or ["p"] * is_ledger))
+
+    def grants_only_the_prefix(self, address, operator, count):
+        calls = [call for call in FORBIDDEN if call[0] != "decr"] + MISREPORTED
+        for client in (self.client(address), self.client(address, "admin", "p")):
+            self.assertGreater(self.tamper(client, operator, calls, count), count // 10)
+            for call in BEYOND_PREFIX + calls:
+                self.assertRegex(client.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "app:k", *call),
+                                 b"through a prefix rule can't|SORT denied|may not call this", call)
+            self.assertEqual(client.ask("EVAL", "redis.call('time') return redis.call('incr', KEYS[1])", 1, "app:n"), 1)
+            self.assertEqual(client.ask("DEL", "app:n"), 1)
+
+    def test_a_script_in_a_pool_without_copies_reaches_only_the_prefix(self):
+        for program in ("redis-server", newer_redis("8.8"), valkey()):
+            with self.subTest(program):
+                address, operator = self.routed({"backends": [self.redis(program=program).address]})
+                self.grants_only_the_prefix(address, operator, SCRIPTS // 5)
+                copy = "return redis.call('copy', KEYS[1], 'app:undeclared')"
+                self.assertEqual(self.client(address).ask("EVAL", copy, 1, "app:k"), 1)
+
+    def test_a_script_in_a_pool_with_shards_reaches_only_the_prefix(self):
+        (servers,) = self.shard_servers()
+        address, operator = self.routed({"consistency": "all", "backends": [[one.address for one in servers]]})
+        self.grants_only_the_prefix(address, operator, SCRIPTS // 10)
+        self.assertIsInstance(self.client(address).ask("EVAL", "return redis.call('del', '~q:view')", 1, "app:k"), Error)
+
+    def test_a_script_in_a_quorum_pool_reaches_only_the_prefix(self):
+        address, operator = self.routed({"consistency": "quorum", "backends": [self.redis().address for _ in range(3)]})
+        self.grants_only_the_prefix(address, operator, SCRIPTS // 10)
+
+    def test_a_restricted_user_keeps_his_own_rules_as_well(self):
+        address, operator = self.routed({"backends": [self.redis().address]},
+                                        "user default off\nuser app on >p ~app:k ~secret &* +@all -decr")
+        app = self.client(address, "app", "p")
+        replies = [app.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "app:k", *call.split())
+                   for call in ("get app:k", "get secret", "llen app:l", "decr app:k")]
+        self.assertEqual([isinstance(one, Error) for one in replies], [False, True, True, True])
+
+    def test_no_other_command_gets_past_the_prefix(self):
+        server = self.redis()
+        address, operator = self.routed({"backends": [server.address]})
+        operator.ask("FUNCTION", "LOAD",
+                     "#!lua name=l\nredis.register_function{function_name = 'f', flags = {'no-writes'}, "
+                     "callback = function() return redis.call('get', 'secret') end}")
+        name = operator.ask("SCRIPT", "LOAD", "return redis.call('get', 'secret')")
+        padding = ["GET", "#"] * 30_000
+        elsewhere = self.redis().address.split(":")
+        for client in (self.client(address), self.client(address, "admin", "p")):
+            for words in (["FCALL", "f", 1, "app:k"], ["FCALL_RO", "f", 1, "app:k"], ["EVALSHA", name, 1, "app:k"],
+                          ["SORT", "app:l", "ALPHA", "GET", "sec*"], ["SORT_RO", "app:l", "ALPHA", *padding, "GET", "sec*"],
+                          ["SORT", "app:l", "ALPHA", "STORE", "app:s", "STORE", "secret"], *MISREPORTED,
+                          ["COPY", "secret", "app:copy"], ["MIGRATE", *elsewhere, "app:k", 0, 1000],
+                          ["PFDEBUG", "ENCODING", "app:none"],
+                          ["EVAL", "return redis.call('get', 'secret') --" + "x" * 300_000, 1, "app:k"]):
+                with self.subTest(str(words)[:60]):
+                    self.assertRegex(client.ask(*words), b"^(NOPERM|CROSSSLOT|NOSCRIPT|ERR The user)")
+                    reply = client.ask_all([["MULTI"], words, ["EXEC"]])[2]
+                    self.assertIsInstance(reply if isinstance(reply, Error) else reply[0], Error)
+            # WATCH lends the client a connection to the other pool.
+            for words in (["FLUSHALL"], ["EVAL", "return redis.call('flushall')", 0], ["SWAPDB", 0, 1], ["KEYS", "s*"]):
+                for commands in ([["WATCH", "app:k"], words, ["MULTI"], words, ["EXEC"]],
+                                 [["MULTI"], ["GET", "app:k"], words, ["EXEC"]], [["MULTI"], words, ["GET", "app:k"], ["EXEC"]]):
+                    self.assertNotIn("secret", repr(client.ask_all(commands)))
+        self.assertEqual(operator.ask("MGET", "secret", "app:k"), [b"gold", b"7"])
+
+    def test_a_script_stays_in_the_database_of_the_other_pool(self):
+        server = self.redis()
+        address, _ = self.routed({"backends": [{"address": server.address, "db": 3}]})
+        client = self.client(address)
+        for words in (["MOVE", "app:k", 1], ["COPY", "app:k", "app:j", "DB", 1]):
+            self.assertIsInstance(client.ask(*words), Error)
+            self.assertIsInstance(client.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "app:k", *words), Error)
+        self.assertNotIn(b"db1", self.client(server.address).ask("INFO", "keyspace"))
 
 
 if __name__ == "__main__":

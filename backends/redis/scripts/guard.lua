@@ -9,10 +9,13 @@
 --   keys            {pattern, may read, may write} for each rule; nil: keys are not checked
 --   sorts           true: SORT may read keys by a pattern
 --   channels        patterns
+--   route           {prefix, may use} for each prefix rule, the longest first; nil for a script in
+--                   the client's own pool
 -- A script can change the metatable of strings, so no method of a string is called here. No table
 -- that the script can reach decides anything.
 local find, lower = string.find, string.lower
-local user = "ERR The user executing the script can't "
+local user = 'ERR The user executing the script ' ..
+  (rules.route and "through a prefix rule can't " or "can't ")
 local no_command = user .. 'run this command or subcommand'
 local no_key = user .. 'access at least one of the keys mentioned in the command arguments'
 local unknown = 'ERR Unknown Redis command called from script'
@@ -30,8 +33,14 @@ local function set_of(reply)
   return set
 end
 
+local function is_on_route(key)
+  for _, rule in ipairs(rules.route) do
+    if string.sub(key, 1, #rule[1]) == rule[1] then return rule[2] end
+  end
+end
+
 local function may_use(key, reads, writes)
-  if type(key) ~= 'string' then return false end
+  if type(key) ~= 'string' or (rules.route and not is_on_route(key)) then return false end
   for _, rule in ipairs(rules.keys) do
     if (rule[2] or not reads) and (rule[3] or not writes) and find(key, rule[1]) then return true end
   end
@@ -63,7 +72,7 @@ end
 
 -- The server does not report the patterns of SORT. If STORE is repeated, or a key looks like an
 -- option, the server may report another key than it writes.
-local first_option = {sort = 3, sort_ro = 3, georadius = 7, georadiusbymember = 6}
+local first_option = {sort = 3, sort_ro = 3, georadius = 7, georadiusbymember = 6, copy = 4}
 local function check_options(i, words)
   while i < #words do
     local option = string.match(string.upper(words[i]), '^%Z*')
@@ -71,6 +80,7 @@ local function check_options(i, words)
     if is_pattern and not rules.sorts then
       return 'ERR ' .. option .. ' option of SORT denied due to insufficient ACL permissions.'
     end
+    if option == 'DB' and rules.route then return no_key end
     local stores = option == 'STORE' or option == 'STOREDIST'
     if stores and not may_use(words[i + 1], false, true) then return no_key end
     i = i + ((stores or option == 'BY' or option == 'GET') and 2 or 1)
@@ -89,6 +99,7 @@ local function check_keys(name, ...)
   end
   local keys = real.pcall('command', 'getkeysandflags', ...)
   if keys.err and not find(keys.err, 'has no key arguments', 1, true) then return keys.err end
+  if rules.route and not keys[1] then return no_command end
   for _, key in ipairs(keys) do
     local flags = set_of(key[2])
     if not may_use(key[1], flags.access, flags.update or flags.insert or flags.delete) then

@@ -14,6 +14,14 @@ namespace quorate::redis {
 using wire::CommandSpec;
 using wire::RedisCommand;
 
+namespace {
+
+std::string restriction_of(const Session& session) {
+  return session.is_visiting() ? "a prefix in another pool" : "a restricted user";
+}
+
+}  // namespace
+
 Progress GuardedScripts::run(const Command& command, const Next& next) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
@@ -39,9 +47,9 @@ Progress GuardedScripts::run(const Command& command, const Next& next) {
     case RedisCommand::kFcall:
     case RedisCommand::kFcallRo:
     case RedisCommand::kUnknown:
-      return replies_.refuse_and_abort(session, no_permission(command.spec) +
-                                                    ": quorate can apply the rules of a restricted "
-                                                    "user only to EVAL and EVALSHA");
+      return replies_.refuse_and_abort(
+          session, no_permission(command.spec) + ": quorate can apply the rules of " +
+                       restriction_of(session) + " only to EVAL and EVALSHA");
     default: break;
   }
   return next(command);
@@ -50,14 +58,14 @@ Progress GuardedScripts::run(const Command& command, const Next& next) {
 Progress GuardedScripts::eval_guarded(const Command& command, std::string_view script,
                                       const Next& next) {
   Session& session = command.session;
-  // Before 7.0 a server pastes a script into a function, and the script can end that function.
+  // The guard does not compile on an older server, whose error would not say why.
   const auto is_too_old = [this](cluster::BackendId member) {
     const std::string_view version = relay_.backends[member].server_version;
     return base::parse_integer<int>(version.substr(0, version.find('.'))).value_or(7) < 7;
   };
   if (std::ranges::any_of(relay_.pools[session.pool].plan->members, is_too_old)) {
-    return replies_.refuse_and_abort(session,
-                                     "NOPERM scripts of restricted users need Redis 7.0 or later");
+    return replies_.refuse_and_abort(
+        session, "NOPERM the scripts of " + restriction_of(session) + " need Redis 7.0 or later");
   }
   const bool only_reads =
       command.spec.id == RedisCommand::kEvalRo || command.spec.id == RedisCommand::kEvalshaRo;

@@ -1,7 +1,7 @@
-// GuardedScripts: the scripts of users with restricted rights. No backend runs such a script
-// unchanged.
+// GuardedScripts: the scripts of users with restricted rights, and the scripts that a prefix rule
+// sends to another pool. No backend runs such a script unchanged.
 //
-//   EVAL script     is sent with the user's guard in front (backends/redis/script_guard.h)
+//   EVAL script     is sent with its guard in front (backends/redis/script_guard.h)
 //   EVALSHA name    becomes that EVAL, with the script from the shelf
 //   SCRIPT EXISTS   is answered from the shelf, because only shelved scripts can be guarded
 //   FCALL           is refused, because all users share a function's code

@@ -1,33 +1,42 @@
-// ScriptGuards: one worker's cache of the guard of each user (backends/redis/script_guard.h).
+// ScriptGuards: one worker's cache of the guards of scripts (backends/redis/script_guard.h).
 #pragma once
 
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "backends/redis/script_guard.h"
-#include "proxy/session/session.h"
+#include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
 
 class ScriptGuards {
  public:
-  /// Returns the guard for the scripts of `session`; empty if they need none. The view is valid
-  /// until a call for another user.
-  std::string_view of(const session::Session& session) {
-    if (session.user == nullptr) return {};
-    auto& guards = session.versioned() ? versioned_ : plain_;
-    if (const auto found = guards.find(session.user); found != guards.end()) return found->second;
-    if (guards.size() >= kMostUsers) guards.clear();
-    return guards[session.user] = script_guard(*session.user, session.versioned());
+  explicit ScriptGuards(const Core& relay) : relay_(relay) {}
+
+  /// Returns the guard for a script of `session` in session.pool; empty if it needs none. The view
+  /// is valid until a call for another user or pool.
+  std::string_view of(const Session& session) {
+    if (session.user == nullptr && !session.is_visiting()) return {};
+    Key key{session.user, {.is_confined = session.versioned()}};
+    if (session.is_visiting()) {
+      for (const relay::PrefixPlan& rule : relay_.pools[session.home].plan->prefixes) {
+        key.second.route.push_back({rule.prefix, rule.holder == session.pool});
+      }
+    }
+    if (const auto found = guards_.find(key); found != guards_.end()) return found->second;
+    if (guards_.size() >= kMostGuards) guards_.clear();
+    return guards_[key] = script_guard(session.user.get(), key.second);
   }
 
  private:
-  static constexpr size_t kMostUsers = 1024;  // each reload creates new user objects
+  using Key = std::pair<std::shared_ptr<const wire::AclUser>, ScriptScope>;
+  static constexpr size_t kMostGuards = 1024;  // each reload creates new user objects
 
-  // Rules by prefix take one user to pools of both kinds.
-  std::map<std::shared_ptr<const wire::AclUser>, std::string> plain_, versioned_;
+  const Core& relay_;
+  std::map<Key, std::string> guards_;
 };
 
 }  // namespace quorate::redis

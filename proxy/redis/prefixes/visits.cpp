@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "backends/wire/key_walk.h"
+#include "backends/wire/route_class.h"
 #include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
 
@@ -183,6 +185,9 @@ std::optional<std::string> Visits::objection_in(cluster::PoolId pool,
   const PoolPlan& plan = plan_of(pool);
   if (sorts_by_other_pool(plan_of(command.session.home), pool, command)) {
     return "CROSSSLOT a pattern of SORT may form keys that live in another pool";
+  }
+  if (pool != command.session.home && wire::administers(command.spec)) {
+    return no_permission(command.spec) + " in pool '" + plan.name + "'";
   }
   const auto is_too_large = [&](std::string_view one) {
     return one.size() > plan.limits.max_value;

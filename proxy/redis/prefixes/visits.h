@@ -10,7 +10,8 @@
 //
 // Invariants: a command without keys stays at home. A transaction belongs to the pool of its first
 // command. A command that no single pool can execute is split (commands_across.h), or is refused
-// before anything is sent.
+// before anything is sent. In another pool a client reaches only the keys that the rules put there,
+// also by a script (data/guarded_scripts.h).
 #pragma once
 
 #include <cstdint>
