@@ -14,8 +14,7 @@ std::optional<std::string> prefix_problem(std::string_view prefix) {
   // Prefixes end up in logs and error replies.
   const auto is_control = [](unsigned char byte) { return byte < 0x20 || byte == 0x7F; };
   if (std::ranges::any_of(prefix, is_control)) return "cannot contain control characters";
-  constexpr std::string_view kReserved = "~q:";
-  if (prefix.starts_with(kReserved) || kReserved.starts_with(prefix)) {
+  if (prefix.starts_with(kReservedKeyPrefix) || kReservedKeyPrefix.starts_with(prefix)) {
     return "cannot cover keys that begin with \"~q:\", which are the proxy's own";
   }
   return std::nullopt;

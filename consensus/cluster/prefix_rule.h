@@ -15,6 +15,8 @@
 
 namespace quorate::cluster {
 
+/// The proxies' own keys at the servers begin with this prefix.
+inline constexpr std::string_view kReservedKeyPrefix = "~q:";
 inline constexpr size_t kMaxPrefixRules = 64;  ///< in one pool
 inline constexpr size_t kMaxPrefixBytes = 255;
 

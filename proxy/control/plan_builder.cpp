@@ -266,12 +266,12 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.placement = placed.placement;
 }
 
-void PlanBuilder::reserve_canary_keys(relay::ServingPlan& plan, relay::PoolPlan& pool) {
-  pool.is_drilled = true;
-  if (pool.protocol != cluster::Protocol::kMemcached) return;
+void PlanBuilder::add_key_refuser(relay::ServingPlan& plan, relay::PoolPlan& pool) {
   relay::BackendPlan refuser;
   refuser.pool = pool.id;
-  refuser.label = "of this key (only a drill may use ~q:d:, and it may use no other key):";
+  refuser.label = pool.is_drilled
+                      ? "of this key (only a drill may use ~q:d:, and it may use no other key):"
+                      : "of this key (keys that begin with ~q: belong to quorate):";
   refuser.host = "invalid.";
   refuser.state = cluster::BackendState::kEjected;
   pool.key_refuser = add(plan, std::move(refuser), "nobody");
@@ -330,7 +330,8 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     } else {
       place_nobody(*plan, *pool, from);
     }
-    if (drill.is_running()) reserve_canary_keys(*plan, *pool);
+    pool->is_drilled = drill.is_running();
+    if (pool->reserves_keys()) add_key_refuser(*plan, *pool);
     if (pool->routes_keys) routing.push_back(pool.get());
     if (plan->pools.size() <= pool->id) plan->pools.resize(pool->id + 1);
     plan->pools[pool->id] = std::move(pool);

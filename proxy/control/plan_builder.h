@@ -60,7 +60,7 @@ class PlanBuilder {
                    const config::PoolSettings& from, const FoundServers& found);
   cluster::BackendId add_found(relay::ServingPlan& plan, const relay::PoolPlan& pool,
                                const config::PoolSettings& from, const ServerAddress& address);
-  void reserve_canary_keys(relay::ServingPlan& plan, relay::PoolPlan& pool);
+  void add_key_refuser(relay::ServingPlan& plan, relay::PoolPlan& pool);
   /// Looks up the pools that the rules of `pool` name, in the plan.
   void find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool);
 

@@ -31,6 +31,7 @@ char flag_to_add(const wire::TextRequest& request) {
 
 Progress MetaCommands::send(Session& session, const wire::TextRequest& request, const char* frame) {
   link::Backend& backend = relay_.backends.for_client_key(session, request.key());
+  if (runs_value_as_commands(session, request, backend)) return replies_.finish(session, "ERROR");
   link::Link* link = nullptr;
   const auto use = request.has_foreign_flag ? relay::Use::kLarge : relay::Use::kAny;
   const auto pick = relay_.links.pick(session, backend, use, link);

@@ -88,6 +88,10 @@ Progress TextDialect::begin_large(Session& session) {
   }
   const wire::TextDataScanner scanner(request_.value_size);
   link::Backend& backend = relay_.backends.for_client_key(session, request_.key());
+  if (runs_value_as_commands(session, request_, backend)) {
+    session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
+    return replies_.finish(session, "ERROR");
+  }
   link::Link* link = nullptr;
   const auto use = request_.has_foreign_flag
                        ? relay::Use::kLarge

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "backends/memcached/own_requests.h"
 #include "backends/wire/memcached_text.h"
 #include "proxy/relay/requests.h"
 
@@ -31,6 +32,14 @@ inline bool may_write(const wire::TextRequest& request) {
       });
     default: return true;
   }
+}
+
+/// Returns true if an old server would not know this "ms", and would execute its value. Those
+/// commands would pass the rules by prefix and the reserved keys.
+inline bool runs_value_as_commands(const session::Session& session,
+                                   const wire::TextRequest& request, const link::Backend& backend) {
+  return session.routes_keys && request.verb == wire::TextVerb::kMetaSet &&
+         !backend.server_version.empty() && speech_of(backend.server_version) != Speech::kMeta;
 }
 
 inline relay::RequestTraits traits_of(const wire::TextRequest& request) {

@@ -63,13 +63,15 @@ void Backends::limit_queues(size_t bytes) {
 
 link::Backend& Backends::by_rules(const Session& session, std::string_view key) {
   const PoolPlan& home = *pools_[session.home].plan;
-  if (home.is_drilled && home.protocol == cluster::Protocol::kMemcached &&
-      cluster::is_canary_key(key) != session.is_canary) {
-    return *table_[home.key_refuser];
+  if (home.reserves_keys()) {
+    const bool is_of_drill = home.is_drilled && cluster::is_canary_key(key);
+    const bool is_mark =
+        !is_of_drill && !home.shards.empty() && key.starts_with(cluster::kReservedKeyPrefix);
+    if (is_mark || is_of_drill != session.is_canary) return *table_[home.key_refuser];
   }
   const PrefixPlan* rule = cluster::rule_for(home.prefixes, key);
   if (rule != nullptr && rule->refuser) return *table_[*rule->refuser];
-  return for_key(pools_[rule != nullptr ? rule->holder : session.home], key);
+  return for_only_key(pools_[rule != nullptr ? rule->holder : session.home], key);
 }
 
 Backend& Backends::any(PoolRuntime& pool, const Session& session) {

@@ -130,7 +130,7 @@ void Clients::on_prefixes_changed(const PoolPlan& pool) {
     session::Transaction* transaction = session.transaction.get();
     if (transaction != nullptr && !session.routes_keys) transaction->pool = pool.id;
     if (transaction != nullptr) transaction->needs_echo = true;
-    session.routes_keys = session.routes_keys || pool.routes_keys;
+    session.routes_keys = session.routes_keys || pool.looks_at_keys();
     if (pool.protocol == cluster::Protocol::kRedis) session.restrict_commands();
   });
 }

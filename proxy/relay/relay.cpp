@@ -131,7 +131,8 @@ void Relay::adopt_pool(cluster::PoolId id, Leads::Changes& changes) {
   if (before != nullptr && renews_a_server(core_.backends, *before, plan)) {
     core_.clients.on_keys_moved(id);  // the new connections must not overtake the old ones
   }
-  if (before != nullptr && plan.prefixes != before->prefixes) {
+  if (before != nullptr &&
+      (plan.prefixes != before->prefixes || plan.reserves_keys() != before->reserves_keys())) {
     core_.clients.on_prefixes_changed(plan);
     if (plan.routes_keys || before->routes_keys)
       core_.receivers.notify(&Receiver::on_keys_moved, id);

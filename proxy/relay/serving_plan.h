@@ -122,7 +122,7 @@ struct PoolPlan {
   bool routes_keys = false;        ///< one of `prefixes` names another pool
   bool has_other_promise = false;  ///< one of `prefixes` has another consistency than the pool
   bool is_drilled = false;         ///< a drill is running, so the canaries' keys are reserved
-  /// memcached, with `is_drilled`: a placeholder that refuses the requests for forbidden keys.
+  /// With reserves_keys(): a placeholder that refuses the requests for forbidden keys.
   cluster::BackendId key_refuser{};
 
   Presence presence = Presence::kServed;
@@ -130,8 +130,10 @@ struct PoolPlan {
   base::Duration exit_timeout{};  ///< unless kServed: the time that the clients have to finish
 
   /// Returns true if the keys of each request of a new session must be looked at.
-  bool looks_at_keys() const {
-    return routes_keys || (is_drilled && protocol == cluster::Protocol::kMemcached);
+  bool looks_at_keys() const { return routes_keys || reserves_keys(); }
+  /// Returns true for a memcached pool whose servers hold keys of a drill, or marks of the proxies.
+  bool reserves_keys() const {
+    return protocol == cluster::Protocol::kMemcached && (is_drilled || !shards.empty());
   }
   bool versioned() const { return cluster::versioned(consistency); }
   /// Returns true if a follower may take the lead of a shard.

@@ -212,7 +212,7 @@ struct Session : link::Channel, Detours {
   bool runnable = false;               ///< on the relay's list of sessions to resume
   cluster::Consistency consistency{};  ///< the pool's mode
   bool reads_replicas = false;         ///< redis: the pool sends read-only commands to replicas
-  /// A rule of `home` names another pool, or did so earlier. memcached: or a drill is running.
+  /// A rule of `home` names another pool, or did so earlier. memcached: or keys are reserved.
   bool routes_keys = false;
   bool dead = false;                   ///< about to be closed; receives no more output
   bool is_canary = false;              ///< the connection belongs to a drill, and is no real client
