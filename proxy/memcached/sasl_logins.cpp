@@ -40,7 +40,9 @@ Progress SaslLogins::log_in(Session& session, const wire::BinaryRequest& request
       request.loud == BinaryOpcode::kSaslAuth && base::equal_ignoring_case(request.key, "PLAIN");
   const wire::AclUser* user = login && is_plain ? users->find(login->user) : nullptr;
   const std::string_view name = login ? login->user : std::string_view();
-  if (relay_.logins.must_wait(session, name)) return session::Wait::kLogin;
+  const relay::Logins::Verdict verdict = relay_.logins.admit(session, name);
+  if (verdict == relay::Logins::Verdict::kWait) return session::Wait::kLogin;
+  if (verdict == relay::Logins::Verdict::kRefuse) return refuse(BinaryStatusCode::kTemporary);
   session.authenticated = user != nullptr && user->accepts(login->password);
   if (!session.authenticated) {
     relay_.logins.on_failure(session, name);

@@ -44,7 +44,12 @@ relay::Consumed TextDialect::log_in(Session& session, const char* begin, const c
   }
   const auto& users = relay_.pools[session.pool].plan->users;
   const wire::AclUser* user = users != nullptr ? users->find(login.user) : nullptr;
-  if (relay_.logins.must_wait(session, login.user)) return {session::Wait::kLogin, 0};
+  const relay::Logins::Verdict verdict = relay_.logins.admit(session, login.user);
+  if (verdict == relay::Logins::Verdict::kWait) return {session::Wait::kLogin, 0};
+  if (verdict == relay::Logins::Verdict::kRefuse) {
+    replies_.send(session, "SERVER_ERROR " + std::string(relay::Logins::kTooManyFailures));
+    return login.size;
+  }
   session.authenticated = user != nullptr && user->accepts(login.password);
   if (session.authenticated) {
     session.own_details().user = login.user;

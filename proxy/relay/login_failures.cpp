@@ -7,7 +7,7 @@ namespace quorate::relay {
 
 namespace {
 
-constexpr base::Duration kMemoryOfFailure = std::chrono::seconds(1);
+constexpr base::Duration kMemoryOfFailure = std::chrono::milliseconds(100);
 constexpr base::Duration kMemoryOfBurst = 10 * kMemoryOfFailure;
 constexpr base::Duration kBetweenReports = std::chrono::seconds(10);
 
@@ -16,14 +16,14 @@ constexpr base::Duration kBetweenReports = std::chrono::seconds(10);
 void LoginFailures::add(uint64_t source, Report failure, base::Instant now) {
   const std::lock_guard lock(mutex_);
   auto& forgotten_at = forgotten_at_[source % forgotten_at_.size()];
-  forgotten_at = std::clamp(forgotten_at.load(), now, now + 2 * kMemoryOfBurst) + kMemoryOfFailure;
+  forgotten_at = std::max(forgotten_at.load(), now) + kMemoryOfFailure;
   Report& report = pools_[failure.pool].report;
   failure.count += report.count;
   report = std::move(failure);
 }
 
-bool LoginFailures::is_guessing(uint64_t source, base::Instant now) const {
-  return forgotten_at_[source % forgotten_at_.size()].load() > now + kMemoryOfBurst;
+base::Instant LoginFailures::next_check(uint64_t source) const {
+  return forgotten_at_[source % forgotten_at_.size()].load() - kMemoryOfBurst;
 }
 
 std::vector<LoginFailures::Report> LoginFailures::take_reports(base::Instant now) {

@@ -1,4 +1,4 @@
-// LoginFailures: the recent failed logins on all workers. Workers use it to detect password
+// LoginFailures: the recent failed logins on all workers. Workers use it to bound password
 // guessing (logins.h), and the control thread logs its reports.
 //
 // The class is thread-safe. Only add() and take_reports() take the lock. The table has a fixed
@@ -29,8 +29,9 @@ class LoginFailures {
 
   /// Records a failure. `source` is a hash of the pool, the client's host and the user.
   void add(uint64_t source, Report failure, base::Instant now);
-  /// Returns true while `source` fails more than once a second, after a burst of ten failures.
-  bool is_guessing(uint64_t source, base::Instant now) const;
+  /// Returns the time from which the next password of `source` may be checked. After a burst of ten
+  /// failures, each failure puts that time off by a tenth of a second.
+  base::Instant next_check(uint64_t source) const;
   /// Returns the reports that are due: for each pool at most one in ten seconds.
   std::vector<Report> take_reports(base::Instant now);
 

@@ -1,6 +1,8 @@
 #include "proxy/relay/logins.h"
 
+#include <algorithm>
 #include <string>
+#include <utility>
 
 #include "consensus/cluster/hash.h"
 
@@ -10,7 +12,22 @@ namespace {
 
 constexpr uint8_t kFreeFailures = 5;
 constexpr base::Duration kConnectionDelay = std::chrono::seconds(1);
-constexpr base::Duration kHostDelay = std::chrono::milliseconds(100);
+/// After a right password the next login goes on at once, but its worker must see the outcome
+/// first.
+constexpr base::Duration kBetweenLogins = std::chrono::milliseconds(1);
+constexpr base::Duration kLongestLoginWait = std::chrono::seconds(10);
+
+/// Waiting logins go on in rounds, at the same moments in all workers. A guesser who connects again
+/// after each reply then comes just after a round begins, so an honest client is newer at the next.
+constexpr base::Duration kLoginRound = std::chrono::milliseconds(500);
+
+base::Instant start_of_round(base::Instant time) {
+  return time - time.time_since_epoch() % kLoginRound;
+}
+
+base::Instant round_after(base::Instant next_check, base::Instant now) {
+  return next_check <= now ? now : start_of_round(next_check) + kLoginRound;
+}
 
 }  // namespace
 
@@ -31,17 +48,24 @@ uint64_t Logins::source_of(const Session& session, std::string_view user) const 
   return cluster::hash_of(cluster::HashKind::kXxh3, source) + session.pool;
 }
 
-bool Logins::must_wait(Session& session, std::string_view user) {
-  if (session.has_waited_to_log_in) return false;
-  const bool has_failed_often = session.failed_logins >= kFreeFailures;
-  if (!has_failed_often &&
-      !facts_.login_failures.is_guessing(source_of(session, user), turn_.now())) {
-    return false;
+Logins::Verdict Logins::admit(Session& session, std::string_view user) {
+  const base::Instant now = turn_.now();
+  if (session.failed_logins >= kFreeFailures && !session.has_waited_to_log_in) {
+    waiting_.emplace(now + kConnectionDelay, session.id);
+    turn_.wake_at(now + kConnectionDelay);
+    return Verdict::kWait;
   }
-  const base::Instant due = turn_.now() + (has_failed_often ? kConnectionDelay : kHostDelay);
-  waiting_.emplace(due, session.id);
-  turn_.wake_at(due);
-  return true;
+  const uint64_t source = source_of(session, user);
+  const base::Instant next_check = facts_.login_failures.next_check(source);
+  if (next_check <= now && !queues_.contains(source)) return Verdict::kCheck;
+  Queue& queue = queues_.try_emplace(source, Queue{round_after(next_check, now), {}}).first->second;
+  turn_.wake_at(queue.due);
+  const auto [login, is_new] =
+      queue.logins.try_emplace(session.client_id, Queue::Login{session.id, now});
+  const bool is_late = has_waited_too_long(session, login->second);
+  if (!is_late && (is_new || queue.due > now)) return Verdict::kWait;
+  queue.logins.erase(login);
+  return is_late ? Verdict::kRefuse : Verdict::kCheck;
 }
 
 void Logins::on_failure(Session& session, std::string_view user) {
@@ -49,11 +73,41 @@ void Logins::on_failure(Session& session, std::string_view user) {
   ++pool.counters.auth_failures;
   session.has_waited_to_log_in = false;
   if (session.failed_logins < kFreeFailures) ++session.failed_logins;
-  facts_.login_failures.add(source_of(session, user),
+  const uint64_t source = source_of(session, user);
+  facts_.login_failures.add(source,
                             {.pool = pool.plan->name,
                              .client = session.peer.text(session.local_address()),
                              .user = std::string(known_name(session, user))},
                             turn_.now());
+  if (const auto queue = queues_.find(source); queue != queues_.end()) {
+    queue->second.due = round_after(facts_.login_failures.next_check(source), turn_.now());
+  }
+}
+
+// The input ends when the proxy is stopping, which a guesser must not delay.
+bool Logins::has_waited_too_long(const Session& session, const Queue::Login& login) const {
+  return turn_.now() - login.since >= (session.input_ended ? kConnectionDelay : kLongestLoginWait);
+}
+
+void Logins::resume_next(Queue& queue) {
+  std::erase_if(queue.logins, [this](const auto& entry) {
+    const Session* session = clients_.find(entry.second.session);
+    return session == nullptr || session->dead || session->wait != Wait::kLogin;
+  });
+  Session* next = nullptr;
+  std::pair<bool, uint8_t> best;
+  for (const auto& [client, login] : queue.logins) {  // the oldest first
+    Session* session = clients_.find(login.session);
+    const std::pair rank(login.since >= start_of_round(turn_.now()), session->failed_logins);
+    if (has_waited_too_long(*session, login) || (next != nullptr && best < rank)) continue;
+    next = session;
+    best = rank;
+  }
+  if (next != nullptr) clients_.resume(*next);
+  for (const auto& [client, login] : queue.logins) {
+    Session& session = *clients_.find(login.session);
+    if (has_waited_too_long(session, login)) clients_.resume(session);
+  }
 }
 
 void Logins::on_time() {
@@ -65,6 +119,11 @@ void Logins::on_time() {
     clients_.resume(*session);
   }
   if (!waiting_.empty()) turn_.wake_at(waiting_.begin()->first);
+  for (auto& [source, queue] : queues_) {
+    if (queue.due <= turn_.now()) resume_next(queue);
+    if (!queue.logins.empty()) turn_.wake_at(std::max(queue.due, turn_.now() + kBetweenLogins));
+  }
+  std::erase_if(queues_, [](const auto& entry) { return entry.second.logins.empty(); });
 }
 
 }  // namespace quorate::relay

@@ -3,10 +3,14 @@
 // The delay comes before the password is checked. A delay of failures only would not help: the
 // client would take a missing reply for "wrong" and connect again.
 //
-//   a connection that has failed five times       waits a second before each further attempt
-//   a host that guesses a user's password         waits a tenth of a second, on every connection
+//   a connection that has failed five times   waits a second before each further attempt
+//   a source: a host, with one user of a pool  has ten wrong passwords a second, over all its
+//                                              connections and all workers (login_failures.h)
 //
-// The second delay is short and locks no client out, because the host may also run honest clients.
+// The host may also run honest clients, so only a wrong password uses up the source's allowance.
+// Of the logins that wait for it, those of connections with fewer failures go first, and among
+// these the newest: the guesses that have piled up do not delay a new client. Each worker gets one
+// attempt whenever the source may try again, so that no worker's clients starve.
 #pragma once
 
 #include <cstdint>
@@ -25,14 +29,35 @@ class Logins {
   Logins(ProcessFacts& facts, Turn& turn, Pools& pools, Clients& clients)
       : facts_(facts), turn_(turn), pools_(pools), clients_(clients) {}
 
-  /// Returns true if the session has to wait before its password for `user` is checked. The command
-  /// must then return Wait::kLogin.
-  bool must_wait(Session& session, std::string_view user);
+  enum class Verdict : uint8_t {
+    kCheck,   ///< the password may be checked now
+    kWait,    ///< the command must return Wait::kLogin
+    kRefuse,  ///< the login has waited too long; its password must not be checked
+  };
+  /// The reason for kRefuse.
+  static constexpr std::string_view kTooManyFailures =
+      "too many wrong passwords from this host: try again";
+
+  /// Must be called before each check of a password for `user`.
+  Verdict admit(Session& session, std::string_view user);
   /// Counts a wrong password.
   void on_failure(Session& session, std::string_view user);
   void on_time();
 
  private:
+  /// The logins of one source that wait in this worker.
+  struct Queue {
+    struct Login {
+      base::SlabId session;
+      base::Instant since;
+    };
+    base::Instant due{};               ///< this worker's next attempt
+    std::map<uint64_t, Login> logins;  ///< by client id
+  };
+
+  bool has_waited_too_long(const Session& session, const Queue::Login& login) const;
+  /// Resumes the next login, and the logins that have waited too long.
+  void resume_next(Queue& queue);
   std::string_view known_name(const Session& session, std::string_view user) const;
   uint64_t source_of(const Session& session, std::string_view user) const;
 
@@ -41,6 +66,7 @@ class Logins {
   Pools& pools_;
   Clients& clients_;
   std::multimap<base::Instant, base::SlabId> waiting_;  // no entry stays longer than a second
+  std::map<uint64_t, Queue> queues_;  // by source; at most one login for each session
 };
 
 }  // namespace quorate::relay

@@ -1,14 +1,17 @@
 """Secrets and rights: no client reads a backend's password, a user may never do more through quorate
 than in a Redis server with the same ACL file, and guessed passwords are slow and visible."""
 
+import selectors
 import struct
+import threading
+import time
 
 import redis
 
 import harness
 import quorum_test
 from harness import QUORATE, run, wait_until
-from resp import Error, Resp
+from resp import Error, Resp, encode
 
 USERS = r"""
 user default on nopass ~* &* +@all
@@ -183,6 +186,53 @@ class Passwords(harness.Test, Clients):
             self.assertEqual(proxy.metric("quorate_auth_failures_total", pool=pool), 2)
         wait_until(lambda: len(proxy.events("authentication failed")) >= 2, "a line for each pool")
         self.assertNotIn("guess", proxy.log())
+
+
+class Guessing(harness.Test, Clients):
+    def guess(self, address, requests, reconnects):
+        """Keeps 200 connections guessing. Returns the list of their replies, which grows."""
+        replies, ended, selector = [], threading.Event(), selectors.DefaultSelector()
+
+        def begin(request):
+            connection = harness.connect(address)
+            connection.sendall(request)
+            selector.register(connection, selectors.EVENT_READ, request)
+
+        def go_on():
+            while not ended.is_set():
+                for key, _ in selector.select(0.02):
+                    replies.append(key.fileobj.recv(1000))
+                    if reconnects:
+                        selector.unregister(key.fileobj).fileobj.close()
+                        begin(key.data)
+                    else:
+                        key.fileobj.sendall(key.data)
+            for key in list(selector.get_map().values()):
+                key.fileobj.close()
+            selector.close()
+        for number in range(200):
+            begin(requests[number % len(requests)])
+        thread = threading.Thread(target=go_on)
+        thread.start()
+        self.addCleanup(thread.join)
+        self.addCleanup(ended.set)
+        return replies
+
+    def test_a_host_has_ten_guesses_a_second_over_all_connections_and_an_honest_client_gets_in(self):
+        workers, users = 4, "user app on >p"
+        proxy = self.quorate({"m": {"protocol": "memcached", "backends": [self.memcached().address], "users": users},
+                              **{pool: {"backends": [self.redis().address], "users": users} for pool in "pq"}}, workers)
+        body = b"PLAIN\0app\0guess"
+        sasl = struct.pack(">BBHBBHIIQ", 0x80, 0x21, 5, 0, 0, 0, len(body), 0, 0) + body
+        of_redis = [encode("AUTH", "app", "guess"), encode("HELLO", 3, "AUTH", "app", "guess")]
+        began = time.monotonic()
+        replies = [self.guess(proxy.address("p"), of_redis, False), self.guess(proxy.address("q"), of_redis, True),
+                   self.guess(proxy.address("m"), [b"set x 0 0 9\r\napp guess\r\n", sasl], True)]
+        wait_until(lambda: all(len(one) >= 25 for one in replies), "guesses in every pool")
+        self.assertEqual(self.client(proxy.address("p")).ask("AUTH", "app", "p"), b"OK")
+        for pool in "pqm":
+            failures = proxy.metric("quorate_auth_failures_total", pool=pool)
+            self.assertLessEqual(failures, 11 + 2 * workers + 10 * (time.monotonic() - began), pool)
 
 
 class Scripts(harness.Test, Clients):

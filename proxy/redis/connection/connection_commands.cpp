@@ -32,6 +32,13 @@ void append_module(std::string& out, const link::ServerModule& module, bool resp
 
 }  // namespace
 
+Stop ConnectionCommands::admit_login(Session& session, std::string_view user) {
+  const relay::Logins::Verdict verdict = relay_.logins.admit(session, user);
+  if (verdict == relay::Logins::Verdict::kCheck) return std::nullopt;
+  if (verdict == relay::Logins::Verdict::kWait) return Wait::kLogin;
+  return replies_.refuse(session, "ERR " + std::string(relay::Logins::kTooManyFailures));
+}
+
 Progress ConnectionCommands::auth(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
@@ -44,7 +51,7 @@ Progress ConnectionCommands::auth(const Command& command) {
         "user. Are you sure your configuration is correct?");
   }
   const std::string_view user = named ? arguments[1] : "default";
-  if (relay_.logins.must_wait(session, user)) return Wait::kLogin;
+  if (const Stop stop = admit_login(session, user)) return *stop;
   if (!users_.authenticate(session, user, arguments.back())) {
     relay_.logins.on_failure(session, user);
     return replies_.refuse(session, kWrongPassword);
@@ -71,7 +78,7 @@ Progress ConnectionCommands::hello(const Command& command) {
   for (size_t i = 2; i < arguments.size(); ++i) {
     const size_t left = arguments.size() - i - 1;
     if (equal_ignoring_case(arguments[i], "AUTH") && left >= 2) {
-      if (relay_.logins.must_wait(session, arguments[i + 1])) return Wait::kLogin;
+      if (const Stop stop = admit_login(session, arguments[i + 1])) return *stop;
       if (!users_.password_matches(session, arguments[i + 1], arguments[i + 2])) {
         relay_.logins.on_failure(session, arguments[i + 1]);
         return replies_.refuse(session, kWrongPassword);

@@ -31,6 +31,8 @@ class ConnectionCommands {
   Progress reset(Session& session);
 
  private:
+  /// Returns nothing if the password for `user` may be checked now.
+  Stop admit_login(Session& session, std::string_view user);
   /// Returns false if requests are still in flight. Otherwise changes the session's protocol. Each
   /// protocol has its own links, so a new request could overtake an old request.
   bool switch_flavor(Session& session, link::Flavor flavor);
