@@ -56,10 +56,11 @@ bool Gate::accepts_origin(const HttpRequest& request) {
 }
 
 bool Gate::accepts_token(const HttpRequest& request, const std::string& token) {
-  constexpr std::string_view kBearer = "Bearer ";
   const auto header = request.headers.find("authorization");
-  if (header != request.headers.end() && header->second.starts_with(kBearer) &&
-      same_token(std::string_view(header->second).substr(kBearer.size()), token)) {
+  // The token has 256 random bits, so guesses need no delay.
+  if (header != request.headers.end() &&
+      (same_token(header->second, "Bearer " + token) ||
+       same_token(header->second, authorization_for(token, request.to, request.to_port)))) {
     return true;
   }
   refusals_.add("token", request.from, "no valid token for " + request.path);

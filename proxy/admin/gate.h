@@ -25,7 +25,7 @@ class Gate {
   bool accepts_host(const HttpRequest& request);
   /// Returns false if a page of another site has caused the request.
   bool accepts_origin(const HttpRequest& request);
-  /// Returns false if the request does not carry `token`.
+  /// Returns false if the request carries neither `token` nor its authorization_for().
   bool accepts_token(const HttpRequest& request, const std::string& token);
   const io::Refusals& refusals() const { return refusals_; }
 

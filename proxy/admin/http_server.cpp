@@ -42,6 +42,17 @@ std::string_view reason(int status) {
   }
 }
 
+void note_destination(io::Stream& stream, HttpRequest& request) {
+  sockaddr_in6 own{};
+  auto* address = reinterpret_cast<sockaddr*>(&own);
+  int size = sizeof own;
+  char text[INET6_ADDRSTRLEN] = {};
+  if (uv_tcp_getsockname(reinterpret_cast<uv_tcp_t*>(stream.handle()), address, &size) != 0) return;
+  uv_ip_name(address, text, sizeof text);
+  request.to = text;
+  request.to_port = ntohs(own.sin6_port);  // IPv4 has its port at the same place
+}
+
 }  // namespace
 
 struct HttpServer::Connection {
@@ -292,6 +303,7 @@ void HttpServer::dispatch(Connection& connection) {
   HttpRequest& request = connection.request;
   request.method = http_method_str(static_cast<http_method>(connection.parser.method));
   request.from = io::remote_address(connection.stream->handle());
+  note_destination(*connection.stream, request);
   const size_t question = connection.url.find('?');
   request.path = connection.url.substr(0, question);
   if (question != std::string::npos) request.query = connection.url.substr(question + 1);

@@ -29,6 +29,8 @@ struct HttpRequest {
   std::map<std::string, std::string> headers;  ///< names in lower case
   std::string body;
   std::string from;  ///< the client's IP address
+  std::string to;    ///< the IP address to which the client has connected
+  uint16_t to_port = 0;
 };
 
 struct HttpResponse {

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <openssl/crypto.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,6 +15,8 @@
 #include <fstream>
 #include <iterator>
 #include <tuple>
+
+#include "consensus/base/assert.h"
 
 namespace quorate::admin {
 
@@ -47,6 +50,13 @@ bool is_private(const std::string& path) {
   const bool may_be_anybodys = ::geteuid() == 0 && !path.starts_with("/tmp/");
   return ::lstat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode) &&
          (status.st_uid == ::geteuid() || may_be_anybodys) && (status.st_mode & 022) == 0;
+}
+
+std::string hex_of(const std::array<unsigned char, 32>& bytes) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text;
+  for (const unsigned char byte : bytes) text += {kDigits[byte >> 4], kDigits[byte & 15]};
+  return text;
 }
 
 std::string name_of(uint16_t port) { return "/admin-" + std::to_string(port) + ".token"; }
@@ -86,16 +96,11 @@ base::Result<std::string, std::string> create_token(uint16_t port) {
   const std::string folder = directory();
   if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return Failure{why(folder)};
   if (!is_private(folder)) return Failure{folder + ": not a private directory of this user"};
-  std::array<unsigned char, 24> random{};
+  std::array<unsigned char, 32> random{};
   if (RAND_bytes(random.data(), static_cast<int>(random.size())) != 1) {
     return Failure{std::string("cannot get random bytes")};
   }
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string token;
-  for (const unsigned char byte : random) {
-    token.push_back(kDigits[byte >> 4]);
-    token.push_back(kDigits[byte & 15]);
-  }
+  const std::string token = hex_of(random);
   const std::string problem = write_private_file(folder + name_of(port), token);
   if (!problem.empty()) return Failure{problem};
   return token;
@@ -134,6 +139,20 @@ std::string read_note(uint16_t port) {
   if (!is_private(folder)) return {};
   std::ifstream file(folder + note_name_of(port));
   return {std::istreambuf_iterator<char>(file), {}};
+}
+
+std::string authorization_for(std::string_view token, std::string_view ip, uint16_t port) {
+  constexpr size_t kSizeBefore030 = 48;  // a proxy of those releases takes only the token itself
+  if (token.size() == kSizeBefore030) return "Bearer " + std::string(token);
+  // A socket that listens on [::] names its IPv4 addresses in this form.
+  constexpr std::string_view kMapped = "::ffff:";
+  if (ip.starts_with(kMapped)) ip.remove_prefix(kMapped.size());
+  const std::string address = std::string(ip.substr(0, ip.find('%'))) + ' ' + std::to_string(port);
+  std::array<unsigned char, 32> digest{};
+  ASSERT(HMAC(EVP_sha256(), token.data(), static_cast<int>(token.size()),
+              reinterpret_cast<const unsigned char*>(address.data()), address.size(), digest.data(),
+              nullptr) != nullptr);
+  return "Quorate-HMAC " + hex_of(digest);
 }
 
 bool same_token(std::string_view given, std::string_view token) {

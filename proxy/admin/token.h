@@ -23,6 +23,11 @@ std::string write_note(uint16_t port, std::string_view text);
 /// Returns the note beside the token that read_token() finds, or an empty string.
 std::string read_note(uint16_t port);
 
+/// Returns the value of the header Authorization for a connection that ends at `ip` and `port`. The
+/// value is an HMAC of that address, so another program that listens on this host learns nothing
+/// that the proxy would accept.
+std::string authorization_for(std::string_view token, std::string_view ip, uint16_t port);
+
 bool same_token(std::string_view given, std::string_view token);
 
 }  // namespace quorate::admin

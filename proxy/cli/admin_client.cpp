@@ -47,7 +47,9 @@ std::string add_token(const io::BlockingSocket& socket, const config::Address& a
   }
   const auto token = admin::read_token(address.port);
   if (!token.ok()) return "no token (run this as the proxy's user, or as root): " + token.error();
-  request += "Authorization: Bearer " + token.value() + "\r\n";
+  request +=
+      "Authorization: " + admin::authorization_for(token.value(), socket.peer_ip(), address.port) +
+      "\r\n";
   return {};
 }
 

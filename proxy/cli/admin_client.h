@@ -25,10 +25,10 @@ struct AdminAnswer {
 /// Sends a GET to the address `admin`. Prints the reason on `err` if there is no reply.
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
                       base::Duration patience = kAnswerPatience);
-/// Like admin_get(), with the token that the proxy has stored for its user.
+/// Like admin_get(), with a proof of the token that the proxy has stored for its user.
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
                                  std::ostream& err, base::Duration patience = kAnswerPatience);
-/// Sends a POST with the token that the proxy has stored for its user.
+/// Sends a POST with that proof.
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err, base::Duration patience = kAnswerPatience);
 

@@ -75,6 +75,18 @@ base::Result<int, std::string> connect_tcp(const config::Address& address, base:
   return descriptor;
 }
 
+/// `get_name` is getpeername or getsockname.
+std::string numeric_host(int descriptor, auto get_name) {
+  sockaddr_storage storage{};
+  auto* address = reinterpret_cast<sockaddr*>(&storage);
+  socklen_t size = sizeof storage;
+  char host[NI_MAXHOST] = "";
+  if (get_name(descriptor, address, &size) == 0) {
+    ::getnameinfo(address, size, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
+  }
+  return host;
+}
+
 }  // namespace
 
 std::string no_answer_within(base::Duration timeout) {
@@ -128,19 +140,12 @@ BlockingSocket::~BlockingSocket() {
 
 const tls::Peer* BlockingSocket::peer() const { return tls_ != nullptr ? &tls_->peer() : nullptr; }
 
+std::string BlockingSocket::peer_ip() const { return numeric_host(descriptor_, ::getpeername); }
+
 bool BlockingSocket::ends_on_this_host() const {
-  const auto host_by = [this](auto get_name) {
-    sockaddr_storage storage{};
-    auto* address = reinterpret_cast<sockaddr*>(&storage);
-    socklen_t size = sizeof storage;
-    char host[NI_MAXHOST] = "";
-    if (get_name(descriptor_, address, &size) == 0) {
-      ::getnameinfo(address, size, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
-    }
-    return std::string(host);
-  };
-  const std::string other = host_by(::getpeername);
-  return other.starts_with("127.") || (!other.empty() && other == host_by(::getsockname));
+  const std::string other = peer_ip();
+  return other.starts_with("127.") ||
+         (!other.empty() && other == numeric_host(descriptor_, ::getsockname));
 }
 
 bool BlockingSocket::has_input() const {

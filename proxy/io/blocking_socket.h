@@ -35,6 +35,8 @@ class BlockingSocket {
 
   /// Returns nullptr for a plain connection.
   const tls::Peer* peer() const;
+  /// Returns the numeric address of the other end, or an empty string if it has gone.
+  std::string peer_ip() const;
   /// Returns false if the other end is on another host, or has gone.
   bool ends_on_this_host() const;
 

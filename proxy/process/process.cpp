@@ -251,7 +251,7 @@ int Process::serve_admin() {
                                    : admin::create_token(admin_socket_->port());
   // Without a token file, the admin port still serves its pages but accepts no change.
   if (!created.ok()) io::log_warn("no token for the admin port", {{"why", created.error()}});
-  admin_token_ = created.ok() ? created.value() : random_hex(48);
+  admin_token_ = created.ok() ? created.value() : random_hex(64);
   if (!admin_) {
     admin_.emplace(&loop_, buffer_,
                    admin::make_admin_api(pages_, *this, admin_gate_, admin_token_));

@@ -1,6 +1,8 @@
 """Access control on the peer port and the admin port, and the addresses that receive passwords."""
 
+import socket
 import struct
+import threading
 
 import harness
 from cluster import SECRET
@@ -235,6 +237,24 @@ class AdminPort(harness.Test):
         self.assertEqual(self.status("OPTIONS /api/v1/change", *right, "Origin: http://evil.example"), 403)
         self.assertEqual(self.proxy.metric("quorate_admin_refused_total", reason="origin"),
                          len(requests) * len(foreign) + 1)
+
+    def test_another_listener_on_this_host_learns_nothing_that_the_proxy_accepts(self):
+        port = self.proxy.facts["admin"]
+        thief = self.enterContext(socket.create_server((harness.HOST.rsplit(".", 1)[0] + ".255", port)))
+        requests = []
+
+        def listen():
+            with thief.accept()[0] as connection:
+                requests.append(connection.recv(65536).decode())
+        for words in (["reload"], ["pool", "unpause"]):
+            listener = threading.Thread(target=listen, daemon=True)
+            listener.start()
+            self.assertNotEqual(run(QUORATE, *words, "--admin", "%s:%d" % thief.getsockname(), env=self.env).returncode, 0)
+            listener.join()
+            self.assertNotIn(self.proxy.token(), requests[-1])
+            header, = [line for line in requests[-1].split("\r\n") if line.startswith("Authorization")]
+            self.assertEqual(self.status("POST /api/v1/unpause", header), 401)
+            self.assertEqual(run(QUORATE, *words, "--admin", self.proxy.admin, env=self.env).returncode, 0)
 
     def test_guesses_of_the_token_are_counted_and_logged(self):
         for guess in range(20):
