@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "consensus/base/text.h"
-#include "proxy/admin/key_names.h"
+#include "proxy/admin/client_data.h"
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/query.h"
 #include "proxy/io/log.h"
@@ -25,6 +25,12 @@ HttpResponse json(int status, std::string body) {
   return {.status = status, .content_type = std::string(kJson), .body = std::move(body)};
 }
 
+/// A reverse proxy may pass its own login on.
+bool offers_token(const HttpRequest& request) {
+  const auto header = request.headers.find("authorization");
+  return header != request.headers.end() && !header->second.starts_with("Basic ");
+}
+
 struct Call {
   Pages& pages;
   Commands& commands;
@@ -32,13 +38,13 @@ struct Call {
   Respond respond;
 
   /// REQUIRES: the route takes a token, so a wrong token was refused.
-  bool has_token() const { return request.headers.contains("authorization"); }
+  bool has_token() const { return offers_token(request); }
 
-  /// Returns a callback that sends JSON, in which only the token's owner sees the names of keys.
-  Respond guard_key_names() const {
+  /// Returns a callback that sends JSON, in which only the token's owner sees the clients' data.
+  Respond guard_client_data() const {
     if (has_token()) return respond;
     return [send = respond](HttpResponse response) {
-      response.body = without_key_names(std::move(response.body));
+      response.body = without_client_data(std::move(response.body));
       send(std::move(response));
     };
   }
@@ -82,8 +88,10 @@ void timeline(const Call& call) {
   const auto since_ms =
       base::parse_integer<uint64_t>(query_value(call.request.query, "since_ms").value_or("0"));
   if (!since_ms) return call.respond(text(400, "since_ms must be a number\n"));
-  call.guard_key_names()(json(200, call.pages.timeline(*since_ms)));
+  call.guard_client_data()(json(200, call.pages.timeline(*since_ms)));
 }
+
+void status_route(const Call& call) { call.pages.status(call.has_token(), call.send_as(kJson)); }
 
 void top(const Call& call) { call.respond(json(200, call.pages.top(call.has_token()))); }
 
@@ -143,17 +151,17 @@ void unpause(const Call& call) {
 }
 
 void testimony(const Call& call) {
-  send_testimony(call.commands.drills(), call.request, call.guard_key_names());
+  send_testimony(call.commands.drills(), call.request, call.guard_client_data());
 }
 
 void report_as_json(const Call& call) {
-  call.guard_key_names()(kept_drill(call.commands.drills(), call.request));
+  call.guard_client_data()(kept_drill(call.commands.drills(), call.request));
 }
 
 void report_as_page(const Call& call) {
   const std::string* report = report_named(call.commands.drills(), call.request.path, ".html");
   if (report == nullptr) return call.respond(text(404, "there is no report of that drill\n"));
-  call.respond(report_file(call.has_token() ? *report : without_key_names(*report)));
+  call.respond(report_file(call.has_token() ? *report : without_client_data(*report)));
 }
 
 template <auto page>
@@ -173,7 +181,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/livez", [](const Call& call) { call.respond(text(200, "ok\n")); }},
     {"GET", "/readyz", readyz},
     {"GET", "/metrics", [](const Call& call) { call.pages.metrics(call.send_as(kPrometheus)); }},
-    {"GET", "/api/v1/status", [](const Call& call) { call.pages.status(call.send_as(kJson)); }},
+    {.method = "GET", .path = "/api/v1/status", .handle = status_route, .takes_token = true},
     {"GET", "/api/v1/members", [](const Call& call) { call.pages.members(call.send_as(kJson)); }},
     {.method = "GET", .path = "/api/v1/timeline", .handle = timeline, .takes_token = true},
     {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
@@ -242,7 +250,7 @@ Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, const std::
     } else if (request.method != "GET" && request.method != "HEAD") {
       return respond(text(405, "GET only\n"));
     }
-    if (is_known && route->takes_token && request.headers.contains("authorization") &&
+    if (is_known && route->takes_token && offers_token(request) &&
         !gate.accepts_token(request, token)) {
       return respond(text(401, "wrong token\n"));
     }

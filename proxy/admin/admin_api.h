@@ -58,7 +58,7 @@ class Pages {
   virtual ~Pages() = default;
   virtual Readiness readiness() = 0;
   virtual void metrics(std::function<void(std::string)> answer) = 0;
-  virtual void status(std::function<void(std::string json)> answer) = 0;
+  virtual void status(bool names_clients, std::function<void(std::string json)> answer) = 0;
   virtual void members(std::function<void(std::string json)> answer) = 0;
   virtual std::string ring() = 0;
   virtual std::string history() = 0;

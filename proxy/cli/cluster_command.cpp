@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <ostream>
+#include <sstream>
 
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
@@ -52,6 +53,10 @@ void write_differences(const Json& status, std::ostream& err) {
   err << "note: the running pools apply, not the file; `quorate pool export` prints what to write "
          "into "
       << at(status, "config_file") << " on the host of this proxy\n";
+}
+
+bool lists_clients(const Json& status) {
+  return status.contains(Json::json_pointer("/memory/largest_clients/0"));
 }
 
 /// Writes the proxy's memory, and the clients that hold most of it.
@@ -128,7 +133,12 @@ std::string member_state(const Json& row) {
 }  // namespace
 
 int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
-  const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", err);
+  AdminAnswer answer = admin_get(options.admin, "/api/v1/status", err);
+  if (answer.status == 200 && lists_clients(answer.body)) {  // only the token shows who they are
+    std::ostringstream unheard;
+    AdminAnswer named = admin_get_with_token(options.admin, "/api/v1/status", unheard);
+    if (named.status == 200) answer = std::move(named);
+  }
   if (const int problem = problem_with(answer, options.admin, err); problem != kExitOk) {
     return problem;
   }

@@ -144,39 +144,40 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
       });
 }
 
-void AdminPages::status(std::function<void(std::string)> answer) {
-  queries_.gather_reports(
-      [this, answer = std::move(answer)](const std::vector<control::WorkerReport>& reports) {
-        StatusPage page{.facts = from_.facts,
-                        .settings = from_.settings,
-                        .phase = from_.phase == Phase::kServing ? "serving" : "draining",
-                        .plan = from_.topology.plan(),
-                        .map = from_.topology.map(),
-                        .standing = standing(),
-                        .health = from_.health,
-                        .copies = from_.copy_alarms,
-                        .account = {from_.accountant.fresh_account(), from_.accountant.backends(),
-                                    from_.accountant.workers(), from_.accountant.failures(),
-                                    from_.accountant.now_ms()},
-                        .shards = {from_.topology.map(), from_.accountant.backends().failing(),
-                                   from_.progress, io::unix_seconds()},
-                        .drills = from_.drills,
-                        .reports = reports,
-                        .recent = from_.figures.recent(),
-                        .motions = motions(),
-                        .objections = {},
-                        .listen = listen_addresses_,
-                        .differences = {},
-                        .config_file = from_.accountant.config_file()};
-        for (const auto& [serial, backend] : from_.topology.map().backends) {
-          page.objections[serial] = from_.admission.objection_to(serial);
-        }
-        // The map of an outdated proxy says nothing about the cluster.
-        if (is_alone_ || (from_.topology.map().cluster && page.standing.outdated.empty())) {
-          page.differences = control::differences(from_.settings, from_.topology.map());
-        }
-        answer(page.json());
-      });
+void AdminPages::status(bool names_clients, std::function<void(std::string)> answer) {
+  queries_.gather_reports([this, names_clients, answer = std::move(answer)](
+                              const std::vector<control::WorkerReport>& reports) {
+    StatusPage page{.facts = from_.facts,
+                    .settings = from_.settings,
+                    .phase = from_.phase == Phase::kServing ? "serving" : "draining",
+                    .plan = from_.topology.plan(),
+                    .map = from_.topology.map(),
+                    .standing = standing(),
+                    .health = from_.health,
+                    .copies = from_.copy_alarms,
+                    .account = {from_.accountant.fresh_account(), from_.accountant.backends(),
+                                from_.accountant.workers(), from_.accountant.failures(),
+                                from_.accountant.now_ms()},
+                    .shards = {from_.topology.map(), from_.accountant.backends().failing(),
+                               from_.progress, io::unix_seconds()},
+                    .drills = from_.drills,
+                    .reports = reports,
+                    .recent = from_.figures.recent(),
+                    .motions = motions(),
+                    .objections = {},
+                    .listen = listen_addresses_,
+                    .differences = {},
+                    .config_file = from_.accountant.config_file(),
+                    .names_clients = names_clients};
+    for (const auto& [serial, backend] : from_.topology.map().backends) {
+      page.objections[serial] = from_.admission.objection_to(serial);
+    }
+    // The map of an outdated proxy says nothing about the cluster.
+    if (is_alone_ || (from_.topology.map().cluster && page.standing.outdated.empty())) {
+      page.differences = control::differences(from_.settings, from_.topology.map());
+    }
+    answer(page.json());
+  });
 }
 
 void AdminPages::members(std::function<void(std::string)> answer) {

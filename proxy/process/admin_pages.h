@@ -57,7 +57,7 @@ class AdminPages final : public admin::Pages {
 
   admin::Readiness readiness() override;
   void metrics(std::function<void(std::string)> answer) override;
-  void status(std::function<void(std::string)> answer) override;
+  void status(bool names_clients, std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
   std::string ring() override;
   std::string history() override;

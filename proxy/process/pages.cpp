@@ -31,10 +31,10 @@ Json memory_json(const StatusPage& page) {
     if (client.pool >= page.plan.pools.size() || page.plan.pools[client.pool] == nullptr) continue;
     Json json = {{"pool", page.plan.pools[client.pool]->name},
                  {"id", client.id},
-                 {"address", client.address},
-                 {"name", client.name},
-                 {"user", client.user},
                  {"bytes", client.holdings.total()}};
+    if (page.names_clients) {
+      json.update({{"address", client.address}, {"name", client.name}, {"user", client.user}});
+    }
     for (const session::HoldingKind& kind : session::kHoldingKinds) {
       json["by_kind"][kind.name] = client.holdings.*kind.bytes;
     }

@@ -14,8 +14,8 @@ from harness import PATIENCE, QUORATE, Test, connect, main, wait_until
 from resp import Error, Resp
 
 
-def get(proxy, path):
-    status, body = proxy.get(path)
+def get(proxy, path, token=None):
+    status, body = proxy.get(path, token) if token else proxy.get(path)
     return json.loads(body) if status == 200 else None
 
 
@@ -42,10 +42,10 @@ class Reporting:
         except (OSError, http.client.HTTPException):
             return 0
 
-    def hear(self, proxy, number, witnesses, brief=False):
+    def hear(self, proxy, number, witnesses, brief=False, token=None):
         """Returns the testimony once exactly these proxies have testified."""
         def attempt():
-            found = get(proxy, f"/api/v1/drill/testimony?number={number}&brief={int(brief)}")
+            found = get(proxy, f"/api/v1/drill/testimony?number={number}&brief={int(brief)}", token)
             return found and [one["name"] for one in found["witnesses"]] == witnesses and found
         return wait_until(attempt, f"{witnesses} to testify")
 
@@ -74,7 +74,7 @@ class OneProxy(Reporting, Test):
             wait_until(lambda: not running(proxy), "the drill to end")
             self.hear(proxy, drill.number, ["-"])
             other.ask("GET", "after the drill")
-        whole = self.hear(proxy, drill.number, ["-"])
+        whole = self.hear(proxy, drill.number, ["-"], token=proxy.token())
         for found in (brief, whole):
             self.assertEqual([found["total"][name] for name in ("commands", "errors", "unknown")],
                              [123, 20, 0])
@@ -84,6 +84,23 @@ class OneProxy(Reporting, Test):
         self.assertEqual((pool["worst"][0]["name"], pool["worst"][0]["errors"]), ("app-7", 20))
         self.assertIn(("noticed", servers[0].address),
                       [(event["kind"], event["backend"]) for event in whole["events"]])
+
+    def test_only_the_token_shows_who_a_client_is(self):
+        proxy, (server, _) = self.redis_pool(2)
+        with Resp(proxy.address()) as victim:
+            victim.ask("CLIENT", "SETNAME", "app-7")
+            address = "%s:%d" % victim.socket.getsockname()
+            drill = self.start_drill(proxy, "backend", server.address, "--for", "500ms", "--warm-up", "300ms")
+            wait_until(lambda: victim.ask("DBSIZE") is not None and not drill.runs(), "the drill to end", 60)
+        self.assertIn(f"app-7 ({address})", " ".join(drill.log().split()))
+        number, = listed(proxy)
+        for path in (f"/api/v1/drills/{number}", f"/drills/{number}.html", f"/api/v1/drill/testimony?number={number}"):
+            self.assertIn(address, proxy.get(path, proxy.token())[1], path)
+        for path in (f"/api/v1/drills/{number}", f"/drills/{number}.html", f"/api/v1/drill/testimony?number={number}",
+                     f"/api/v1/drill/testimony?number={number}&brief=1", "/api/v1/drills", "/api/v1/timeline",
+                     "/api/v1/status", "/api/v1/top", "/api/v1/history", "/metrics", "/readyz?verbose"):
+            status, body = proxy.get(path)
+            self.assertEqual((status, "app-7" in body, address in body), (200, False, False), path)
 
     def test_a_slow_backend_shows_as_a_pause(self):
         proxy, (server,) = self.redis_pool(1)

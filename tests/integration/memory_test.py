@@ -262,7 +262,7 @@ class OneClient(Test):
         self.assertGreater(proxy.metric("quorate_client_memory_bytes", kind="transaction"), 20 * MIB)
         self.assertGreater(proxy.metric("quorate_largest_client_memory_bytes"), 20 * MIB)
         self.assertEqual(proxy.metric("quorate_memory_limit_bytes"), 128 * MIB)
-        self.assertRegex(harness.run(harness.QUORATE, "status", "--admin", proxy.admin).stdout,
+        self.assertRegex(harness.run(harness.QUORATE, "status", "--admin", proxy.admin, env=self.env).stdout,
                          r"largest\s+default\s+\d+\.\dMiB\s+transaction")
         others = []
         while not proxy.events("client reached a limit"):

@@ -242,11 +242,13 @@ class PageTest(ClusterTest):
             colours.append(tab.run("getComputedStyle(document.body).color"))
         self.assertEqual((colours[0] == colours[1], colours[0] == colours[2]), (False, True))
 
-        # The page links to the same report.
+        # The page links to the same report, which does not say who the clients are.
         tab = self.page(proxy)
         tab.wait_for("#drills-view a", MARKUP)
         tab.go(tab.run("document.querySelector('#drills-view a').href"))
-        self.assertEqual(tab.text("main").replace("\xa0", " "), text)
+        served = tab.text("main").replace("\xa0", " ")
+        self.assertEqual(*([line for line in one.splitlines() if "127." not in line and "drill show" not in line and "hidden" not in line]
+                           for one in (served, text)))
         self.check_sound(tab)
 
 

@@ -256,6 +256,10 @@ class AdminPort(harness.Test):
             self.assertEqual(self.status("POST /api/v1/unpause", header), 401)
             self.assertEqual(run(QUORATE, *words, "--admin", self.proxy.admin, env=self.env).returncode, 0)
 
+    def test_the_login_of_a_reverse_proxy_counts_as_no_token(self):
+        login = "Authorization: Basic dTpw"
+        self.assertEqual([self.status(f"GET /api/v1/{path}", login) for path in ("status", "config")], [200, 401])
+
     def test_guesses_of_the_token_are_counted_and_logged(self):
         for guess in range(20):
             self.assertEqual(self.status("POST /api/v1/change", f"Authorization: Bearer {guess}"), 401)

@@ -48,7 +48,7 @@ constexpr DebugPart kDebugParts[] = {
     {"limits.txt", "/api/v1/limits", "limits and load of the process and its machine", true},
 };
 
-/// Applications choose their own names, and may put anything into them.
+/// A proxy before release 0.3.0 names clients also without the token.
 void leave_clients_out(nlohmann::ordered_json& status) {
   const nlohmann::ordered_json::json_pointer clients("/memory/largest_clients");
   if (!status.contains(clients)) return;

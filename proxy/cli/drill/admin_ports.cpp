@@ -61,7 +61,7 @@ DrillResult<AdminPorts::Json> AdminPorts::get(const std::string& path, base::Dur
   });
 }
 
-DrillResult<AdminPorts::Json> AdminPorts::get_with_key_names(const std::string& path) {
+DrillResult<AdminPorts::Json> AdminPorts::get_with_client_data(const std::string& path) {
   return ask([&](const std::string& admin, std::ostream& err) {
     std::ostringstream unsaid;
     AdminAnswer answer = admin_get_with_token(admin, path, unsaid);

@@ -45,8 +45,8 @@ class AdminPorts {
   DrillResult<Json> get(const std::string& path, base::Duration patience = kLongPatience);
   DrillResult<Json> post(const std::string& path, const std::string& body,
                          base::Duration patience = kLongPatience);
-  /// Like get(). The answer names keys if this user has the token of the proxy that answers.
-  DrillResult<Json> get_with_key_names(const std::string& path);
+  /// Like get(). The answer names keys and clients if this user has the proxy's token.
+  DrillResult<Json> get_with_client_data(const std::string& path);
   /// Sends an order to the desk. Repeats it for a few seconds while the cluster has no leader.
   DrillResult<Json> order(const Json& body);
 

@@ -91,7 +91,7 @@ class FleetSite final : public DrillSite {
   std::string end(drill::Record record, std::string& warning) override {
     lookout_->watch_fleet(false);
     const auto testimony =
-        ports_.get_with_key_names(fmt::format("/api/v1/drill/testimony?number={}", number_));
+        ports_.get_with_client_data(fmt::format("/api/v1/drill/testimony?number={}", number_));
     if (testimony.ok()) record.testimony = json_text(testimony.value());
     std::string report = drill::make_report(record, earlier_report(record.kind));
     const auto kept = ports_.post("/api/v1/drills", report);

@@ -29,7 +29,7 @@ std::string drill_date(int64_t ms) {
 }
 
 DrillResult<std::string> kept_report(AdminPorts& ports, uint64_t number) {
-  const auto answer = ports.get_with_key_names(fmt::format("/api/v1/drills/{}", number));
+  const auto answer = ports.get_with_client_data(fmt::format("/api/v1/drills/{}", number));
   if (answer.ok()) return json_text(answer.value());
   if (answer.error().exit_code != kExitFailed) return base::Failure{answer.error()};
   return base::Failure{DrillProblem{

@@ -9,7 +9,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "proxy/admin/key_names.h"
+#include "proxy/admin/client_data.h"
 #include "proxy/drill/report/shelf.h"
 #include "proxy/drill/report/wording.h"
 #include "tests/unit/proxy/drill/report/records.h"
@@ -245,7 +245,7 @@ TEST_CASE("an async pool's lost writes are named, and count although no canary w
   CHECK(has(text, "keys: cart:7 and user:1; the writes are in lost/1.resp at proxy a"));
   for (const std::string& json : {make_report(record), record.testimony}) {
     CHECK(has(json, "cart:7"));
-    CHECK_FALSE(has(admin::without_key_names(json), "cart:7"));
+    CHECK_FALSE(has(admin::without_client_data(json), "cart:7"));
   }
   record.pools[0].hypothesis.lost_writes = 2;
   CHECK(has(flat_text(record), "60s PASSED"));

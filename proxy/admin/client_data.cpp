@@ -1,4 +1,4 @@
-#include "proxy/admin/key_names.h"
+#include "proxy/admin/client_data.h"
 
 #include "proxy/drill/witness/loose_json.h"
 
@@ -7,12 +7,20 @@ namespace quorate::admin {
 namespace {
 
 /// REQUIRES: `value` has few levels.
-void hide_key_names(drill::loose::Json& value) {
+void hide_client_data(drill::loose::Json& value) {
   if (!value.is_structured()) return;
-  for (drill::loose::Json& child : value) hide_key_names(child);
+  for (drill::loose::Json& child : value) hide_client_data(child);
   if (!drill::loose::list(value, "keys").empty()) {
     value["keys"].clear();
     value["keys_hidden"] = true;
+  }
+  if (!drill::loose::list(value, "worst").empty()) {
+    for (drill::loose::Json& client : value["worst"]) {
+      if (client.is_object()) client.update({{"name", ""}, {"address", "(hidden)"}});
+    }
+  }
+  if (drill::loose::field(value, "label") == "worst hit") {
+    value["text"] = "`quorate drill show` names the client";
   }
   const std::string text = drill::loose::text(value, "text");
   if (const size_t list = text.find("; keys: "); list != std::string::npos) {
@@ -22,11 +30,13 @@ void hide_key_names(drill::loose::Json& value) {
 
 }  // namespace
 
-std::string without_key_names(std::string json) {
-  if (json.find(R"("keys")") == std::string::npos) return json;
+std::string without_client_data(std::string json) {
+  if (json.find(R"("keys")") == std::string::npos && json.find(R"("worst)") == std::string::npos) {
+    return json;
+  }
   drill::loose::Json value = drill::loose::parse(json);
   if (value.is_discarded()) return "{}\n";
-  hide_key_names(value);
+  hide_client_data(value);
   return drill::loose::dump(value) + "\n";
 }
 
