@@ -9,6 +9,8 @@ namespace quorate::wire {
 namespace {
 
 constexpr int kMaxDepth = 10;
+/// An element of three bytes takes 56 in the tree.
+constexpr int64_t kMaxElements = 1 << 20;
 
 class Reader {
  public:
@@ -29,6 +31,7 @@ class Reader {
 
   std::string_view bytes_;
   size_t position_ = 0;
+  int64_t elements_ = 0;
   RespTreeError error_ = RespTreeError::kMalformed;
 };
 
@@ -95,6 +98,7 @@ bool Reader::read_array(RespTree& tree, std::string_view count_text, int depth) 
   tree.kind = RespTree::Kind::kArray;
   // The declared count is not trusted, so each element is allocated only when it is read.
   for (int64_t i = 0; i < *count; ++i) {
+    if (++elements_ > kMaxElements) return fail(RespTreeError::kMalformed);
     if (!read(tree.elements.emplace_back(), depth + 1)) return false;
   }
   return true;

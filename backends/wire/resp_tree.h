@@ -21,7 +21,8 @@ struct RespTree {
 
 enum class RespTreeError : uint8_t { kIncomplete, kMalformed };
 
-/// Parses exactly one reply of at most 10 levels. Allocates only for elements that are present.
+/// Parses exactly one reply of at most 10 levels and 2^20 elements. Allocates only for elements
+/// that are present.
 base::Result<RespTree, RespTreeError> parse_resp_tree(std::string_view bytes);
 
 }  // namespace quorate::wire

@@ -13,6 +13,7 @@ import threading
 import time
 
 import harness
+from fakes import Speaks
 from harness import QUORATE, connect, run, wait_until
 from moving import BINARY, LATER, MovingTest, fill, must, picture
 
@@ -120,7 +121,7 @@ class Redis(Backups):
                  *[(flipped(at), "damaged") for at in (0, 40, len(whole) - 100, len(whole) - 1)],
                  (crafted(good + b"*2\r\n$8\r\nFLUSHALL\r\n$5\r\nASYNC\r\n"), "FLUSHALL"),
                  (crafted(good + b"*3\r\n$4\r\nSADD\r\n$1\r\nx\r\n$1\r\nv\r\n"), "SADD x"),
-                 (crafted(good + b"*3\r\n$3\r\nSET\r\n$999999999\r\n"), "ends in the middle"),
+                 (crafted(good + b"*3\r\n$3\r\nSET\r\n$99999999\r\n"), "ends in the middle"),
                  (crafted(good + b"*1\r\n" * 100), "not Redis' protocol"),
                  (crafted(good, b"quorate-backup 2 redis p 0\n"), "newer release"),
                  (crafted(b"", b"quorate-backup 1 memcached p 0\n"), "speaks redis")]
@@ -135,6 +136,28 @@ class Redis(Backups):
         self.assertIn("restored 1 key into pool p\nleft out 1 key that had expired", self.ok(self.cli(proxy, "restore", self.file)))
         self.client(proxy.status()["pools"][0]["backends"][0]["address"]).ask("CONFIG", "SET", "maxmemory", 1)
         self.refused(self.cli(proxy, "restore", "--replace", self.file), 'key "k": OOM', "only a part")
+
+    def test_a_small_file_or_a_server_that_announces_too_much_ends_the_command_with_a_reason(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address]},
+                              "m": {"protocol": "memcached", "backends": [self.memcached().address]}})
+
+        def with_little_memory(*words):  # a sanitizer needs terabytes of address space
+            limit = [] if harness.SANITIZED else ["prlimit", f"--as={400 << 20}"]
+            return run(*limit, QUORATE, *words, "--admin", proxy.admin, env=self.env)
+        push = b"*2002\r\n$5\r\nRPUSH\r\n$1\r\nk\r\n" + b"$0\r\n\r\n" * 2000
+        files = [("p", crafted(b"*999999999999\r\n" + b"+\n" * 10**7), "no backup has"),
+                 ("p", crafted(b"*2\r\n*999999999999\r\n" + b"+\n" * 10**7), "not Redis' protocol")]
+        if not harness.SANITIZED:
+            files += [("p", crafted(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$4000000000\r\n"), "a quarter of the memory"),
+                      ("p", crafted(b"*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n" + push * 2000), "a quarter of the memory"),
+                      ("m", crafted(b"ms k 4000000000 F0 T0\r\n", b"quorate-backup 1 memcached m 0\n"), "a quarter of")]
+        for pool, content, reason in files:
+            with open(self.file, "wb") as file:
+                file.write(content)
+            self.refused(with_little_memory("restore", "-p", pool, self.file), reason, "nothing was written")
+        liar = Speaks(b"*999999999999\r\n" + b"+\n" * 10**7)
+        self.addCleanup(liar.close)
+        self.refused(with_little_memory("import", "redis", liar.address, "-p", "p", "--once"), "a quarter of the memory")
 
     def test_a_backup_that_fails_leaves_no_file_and_keeps_the_last_one(self):
         servers = [self.redis(), self.redis(), self.redis()]

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <new>
 #include <ostream>
 #include <string>
 #include <utility>
@@ -154,6 +155,9 @@ int run_backup(const Options& options, std::ostream& out, std::ostream& err) {
   } catch (const Trouble& trouble) {
     progress.note(fmt::format("quorate: {}\nno backup was written", trouble.what()));
     return trouble.exit_code();
+  } catch (const std::bad_alloc&) {
+    progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, "no backup was written"));
+    return kExitFailed;
   }
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <new>
 #include <ostream>
 #include <random>
 #include <string>
@@ -194,6 +195,9 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
   } catch (const Trouble& trouble) {
     progress.note(fmt::format("quorate: {}\n{}", trouble.what(), aftermath));
     return trouble.exit_code();
+  } catch (const std::bad_alloc&) {
+    progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, aftermath));
+    return kExitFailed;
   }
 }
 

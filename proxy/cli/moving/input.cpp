@@ -1,11 +1,32 @@
 #include "proxy/cli/moving/input.h"
 
+#include <sys/resource.h>
+
 #include <algorithm>
 
 #include "consensus/base/text.h"
 #include "proxy/cli/moving/trouble.h"
+#include "proxy/process/process_usage.h"
 
 namespace quorate::moving {
+
+uint64_t most_value_bytes() {
+  static const uint64_t most = [] {
+    const control::Machine machine = process::read_machine();
+    rlimit space{RLIM_INFINITY, RLIM_INFINITY};
+    ::getrlimit(RLIMIT_AS, &space);
+    return std::min<uint64_t>(
+               {machine.memory, machine.cgroup_memory.value_or(UINT64_MAX), space.rlim_cur}) /
+           4;
+  }();
+  return most;
+}
+
+void require_room(uint64_t bytes) {
+  if (bytes <= most_value_bytes()) return;
+  throw Trouble("a value needs more than " + std::to_string(most_value_bytes() >> 20) +
+                " MiB, a quarter of the memory that this command may use");
+}
 
 int64_t Reply::number() const {
   const auto value = base::parse_integer<int64_t>(text);
@@ -59,6 +80,7 @@ std::string Input::line() {
 std::string Input::block(size_t size) {
   constexpr size_t kLargest = size_t{4} << 30;
   if (size > kLargest) throw Trouble("a value is too large");
+  require_room(size);
   std::string text;
   while (text.size() < size) {
     if (!has_bytes()) require_more();
@@ -70,9 +92,15 @@ std::string Input::block(size_t size) {
   return text;
 }
 
-Reply Input::reply(int depth) {
+Reply Input::reply() {
+  uint64_t bytes = 0;
+  return element(0, bytes);
+}
+
+Reply Input::element(int depth, uint64_t& bytes) {
   constexpr int kDeepest = 10;
   const std::string head = line();
+  require_room(bytes += head.size());
   const char type = head.empty() ? '\0' : head.front();
   if (type == '+' || type == ':') return {Reply::Kind::kText, head.substr(1)};
   if (type == '-') return {Reply::Kind::kError, head.substr(1)};
@@ -81,10 +109,32 @@ Reply Input::reply(int depth) {
       has_size ? base::parse_integer<int64_t>(std::string_view(head).substr(1)).value_or(-2) : -2;
   if (size < -1) throw Trouble("\"" + printable(head) + "\" is not Redis' protocol");
   if (size == -1) return {};
-  if (type == '$') return {Reply::Kind::kText, block(static_cast<size_t>(size))};
+  const auto count = static_cast<size_t>(size);
+  require_room(count);  // so that the product cannot overflow
+  require_room(bytes += count * (type == '$' ? 1 : sizeof(Reply)));
+  if (type == '$') return {Reply::Kind::kText, block(count)};
   Reply array{Reply::Kind::kArray};
-  for (int64_t i = 0; i < size; ++i) array.elements.push_back(reply(depth + 1));
+  for (size_t i = 0; i < count; ++i) array.elements.push_back(element(depth + 1, bytes));
   return array;
+}
+
+std::vector<std::string> Input::command(size_t most_words) {
+  const auto size_behind = [this](char type, size_t most) {
+    const std::string head = line();
+    const auto size =
+        head.starts_with(type) ? base::parse_integer<size_t>(head.substr(1)) : std::nullopt;
+    if (!size) throw Trouble("\"" + printable(head) + "\" is not Redis' protocol");
+    if (*size <= most) return *size;
+    throw Trouble("the file has a command that no backup has: " + printable(head));
+  };
+  std::vector<std::string> words;
+  uint64_t bytes = 0;
+  for (size_t left = size_behind('*', most_words); left > 0; --left) {
+    const size_t size = size_behind('$', UINT32_MAX);
+    require_room(bytes += sizeof(std::string) + size);
+    words.push_back(block(size));
+  }
+  return words;
 }
 
 }  // namespace quorate::moving

@@ -1,5 +1,6 @@
 // Input: lines, blocks and RESP2 values from a socket or a file. It holds one piece at a time, and
-// allocates only for bytes that have arrived. Bytes of another form throw a Trouble.
+// allocates only for bytes that have arrived. Bytes of another form throw a Trouble, and so does a
+// value above most_value_bytes(): a small compressed file can unpack to any size.
 #pragma once
 
 #include <cstddef>
@@ -28,6 +29,12 @@ struct Reply {
   Reply& field(std::string_view name);
 };
 
+/// Returns the memory that one key may take: a quarter of what this process may use. A key exists
+/// up to three times while it is sent.
+uint64_t most_value_bytes();
+/// Throws if `bytes` is more than that.
+void require_room(uint64_t bytes);
+
 class Input {
  public:
   /// Appends at least one byte to its argument, or returns false at the end.
@@ -43,9 +50,13 @@ class Input {
   std::string line();
   /// Returns `size` bytes, and takes the CR LF behind them.
   std::string block(size_t size);
-  Reply reply(int depth = 0);
+  Reply reply();
+  /// Returns the words of a command: an array of at most `most_words` strings.
+  std::vector<std::string> command(size_t most_words);
 
  private:
+  /// `bytes` is the memory of the whole reply so far.
+  Reply element(int depth, uint64_t& bytes);
   bool refill();
   void require_more();
 

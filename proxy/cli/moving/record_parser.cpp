@@ -35,8 +35,9 @@ Trouble foreign_command(const Words& words) {
 bool RecordParser::look_ahead() {
   if (!ahead_.empty()) return true;
   if (input_.at_end()) return false;
-  Reply command = input_.reply();
-  for (Reply& word : command.elements) ahead_.push_back(std::move(word.text));
+  // A backup splits a collection into commands of 2,000 words. Only an entry of a stream is longer.
+  constexpr size_t kMostWords = size_t{1} << 22;
+  ahead_ = input_.command(kMostWords);
   if (ahead_.size() < 2) throw Trouble("the file has a command without a key");
   return true;
 }
@@ -50,7 +51,10 @@ std::optional<Record> RecordParser::next() {
   if (ahead_.empty()) return std::nullopt;
   if (!begins_record(ahead_)) throw foreign_command(ahead_);
   Record record{ahead_[1]};
+  uint64_t bytes = 0;
   do {
+    for (const std::string& word : ahead_) bytes += sizeof(std::string) + word.size();
+    require_room(bytes += sizeof(Words));
     if (ahead_[0] == "PEXPIREAT" || (ahead_[0] == "SET" && ahead_.size() > 3)) {
       record.expires_ms = base::parse_integer<int64_t>(ahead_.back()).value_or(-1);
     }

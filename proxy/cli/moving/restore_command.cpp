@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <new>
 #include <ostream>
 #include <string>
 #include <utility>
@@ -193,6 +194,9 @@ int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
   } catch (const Trouble& trouble) {
     progress.note(fmt::format("quorate: {}\n{}", trouble.what(), aftermath));
     return trouble.exit_code();
+  } catch (const std::bad_alloc&) {
+    progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, aftermath));
+    return kExitFailed;
   }
 }
 

@@ -26,6 +26,9 @@ class PassingTrouble : public Trouble {
   using Trouble::Trouble;
 };
 
+/// What a command says after std::bad_alloc.
+inline constexpr std::string_view kOutOfMemory = "this command has run out of memory";
+
 /// Returns the start of `bytes`, with \xNN for each byte that could disturb a terminal.
 std::string printable(std::string_view bytes);
 /// Returns `key "NAME"`.
