@@ -16,6 +16,10 @@ constexpr size_t kLongPiece = 1024;
 /// A new key costs as much as 20 records, so a flood of updates ends the connection.
 constexpr uint8_t kMostUpdatesAtOnce = 64;
 
+/// The bounds of OpenSSL for records in a row that carry no data.
+constexpr uint8_t kMostEmptyRecords = 32;
+constexpr uint8_t kMostWarnings = 4;
+
 constexpr uint8_t kSavedFormat = 1;
 
 void put_header(RecordType type, size_t length, uint8_t* out) {
@@ -244,6 +248,7 @@ size_t Records::open_record(std::string_view record, uint8_t* out) {
     take_other(type, {out, size});
     return 0;
   }
+  since_data_ = {};
   return size;
 }
 
@@ -256,6 +261,8 @@ void Records::take_other(RecordType type, std::span<const uint8_t> content) {
     take_messages(content);
   } else if (type != RecordType::kData) {
     fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "a record has an unexpected type");
+  } else if (++since_data_.empty_records > kMostEmptyRecords) {
+    fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "too many records in a row are empty");
   }
 }
 
@@ -270,6 +277,8 @@ void Records::take_alert(std::span<const uint8_t> content) {
   } else if (content[1] != SSL_AD_USER_CANCELLED && !is_warning) {
     progress_.has_ended = true;
     failure_ = std::make_unique<Failure>(failure_of_alert(content[1]));
+  } else if (++since_data_.warnings > kMostWarnings) {
+    fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "too many records in a row are warnings");
   }
 }
 

@@ -102,6 +102,10 @@ class Records {
   const uint16_t most_plain_bytes_;
   const bool is_server_;
   uint8_t updates_ = 0;  // in this open()
+  struct {
+    uint8_t empty_records;
+    uint8_t warnings;
+  } since_data_{};
 };
 
 }  // namespace quorate::tls

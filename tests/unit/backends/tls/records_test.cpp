@@ -75,6 +75,11 @@ TEST_CASE("an end that has the keys must still keep the rules of TLS 1.3") {
   CHECK(why_after({update + "\x16", "x\x17"}, 65) == "a KeyUpdate is invalid, or too early");
   CHECK(why_after({"\4\0\0\1x\x16"s}) == "a handshake message is unexpected");
   CHECK(why_after({"\0\0\0"s}) == "a record has an unexpected type");
+  CHECK(why_after({"\x17"}, 32).empty());
+  CHECK(why_after({"\x17"}, 33) == "too many records in a row are empty");
+  CHECK(why_after({"\1\x5a\x15"}, 4).empty());
+  CHECK(why_after({"\1\x5a\x15", "\x17"}, 5) == "too many records in a row are warnings");
+  CHECK(why_after({"\1\x5a\x15", "\x17", "data\x17"}, 100).empty());
   CHECK(why_after({"\1\x14"}) == "a record has an unexpected type");
   CHECK(why_after({std::string(kMostPlainBytes + 1, 'x') + "\x17"}) == "a record is too long");
   CHECK(why_after({"\2\x74\x15"}).starts_with("the other end needs a client certificate"));
