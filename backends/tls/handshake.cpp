@@ -292,7 +292,8 @@ void Handshake::on_secret(const SSL* ssl, const char* line) {
 }
 
 /// Counts the records that OpenSSL has protected with the final keys, such as a ticket. Those keys
-/// begin after ChangeCipherSpec in TLS 1.2, and after Finished in TLS 1.3.
+/// begin after ChangeCipherSpec in TLS 1.2, and after Finished in TLS 1.3. self_test.h checks the
+/// count.
 void Handshake::on_message(int is_written, int, int type, const void* bytes, size_t size, SSL* ssl,
                            void*) {
   if (size == 0) return;

@@ -15,6 +15,7 @@
 #include "backends/tls/ciphers.h"
 #include "backends/tls/handshake.h"
 #include "backends/tls/owned.h"
+#include "backends/tls/self_test.h"
 #include "backends/tls/tickets.h"
 
 namespace quorate::tls {
@@ -110,6 +111,19 @@ std::string why_out_of_date(const Certificate& certificate, std::chrono::sys_sec
 }  // namespace
 
 base::Result<std::shared_ptr<const Profile>, std::vector<Mistake>> Profile::make(
+    const Material& material) {
+  static const std::string failure = self_test([](const Material& tested) {
+    auto made = make_untested(tested);
+    return made ? std::move(made).value() : nullptr;
+  });
+  if (failure.empty()) return make_untested(material);
+  return base::Failure{std::vector<Mistake>{
+      {"ciphers", std::string("TLS is refused, because quorate's self-test fails with ") +
+                      OpenSSL_version(OPENSSL_VERSION) + ": " + failure +
+                      ". Use another release of OpenSSL or of quorate"}}};
+}
+
+base::Result<std::shared_ptr<const Profile>, std::vector<Mistake>> Profile::make_untested(
     const Material& material) {
   const std::shared_ptr<Profile> profile(new Profile);
   SSL_CTX* const context = profile->context_ = SSL_CTX_new(TLS_method());

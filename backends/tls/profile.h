@@ -40,7 +40,8 @@ struct Mistake {
 class Profile {
  public:
   /// Reports unreadable PEM, a key that does not fit, and unknown ciphers. The dates are the
-  /// caller's concern: see mistakes_at().
+  /// caller's concern: see mistakes_at(). The first call runs self_test(); if that fails, every
+  /// call fails.
   static base::Result<std::shared_ptr<const Profile>, std::vector<Mistake>> make(
       const Material& material);
   Profile(const Profile&) = delete;
@@ -71,6 +72,8 @@ class Profile {
 
  private:
   Profile() = default;
+  static base::Result<std::shared_ptr<const Profile>, std::vector<Mistake>> make_untested(
+      const Material& material);
   void use_certificate(const Material& material, std::vector<Mistake>& mistakes);
   void use_authorities(const Material& material, std::vector<Mistake>& mistakes);
 

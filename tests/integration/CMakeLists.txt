@@ -34,6 +34,12 @@ set_target_properties(fake_dns PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINAR
   COMPILE_OPTIONS "" LINK_OPTIONS "")
 add_dependencies(quorate fake_dns)
 
+# tls_config_test.py preloads this library into proxies.
+add_library(silent_openssl MODULE silent_openssl.cpp)
+set_target_properties(silent_openssl PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
+  COMPILE_OPTIONS "" LINK_OPTIONS "")
+add_dependencies(quorate silent_openssl)
+
 # newer_servers_test.py finds this module beside quorate and loads it into servers.
 add_library(probe_module MODULE probe_module.cpp)
 set_target_properties(probe_module PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}

@@ -46,6 +46,15 @@ class Check(WithAuthority):
         done = run(QUORATE, "check", path, cwd="/")
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
+    def test_tls_is_refused_if_openssl_no_longer_reports_its_records(self):
+        path = self.file_with(self.site.profile())
+        env = {**self.env, "LD_PRELOAD": os.path.join(os.path.dirname(QUORATE), "libsilent_openssl.so"),
+               "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        for words in (["check"], ["run", "--config"]):
+            done = run(QUORATE, *words, path, env=env, timeout=20)
+            self.assertEqual(done.returncode, 3, done.stderr)
+            self.assertRegex(done.stderr, r":\d+:\d+: error: .*self-test fails with OpenSSL .*: the records of TLS_\w+ differ")
+
     def test_each_mistake_in_a_profile_is_an_error_in_its_line(self):
         site, issue = self.site, self.ca.issue
         locked = issue(password="right")
