@@ -1,7 +1,9 @@
 #include "backends/io/stream.h"
 
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -243,6 +245,22 @@ void Stream::imitate(const link::ImitatedFault& fault) {
     descriptor_ = -1;
   }
   imitation_->set_fault(fault);
+}
+
+bool Stream::is_delivering() const {
+  // A short reply must not wait for a delayed ACK.
+  constexpr int kShortReplyBytes = 4096;
+  if (tls_ == nullptr || !is_tcp()) return false;
+  const int socket = descriptor();
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  int unsent = 0;
+  int unacknowledged = 0;
+  return ::ioctl(socket, SIOCOUTQ, &unacknowledged) == 0 && unacknowledged > 0 &&
+         ::ioctl(socket, SIOCOUTQNSD, &unsent) == 0 &&
+         (unsent > 0 || unacknowledged > kShortReplyBytes) &&
+         ::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+         info.tcpi_state != TCP_CLOSE;
 }
 
 void Stream::close() {

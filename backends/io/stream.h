@@ -117,6 +117,9 @@ class Stream {
   /// Without a fault, reads and writes cost nothing more.
   void imitate(const link::ImitatedFault& fault);
 
+  /// Returns true if close() should wait, because a TLS peer has not received much of what was
+  /// written. Its close_notify would meet a closed socket, and the reset would drop the rest.
+  bool is_delivering() const;
   /// Closes the socket and stops all calls to the listener. The stream frees itself.
   void close();
 

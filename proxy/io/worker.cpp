@@ -23,6 +23,8 @@ namespace {
 constexpr unsigned kMostBuffers = 64;  // the most buffers in one write
 /// While memory is tight but not full, the heap is trimmed at most this often.
 constexpr base::Duration kTrimPause = std::chrono::milliseconds(10);
+/// No event tells that a client has received what the kernel holds for it.
+constexpr base::Duration kDeliveryPoll = std::chrono::milliseconds(50);
 
 uv_buf_t buffer_of(const char* bytes, size_t size) {
   return uv_buf_init(const_cast<char*>(bytes), static_cast<unsigned>(size));
@@ -370,6 +372,23 @@ void Worker::close_session(Session& session) {
   stream.close();
 }
 
+void Worker::close_when_delivered(Session& session) {
+  Stream& stream = stream_of(session);
+  if (!stream.is_delivering()) return close_session(session);
+  stream.want_reading(false);
+  delivering_.emplace(session.client_id, session.id);
+  core_.turn.wake_in(kDeliveryPoll);
+}
+
+void Worker::poll_deliveries() {
+  if (delivering_.empty()) return;
+  if (now() < next_delivery_poll_) return core_.turn.wake_at(next_delivery_poll_);
+  next_delivery_poll_ = now() + kDeliveryPoll;
+  for (const auto& [client, id] : std::exchange(delivering_, {})) {
+    if (Session* session = core_.clients.find(id)) core_.turn.attend(*session);
+  }
+}
+
 void Worker::ClientSide::on_read(Stream& stream, const char* bytes, size_t count) {
   auto& session = *static_cast<Session*>(stream.owner);
   worker_.relay_.on_client_bytes(session, session.carry.put_before(bytes), bytes + count,
@@ -581,7 +600,7 @@ void Worker::flush_session(Session& session) {
   }
   if (stream.is_writing()) [[unlikely]]
     session.is_flushing = true;
-  if (session.must_close_now()) return close_session(session);
+  if (session.must_close_now()) return close_when_delivered(session);
   stream.want_reading(session.wants_reading && !session.input_ended);
 }
 
@@ -649,6 +668,7 @@ void Worker::arm_timer() {
         auto& worker = *static_cast<Worker*>(handle->data);
         worker.timer_due_ = base::kNever;
         worker.relay_.on_time(worker.now());
+        worker.poll_deliveries();
         auto reports = std::exchange(worker.core_.turn.limit_reports, {});
         if (!reports.empty()) worker.upcalls_.on_limit_reports(std::move(reports));
         for (const relay::FinishedExit& exit : worker.relay_.take_finished_exits()) {

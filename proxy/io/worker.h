@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <thread>
@@ -161,6 +162,9 @@ class Worker {
   void refuse(Stream& stream, cluster::PoolId pool, std::string_view redis_error,
               std::string_view memcached_error);
   void close_session(relay::Session& session);
+  /// Closes a session that has no more to send, but not while its Stream::is_delivering().
+  void close_when_delivered(relay::Session& session);
+  void poll_deliveries();
   void open_link(link::Link& link);
   void on_dialed(cluster::BackendId backend, uint64_t opening, Stream* stream,
                  const std::string& why);
@@ -190,12 +194,14 @@ class Worker {
   Handshakes handshakes_{&loop_, tls::Party::kClient, {}};
   std::unique_ptr<Exit> exit_;  // only after give_clients()
   std::vector<link::Link*> flushing_links_;
+  std::map<uint64_t, base::SlabId> delivering_;  // by client id
   std::thread thread_;
 
   base::Instant now_{};
   bool now_is_known_ = false;
   base::Instant timer_due_ = base::kNever;
   base::Instant next_trim_{};
+  base::Instant next_delivery_poll_{};
   bool draining_ = false;
   bool told_drained_ = false;
   bool stopping_ = false;

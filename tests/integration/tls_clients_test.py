@@ -2,6 +2,7 @@
 
 import os
 import random
+import signal
 import socket
 import unittest
 
@@ -17,6 +18,16 @@ from resp import Error, Resp, encode
 from tls_listening import VERSIONS, ListenerTest, Resuming
 
 LARGE = random.Random(1).randbytes(6_000_000)  # more than the buffers of two sockets
+
+
+def queued_for(client):
+    """Returns the bytes that the kernel holds for a client, at both ends of its connection."""
+    port, total = ":%04X" % client.getsockname()[1], 0
+    with open("/proc/net/tcp") as table:
+        for _, local, remote, _, queues, *_ in map(str.split, table):
+            if local.endswith(port) or remote.endswith(port):
+                total += int(queues.split(":")[local.endswith(port)], 16)
+    return total
 
 
 class RealClients(ListenerTest):
@@ -118,6 +129,20 @@ class Ends(ListenerTest):
                     client.socket.sendall(requests)
                     client.socket.shutdown(socket.SHUT_WR)
                 self.assertTrue(client.read() == bulk(LARGE) + bulk(b"last"))
+
+    def test_a_late_close_notify_does_not_cut_the_last_reply(self):
+        value = LARGE[:300_000]  # fits into the proxy's socket, but not into the client's
+        self.on_server("SET", "large", value)
+        for version, stops in (("1.2", False), ("1.3", False), ("1.3", True)):
+            with self.subTest(version=version, stops=stops):
+                client = self.records(version).begin()
+                client.socket.sendall(client.seal(encode("GET", "large") + (b"" if stops else encode("QUIT"))))
+                wait_until(lambda: queued_for(client.socket) > len(value), "the kernel to have the reply")
+                if stops:
+                    self.proxy.signal(signal.SIGTERM)
+                    wait_until(lambda: not harness.listens(self.at["site"]), "the proxy to drain")
+                client.socket.sendall(client.close_notify())
+                self.assertTrue(client.read() == bulk(value) + (b"" if stops else b"+OK\r\n"))
 
     def test_a_client_that_leaves_in_a_large_reply_or_while_blocked_is_forgotten(self):
         self.on_server("SET", "large", LARGE)
